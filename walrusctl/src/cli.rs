@@ -14,6 +14,7 @@ mod gc;
 mod group;
 mod history;
 mod kafka;
+mod link;
 mod node;
 mod order;
 mod playbook;
@@ -49,6 +50,7 @@ pub use self::{
     group::{Group, Position},
     history::History,
     kafka::Bootstrap,
+    link::{Assess, Link, LinkSettings, LinkTopics, SourceLogin},
     node::{Change, Node, Remove},
     order::{Consent, Follow, Order, Planned},
     playbook::{Chosen, Playbook},
@@ -123,8 +125,8 @@ Exit status:
   6    refused; the error names the reason
   7    the cluster is not healthy, or stopping the nodes is not safe
   8    not finished in time; the operation goes on in the cluster
-  9    not proven: a playbook did not show what it was to show
-  10   diff: the cluster differs from the files
+  9    not proven: a playbook did not show what it was to show, or a check saw only a part
+  10   diff, link verify: the cluster differs from the files, or from the source
   130  interrupted (SIGINT); operations go on in the cluster
   141  standard output was closed";
 
@@ -396,6 +398,11 @@ Examples:
     Client {
         #[command(subcommand)]
         verb: Client,
+    },
+    /// Move in from Kafka with the same offsets, move back, or keep a second site
+    Link {
+        #[command(subcommand)]
+        verb: Link,
     },
     /// Show, add, drain and remove the disks of nodes
     Disk {

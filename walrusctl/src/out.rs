@@ -181,6 +181,16 @@ pub fn list(items: impl IntoIterator<Item = impl Display>) -> String {
     items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(",")
 }
 
+/// The parts of a plan that have lines, each under its title.
+pub fn sections(all: &[(&str, &[String])]) -> String {
+    let mut text = String::new();
+    for (title, lines) in all {
+        text.extend(lines.first().map(|_| format!("{title}:\n")));
+        text.extend(lines.iter().map(|line| format!("  {}\n", printable(line))));
+    }
+    if text.is_empty() { "nothing to change\n".to_owned() } else { text }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -111,6 +111,7 @@ pub(crate) fn assemble(
     let operator =
         Operator::new(frontend, tasks.clone(), admin_port, certificates.cloned(), history);
     let requests = Arc::new(RequestHandler(Arc::downgrade(&operator)));
+    operator.frontend.serve_links(Arc::<Operator>::downgrade(&operator));
     operator.frontend.serve_operators(Arc::<RequestHandler>::downgrade(&requests));
     peers.node.register_rpc(requests);
     (operator, Scheduled { rolls: roll_worker, ticks })

@@ -12,7 +12,7 @@ use crate::{
     cli::{Bootstrap, Consent},
     consent::confirm,
     failure::Failure,
-    out::Console,
+    out::{Console, sections},
 };
 
 /// Edits in one request, so that each is answered in time.
@@ -24,17 +24,12 @@ pub(super) async fn plan(client: &Client, edits: Vec<Edit>) -> Result<EditPlan, 
 
 pub(super) fn text(plan: &EditPlan) -> String {
     let refusals: Vec<String> = plan.refusals.iter().map(ToString::to_string).collect();
-    let mut text = String::new();
-    for (title, lines) in [
+    sections(&[
         ("Changes", &plan.changes),
         ("Effects", &plan.effects),
         ("Not known", &plan.unknown),
         ("Refused", &refusals),
-    ] {
-        text.extend(lines.first().map(|_| format!("{title}:\n")));
-        text.extend(lines.iter().map(|line| format!("  {}\n", printable(line))));
-    }
-    if text.is_empty() { "nothing to change\n".to_owned() } else { text }
+    ])
 }
 
 /// Plans, asks and changes.

@@ -21,6 +21,7 @@ pub(crate) mod history;
 mod impact;
 mod join_token;
 mod kafka;
+mod link;
 mod node;
 mod operation;
 mod plan;
@@ -87,6 +88,7 @@ pub async fn run(command: Command, client: &Client, console: &Console) -> Result
         Command::Client { verb: cli::Client::List { node, limit } } => {
             client::list(client, console, node, limit).await
         }
+        Command::Link { verb } => Box::pin(link::run(verb, client, console)).await,
         Command::Disk { verb } => disk::run(client, console, verb).await,
         Command::Gc { verb: Gc::Status } => gc::status(client, console).await,
         Command::Gc { verb: Gc::Resume { node, consent } } => {

@@ -49,6 +49,11 @@ impl Diff {
             let old = has.groups.remove(&group).unwrap_or_default();
             changes.extend(between(old, new).map(|values| Edit::GroupConfigs { group, values }));
         }
+        for (link, settings) in wanted.links {
+            if has.links.remove(&link).as_ref() != Some(&settings) {
+                changes.push(Edit::Link { link, settings });
+            }
+        }
         for (user, definition) in wanted.users {
             if has.users.remove(&user).as_ref() != Some(&definition) {
                 changes.push(Edit::User { user, definition });
@@ -78,7 +83,7 @@ impl Diff {
 fn removals(has: Definition, sections: &BTreeSet<&str>) -> Vec<Edit> {
     let none = |old| between(old, BTreeMap::new()).unwrap_or_default();
     let settings = between(has.settings, BTreeMap::new());
-    let left: [(&str, Vec<Edit>); 6] = [
+    let left: [(&str, Vec<Edit>); 7] = [
         (
             "settings",
             settings.into_iter().map(|values| Edit::Settings { node: None, values }).collect(),
@@ -94,6 +99,7 @@ fn removals(has: Definition, sections: &BTreeSet<&str>) -> Vec<Edit> {
                 .map(|(group, old)| Edit::GroupConfigs { group, values: none(old) })
                 .collect(),
         ),
+        ("links", has.links.into_keys().map(|link| Edit::DeleteLink { link }).collect()),
         ("users", has.users.into_keys().map(|user| Edit::DeleteUser { user }).collect()),
         ("acls", has.acls.into_iter().map(|rule| Edit::RemoveAcl { rule }).collect()),
         (

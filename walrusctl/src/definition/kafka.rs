@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use walrus_admin_api::definition::{Definition, Quota, TopicDefinition, UserDefinition};
+use walrus_admin_api::{
+    definition::{Definition, Quota, TopicDefinition, UserDefinition},
+    security::Rule,
+};
 use walrus_config::{access, dynamic, topic};
 use walrus_kafka_client::{Client, Config, Error, ResponseError};
 
@@ -29,19 +32,19 @@ pub(crate) async fn definition(kafka: &Client) -> Result<Definition, Error> {
         };
         all.topics.insert(topic.name, definition);
     }
+    access(kafka, &mut all).await?;
+    all.left_out
+        .push("passwords, group configs, and topics that this user may not describe".into());
+    Ok(all)
+}
+
+/// Adds ACLs, quotas and users.
+pub(crate) async fn access(kafka: &Client, all: &mut Definition) -> Result<(), Error> {
     let acls = match kafka.acls().await {
         Err(why) if why.code() == Some(ResponseError::SecurityDisabled) => Vec::new(),
         other => other?,
     };
-    for acl in acls {
-        match read::rule(acl.clone()) {
-            Ok(rule) => drop(all.acls.insert(rule)),
-            Err(why) => all.left_out.push(format!(
-                "the ACL {} {} to {} {} {}: {why}",
-                acl.permission, acl.principal, acl.operation, acl.resource, acl.name
-            )),
-        }
-    }
+    add_acls(acls, all);
     for Quota { entity, limits } in kafka.quotas().await? {
         let limits = limits.iter().filter_map(|(key, value)| {
             read::limit(&entity, key, value)
@@ -65,9 +68,31 @@ pub(crate) async fn definition(kafka: &Client) -> Result<Definition, Error> {
             .into_iter()
             .map(|name| (name, UserDefinition { role: None, has_password: true })),
     );
-    all.left_out
-        .push("passwords, group configs, and topics that this user may not describe".into());
-    Ok(all)
+    Ok(())
+}
+
+/// Whoever has a denial that Walrus cannot express gets no permission.
+fn add_acls(acls: Vec<Rule>, all: &mut Definition) {
+    let lost =
+        acls.iter().filter(|it| it.permission != "allow" && read::rule((*it).clone()).is_err());
+    let denied: BTreeSet<String> = lost.map(|it| it.principal.clone()).collect();
+    for acl in acls {
+        let is_denied = denied
+            .iter()
+            .any(|it| *it == acl.principal || it == "User:*" || acl.principal == "User:*");
+        let rule = if is_denied && acl.permission == "allow" {
+            Err("a denial for this principal is left out".to_owned())
+        } else {
+            read::rule(acl.clone())
+        };
+        match rule {
+            Ok(rule) => drop(all.acls.insert(rule)),
+            Err(why) => all.left_out.push(format!(
+                "the ACL {} {} to {} {} {}: {why}",
+                acl.permission, acl.principal, acl.operation, acl.resource, acl.name
+            )),
+        }
+    }
 }
 
 /// Those of the first broker.
@@ -128,5 +153,36 @@ fn is_inherited(
             true
         }
         _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_denial_that_is_left_out_takes_the_permissions_of_its_principal_along() {
+        let rule = |(permission, user, operation): (&str, &str, &str)| Rule {
+            permission: permission.into(),
+            principal: format!("User:{user}"),
+            operation: operation.into(),
+            resource: "topic".into(),
+            name: "a".into(),
+            pattern: "literal".into(),
+            host: "*".into(),
+        };
+        let mut all = Definition::default();
+        add_acls(
+            [
+                ("deny", "a", "99"),
+                ("allow", "a", "all"),
+                ("allow", "*", "read"),
+                ("allow", "b", "read"),
+            ]
+            .map(rule)
+            .into(),
+            &mut all,
+        );
+        assert_eq!((all.acls, all.left_out.len()), ([rule(("allow", "b", "read"))].into(), 3));
     }
 }

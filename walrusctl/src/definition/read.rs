@@ -14,6 +14,7 @@ use walrus_admin_api::{
     yaml::{self, Node, Value},
 };
 use walrus_config::{access, dynamic, group, topic};
+use walrus_link::settings as link;
 use walrus_playbook::parse::{Mistake, nearest, shown, syntax_mistake};
 use walrus_security::{Change, Operation, PatternType, Permission, ResourceType, Role, Security};
 
@@ -21,7 +22,7 @@ use walrus_security::{Change, Operation, PatternType, Permission, ResourceType, 
 const NODES_MAX: u32 = 4_000_000;
 /// The file is parsed again for the position of each.
 const MISTAKES_MAX: usize = 20;
-const SECTIONS: [&str; 6] = ["settings", "topics", "groups", "users", "acls", "quotas"];
+const SECTIONS: [&str; 7] = ["settings", "topics", "groups", "users", "acls", "quotas", "links"];
 /// What `export -o json` adds.
 const IGNORED: [&str; 3] = ["apiVersion", "kind", "left-out"];
 
@@ -105,7 +106,8 @@ impl Reading<'_> {
         wanted: &mut Wanted,
         quotas: &mut BTreeMap<QuotaEntity, Values>,
     ) {
-        let found @ [settings, topics, groups, users, acls, limits] = self.fields(root, SECTIONS);
+        let found @ [settings, topics, groups, users, acls, limits, links] =
+            self.fields(root, SECTIONS);
         wanted
             .sections
             .extend(SECTIONS.iter().zip(found).filter_map(|(name, node)| node.map(|_| name)));
@@ -142,6 +144,10 @@ impl Reading<'_> {
             };
             self.once(key, all.users.insert(name.to_owned(), user));
         }
+        for (key, name, node) in self.entries(links) {
+            let link = self.link(node);
+            self.once(key, all.links.insert(name.to_owned(), link));
+        }
         for node in self.items(acls) {
             all.acls.extend(self.acl(node));
         }
@@ -175,6 +181,16 @@ impl Reading<'_> {
                 .map(|it| it.get().into()),
             config,
         }
+    }
+
+    fn link(&mut self, node: &Node) -> Values {
+        let given = link::NAMES.into_iter().zip(self.fields(node, link::NAMES));
+        given
+            .filter_map(|(name, node)| {
+                let value = link::check(name, &self.text(node)?);
+                Some((name.to_owned(), self.checked(node?, "a setting of a link", value)??))
+            })
+            .collect()
     }
 
     fn acl(&mut self, node: &Node) -> Option<Rule> {

@@ -61,6 +61,7 @@ pub(crate) fn schema() -> serde_json::Value {
         "users": named(object(user)),
         "acls": list(acl),
         "quotas": list(object(quota)),
+        "links": named(object(walrus_link::settings::NAMES.iter().map(|it| (*it, text.clone())).collect())),
     }));
     schema["$schema"] = json!("http://json-schema.org/draft-07/schema#");
     schema["title"] = json!("A Walrus cluster, for walrusctl apply");

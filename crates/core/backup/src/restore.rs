@@ -77,7 +77,7 @@ impl Holdings {
             sealed.push((name, one));
         }
         let pieces = self.pieces.get(&id).map_or(&[][..], Vec::as_slice);
-        let counts = |(_, it): &&(usize, Piece)| !is_given_up(chain, it.segment.epoch, it.to);
+        let counts = |(_, it): &&(usize, Piece)| !is_given_up(chain, it.segment.into(), it.to);
         let mut tail = tail(&pieces.iter().filter(counts).copied().collect::<Vec<_>>(), end, epoch);
         let log_start = chain.log_start().max(start);
         end = tail.last().map_or(end, |(_, last)| last.to).max(log_start);
@@ -149,16 +149,19 @@ impl Holdings {
                     .take_while(|(name, _)| is_of(name, snapshot, id) && name.segment.base == at)
                     .map(|(name, one)| (*name, Archived { folder, ..*one }))
                     .filter(follows)
-                    .filter(|(_, one)| !is_given_up(chain, one.key.epoch, one.end))
+                    .filter(|(_, one)| !is_given_up(chain, one.key, one.end))
                     .max_by_key(|(_, one)| (Some(one.key) == known, one.key.revision))
             },
         )
     }
 }
 
-/// Whether a lossy seal or a recovery has given some of these offsets to other records.
-fn is_given_up(chain: &Chain, epoch: Epoch, end: Offset) -> bool {
-    chain.lost_from(epoch).is_some_and(|from| end > from)
+/// Whether a lossy seal, a recovery or a link has given some of these offsets to other records.
+fn is_given_up(chain: &Chain, key: SegmentKey, end: Offset) -> bool {
+    // A mirror has the id of a deleted one, and the offsets from before a rewind.
+    let is_older = chain.linked().is_some()
+        && chain.segment_at(key.base).is_some_and(|it| key.epoch < it.key().epoch);
+    is_older || chain.lost_from(key.epoch).is_some_and(|from| end > from)
 }
 
 /// The least name in the snapshot's own folder for a segment from `base` on.

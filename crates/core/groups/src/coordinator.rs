@@ -464,6 +464,15 @@ impl Coordinator {
         self.groups.len() + self.offsets
     }
 
+    pub fn state(&self, group: &str) -> Option<crate::State> {
+        self.groups.get(group).map(Group::state)
+    }
+
+    /// Whether offsets of the group are on their way into the log, or wait for a transaction.
+    pub fn is_committing(&self, group: &str) -> bool {
+        self.in_flight.partitions_of(group).next().is_some() || !self.unstable(group).is_empty()
+    }
+
     /// The committed offset of a group for a partition.
     #[must_use]
     pub fn offset(&self, group: &str, topic: &str, partition: i32) -> Option<&CommittedOffset> {

@@ -71,6 +71,8 @@ pub enum Command {
     Note(Vec<Value>),
     /// Changes the configs of a group, which need not exist. `None` deletes a config.
     SetGroupConfigs(String, Vec<(String, Option<String>)>),
+    /// Changes the link with this name, or its topics.
+    Link(String, Box<crate::LinkChange>),
 }
 
 /// Registers a node that starts.
@@ -257,6 +259,7 @@ impl Command {
             Self::SetQuotas(_) => Feature::Quotas.since(),
             Self::SetGroupConfigs(..) => Feature::Settings.since(),
             Self::Bucket(change) => change.needs().since(),
+            Self::Link(..) => Feature::Links.since(),
             Self::Signed(..) | Self::Note(_) => Feature::Journal.since(),
         }
     }
@@ -296,6 +299,7 @@ impl Command {
             | Self::SetGroupConfigs(..)
             | Self::Note(_) => true,
             Self::Bucket(change) => matches!(**change, BucketChange::Adopt(_)),
+            Self::Link(_, change) => !change.is_routine(),
             Self::Prune(_) | Self::Assign(_) => !author.name.is_empty(),
             Self::Roll(_)
             | Self::ProducerIds
@@ -343,6 +347,7 @@ impl fmt::Display for Command {
             Self::Compact(compact) => write!(f, "compact {}", compact.partition),
             Self::SetQuotas(sets) => write!(f, "set quotas of {} entities", sets.len()),
             Self::SetGroupConfigs(..) => f.write_str("set configs of a group"),
+            Self::Link(name, _) => write!(f, "change link {name}"),
             Self::Bucket(_) => f.write_str("change what the bucket has"),
             Self::Signed(..) => f.write_str("a change for the journal"),
             Self::Note(values) => write!(f, "note {} changes", values.len()),

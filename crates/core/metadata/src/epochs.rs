@@ -89,7 +89,15 @@ impl Partition {
         let first = self.chain().next().expect("a chain has an open segment");
         let is_after_loss = first.reason() == Reason::Unsafe && epoch < first.key().epoch;
         let earlier = is_after_loss.then_some(self.log_start);
-        seals.map(|(_, loss)| loss.from).chain(restores).chain(earlier).min()
+        let own = seals.map(|(_, loss)| loss.from).chain(restores).chain(earlier).min();
+        let Some(linked) = self.linked() else { return own };
+        // What a mirror has lost was copied again.
+        let own = own.filter(|_| {
+            linked.cut.as_ref().map_or(!linked.is_mirror, |cut| epoch >= cut.epochs.end)
+        });
+        let cuts =
+            linked.cut.iter().chain(&linked.rewound).filter(|cut| cut.epochs.contains(&epoch));
+        cuts.map(|cut| cut.offset).chain(own).min()
     }
 
     /// Records the leadership after a roll: `before` was the open segment.

@@ -151,6 +151,8 @@ pub enum Feature {
     Settings,
     /// A node has segments or write-ahead logs outside its data directory.
     Disks,
+    /// The metadata has links, and any segment may have batches without records.
+    Links,
 }
 
 impl Feature {
@@ -183,7 +185,8 @@ impl Feature {
             | Self::OtherBucket
             | Self::InheritedState
             | Self::Settings
-            | Self::Disks => FeatureLevel(3),
+            | Self::Disks
+            | Self::Links => FeatureLevel(3),
         }
     }
 }

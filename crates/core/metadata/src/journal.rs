@@ -86,6 +86,7 @@ pub enum Subject {
     Acl,
     Quota,
     GroupConfig,
+    Link,
 }
 
 impl Value {

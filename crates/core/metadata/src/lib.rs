@@ -22,6 +22,8 @@ mod epochs;
 pub mod features;
 pub mod journal;
 pub mod limits;
+pub mod link;
+mod link_change;
 mod listeners;
 mod manifest;
 pub mod map;
@@ -50,6 +52,7 @@ pub use diff::Difference;
 pub use encoding::DecodeError;
 pub use epochs::ClientEpoch;
 pub use features::{Feature, FeatureLevel, Features};
+pub use link_change::{LinkChange, NewMirror, PartitionStep, TopicStep};
 pub use listeners::{LISTENERS_CONFIG, listeners_config};
 pub use manifest::{FOLDED, Refold};
 pub use metadata::Metadata;
@@ -61,10 +64,10 @@ pub use partition::{Assignment, Partition};
 pub use queries::{Holding, Outstanding};
 pub use reply::{
     AddRefusal, AssignRefusal, BucketRefusal, CompactRefusal, ConfigBounds, ConfigRefusal,
-    CoverageRefusal, CreateRefusal, FenceRefusal, Fenced, NodeStateRefusal, OperationRefusal,
-    PartitionCountRefusal, PlacementRefusal, ProducerIdBlock, ProducerIdsSpent, PruneRefusal,
-    Pruned, RegisterRefusal, Registered, ReplicasRefusal, Reply, RollRefusal, Rolled, TopicCreated,
-    UnknownTopic,
+    CoverageRefusal, CreateRefusal, FenceRefusal, Fenced, LinkRefusal, NodeStateRefusal,
+    OperationRefusal, PartitionCountRefusal, PlacementRefusal, ProducerIdBlock, ProducerIdsSpent,
+    PruneRefusal, Pruned, RegisterRefusal, Registered, ReplicasRefusal, Reply, RollRefusal, Rolled,
+    TopicCreated, UnknownTopic,
 };
 pub use segment::{Coverage, Digest, Loss, Open, Reason, Sealed, SealedAt, Segment, SegmentKey};
 pub use snapshot::SnapshotError;

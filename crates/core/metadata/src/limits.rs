@@ -2,6 +2,7 @@
 //! them, so the state stays small whatever is proposed.
 
 use crate::{Feature, Features};
+use walrus_types::Offset;
 
 /// The greatest number of replicas of a segment.
 pub const REPLICAS_MAX: usize = 16;
@@ -74,3 +75,8 @@ pub fn snapshot_bytes_max(features: Features) -> u64 {
 
 /// [`snapshot_bytes_max`] at the newest feature level.
 pub const SNAPSHOT_BYTES_MAX: u64 = 4 << 30;
+
+pub const LINKS_MAX: usize = 32;
+
+/// The offsets that a mirror can have. No sum of them overflows.
+pub const OFFSETS: std::ops::Range<Offset> = Offset::ZERO..Offset(1 << 62);

@@ -14,6 +14,7 @@ use crate::{
     features::{FeatureLevel, Features},
     journal::Journal,
     limits::REPLICAS_MAX,
+    link::{Link, LinkedTopic, Links},
     map::Map,
     node::{Leader, Node, NodeState, ReplicaId},
     operation::Operation,
@@ -54,6 +55,7 @@ pub struct Metadata {
     pub(crate) quotas: Arc<Quotas>,
     pub(crate) bucket: Option<Arc<Bucket>>,
     pub(crate) staged: Staged,
+    pub(crate) links: Arc<Links>,
     pub(crate) next_producer: ProducerId,
     /// The running operations and the last ones that ended, oldest first.
     pub(crate) operations: Map<OperationId, Arc<Operation>>,
@@ -82,6 +84,7 @@ impl Default for Metadata {
             bucket: None,
             journal: Journal::default(),
             staged: Staged::default(),
+            links: Arc::default(),
             next_producer: ProducerId(0),
             operations: Map::default(),
         }
@@ -201,6 +204,21 @@ impl Metadata {
         self.tombstones.iter().map(|(_, epoch)| *epoch).fold(self.epoch_floor, Epoch::max)
     }
 
+    pub fn links(&self) -> &Links {
+        &self.links
+    }
+
+    pub fn link(&self, name: &str) -> Option<&Arc<Link>> {
+        self.links.by_name.get(name)
+    }
+
+    /// The mirrors of a link and its promoted topics. Looks at all topics.
+    pub fn topics_of_link(&self, name: &str) -> Vec<(&Arc<Topic>, &LinkedTopic)> {
+        self.topics()
+            .filter_map(|it| Some((it, it.linked().filter(|it| it.link == name)?)))
+            .collect()
+    }
+
     /// The client quotas.
     pub fn quotas(&self) -> &Quotas {
         &self.quotas
@@ -283,6 +301,10 @@ impl Metadata {
             let topic = self.topics.get(id).ok_or("a name has no topic")?;
             if topic.id != *id || topic.name != *name || topic.partitions.is_empty() {
                 return Err("names and topics do not agree");
+            }
+            if topic.linked().map_or_else(|| topic.has_mirror(), |it| self.link(&it.link).is_none())
+            {
+                return Err("a mirror has no link");
             }
             partitions += topic.partitions.len();
             for (expected, (index, partition)) in (0..).zip(&topic.partitions) {

@@ -20,6 +20,7 @@ use crate::{
     bucket::Inherited,
     compaction::{Cleaned, Compaction},
     limits::LOSSES_MAX,
+    link::LinkedPartition,
     map::Map,
     node::{Leader, ReplicaId},
     segment::{Coverage, Digest, Loss, Open, Sealed, SealedAt, Segment, SegmentKey},
@@ -56,6 +57,7 @@ pub struct Partition {
     /// The first epoch of the leadership (`epochs.rs`). `None` until the first roll at a feature
     /// level that records it.
     pub(crate) led_since: Option<Epoch>,
+    pub(crate) linked: Option<Arc<LinkedPartition>>,
 }
 
 impl Partition {
@@ -71,12 +73,36 @@ impl Partition {
             inherited: Arc::default(),
             inherited_state: None,
             led_since: None,
+            linked: None,
         }
     }
 
     /// The producer state at the end of the inherited records, with which a leader needs no bucket.
     pub fn inherited_state(&self) -> Option<&[u8]> {
         self.inherited_state.as_deref()
+    }
+
+    pub fn linked(&self) -> Option<&LinkedPartition> {
+        self.linked.as_deref()
+    }
+
+    pub(crate) fn linked_mut(&mut self) -> &mut LinkedPartition {
+        Arc::make_mut(self.linked.get_or_insert_default())
+    }
+
+    /// Whether a link writes the open segment.
+    pub fn is_mirror(&self) -> bool {
+        self.linked().is_some_and(|it| it.is_mirror)
+    }
+
+    /// Where the records of clients begin, in a partition that was a mirror.
+    pub fn cut(&self) -> Option<Offset> {
+        Some(self.linked()?.cut.as_ref()?.offset)
+    }
+
+    /// Whether the offsets of a leader or follower in this epoch say nothing about the chain any more.
+    pub fn is_reopened_since(&self, epoch: Epoch) -> bool {
+        self.linked().is_some_and(|it| it.reopened > Some(epoch))
     }
 
     /// The segment that accepts appends.

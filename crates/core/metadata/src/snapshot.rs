@@ -32,6 +32,7 @@ use crate::{
     compaction::Compaction,
     encoding::{DecodeError, Versions, whole},
     features::{Feature, FeatureLevel, Features},
+    link::{LinkedPartition, LinkedTopic, Links},
     map::Map,
     metadata::Metadata,
     node::{Leader, Node, ReplicaId},
@@ -66,6 +67,9 @@ type Additions = (BTreeSet<Revoked>, Vec<(TopicPartition, Vec<u8>)>);
 
 /// Follows [`Additions`], unless it is empty.
 type GroupConfigs = Vec<(String, BTreeMap<String, String>)>;
+
+/// Follows [`GroupConfigs`], unless it is empty.
+type LinksImage = (Links, Vec<(TopicId, LinkedTopic)>, Vec<(TopicPartition, LinkedPartition)>);
 
 /// Why a snapshot was refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -174,7 +178,10 @@ impl Metadata {
             self.partitions().filter_map(|(id, it)| Some((id, it.inherited_state()?.to_vec())));
         let more: Additions = (self.security.revoked().clone(), states.collect());
         let groups: Vec<_> = self.group_configs.iter().collect();
-        if !groups.is_empty() {
+        let links = self.links_image();
+        if links != LinksImage::default() {
+            bytes = extended(bytes, &(bucket, leaderships, journal, more, groups, links));
+        } else if !groups.is_empty() {
             bytes = extended(bytes, &(bucket, leaderships, journal, more, groups));
         } else if more != Additions::default() {
             bytes = extended(bytes, &(bucket, leaderships, journal, more));
@@ -187,6 +194,23 @@ impl Metadata {
         }
         bytes.extend(batch::crc32c(&bytes).to_le_bytes());
         bytes
+    }
+
+    fn links_image(&self) -> LinksImage {
+        let topics = self.topics().filter_map(|it| Some((it.id, it.linked()?.clone())));
+        let partitions = self.partitions().filter_map(|(id, it)| Some((id, it.linked()?.clone())));
+        (self.links().clone(), topics.collect(), partitions.collect())
+    }
+
+    fn set_links(&mut self, (links, topics, partitions): LinksImage) -> Option<()> {
+        self.links = Arc::new(links);
+        for (id, linked) in topics {
+            Arc::make_mut(self.topics.get_mut(&id)?).linked = Some(Arc::new(linked));
+        }
+        for (id, linked) in partitions {
+            *self.partition_mut(id)?.linked_mut() = linked;
+        }
+        Some(())
     }
 
     fn bucket_image(&self) -> BucketImage {
@@ -223,7 +247,8 @@ impl Metadata {
         let (leaderships, rest): (Leaderships, _) = optional(rest)?;
         let (journal, rest): (Entries, _) = optional(rest)?;
         let ((revoked, states), rest): (Additions, _) = optional(rest)?;
-        let groups: GroupConfigs = whole(optional(rest)?)?;
+        let (groups, rest): (GroupConfigs, _) = optional(rest)?;
+        let links = whole(optional(rest)?)?;
         let (security, quotas, bucket) =
             (Arc::new(security.with_revoked(revoked)), Arc::new(quotas), bucket.map(Arc::new));
         let mut state =
@@ -256,6 +281,7 @@ impl Metadata {
                 .ok_or(SnapshotError::Broken("a leadership has no partition"))?;
             chain.led_since = Some(since);
         }
+        state.set_links(links).ok_or(SnapshotError::Broken("a mirror does not exist"))?;
         state.verify().map_err(SnapshotError::Broken)?;
         Ok(state)
     }
@@ -391,6 +417,7 @@ fn topic_of(
         replicas_target: image.replicas_target,
         first_epoch: image.first_epoch,
         configs: Arc::new(image.configs),
+        linked: None,
         partitions,
     })
 }

@@ -4,7 +4,11 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use walrus_types::{Epoch, PartitionIndex, TopicId};
 
-use crate::{map::Map, partition::Partition};
+use crate::{
+    link::{LinkedTopic, Stage},
+    map::Map,
+    partition::Partition,
+};
 
 /// Invariant: partitions are numbered from 0 without gaps, and there is at least one.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -15,9 +19,10 @@ pub struct Topic {
     pub replicas_target: u8,
     /// The leader epoch of each partition's first segment. It is greater than all epochs of earlier
     /// topics of the same name, because clients remember the greatest epoch of a partition by the
-    /// topic's name.
+    /// topic's name. A topic that began as a mirror has 0: the epochs of its source are its own.
     pub first_epoch: Epoch,
     pub(crate) configs: Arc<BTreeMap<String, String>>,
+    pub(crate) linked: Option<Arc<LinkedTopic>>,
     pub(crate) partitions: Map<PartitionIndex, Arc<Partition>>,
 }
 
@@ -34,6 +39,20 @@ impl Topic {
     /// The configs that are set for this topic. Defaults are not included.
     pub fn configs(&self) -> &BTreeMap<String, String> {
         &self.configs
+    }
+
+    pub fn linked(&self) -> Option<&LinkedTopic> {
+        self.linked.as_deref()
+    }
+
+    /// The link that writes the topic, or is about to.
+    pub fn mirrored_by(&self) -> Option<&str> {
+        self.linked().filter(|it| it.stage == Stage::Mirror).map(|it| it.link.as_str())
+    }
+
+    /// Whether a link writes one of its partitions now.
+    pub fn has_mirror(&self) -> bool {
+        self.partitions.iter().any(|(_, chain)| chain.is_mirror())
     }
 
     /// The least leader epoch that no partition has used.

@@ -38,6 +38,8 @@ pub enum AppendFailure {
     Deleted,
     #[error("this cluster is read-only: it serves the records of another one from its bucket")]
     ReadOnly,
+    #[error("the topic is a mirror: only its link writes to it, until walrusctl link promote")]
+    Mirror,
     /// `acks=all` needs more live replicas.
     #[error("not enough replicas: {live} alive, min.insync.replicas={min_insync}")]
     NotEnoughReplicas { live: usize, min_insync: usize },
@@ -83,7 +85,7 @@ impl AppendFailure {
             | Self::NoLease
             // A stored batch was deleted with the topic.
             | Self::Deleted
-            | Self::ReadOnly
+            | Self::ReadOnly | Self::Mirror
             | Self::NotEnoughReplicas { .. }
             | Self::DiskFull
             | Self::TooLarge { .. }
@@ -124,7 +126,11 @@ impl AppendFailure {
             | Self::NotFirst
             | Self::Storage(_)
             | Self::Unknown => true,
-            Self::Deleted | Self::ReadOnly | Self::Sequence(_) | Self::TooLarge { .. } => false,
+            Self::Deleted
+            | Self::ReadOnly
+            | Self::Mirror
+            | Self::Sequence(_)
+            | Self::TooLarge { .. } => false,
         }
     }
 }
@@ -138,7 +144,9 @@ impl From<AppendRefusal> for AppendFailure {
             }
             AppendRefusal::TooFarAhead
             | AppendRefusal::TooManyParked
+            | AppendRefusal::NotReady
             | AppendRefusal::TooManyTransactions => Self::Busy,
+            AppendRefusal::Mirror => Self::Mirror,
             AppendRefusal::Unverified => Self::Unverified,
             AppendRefusal::NotFirst => Self::NotFirst,
             AppendRefusal::Sequence(error) => Self::Sequence(error),

@@ -19,6 +19,7 @@
 //! requests, and reports events in the order in which they happened. `leader/results.rs` has the
 //! results.
 
+mod mirror;
 mod newcomers;
 mod permits;
 mod results;
@@ -33,6 +34,7 @@ use crate::{
     tally::Tally,
 };
 
+pub use mirror::WrittenBy;
 use newcomers::Newcomers;
 pub use permits::Permit;
 use permits::Permits;
@@ -94,6 +96,7 @@ pub struct PartitionLeader {
     limits: Limits,
     bucket: TokenBucket,
     phase: Phase,
+    written_by: WrittenBy,
     /// Number of parked requests.
     parked: usize,
 }
@@ -129,6 +132,7 @@ impl PartitionLeader {
             limits,
             bucket: TokenBucket::full(limits.roll.interval_ms, limits.roll.burst, now),
             phase: Phase::Open,
+            written_by: WrittenBy::Clients,
             parked: 0,
         };
         leader.check();
@@ -201,9 +205,9 @@ impl PartitionLeader {
         acks: Acks,
         now: UptimeMs,
     ) -> Result<Accepted, AppendRefusal> {
-        let (live, min_insync) = (self.cursors.live_replicas(), self.limits.min_insync);
-        if acks == Acks::All && live < min_insync {
-            return Err(AppendRefusal::NotEnoughReplicas { live, min_insync });
+        self.check_writer(batch)?;
+        if acks == Acks::All {
+            self.check_replicas()?;
         }
         if let Verdict::Duplicate(original) = self.producers.check(batch)? {
             return Ok(Accepted::Duplicate {
@@ -223,13 +227,25 @@ impl PartitionLeader {
             self.check_permit(batch.producer())?;
         }
         let batch = BatchHeader { base_offset: self.cursors.log_end(), ..*batch };
-        let (base, end) = (batch.base_offset, batch.end());
-        self.cursors.appended(end);
-        self.producers.appended(&batch);
-        self.tally.append(end, &batch);
+        self.push(&batch, now);
+        Ok(Accepted::Fresh { base: batch.base_offset, end: batch.end() })
+    }
+
+    fn check_replicas(&self) -> Result<(), AppendRefusal> {
+        let (live, min_insync) = (self.cursors.live_replicas(), self.limits.min_insync);
+        if live < min_insync {
+            Err(AppendRefusal::NotEnoughReplicas { live, min_insync })
+        } else {
+            Ok(())
+        }
+    }
+
+    fn push(&mut self, batch: &BatchHeader, now: UptimeMs) {
+        self.cursors.appended(batch.end());
+        self.producers.appended(batch);
+        self.tally.append(batch.end(), batch);
         self.first_append.get_or_insert(now);
         self.check();
-        Ok(Accepted::Fresh { base, end })
     }
 
     /// Removes the batch that was just appended at `base`, because the store refused it (it is full

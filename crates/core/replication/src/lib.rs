@@ -33,7 +33,7 @@ pub use failure::{AppendFailure, Stored};
 pub use gaps::Gaps;
 pub use leader::{
     Accepted, Acks, Advance, AppendRefusal, Limits, OffsetOutOfRange, PARKED_MAX, PartitionLeader,
-    Permit, Phase, RollRefusal, Rolled, SegmentFacts, UNCOMMITTED_BATCHES_MAX,
+    Permit, Phase, RollRefusal, Rolled, SegmentFacts, UNCOMMITTED_BATCHES_MAX, WrittenBy,
 };
 pub use pipeline::{Pipeline, Sent};
 pub use producers::{

@@ -247,6 +247,16 @@ impl ProducerTable {
         self.producers.clear();
     }
 
+    /// Forgets a producer that has written nothing from `offset` on.
+    pub(crate) fn forget_before(&mut self, producer: ProducerId, offset: Offset) {
+        if self.producers.get(&producer).is_some_and(|window| window.end() <= offset) {
+            self.producers.remove(&producer);
+        }
+        if self.transactions.markers.get(&producer).is_some_and(|last| last.offset < offset) {
+            self.transactions.markers.remove(&producer);
+        }
+    }
+
     /// Only what a partition needs that goes on from these records after a restore or a fork: the
     /// transactions that are still open.
     #[must_use]

@@ -23,6 +23,9 @@ pub struct Definition {
     pub users: BTreeMap<String, UserDefinition>,
     pub acls: BTreeSet<Rule>,
     pub quotas: Vec<Quota>,
+    /// The settings of each link. Its mirrors are not among the topics.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub links: BTreeMap<String, BTreeMap<String, String>>,
     /// What is configured and has no place in the file, one sentence each.
     #[serde(default, rename = "left-out", skip_serializing_if = "Vec::is_empty")]
     pub left_out: Vec<String>,

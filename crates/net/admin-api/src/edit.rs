@@ -84,6 +84,14 @@ pub enum Edit {
     DeleteUser {
         user: String,
     },
+    /// Creates a link, or replaces its settings.
+    Link {
+        link: String,
+        settings: BTreeMap<String, String>,
+    },
+    DeleteLink {
+        link: String,
+    },
 }
 
 /// The first offset that stays.
@@ -158,7 +166,11 @@ impl Edit {
                     host.unwrap_or_default()
                 )]
             }
-            Self::DeleteRecords { .. } | Self::User { .. } | Self::DeleteUser { .. } => Vec::new(),
+            Self::DeleteRecords { .. }
+            | Self::User { .. }
+            | Self::DeleteUser { .. }
+            | Self::Link { .. }
+            | Self::DeleteLink { .. } => Vec::new(),
         };
         all.iter().map(|rest| format!("walrusctl {}", rest.trim_end())).collect()
     }
@@ -177,7 +189,9 @@ impl Edit {
             | Self::DeleteTopic { topic: name, .. }
             | Self::DeleteRecords { topic: name, .. }
             | Self::User { user: name, .. }
-            | Self::DeleteUser { user: name } => name.clone(),
+            | Self::DeleteUser { user: name }
+            | Self::Link { link: name, .. }
+            | Self::DeleteLink { link: name } => name.clone(),
             Self::AddAcl { rule } | Self::RemoveAcl { rule } => rule.principal.clone(),
             Self::Quotas { entity: QuotaEntity { user, client_id, ip }, .. } => {
                 user.as_ref().or(client_id.as_ref()).or(ip.as_ref()).cloned().unwrap_or_default()

@@ -16,6 +16,7 @@
 mod causes;
 mod findings;
 pub mod limits;
+pub mod links;
 mod racks;
 pub mod reported;
 pub mod troubles;

@@ -27,6 +27,7 @@ pub mod group;
 pub mod health;
 pub mod history;
 pub mod impact;
+pub mod link;
 pub mod node;
 pub mod operation;
 pub mod partition;

@@ -343,6 +343,9 @@ pub struct NodeStats {
     /// Each data folder. Empty if the node is too old to report them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub disks: Vec<crate::disk::NodeDisk>,
+    /// The linked partitions that it leads, by topic: the 100 that need the most attention.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub links: Vec<crate::link::LinkSum>,
 }
 
 /// Whom a node refused since it started, and how long its certificate is valid.

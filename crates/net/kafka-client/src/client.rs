@@ -87,7 +87,7 @@ impl Client {
     /// A client with connections of its own, because a request that waits for records delays the
     /// later ones on its connection.
     #[must_use]
-    pub(crate) fn apart(&self) -> Self {
+    pub fn apart(&self) -> Self {
         Self { connections: Arc::default(), ..self.clone() }
     }
 

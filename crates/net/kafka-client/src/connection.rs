@@ -175,7 +175,11 @@ impl Connection {
         self.begin_in(version, request, within).await
     }
 
-    async fn begin_in<R: Ask>(
+    pub(crate) fn supports<R: Ask>(&self, version: i16) -> bool {
+        self.supported.get().is_some_and(|it| it.has::<R>(version))
+    }
+
+    pub(crate) async fn begin_in<R: Ask>(
         self: &Arc<Self>,
         version: i16,
         request: &R,

@@ -10,7 +10,8 @@ use walrus_security::{Operation, PatternType, Permission, ResourceType};
 use walrus_wire::kafka_protocol::{
     messages::{
         DescribeAclsRequest, DescribeClientQuotasRequest, DescribeConfigsRequest,
-        DescribeUserScramCredentialsRequest, describe_configs_request::DescribeConfigsResource,
+        DescribeLogDirsRequest, DescribeUserScramCredentialsRequest,
+        describe_configs_request::DescribeConfigsResource,
     },
     protocol::StrBytes,
 };
@@ -118,6 +119,27 @@ impl Client {
             })
         });
         Ok(rules.collect())
+    }
+
+    /// The bytes of the largest replica of each partition, and the most log folders that a node has.
+    pub async fn sizes(&self) -> Result<(BTreeMap<(String, i32), u64>, usize), Error> {
+        let (mut sizes, mut folders) = (BTreeMap::new(), 0);
+        for node in self.nodes().await?.into_keys() {
+            let request = DescribeLogDirsRequest::default().with_topics(None);
+            let response = self.ask_node(node, &request, self.limits().answer).await?;
+            let about = || format!("the log folders of node {node}");
+            Error::check(response.error_code, None, about)?;
+            response.results.first().ok_or_else(|| Error::missing(about()))?;
+            folders = folders.max(response.results.len());
+            for topic in response.results.iter().flat_map(|folder| &folder.topics) {
+                for one in &topic.partitions {
+                    let size: &mut u64 =
+                        sizes.entry((topic.name.to_string(), one.partition_index)).or_default();
+                    *size = one.partition_size.try_into().unwrap_or(0).max(*size);
+                }
+            }
+        }
+        Ok((sizes, folders))
     }
 
     /// All quotas.

@@ -32,6 +32,8 @@ pub struct Topic {
     pub name: String,
     /// Whether the cluster stores its own data in it.
     pub is_internal: bool,
+    /// Nil before Kafka 2.8.
+    pub id: uuid::Uuid,
     /// In the order of their indexes.
     pub partitions: Vec<Partition>,
 }
@@ -40,6 +42,8 @@ pub struct Topic {
 pub struct Partition {
     pub index: i32,
     pub leader: Option<i32>,
+    /// -1 if the cluster has none.
+    pub leader_epoch: i32,
     pub replicas: Vec<i32>,
     /// The in-sync replicas.
     pub in_sync: Vec<i32>,
@@ -73,7 +77,14 @@ pub struct ConfigChange {
     pub value: Option<String>,
 }
 
-fn text(text: &str) -> StrBytes {
+impl Config {
+    /// Name, value, and whether it is set for the topic; `None` for a secret.
+    pub fn parts(&self) -> Option<(&str, &str, bool)> {
+        Some((&self.name, self.value.as_deref()?, self.is_set))
+    }
+}
+
+pub(crate) fn text(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())
 }
 
@@ -87,10 +98,15 @@ impl Client {
     /// # Errors
     /// [`Error`].
     pub async fn topics(&self) -> Result<Vec<Topic>, Error> {
+        Ok(self.cluster().await?.1)
+    }
+
+    /// The id of the cluster, and all its topics by name.
+    pub async fn cluster(&self) -> Result<(String, Vec<Topic>), Error> {
         let response = self.metadata(None, false).await?;
         let mut topics: Vec<Topic> = response.topics.iter().filter_map(read).collect();
         topics.sort_by(|a, b| a.name.cmp(&b.name));
-        Ok(topics)
+        Ok((response.cluster_id.unwrap_or_default().to_string(), topics))
     }
 
     /// # Errors
@@ -262,13 +278,14 @@ fn read(topic: &MetadataResponseTopic) -> Option<Topic> {
     let mut partitions: Vec<Partition> = topic.partitions.iter().map(partition).collect();
     partitions.sort_by_key(|partition| partition.index);
     let name = topic.name.as_ref()?.to_string();
-    Some(Topic { name, is_internal: topic.is_internal, partitions })
+    Some(Topic { name, id: topic.topic_id, is_internal: topic.is_internal, partitions })
 }
 
 fn partition(partition: &MetadataResponsePartition) -> Partition {
     let nodes = |nodes: &[BrokerId]| nodes.iter().map(|node| node.0).collect();
     Partition {
         index: partition.partition_index,
+        leader_epoch: partition.leader_epoch,
         leader: Some(partition.leader_id.0).filter(|leader| *leader >= 0),
         replicas: nodes(&partition.replica_nodes),
         in_sync: nodes(&partition.isr_nodes),

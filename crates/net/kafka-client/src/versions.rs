@@ -8,10 +8,12 @@ use walrus_wire::kafka_protocol::{
         AlterClientQuotasRequest, AlterPartitionReassignmentsRequest, ApiVersionsRequest,
         ApiVersionsResponse, CreatePartitionsRequest, CreateTopicsRequest, DeleteGroupsRequest,
         DeleteRecordsRequest, DeleteTopicsRequest, DescribeAclsRequest,
-        DescribeClientQuotasRequest, DescribeConfigsRequest, DescribeUserScramCredentialsRequest,
+        DescribeClientQuotasRequest, DescribeConfigsRequest, DescribeGroupsRequest,
+        DescribeLogDirsRequest, DescribeProducersRequest, DescribeUserScramCredentialsRequest,
         ElectLeadersRequest, FetchRequest, FindCoordinatorRequest, IncrementalAlterConfigsRequest,
-        InitProducerIdRequest, ListOffsetsRequest, MetadataRequest, OffsetCommitRequest,
-        OffsetFetchRequest, ProduceRequest, SaslAuthenticateRequest, SaslHandshakeRequest,
+        InitProducerIdRequest, ListGroupsRequest, ListOffsetsRequest, MetadataRequest,
+        OffsetCommitRequest, OffsetFetchRequest, ProduceRequest, SaslAuthenticateRequest,
+        SaslHandshakeRequest, WriteTxnMarkersRequest,
     },
     protocol::Request,
 };
@@ -65,6 +67,11 @@ asks! {
     DescribeAclsRequest "DescribeAcls" 1 3
     DescribeClientQuotasRequest "DescribeClientQuotas" 0 1
     DescribeUserScramCredentialsRequest "DescribeUserScramCredentials" 0 0
+    DescribeGroupsRequest "DescribeGroups" 0 5
+    ListGroupsRequest "ListGroups" 0 5
+    DescribeLogDirsRequest "DescribeLogDirs" 1 4
+    DescribeProducersRequest "DescribeProducers" 0 0
+    WriteTxnMarkersRequest "WriteTxnMarkers" 1 1
     SaslHandshakeRequest "SaslHandshake" 1 1
     SaslAuthenticateRequest "SaslAuthenticate" 0 1
 }
@@ -78,6 +85,10 @@ impl Supported {
     pub(crate) fn of(response: &ApiVersionsResponse) -> Self {
         let keys = response.api_keys.iter();
         Self(keys.map(|api| (api.api_key, api.min_version, api.max_version)).collect())
+    }
+
+    pub(crate) fn has<R: Ask>(&self, version: i16) -> bool {
+        self.0.iter().any(|(key, min, max)| *key == R::KEY && (*min..=*max).contains(&version))
     }
 
     /// The newest version of a request that both sides support.

@@ -305,7 +305,11 @@ impl Broker {
         let config = self.view(topic).config;
         // When a coordinator moves, all its groups have to find it again.
         let internal = topic.name.starts_with("__");
-        let default = if internal { LeaderPolicy::Keep } else { LeaderPolicy::LeastLoaded };
+        // The next leader of a linked partition has to compare it with the source first.
+        let is_copied =
+            topic.mirrored_by().is_some() || topic.linked().is_some_and(|it| it.is_reversed);
+        let default =
+            if internal || is_copied { LeaderPolicy::Keep } else { LeaderPolicy::LeastLoaded };
         TopicTerms {
             min_insync: usize::try_from(config.min_insync_replicas).unwrap_or(1),
             policy: config.rollover_leader.unwrap_or(default),

@@ -131,7 +131,7 @@ impl From<&AppendFailure> for Refusal {
                 }
             },
             AppendFailure::TooLarge { .. } => ResponseError::MessageTooLarge,
-            AppendFailure::ReadOnly => ResponseError::PolicyViolation,
+            AppendFailure::ReadOnly | AppendFailure::Mirror => ResponseError::PolicyViolation,
             // Retriable: the producer repeats the batch until there is room.
             AppendFailure::DiskFull | AppendFailure::Busy => ResponseError::KafkaStorageError,
             // All client libraries treat only this code as "possibly stored".
@@ -387,6 +387,7 @@ impl From<AddRefusal> for Refusal {
     fn from(refusal: AddRefusal) -> Self {
         let code = match &refusal {
             AddRefusal::UnknownTopic(_) => ResponseError::UnknownTopicOrPartition,
+            AddRefusal::Linked(_) => ResponseError::PolicyViolation,
             AddRefusal::OtherCount { .. } => ResponseError::InvalidPartitions,
             AddRefusal::Count(count) => return Self::from(count),
             AddRefusal::Placement { why, .. } => placement_code(why),
@@ -557,6 +558,7 @@ mod tests {
             AppendFailure::Sequence(malformed),
             AppendFailure::DiskFull,
             AppendFailure::ReadOnly,
+            AppendFailure::Mirror,
             AppendFailure::TooLarge { bytes: 2, bytes_max: 1 },
             AppendFailure::Busy,
             AppendFailure::Storage("the disk failed".into()),

@@ -39,6 +39,7 @@ use crate::{
     codes::Refusal,
     deleted_topics::DeletedTopics,
     groups::Groups,
+    linked::ServesLinks,
     log_limit::LogLimit,
     login::{LoginError, Provider, Users},
     missing_listeners::MissingListeners,
@@ -124,6 +125,7 @@ pub struct Frontend {
     /// Indexed by [`ListenerId`].
     listeners: Vec<ClientListener>,
     operators: OnceLock<Weak<dyn ServesOperators>>,
+    links: OnceLock<Weak<dyn ServesLinks>>,
 }
 
 impl Frontend {
@@ -165,6 +167,7 @@ impl Frontend {
             provider,
             listeners: broker.config.client_listeners(),
             operators: OnceLock::new(),
+            links: OnceLock::new(),
             broker,
         });
         let clients: Weak<Self> = Arc::downgrade(&frontend);
@@ -284,6 +287,27 @@ impl Frontend {
     /// Registers the implementation of operators' requests. Only the first call has an effect.
     pub fn serve_operators(&self, by: Weak<dyn ServesOperators>) {
         drop(self.operators.set(by));
+    }
+
+    /// Registers what runs the links. Only the first call has an effect.
+    pub fn serve_links(&self, by: Weak<dyn ServesLinks>) {
+        drop(self.links.set(by));
+    }
+
+    /// `None` while the node starts or stops.
+    pub(crate) fn links(&self) -> Option<Arc<dyn ServesLinks>> {
+        self.links.get()?.upgrade()
+    }
+
+    /// Refuses a member while its group works at the source of a link.
+    pub(crate) async fn admit(&self, group: &str) -> Result<(), Refusal> {
+        let stopping = || {
+            Refusal::new(ResponseError::CoordinatorNotAvailable, "the node is starting or stopping")
+        };
+        if self.broker.metadata().links().by_name.is_empty() {
+            return Ok(());
+        }
+        self.links().ok_or_else(stopping)?.admit(group).await
     }
 
     /// The registered implementation of operators' requests.

@@ -17,6 +17,7 @@ mod coordinator;
 mod deleted_topics;
 mod frontend;
 pub mod groups;
+pub mod linked;
 pub mod log_limit;
 pub mod login;
 mod missing_listeners;

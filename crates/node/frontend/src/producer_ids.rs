@@ -20,6 +20,14 @@ struct IdBlock {
 }
 
 impl ProducerIds {
+    /// Drops the block if the cluster has moved its ids away from those of other clusters since.
+    pub async fn drop_below(&self, shared_ids: i64) {
+        let mut left = self.left.lock().await;
+        if left.next < shared_ids {
+            left.count = 0;
+        }
+    }
+
     /// Returns a unique id. If the block is used up, `refill` requests a new one, and concurrent
     /// callers wait for it.
     ///

@@ -64,6 +64,12 @@ pub(crate) enum Question {
     Groups,
     /// A sample of the keys of a topic, from the partitions that it leads.
     Keys(TopicId),
+    /// Its part of each link.
+    Links,
+    /// The ends of the linked partitions that it leads.
+    LinkEnds,
+    /// Whether it has this version of the metadata, and no files of a topic.
+    IsRemoved(TopicId, u64),
 }
 
 /// The time limit where a person waits, and the others' part of the answer is of use.

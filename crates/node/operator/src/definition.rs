@@ -24,7 +24,9 @@ use crate::{
 pub fn of(metadata: &Metadata) -> Definition {
     let settings =
         metadata.cluster_configs().iter().filter(|(key, _)| dynamic::reach(key).is_some());
-    let topics = metadata.topics().filter(|topic| !INTERNAL_TOPICS.contains(&&*topic.name));
+    let topics = metadata
+        .topics()
+        .filter(|topic| !INTERNAL_TOPICS.contains(&&*topic.name) && topic.mirrored_by().is_none());
     let users = metadata.security().users().iter().map(|(name, user)| {
         let role = user.role.map(|role| role.to_string());
         (name.clone(), UserDefinition { role, has_password: !user.credentials.is_empty() })
@@ -50,6 +52,12 @@ pub fn of(metadata: &Metadata) -> Definition {
             .map(|(id, set)| (id.clone(), set.clone()))
             .collect(),
         users: users.collect(),
+        links: metadata
+            .links()
+            .by_name
+            .iter()
+            .map(|(name, it)| (name.clone(), it.settings.clone()))
+            .collect(),
         acls: metadata.security().rules().iter().map(access::shown_rule).collect(),
         quotas,
         left_out: left_out(metadata),

@@ -11,7 +11,7 @@ use crate::{
     ask::Question,
     definition,
     edits::keys,
-    lag,
+    lag, links,
     node_stats::{self, others},
     obstacles, topics, usage,
     windows::Window,
@@ -35,6 +35,11 @@ pub async fn answer(operator: &Arc<Operator>, question: &[u8]) -> Bytes {
         Question::Settings => json(&definition::settings_here(operator).await),
         Question::Groups => json(&lag::measured_now(operator).await),
         Question::Keys(topic) => json(&keys::here(operator, topic).await),
+        Question::Links => json(&links::status::here(operator)),
+        Question::LinkEnds => json(&links::groups::ends_here(operator)),
+        Question::IsRemoved(id, version) => {
+            json(&links::topics::is_removed(operator, id, version).await)
+        }
         Question::Obstacles => json(&obstacles::here(operator)),
         Question::Topics(ids, depth) => json(&topics::here(operator, ids, depth).await),
     }

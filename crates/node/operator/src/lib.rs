@@ -15,6 +15,7 @@
 //!  impact ──────── what stops without some nodes
 //!  transactions ── lists and aborts them, and finds those that hang
 //!  bucket ──────── checks of a bucket, restores, forks
+//!  links ───────── copies topics and offsets of other clusters
 //!  metrics ─────── the page for Prometheus
 //! ```
 //!
@@ -35,6 +36,7 @@ pub mod impact;
 pub mod inquiries;
 pub mod lag;
 mod limits;
+pub mod links;
 pub mod metrics;
 pub mod metrics_source;
 pub mod node_stats;
@@ -42,6 +44,7 @@ pub mod obstacles;
 pub mod operations;
 mod operator;
 mod reach;
+mod refusals;
 mod state;
 pub mod topics;
 pub mod transactions;

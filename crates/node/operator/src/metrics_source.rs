@@ -55,6 +55,7 @@ fn read(operator: &Operator) -> NodeFacts {
         disk_free_bytes: space(&operator.broker).map(|space| space.free_bytes),
         disk_reserve_bytes: Some(operator.broker.config.storage.disk_reserve_bytes),
         disks: operator.broker.disks.view(),
+        links: crate::links::status::sums(operator),
         disk_full: Some(stats.disk_full),
         retention_paused: Some(operator.broker.time.pause().is_some()),
         certificate_days: operator.certificate_days(),

@@ -74,6 +74,7 @@ pub fn of_self(operator: &Operator) -> NodeStats {
         status: Some(Box::new(status::of(operator, &operator.state()))),
         latencies: Some(latencies),
         disks: operator.broker.disks.view(),
+        links: crate::links::status::sums(operator),
     }
 }
 

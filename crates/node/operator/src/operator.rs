@@ -43,6 +43,7 @@ pub struct Operator {
     pub(crate) admin_port: u16,
     /// `None` without TLS.
     pub certificates: Option<Certificates>,
+    pub(crate) links: crate::links::state::LinkWork,
     pub(crate) reach: Arc<crate::reach::Reach>,
 }
 
@@ -68,6 +69,7 @@ impl Operator {
             tasks,
             admin_port,
             certificates,
+            links: crate::links::state::LinkWork::default(),
             reach: Arc::default(),
         })
     }

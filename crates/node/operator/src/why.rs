@@ -52,11 +52,45 @@ pub async fn explain(operator: &Arc<Operator>, object: &Object) -> Result<Why, A
         }
         ObjectKind::Node => node(operator, &look, name).await,
     };
+    let found = match found {
+        Some(why) => Some(with_links(operator, object, why).await?),
+        None => None,
+    };
     let listed = if *kind == ObjectKind::Partition { "topic" } else { kind.name() };
     found.ok_or_else(|| {
         ApiError::new(Code::NotFound, format!("there is no {} {name:?}", kind.name()))
             .hint(format!("walrusctl {listed} list"))
     })
+}
+
+/// Adds what links do with a topic or a group. Their findings come before a note.
+async fn with_links(
+    operator: &Operator,
+    Object { kind, name }: &Object,
+    mut why: Why,
+) -> Result<Why, ApiError> {
+    if *kind == ObjectKind::Node || operator.broker.metadata().links().by_name.is_empty() {
+        return Ok(why);
+    }
+    let (is_group, topic) = (*kind == ObjectKind::Group, name.split('/').next());
+    for link in crate::links::status::list(operator).await?.items {
+        for group in
+            link.groups.iter().filter(|it| is_group && it.group == *name && it.works_at == "source")
+        {
+            why.evidence.insert(0, format!("{} has members at the source of link {}: none can join here until they have left", group.group, link.link));
+        }
+        for one in link.topics.iter().filter(|it| !is_group && topic == Some(&it.sum.topic)) {
+            let lag = one.sum.lag.map_or_else(|| "unknown".to_owned(), |lag| lag.to_string());
+            why.evidence
+                .insert(0, format!("link {}: {}, lag {lag}", link.link, one.sum.state.word()));
+            let found = one.partitions.iter().filter_map(|it| {
+                walrus_admin_api::health::links::of_partition(&link.link, &one.sum.topic, it)
+            });
+            why.cause = found
+                .fold(why.cause, |cause, it| if it.severity > cause.severity { it } else { cause });
+        }
+    }
+    Ok(why)
 }
 
 fn unavailable(why: String) -> ApiError {

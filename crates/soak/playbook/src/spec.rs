@@ -1,6 +1,6 @@
 //! A parsed and checked playbook, with all defaults.
 
-use std::{collections::BTreeMap, fmt, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 use serde::{Deserialize, Serialize};
 use walrus_types::NodeId;
@@ -61,6 +61,9 @@ pub struct Local {
     /// Whether all ports have TLS, and clients log in.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub secured: bool,
+    /// A topic that is a mirror of one more node, with forwarded writes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mirror: Option<String>,
     /// Quotas by client id, each with Kafka's name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub quotas: BTreeMap<String, BTreeMap<String, f64>>,
@@ -80,6 +83,7 @@ impl Local {
             walrusd: None,
             bucket: None,
             secured: false,
+            mirror: None,
             quotas: BTreeMap::new(),
         }
     }
@@ -577,24 +581,3 @@ pub struct Expect {
 
 /// The default of [`Expect::progress`].
 pub const PROGRESS_MAX: Duration = Duration::from_secs(60);
-
-impl fmt::Display for Who {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Leader(topic, partition) => write!(f, "the leader of {topic}/{partition}"),
-            Self::Follower(topic, partition) => write!(f, "a follower of {topic}/{partition}"),
-            Self::Controller => f.write_str("the controller"),
-            Self::Coordinator(group) => write!(f, "the coordinator of group {group}"),
-            Self::Random(1) => f.write_str("a random node"),
-            Self::Random(nodes) => write!(f, "{nodes} random nodes"),
-            Self::Nodes(nodes) => {
-                for (at, node) in nodes.iter().enumerate() {
-                    write!(f, "{}{node}", if at == 0 { "" } else { ", " })?;
-                }
-                Ok(())
-            }
-            Self::Rack(rack) => write!(f, "all nodes of rack {rack}"),
-            Self::All => f.write_str("all nodes"),
-        }
-    }
-}

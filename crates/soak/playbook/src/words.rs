@@ -1,10 +1,10 @@
 //! Describes faults and durations, for `explain`, the live view and the run log.
 
-use std::time::Duration;
+use std::{fmt, time::Duration};
 
 pub use walrus_types::time::short_span as span;
 
-use crate::spec::{Direction, Fault, RestoreCase};
+use crate::spec::{Direction, Fault, RestoreCase, Who};
 
 impl Fault {
     /// Its name in a playbook: `rolling-restart`.
@@ -120,6 +120,27 @@ pub fn bytes(bytes: u64) -> String {
     match UNITS.into_iter().find(|(_, shift)| exact(*shift)) {
         Some((unit, shift)) => format!("{} {unit}", bytes >> shift),
         None => format!("{bytes} bytes"),
+    }
+}
+
+impl fmt::Display for Who {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Leader(topic, partition) => write!(f, "the leader of {topic}/{partition}"),
+            Self::Follower(topic, partition) => write!(f, "a follower of {topic}/{partition}"),
+            Self::Controller => f.write_str("the controller"),
+            Self::Coordinator(group) => write!(f, "the coordinator of group {group}"),
+            Self::Random(1) => f.write_str("a random node"),
+            Self::Random(nodes) => write!(f, "{nodes} random nodes"),
+            Self::Nodes(nodes) => {
+                for (at, node) in nodes.iter().enumerate() {
+                    write!(f, "{}{node}", if at == 0 { "" } else { ", " })?;
+                }
+                Ok(())
+            }
+            Self::Rack(rack) => write!(f, "all nodes of rack {rack}"),
+            Self::All => f.write_str("all nodes"),
+        }
     }
 }
 

@@ -33,6 +33,7 @@ pub mod load;
 pub mod local;
 pub mod log;
 pub mod login;
+mod mirror;
 pub mod needs;
 pub mod net;
 pub mod node_process;

@@ -53,11 +53,17 @@ pub fn resolve(playbook: &mut Playbook) -> Result<(), Error> {
     Ok(())
 }
 
-/// Removes the features and settings whose client library is not installed, and lists them.
+/// Removes the features and settings that cannot run, and lists them.
 pub fn fit(rounds: &mut Rounds) -> Vec<String> {
     let mut left_out = Vec::new();
+    let is_upgraded =
+        rounds.first.iter().any(|it| matches!(it.action.fault, Fault::Upgrade { .. }));
     for all in [&mut rounds.features, &mut rounds.settings] {
         all.retain(|one| {
+            if is_upgraded && one.adds.get("cluster").is_some_and(|it| !it["mirror"].is_null()) {
+                left_out.push(format!("skipped: {}: a link needs a finished upgrade", one.name));
+                return false;
+            }
             let missing = one.libraries.iter().find_map(|library| find(library.program()).err());
             left_out.extend(missing.iter().map(|why| format!("skipped: {}: {why}", one.name)));
             missing.is_none()

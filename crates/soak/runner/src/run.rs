@@ -180,7 +180,7 @@ async fn prepare(options: Options, stop: watch::Sender<bool>) -> Result<Ready, E
     for trouble in cluster.ignore_findings().await? {
         notes.push(format!("before the run: {trouble}"));
     }
-    setup::topics(&cluster, &undos, &playbook.topics).await?;
+    setup::topics(&cluster, &undos, &playbook).await?;
 
     let log = Arc::new(Log::create(&report.join("run.jsonl"))?);
     let begun = Begun {

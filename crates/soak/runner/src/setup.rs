@@ -210,8 +210,17 @@ pub async fn versions(cluster: &Cluster) -> BTreeMap<NodeId, String> {
 ///
 /// # Errors
 /// A topic exists, or cannot be created.
-pub async fn topics(cluster: &Cluster, undos: &Undos, topics: &[Topic]) -> Result<(), Error> {
-    for topic in topics {
+pub async fn topics(cluster: &Cluster, undos: &Undos, playbook: &Playbook) -> Result<(), Error> {
+    let mirror =
+        if let Target::Local(local) = &playbook.cluster { local.mirror.as_ref() } else { None };
+    if let Some(name) = mirror.filter(|name| playbook.topics.iter().all(|it| it.name != **name)) {
+        return Err(Error::new(
+            Kind::Usage,
+            format_args!("cannot mirror {name}"),
+            "the playbook has no such topic",
+        ));
+    }
+    for topic in &playbook.topics {
         let Topic { name, partitions, replication_factor, config } = topic;
         let what = format!("cannot create topic {name}");
         let new = NewTopic {
@@ -220,6 +229,10 @@ pub async fn topics(cluster: &Cluster, undos: &Undos, topics: &[Topic]) -> Resul
             replication_factor: replication_factor.and_then(|copies| i16::try_from(copies).ok()),
             configs: config.clone(),
         };
+        if mirror == Some(name) {
+            crate::mirror::create(cluster, new).await?;
+            continue;
+        }
         match cluster.kafka.create_topic(&new, false).await {
             // Saved only after the creation: a topic that existed before must never be deleted.
             Ok(()) if cluster.place.is_none() => {

@@ -75,6 +75,7 @@ impl Simulated {
             busiest: Some(self.busiest(at)),
             security: Some(self.security(at)),
             latencies: None,
+            links: Vec::new(),
             disks: Vec::new(),
             status: None,
         };

@@ -228,7 +228,7 @@ pub(in crate::cmd) async fn delete(
     }
     let kafka = kafka::connect(client, bootstrap).await?;
     let forgotten = kafka.group_offsets(group).await?.into_iter();
-    let forgotten = forgotten.map(|GroupOffset { topic, partition, offset }| Forgotten {
+    let forgotten = forgotten.map(|GroupOffset { topic, partition, offset, .. }| Forgotten {
         topic,
         partition,
         offset,

@@ -10,7 +10,7 @@
 //! | `nodes.rs`, `partitions.rs`, `raft.rs`, `gc.rs` | `/v1/nodes`, `/v1/partitions`, segments, `/v1/raft`, `/v1/gc` |
 //! | `topics.rs`, `groups.rs`, `clients.rs` | `/v1/topics`, `/v1/groups`, `/v1/clients` |
 //! | `transactions.rs` | `/v1/transactions`, and the abort of hanging ones |
-//! | `disks.rs` | `/v1/disks` |
+//! | `disks.rs`, `links.rs` | `/v1/disks`, `/v1/links` |
 //! | `bucket.rs` | `/v1/bucket` and its tasks |
 //! | `operations.rs` | `/v1/plans`, `/v1/operations` |
 //! | `edits.rs` | `/v1/definition`, `/v1/settings`, `/v1/edits`, `/v1/impact` |
@@ -32,6 +32,7 @@ mod events;
 mod gc;
 mod groups;
 mod history;
+mod links;
 mod nodes;
 mod openapi;
 mod operations;
@@ -103,6 +104,9 @@ routes! {
     GET "/v1/clients" Viewer clients::list,
     GET "/v1/disks" Viewer disks::list,
     POST "/v1/disks" Admin disks::change,
+    GET "/v1/links" Viewer links::list,
+    // Even a plan connects to the address that it names.
+    POST "/v1/links" Admin links::change,
     GET "/v1/gc" Viewer gc::status,
     // With a wrong clock it deletes records.
     POST "/v1/gc/resume" Admin gc::resume,

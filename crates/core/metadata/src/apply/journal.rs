@@ -82,10 +82,7 @@ impl Metadata {
                 values.extend(Value::between(Subject::TopicConfig, &name, &was, is.configs()));
             }
             if let (Some(was), Some(is)) = (was, is) {
-                let factor = |of: &Topic| {
-                    [(REPLICATION_FACTOR.into(), of.replicas_target.to_string())].into()
-                };
-                values.extend(Value::between(Subject::Topic, &name, &factor(was), &factor(is)));
+                values.extend(Value::between(Subject::Topic, &name, &of_topic(was), &of_topic(is)));
             }
             let count = |topic: &Arc<Topic>| topic.partitions().len();
             let (old, new) = (was.map(count), is.map(count));
@@ -95,6 +92,9 @@ impl Metadata {
             values.extend(by_name(Subject::Quota, &quotas(&old.quotas), &quotas(&self.quotas)));
         }
         values.extend(self.of_groups(old));
+        if !Arc::ptr_eq(&old.links, &self.links) {
+            values.extend(by_name(Subject::Link, &links(old), &links(self)));
+        }
         // Every node sets it at its first start.
         values.retain(|value| value.key != SETTINGS_CONFIG || value.old.is_some());
         changes.extend(values.into_iter().map(Change::Value));
@@ -119,11 +119,35 @@ impl Metadata {
                 let to: Vec<String> = assigned.to.iter().map(NodeId::to_string).collect();
                 (format!("reassignment of partition {index}"), to.join(","))
             });
-            assigned.into_iter().chain([start]).collect()
+            let linked = chain.linked().cloned().unwrap_or_default();
+            let stop =
+                linked.stop.map(|why| (format!("stop of partition {index}"), why.to_string()));
+            let rewound = linked
+                .rewound
+                .map(|to| (format!("rewind of partition {index}"), to.offset.to_string()));
+            assigned.into_iter().chain([start]).chain(stop).chain(rewound).collect()
         };
         let (was, is) = (values(old.partition(id)?), values(self.partition(id)?));
         Some(Value::between(Subject::Topic, &self.topic(id.topic)?.name, &was, &is))
     }
+}
+
+fn of_topic(topic: &Topic) -> Values {
+    let linked =
+        topic.linked().map(|it| (format!("state in link {}", it.link), it.word().to_owned()));
+    linked
+        .into_iter()
+        .chain([(REPLICATION_FACTOR.into(), topic.replicas_target.to_string())])
+        .collect()
+}
+
+fn links(metadata: &Metadata) -> BTreeMap<String, Values> {
+    metadata
+        .links
+        .by_name
+        .iter()
+        .map(|(name, link)| (name.clone(), link.settings.clone()))
+        .collect()
 }
 
 fn by_name(

@@ -5,6 +5,8 @@ mod bucket;
 mod compaction;
 mod configs;
 mod journal;
+mod links;
+mod mirrors;
 mod nodes;
 mod operations;
 mod partitions;
@@ -113,6 +115,7 @@ impl Metadata {
             }
             Command::Compact(compact) => Reply::Compacted(self.compact(compact)),
             Command::Bucket(change) => Reply::BucketChanged(self.change_bucket(change)),
+            Command::Link(name, change) => Reply::LinkChanged(self.change_link(name, change)),
             Command::SetQuotas(sets) => {
                 let quotas = Arc::make_mut(&mut self.quotas);
                 Reply::QuotasSet(sets.iter().map(|set| quotas.apply(set)).collect())
@@ -145,6 +148,7 @@ fn length_limit(command: &Command) -> Option<usize> {
         | Command::BeginOperation(_)
         | Command::Compact(_)
         | Command::Bucket(_)
+        | Command::Link(..)
         | Command::Signed(..)
         | Command::Note(_)
         | Command::SetGroupConfigs(..)

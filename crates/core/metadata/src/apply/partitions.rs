@@ -55,11 +55,13 @@ impl Metadata {
         if let Some(before) = before {
             partition.note_leadership(&before);
         }
+        partition.after_linked_roll(roll);
+        let epoch = partition.open.key.epoch;
         if leads != was || stores != stored {
             self.closed(was, &stored);
             self.opened(leads, &stores);
         }
-        Ok(Rolled { epoch: key.epoch, stays })
+        Ok(Rolled { epoch, stays })
     }
 
     /// Raises the log start offset. A repeated or late command of the same epoch changes nothing.

@@ -11,6 +11,7 @@ use super::configs::change;
 use crate::{
     command::{AddPartitions, NewTopic, Placement},
     limits::{REPLICAS_MAX, TOMBSTONES_MAX},
+    link::Stage,
     map::Map,
     metadata::Metadata,
     partition::Partition,
@@ -49,6 +50,7 @@ impl Metadata {
             replicas_target: new.replicas_target,
             first_epoch,
             configs: Arc::new(configs),
+            linked: None,
             partitions: Map::default(),
         };
         self.place_all(&mut topic, &new.partitions, new.at)
@@ -63,6 +65,15 @@ impl Metadata {
     }
 
     pub(super) fn add_partitions(&mut self, add: &AddPartitions) -> Result<(), AddRefusal> {
+        match self.topic(add.topic).and_then(|topic| topic.linked()) {
+            Some(linked) if linked.stage == Stage::Mirror || linked.is_reversed => {
+                Err(AddRefusal::Linked(linked.link.clone()))
+            }
+            _ => self.grow_topic(add),
+        }
+    }
+
+    pub(super) fn grow_topic(&mut self, add: &AddPartitions) -> Result<(), AddRefusal> {
         let topic = self.topics.get(&add.topic).ok_or(UnknownTopic { topic: add.topic })?;
         let found = topic.partitions.len();
         if found as u64 != u64::from(add.expected) {
@@ -88,6 +99,13 @@ impl Metadata {
         for (_, partition) in &topic.partitions {
             self.closed(partition.open.leader, &partition.open.replicas);
         }
+        if let Some(linked) = topic.linked() {
+            let deleted = &mut self.link_mut(&linked.link).deleted;
+            if deleted.len() >= TOMBSTONES_MAX {
+                deleted.pop_first();
+            }
+            deleted.insert(topic.name.to_string());
+        }
         self.bury(Arc::clone(&topic.name), topic.epoch_after());
         Ok(())
     }
@@ -111,7 +129,8 @@ impl Metadata {
     ) -> Result<(), (u32, PlacementRefusal)> {
         // In a read-only cluster the source's first segment has that key, and comes later.
         let is_followed = self.is_read_only() && !topic.partitions.is_empty();
-        let epoch = if is_followed { topic.epoch_after() } else { topic.first_epoch };
+        let was_mirror = topic.first_epoch < Epoch::FIRST;
+        let epoch = if is_followed || was_mirror { topic.epoch_after() } else { topic.first_epoch };
         let key = SegmentKey::original(Offset::ZERO, epoch);
         let mut replicas = None;
         for placement in placements {
@@ -143,7 +162,7 @@ impl Metadata {
 }
 
 /// Kafka's rule for topic names.
-fn is_name(name: &str) -> bool {
+pub(super) fn is_name(name: &str) -> bool {
     let legal = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-');
     (1..=TOPIC_NAME_BYTES_MAX).contains(&name.len())
         && name.bytes().all(legal)

@@ -108,6 +108,12 @@ impl Cut<'_> {
             reason: Reason::Unsafe,
         };
         (chain.log_start, chain.led_since, chain.assignment) = (start, Some(epoch), None);
+        if let Some(linked) = chain.linked.as_mut().map(Arc::make_mut) {
+            linked.switch_at = None;
+            if let Some(cut) = &mut linked.cut {
+                cut.offset = cut.offset.min(end);
+            }
+        }
         let losses = chain.losses.iter().filter(|(_, loss)| (start..=end).contains(&loss.from));
         chain.losses = losses.map(|(key, loss)| (*key, *loss)).collect();
         let earlier = chain.inherited.iter().map(|one| Inherited {

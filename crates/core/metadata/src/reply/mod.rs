@@ -5,6 +5,7 @@
 //! their order: add new ones at the end.
 
 mod bucket;
+mod links;
 mod nodes;
 mod operations;
 mod segments;
@@ -17,6 +18,7 @@ use walrus_types::{Epoch, Offset, OperationId, ProducerId};
 
 pub use self::{
     bucket::BucketRefusal,
+    links::LinkRefusal,
     nodes::{FenceRefusal, NodeStateRefusal, RegisterRefusal},
     operations::OperationRefusal,
     segments::{
@@ -73,6 +75,8 @@ pub enum Reply {
     BucketChanged(Result<(), BucketRefusal>),
     /// To `Command::Note`.
     Noted,
+    /// To `Link`.
+    LinkChanged(Result<(), LinkRefusal>),
 }
 
 /// The node is registered with its new broker epoch.

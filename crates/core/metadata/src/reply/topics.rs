@@ -96,6 +96,9 @@ pub enum AddRefusal {
         /// What is wrong with the placement.
         why: PlacementRefusal,
     },
+    /// The topic must have the same partitions as at the source of its link.
+    #[error("the topic has the partitions of the source of link {0}")]
+    Linked(String),
 }
 
 /// Which limit configs exceed. Whether a value makes sense is checked before the command is proposed.

@@ -76,6 +76,11 @@ pub enum AppendRefusal {
     /// [`OPEN_TRANSACTIONS_MAX`] is reached. Retriable.
     #[error("the partition has {OPEN_TRANSACTIONS_MAX} open transactions")]
     TooManyTransactions,
+    #[error("only its link writes to a mirror")]
+    Mirror,
+    /// A roll or a failover is about to end. Retriable.
+    #[error("the partition is not ready")]
+    NotReady,
     /// The producer epoch or the sequence number is wrong.
     #[error(transparent)]
     Sequence(#[from] SequenceError),

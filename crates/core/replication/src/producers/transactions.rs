@@ -113,6 +113,12 @@ impl Transactions {
         if let Some(marker) = header.marker {
             return self.end(header, marker);
         }
+        // A mirror has batches that Kafka's compaction has emptied. No marker may follow them.
+        if (header.is_control() || header.record_count == 0)
+            && !planted::is("empty-batch-opens-transaction")
+        {
+            return;
+        }
         let (first, epoch) = (header.base_offset, header.producer_epoch);
         self.open.entry(header.producer_id).or_insert_with(|| {
             self.unstable.insert(first);

@@ -26,7 +26,7 @@ pub mod writer;
 use std::sync::Arc;
 
 use self::common::Backup;
-pub use self::sweeper::purge;
+pub use self::sweeper::{is_purged, purge};
 use crate::Broker;
 
 /// Runs until the broker stops. Does nothing while the cluster has no bucket.

@@ -57,6 +57,15 @@ pub async fn purge(
     sweep(broker, &bucket).await
 }
 
+/// Whether the bucket keeps nothing of the topic with this id.
+///
+/// # Errors
+/// The bucket has failed.
+pub async fn is_purged(broker: &Broker, topic: TopicId) -> Result<bool, BucketFailure> {
+    let Some(known) = broker.metadata().bucket().cloned() else { return Ok(false) };
+    Ok(contents::purged(&broker.bucket.store()?, &known.folders).await?.contains(&topic))
+}
+
 async fn check_claim(
     bucket: &Bucket,
     folder: ClusterId,

@@ -147,7 +147,7 @@ async fn compact(
     if is_run_elsewhere(broker, &metadata, chain) || chain.remote().any(|(_, it)| it.is_folded()) {
         return Ok(None);
     }
-    let limit = limit(broker, &topic, chain);
+    let limit = limit(broker, &topic, chain).min(broker.unsent_from(&topic, id));
     let Some(plan) = Plan::due(chain, policy(&topic.config), last_stable.min(limit), now) else {
         let is_held = Plan::due(chain, policy(&topic.config), limit, now).is_some();
         return if is_held { Err(run::RunError::OpenTransaction(last_stable)) } else { Ok(None) };

@@ -74,7 +74,9 @@ fn carry(broker: &Arc<Broker>, old: &Metadata, new: &Metadata, difference: Diffe
             let old = old.partition(id);
             let gone = old.map(|old| gone_since(broker, new, id, old, chain)).unwrap_or_default();
             let led = broker.partitions().loaded(id);
-            if let Some(partition) = &led {
+            if let Some(partition) = &led
+                && !chain.is_reopened_since(partition.marks().epoch)
+            {
                 partition.move_log_start(chain.log_start());
             }
             match led.filter(|partition| chain.open().key.epoch > partition.marks().epoch) {

@@ -11,7 +11,9 @@ use walrus_controller::retention::{
     self, Why,
     clock::{Change, Pause},
 };
-use walrus_metadata::{Command, Partition as Chain, Prune, Reply, Sealed, SegmentKey};
+use walrus_metadata::{
+    Command, Metadata, Partition as Chain, Prune, Reply, Sealed, SegmentKey, Topic, link,
+};
 use walrus_replication::RollReason;
 use walrus_types::{
     TimestampMs, TopicPartition, limits,
@@ -56,7 +58,7 @@ async fn look(broker: &Arc<Broker>) {
     // A read-only cluster takes its log start offsets from its source.
     let is_held =
         metadata.is_read_only() || hold_until.is_some_and(|until| broker.clock.now() < until);
-    for topic in metadata.topics().filter(|_| !is_held) {
+    for topic in metadata.topics().filter(|it| !is_held && !follows_source(&metadata, it)) {
         let view = TopicView {
             topic: Arc::clone(topic),
             config: Arc::new(defaults.with(topic.configs())),
@@ -101,6 +103,14 @@ async fn look(broker: &Arc<Broker>) {
     if let Ok(freed_bytes) = looked.await {
         broker.gc.note(look, freed_bytes, broker.clock.uptime());
     }
+}
+
+/// Whether the topic is a mirror that takes its log start offsets from its source.
+fn follows_source(metadata: &Metadata, topic: &Topic) -> bool {
+    topic
+        .mirrored_by()
+        .and_then(|name| metadata.link(name))
+        .is_some_and(|link| !link.settings.contains_key(link::KEEP))
 }
 
 /// Checks the wall clock, and reports when time-based retention pauses or resumes.
@@ -188,6 +198,12 @@ async fn judge(
         && partition.begin_roll(RollReason::Retention, broker.clock.uptime())
     {
         info!(topic = %name, partition = %id.partition, %why, "rolling the open segment so that retention can delete it");
+    }
+    if decision.log_start > broker.unsent_from(topic, id) {
+        look.waits(
+            going.into_iter().map(|it| DueSegment { waits_for: "its link".to_owned(), ..it }),
+        );
+        return None;
     }
     let prune =
         Prune { partition: id, expected: chain.open().key.epoch, log_start: decision.log_start };

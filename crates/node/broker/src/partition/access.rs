@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::{StreamExt as _, future::BoxFuture, stream};
-use walrus_types::{PartitionIndex, TopicPartition};
+use walrus_types::{Offset, PartitionIndex, TopicPartition};
 
 use super::{Attempt, Partition, load, roll, unavailable::Unavailable};
 use crate::broker::{Broker, TopicView};
@@ -12,6 +12,17 @@ use crate::broker::{Broker, TopicView};
 const LOADS_MAX: usize = 64;
 
 impl Broker {
+    /// The first offset that retention and compaction leave alone, because a link has to send it back.
+    pub(crate) fn unsent_from(&self, topic: &TopicView, id: TopicPartition) -> Offset {
+        let is_reversed = topic.topic.linked().is_some_and(|it| it.is_reversed);
+        match topic.topic.partition(id.partition).and_then(|chain| chain.cut()) {
+            Some(cut) if is_reversed => {
+                self.partitions().loaded(id).map_or(cut, |it| it.sent_back().max(cut))
+            }
+            _ => Offset(i64::MAX),
+        }
+    }
+
     /// A partition that this broker leads. The first request loads it.
     pub async fn partition(
         self: &Arc<Self>,

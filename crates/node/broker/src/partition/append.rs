@@ -90,7 +90,9 @@ pub(super) struct Core {
     /// When a producer without idempotence last sent a batch.
     unsequenced_at: Option<UptimeMs>,
     /// See [`Partition::take_written`].
-    written: u64,
+    pub(super) written: u64,
+    /// See [`Partition::set_sent_back`].
+    pub(super) sent_back: Offset,
     /// Set once; every later append fails with it.
     pub(super) closed: Option<AppendFailure>,
 }
@@ -173,6 +175,7 @@ impl Partition {
             wanted: None,
             unsequenced_at: None,
             written: 0,
+            sent_back: Offset::ZERO,
             closed: None,
         };
         let partition = Arc::new(Self {
@@ -239,12 +242,7 @@ impl Partition {
             reply.refuse(before, now);
             return Receipt::new(receiver);
         }
-        let why_not = match &core.closed {
-            _ if self.is_read_only => Some(AppendFailure::ReadOnly),
-            Some(closed) => Some(closed.clone()),
-            None => (!self.may_append(core, now)).then_some(AppendFailure::NoLease),
-        };
-        if let Some(why) = why_not {
+        if let Err(why) = self.check_open(core, now) {
             self.refuse(&batch.header, why, reply);
             return Receipt::new(receiver);
         }
@@ -258,6 +256,15 @@ impl Partition {
             self.roll_if_due(core, now);
         }
         Receipt::new(receiver)
+    }
+
+    pub(super) fn check_open(&self, core: &Core, now: UptimeMs) -> Result<(), AppendFailure> {
+        match &core.closed {
+            _ if self.is_read_only => Err(AppendFailure::ReadOnly),
+            Some(closed) => Err(closed.clone()),
+            None if self.may_append(core, now) => Ok(()),
+            None => Err(AppendFailure::NoLease),
+        }
     }
 
     /// The error of a batch that follows a refused one of its producer.
@@ -340,7 +347,7 @@ impl Partition {
     }
 
     /// Writes offsets and epoch into the batch and queues it for the WAL.
-    fn store(
+    pub(super) fn store(
         self: &Arc<Self>,
         core: &mut Core,
         batch: Prepared,

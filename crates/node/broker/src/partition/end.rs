@@ -12,7 +12,7 @@ use tracing::{error, warn};
 use walrus_metadata::Placement;
 use walrus_replication::{
     Accepted, Advance, AppendFailure, OpenSegment, ProducerTable, ReplicaSegment, RollReason,
-    Rolled, UptimeMs,
+    Rolled, UptimeMs, WrittenBy,
 };
 use walrus_storage::segment::{AppendError, Segment};
 use walrus_types::{Epoch, Offset, batch, batch::BatchHeader};
@@ -40,6 +40,7 @@ pub struct SealOutcome {
 pub struct Successor {
     /// Its record in the metadata.
     pub record: OpenSegment,
+    pub written_by: WrittenBy,
     pub segment: Arc<Segment>,
     /// Batches past the end of the previous segment, to be written to this one first.
     pub carried: Vec<Bytes>,
@@ -170,9 +171,10 @@ impl Partition {
 
     /// Continues with the next segment.
     fn go_on(self: &Arc<Self>, core: &mut Core, end: Offset, next: Successor, now: UptimeMs) {
-        let Successor { record, segment, carried } = next;
+        let Successor { record, written_by, segment, carried } = next;
         let rolled = core.leader.sealed(end, Some(&record), now);
         let Rolled::Leads { carry } = rolled else { unreachable!("a successor was given") };
+        core.leader.set_written_by(written_by);
         core.open = segment;
         core.followers = Followers::open(self.me(), &record, carry.end, &self.context);
         core.lease = followers::lease(self.me(), &record);

@@ -18,7 +18,7 @@ use walrus_storage::{
 };
 use walrus_types::{TimestampMs, TopicPartition};
 
-use super::{Attempt, Partition, read::segment_id, registry::Unavailable, roll};
+use super::{Attempt, Partition, mirror, read::segment_id, registry::Unavailable, roll};
 use crate::{
     broker::{Broker, INTERNAL_TOPICS, TopicView},
     nodes,
@@ -75,6 +75,12 @@ pub async fn load(
     } else {
         restarted(broker, id, &chain).await?
     };
+    // The roll after a restart may have changed the writer.
+    let metadata = broker.raft.state();
+    let written_by = mirror::written_by(
+        &metadata,
+        if same_epoch { &chain } else { metadata.partition(id).ok_or(Unavailable::Unknown)? },
+    );
     let me = broker.replica_id();
     let record = nodes::open_segment(&open);
     let mut leader = PartitionLeader::open(
@@ -85,6 +91,7 @@ pub async fn load(
         broker.leader_limits(&topic.config),
         broker.clock.uptime(),
     );
+    leader.set_written_by(written_by);
     for member in &record.replicas {
         let serves = metadata.node(member.node).is_some_and(|node| node.state.serves());
         leader.set_live(*member, serves);

@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use walrus_replication::{Acks, AppendFailure};
+use walrus_replication::{Acks, AppendFailure, WrittenBy};
 use walrus_types::{
     Epoch, ProducerId,
     marker::{self, Marker, Producer},
@@ -67,6 +67,8 @@ impl Partition {
         if leader_epoch < self.loaded_in {
             return Err(AppendFailure::NotLeader);
         }
-        Ok(!core.leader.is_late_marker(producer, serial))
+        // A partition becomes a mirror only when it has no open transaction.
+        Ok(core.leader.written_by() != WrittenBy::Link
+            && !core.leader.is_late_marker(producer, serial))
     }
 }

@@ -19,6 +19,7 @@ pub mod leader_context;
 pub mod load;
 mod logged_rolls;
 mod markers;
+mod mirror;
 mod outcome;
 pub mod read;
 mod refused;

@@ -72,8 +72,12 @@ pub fn locate(
     from: Offset,
     whose: &HeldFor,
 ) -> Result<Option<ReadSource>, FetchFailure> {
+    if chain.is_reopened_since(marks.epoch) {
+        return Err(Unavailable::NotLeader.into());
+    }
     let log_start = chain.log_start().max(marks.log_start);
-    if from < log_start || from > marks.log_end {
+    // A consumer that comes from the source may be ahead of the mirror.
+    if from < log_start || (from > marks.log_end && !chain.is_mirror()) {
         return Err(FetchFailure::OutOfRange { given: from, log_start, end: marks.log_end });
     }
     if from >= marks.high_watermark {

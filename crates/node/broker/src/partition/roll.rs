@@ -27,6 +27,7 @@ use super::{
     Marks, Partition, SealOutcome, Successor,
     followers::split_batches,
     logged_rolls::LoggedRolls,
+    mirror,
     roll_queue::{self, Decided, Order},
 };
 use crate::{broker::Broker, nodes};
@@ -208,7 +209,8 @@ pub async fn settle(broker: &Arc<Broker>, partition: &Arc<Partition>, expected: 
         Some((key, sealed)) if key.epoch == epoch => sealed.end,
         Some(_) | None => high_watermark,
     };
-    let mine = open.leader == broker.leader() && open.key.base == end;
+    let mine =
+        open.leader == broker.leader() && open.key.base == end && !chain.is_reopened_since(epoch);
     let next = if mine {
         let carried = match carried(partition, end).await {
             Ok(carried) => carried,
@@ -219,7 +221,8 @@ pub async fn settle(broker: &Arc<Broker>, partition: &Arc<Partition>, expected: 
             }
         };
         let segment = broker.store.segment(open.key.of(id));
-        Some(Successor { record: nodes::open_segment(open), segment, carried })
+        let written_by = mirror::written_by(&metadata, chain);
+        Some(Successor { record: nodes::open_segment(open), written_by, segment, carried })
     } else {
         broker.partitions().remove(partition);
         None
@@ -233,7 +236,7 @@ pub async fn settle(broker: &Arc<Broker>, partition: &Arc<Partition>, expected: 
             debug!(partition = %id, %end, leader = %open.leader.node, "another broker leads the partition now");
         }
         // No append waits for these files. An empty segment has none.
-        if end > sealed.id().base {
+        if end > sealed.id().base && !chain.is_reopened_since(epoch) {
             spawn_blocking(move || seal_files(&sealed, producers.encode(), end));
         }
     }

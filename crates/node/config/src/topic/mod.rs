@@ -4,6 +4,7 @@
 //! DescribeConfigs and the docs. A config works, or is stored and shown without an effect, or is
 //! rejected because it would break a guarantee. `values.rs` parses values as Kafka does.
 
+pub mod copied;
 mod table;
 mod tiering;
 mod values;

@@ -2,7 +2,8 @@
 
 use walrus_admin_api::{definition::TopicDefinition, edit::Values};
 use walrus_config::dynamic::Settings;
-use walrus_metadata::{Command, Metadata, Reply, Topic};
+use walrus_metadata::{Command, Metadata, Placement, Reply, Topic};
+use walrus_types::TopicId;
 use walrus_wire::kafka_protocol::{
     messages::{
         TopicName,
@@ -15,6 +16,7 @@ use walrus_wire::kafka_protocol::{
 pub use super::configs::Resource;
 use super::{
     configs::{self, change, node_configs},
+    topics::place::{PartitionsToPlace, place},
     topics::{
         add_partitions, check_together, creation,
         plan::{PARTITIONS_PER_REQUEST_MAX, Planner},
@@ -35,6 +37,7 @@ pub fn accepted(reply: Reply) -> Result<(), Refusal> {
         Reply::QuotasSet(all) => Ok(all.into_iter().collect::<Result<(), _>>()?),
         Reply::Assigned(all) => Ok(all.into_iter().collect::<Result<(), _>>()?),
         Reply::SecurityChanged(all) => Ok(all.iter().try_for_each(|one| one.as_ref().map(drop))?),
+        Reply::LinkChanged(result) => result.map_err(|why| Refusal::invalid(why.to_string())),
         // Only a topic that is gone already is refused.
         Reply::TopicsDeleted(_) => Ok(()),
         other => Err(Refusal::unexpected(&other)),
@@ -128,6 +131,29 @@ impl Frontend {
             .iter()
             .map(|(name, value)| (name.as_str(), i8::from(value.is_none()), value.as_deref()));
         configs::command(self, known, resource, |set, rules| change::alter(set, rules, given))
+    }
+
+    /// Places `more` partitions for a topic that has `has`. Returns them with its replication factor.
+    ///
+    /// # Errors
+    /// There are too few nodes.
+    pub fn place_partitions(
+        &self,
+        topic: TopicId,
+        has: usize,
+        more: u16,
+    ) -> Result<(Vec<Placement>, u8), Refusal> {
+        let settings = self.broker.settings();
+        let (target, min_insync) = match self.broker.topic_by_id(topic) {
+            Some(known) => (known.topic.replicas_target, known.config.min_insync_replicas),
+            None => (
+                u8::try_from(settings.config.topics.replication_factor).unwrap_or(1),
+                settings.topics.min_insync_replicas,
+            ),
+        };
+        let wanted =
+            PartitionsToPlace { topic, has, more: more.into(), target, min_insync, assigned: &[] };
+        Ok((place(&self.broker.nodes(), wanted)?, target))
     }
 
     /// Proposes a command.

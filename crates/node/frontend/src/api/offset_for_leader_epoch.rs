@@ -86,6 +86,8 @@ fn end_of(chain: &Chain, first_epoch: Epoch, log_end: Offset, asked: Epoch) -> O
     // An earlier epoch is one of a deleted topic with the same name.
     let lost_from =
         if asked < first_epoch { Some(chain.log_start()) } else { chain.lost_from(asked) };
+    // A consumer that comes from the source may be ahead of a mirror.
+    let log_end = if chain.is_mirror() { Offset(i64::MAX) } else { log_end };
     // The metadata may have a newer segment than the leader's own state.
     Some(lost_from.unwrap_or(log_end.max(open.base)))
 }

@@ -1,5 +1,5 @@
-//! Aborts the transactions that were open where a restore, a fork or a recovery has cut a
-//! partition. No coordinator knows them, so they would hold back `read_committed` consumers for ever.
+//! Aborts the transactions that were open where a restore, a fork, a recovery or a failover has cut
+//! a partition. No coordinator knows them, so they would hold back `read_committed` consumers for ever.
 
 use std::{
     sync::Arc,
@@ -24,10 +24,22 @@ const PAUSE_MAX: Duration = Duration::from_secs(10);
 /// Runs until the node stops.
 pub async fn run(operator: Arc<Operator>) {
     let work = async {
-        // A recovery comes before the start of a node; all other cuts need a bucket.
-        if operator.broker.metadata().partitions().all(|(_, chain)| chain.inherited().is_empty()) {
+        // A recovery comes before the start of a node; all other cuts need a bucket or a link.
+        if operator
+            .broker
+            .metadata()
+            .partitions()
+            .all(|(_, chain)| chain.inherited().is_empty() && chain.cut().is_none())
+        {
             drop(
-                operator.broker.raft.watch().wait_for(|metadata| metadata.bucket().is_some()).await,
+                operator
+                    .broker
+                    .raft
+                    .watch()
+                    .wait_for(|metadata| {
+                        metadata.bucket().is_some() || !metadata.links().by_name.is_empty()
+                    })
+                    .await,
             );
         }
         // In a read-only cluster the markers come with later segments.
@@ -50,13 +62,16 @@ fn open(operator: &Operator) -> Vec<(TopicPartition, Producer, i32)> {
     let (metadata, mut found) = (operator.broker.metadata(), Vec::new());
     for partition in operator.broker.partitions().all() {
         let id = partition.id();
-        let Some(cut) = metadata.partition(id).and_then(|it| it.inherited().last()) else {
+        let Some(cut) = metadata
+            .partition(id)
+            .filter(|it| !it.is_mirror())
+            .and_then(|it| it.inherited().last().map(|one| one.end).max(it.cut()))
+        else {
             continue;
         };
         partition.with_leader(|leader| {
             let transactions = leader.producers().transactions();
-            for (producer, open) in transactions.open().iter().filter(|(_, it)| it.first < cut.end)
-            {
+            for (producer, open) in transactions.open().iter().filter(|(_, it)| it.first < cut) {
                 let last = transactions.last_markers().get(producer);
                 let producer = Producer { id: *producer, epoch: open.epoch };
                 found.push((id, producer, last.map_or(0, |last| last.coordinator_epoch)));

@@ -15,16 +15,16 @@ use walrus_config::{
     dynamic::{self, Overrides, Settings},
     topic,
 };
-use walrus_frontend::{
-    Refusal,
-    api::manage::{self, NewTopic, Resource},
-};
-use walrus_metadata::{Command, Metadata, Topic, security::Change};
+use walrus_frontend::api::manage::{self, NewTopic, Resource};
+use walrus_metadata::{Command, LinkChange, Metadata, Topic, security::Change};
 use walrus_types::limits::CHANGES_PER_COMMAND_MAX;
-use walrus_wire::kafka_protocol::error::ResponseError;
 
 use super::{order, replicas};
-use crate::{Operator, definition, users};
+use crate::{
+    Operator, definition, links,
+    refusals::{differences, refusal, refused},
+    users,
+};
 
 /// Edits that share a command. With the longest values it stays below two megabytes.
 const MERGED_MAX: usize = 100;
@@ -52,33 +52,6 @@ pub(super) struct Draft {
 
 /// Old and new values, one line each; none if an edit changes nothing.
 type Lines = Result<Vec<String>, ApiError>;
-
-pub(super) fn refusal(why: impl Into<String>) -> ApiError {
-    ApiError::new(Code::Refused, why)
-}
-
-pub(super) fn refused(why: Refusal) -> ApiError {
-    let code = match why.code {
-        ResponseError::UnknownTopicOrPartition => Code::NotFound,
-        ResponseError::RequestTimedOut | ResponseError::UnknownServerError => Code::Unknown,
-        _ => Code::Refused,
-    };
-    ApiError::new(code, why.message)
-}
-
-/// The values that differ, as `OF: KEY: OLD -> NEW`.
-fn differences(
-    of: &str,
-    old: &BTreeMap<String, String>,
-    new: &BTreeMap<String, String>,
-) -> Vec<String> {
-    let keys = old.keys().chain(new.keys().filter(|key| !old.contains_key(*key)));
-    let lines = keys.filter(|key| old.get(*key) != new.get(*key)).map(|key| {
-        let [old, new] = [old, new].map(|set| set.get(key).map_or("not set", String::as_str));
-        format!("{of}: {key}: {old} -> {new}")
-    });
-    lines.collect()
-}
 
 impl Draft {
     pub(super) fn of(operator: &Operator, before: Arc<Metadata>, edits: Vec<Edit>) -> Self {
@@ -164,6 +137,15 @@ impl Draft {
                     })
                     .collect())
             }
+            Edit::Link { link, settings } => self.link(
+                link,
+                LinkChange::Set {
+                    settings: links::requests::checked(settings)?,
+                    random: rand::random(),
+                },
+            ),
+            Edit::DeleteLink { link } if self.after.link(link).is_none() => Ok(Vec::new()),
+            Edit::DeleteLink { link } => self.link(link, LinkChange::Delete),
             Edit::AddAcl { rule } => self.acl(rule, true),
             Edit::RemoveAcl { rule } => self.acl(rule, false),
             Edit::Quotas { entity, values } => self.quotas(entity, values),
@@ -259,6 +241,14 @@ impl Draft {
                 self.if_changed("cluster", command, |it| Some(it.cluster_configs().clone()))
             }
         }
+    }
+
+    fn link(&mut self, name: &str, change: LinkChange) -> Lines {
+        self.if_changed(
+            &format!("link {name}"),
+            Command::Link(name.to_owned(), Box::new(change)),
+            |it| Some(it.link(name)?.settings.clone()),
+        )
     }
 
     fn quotas(&mut self, entity: &QuotaEntity, values: &Values) -> Lines {

@@ -26,10 +26,14 @@ use walrus_config::{
 };
 
 use self::{
-    draft::{Action, Draft, refused},
+    draft::{Action, Draft},
     survey::Survey,
 };
-use crate::{Operator, operations::refusal::broken_off};
+use crate::{
+    Operator,
+    operations::refusal::broken_off,
+    refusals::{refusal, refused},
+};
 
 /// Topics of one plan whose keys are sampled.
 const SAMPLED_MAX: usize = 8;
@@ -41,9 +45,7 @@ async fn draft(operator: &Arc<Operator>, edits: Vec<Edit>) -> Result<Draft, ApiE
         .iter()
         .map(|edit| if let Edit::Settings { values, .. } = edit { values.len().max(1) } else { 0 });
     if settings.sum::<usize>() > SETTINGS_MAX {
-        return Err(draft::refusal(format!(
-            "a request can change {SETTINGS_MAX} settings at most"
-        )));
+        return Err(refusal(format!("a request can change {SETTINGS_MAX} settings at most")));
     }
     let (metadata, operator) = (operator.current_metadata().await?, Arc::clone(operator));
     spawn_blocking(move || Draft::of(&operator, metadata, edits))
@@ -103,7 +105,7 @@ fn not_counted(old: &Config, new: &Config) -> Vec<String> {
 /// The first refusal, or the failure of a step: then the steps before it stay done.
 pub async fn carry_out(operator: &Arc<Operator>, edits: Vec<Edit>) -> Result<Edited, ApiError> {
     if edits.iter().any(|edit| matches!(edit, Edit::DeleteRecords { .. })) {
-        return Err(draft::refusal("records are deleted on the client port")
+        return Err(refusal("records are deleted on the client port")
             .hint("walrusctl topic delete-records"));
     }
     let Draft { plan, actions, .. } = draft(operator, edits).await?;

@@ -21,6 +21,8 @@ enum Stage {
     Replicas,
     Topics,
     Deletions,
+    /// After their mirrors are deleted.
+    Links,
     /// Last, because the user who edits may lose the right to.
     Users,
 }
@@ -53,6 +55,7 @@ pub(super) fn ordered(config: &Config, overrides: &Overrides, edits: Vec<Edit>) 
             Edit::ReplicationFactor { .. } => Stage::Replicas,
             Edit::CreateTopic { .. } | Edit::Partitions { .. } => Stage::Topics,
             Edit::DeleteTopic { .. } | Edit::DeleteRecords { .. } => Stage::Deletions,
+            Edit::Link { .. } | Edit::DeleteLink { .. } => Stage::Links,
             Edit::User { .. } | Edit::DeleteUser { .. } => Stage::Users,
         };
         staged.push((stage, edit));

@@ -141,8 +141,9 @@ fn of_partition(
             topic(seen, name, (before, Some(count)), out);
         }
         // The partition may have been rolled since it was created.
-        let first = (of.first_epoch, is.open().leader.node);
-        let steps = since(is, of.first_epoch);
+        let epoch =
+            if of.first_epoch < Epoch::FIRST { is.open().key.epoch } else { of.first_epoch };
+        let (first, steps) = ((epoch, is.open().leader.node), since(is, epoch));
         return rolls(seen, (name, place.partition), first, steps, out);
     };
     let (epoch, leader) = (was.open().key.epoch, was.open().leader.node);

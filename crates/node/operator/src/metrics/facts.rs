@@ -36,6 +36,7 @@ pub struct NodeFacts {
     /// What the write-ahead log of records has left to erase.
     pub unerased_bytes: Option<u64>,
     pub disks: Vec<walrus_admin_api::disk::NodeDisk>,
+    pub links: Vec<walrus_admin_api::link::LinkSum>,
     /// Record batches in memory that are not in their segment files yet.
     pub hot_tail_bytes: Option<u64>,
     /// The limit of `hot_tail_bytes`.

@@ -11,6 +11,7 @@ mod clients;
 mod cluster;
 mod ecosystem;
 mod health;
+mod links;
 mod storage;
 mod topics;
 
@@ -20,7 +21,7 @@ use super::{
 };
 
 /// All metrics by subject, in the order of the page.
-pub(super) const SUBJECTS: [(&str, &[Family]); 15] = [
+pub(super) const SUBJECTS: [(&str, &[Family]); 16] = [
     ("Health", health::HEALTH),
     ("Node", clients::NODE),
     ("Clients", clients::CLIENTS),
@@ -35,6 +36,7 @@ pub(super) const SUBJECTS: [(&str, &[Family]); 15] = [
     ("Compaction", ecosystem::COMPACTION),
     ("Quotas", ecosystem::QUOTAS),
     ("Bucket", bucket::BUCKET),
+    ("Links", links::LINKS),
     ("Process", cluster::PROCESS),
 ];
 

@@ -124,6 +124,7 @@ mod tests {
             security: None,
             transactions: None,
             latencies: None,
+            links: Vec::new(),
             disks: Vec::new(),
             status: None,
         }

@@ -39,7 +39,8 @@ pub struct Held(Mutex<BTreeMap<TopicPartition, Entry>>);
 /// Notes the oldest open transaction of each partition that this node leads and has loaded.
 pub fn look(operator: &Operator) {
     let all = operator.broker.partitions().all();
-    let open = all.iter().filter_map(|partition| {
+    // The transactions of a mirror belong to the coordinators of its source.
+    let open = all.iter().filter(|it| !it.is_mirror()).filter_map(|partition| {
         partition.with_leader(|leader| {
             let transactions = leader.producers().transactions();
             let (id, open) = transactions.open().iter().min_by_key(|(_, open)| open.first)?;

@@ -105,6 +105,12 @@ pub const CLUSTER: &[Key] = &[
         "whether the local nodes have TLS on all ports, and clients log in",
     ),
     Key::new(
+        "mirror",
+        Kind::Text,
+        Else("no mirror"),
+        "a topic that is the mirror of one more node, with forwarded writes",
+    ),
+    Key::new(
         "quotas",
         Kind::Quotas,
         Else("no quotas"),

@@ -16,7 +16,8 @@ use crate::{
 };
 
 /// Keys of a local cluster.
-const LOCAL: [&str; 7] = ["nodes", "racks", "settings", "walrusd", "bucket", "secured", "quotas"];
+const LOCAL: [&str; 8] =
+    ["nodes", "racks", "settings", "walrusd", "bucket", "secured", "mirror", "quotas"];
 
 pub(super) fn cluster(reading: &mut Reading, node: Option<&Node>) -> Option<Target> {
     let nothing;
@@ -63,11 +64,21 @@ fn local(reading: &mut Reading, fields: &Fields<'_>) -> Option<Local> {
     let settings = settings.into_iter().map(|(key, value)| (key, scalar(value))).collect();
     let walrusd = fields.value(reading, "walrusd", values::text);
     let bucket = fields.value(reading, "bucket", values::text);
+    let mirror = fields.value(reading, "mirror", values::text);
     let secured = fields.value(reading, "secured", values::flag);
     let quotas = fields.node("quotas").map(|node| quotas(reading, node)).unwrap_or_default();
     reading.known.nodes = nodes;
     reading.known.racks.clone_from(&racks);
-    Some(Local { nodes: nodes?, racks, settings, walrusd, bucket, secured: secured?, quotas })
+    Some(Local {
+        nodes: nodes?,
+        racks,
+        settings,
+        walrusd,
+        bucket,
+        secured: secured?,
+        mirror,
+        quotas,
+    })
 }
 
 fn quotas(reading: &mut Reading, node: &Node) -> BTreeMap<String, BTreeMap<String, f64>> {

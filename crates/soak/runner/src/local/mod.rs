@@ -61,6 +61,8 @@ pub struct Place {
     /// The URL of the nodes' bucket.
     pub bucket: Option<String>,
     pub secured: Option<Secured>,
+    /// The source of a mirror.
+    pub source: Option<Node>,
     config: PathBuf,
 }
 
@@ -97,6 +99,7 @@ impl Place {
         Ok(Self {
             bucket,
             secured: local.secured.then(|| Secured::new(&folder.join("data/tls"))).transpose()?,
+            source: None,
             folder: folder.to_path_buf(),
             program,
             ports,

@@ -14,6 +14,7 @@ use walrus_admin_api::{
     health::ClusterHealth,
     history::{Diagnostics, History, HistoryPart},
     impact::NodeImpact,
+    link::{LinkList, LinkPlan, LinkRequest},
     node::NodeList,
     operation::{CancelRequest, Operation, OperationList},
     partition::{Chain, PartitionList},
@@ -50,6 +51,7 @@ pub(super) fn routes() -> Vec<Route> {
         .chain(of_diagnosis())
         .chain(of_edits())
         .chain(of_disks())
+        .chain(of_links())
         .chain(of_the_bucket())
         .chain(of_security())
         .collect()
@@ -133,6 +135,14 @@ fn of_disks() -> Vec<Route> {
     vec![
         Route::get("/v1/disks", "The disks of each node").returns::<DiskList>(),
         Route::post("/v1/disks", "Adds, drains or removes a disk of a node").takes::<DiskRequest>().returns::<DiskChanged>(),
+    ]
+}
+
+#[rustfmt::skip]
+fn of_links() -> Vec<Route> {
+    vec![
+        Route::get("/v1/links", "Each link with its topics, groups and findings").returns::<LinkList>(),
+        Route::post("/v1/links", "Plans or makes a change of a link or its topics").takes::<LinkRequest>().returns::<LinkPlan>(),
     ]
 }
 

@@ -61,7 +61,12 @@ async fn a_broker_that_cannot_copy_uncommitted_batches_to_the_next_segment_fence
         if !is_writable {
             store.prune(segment.id()).unwrap();
         }
-        let next = Successor { record: open(2, &[2]), segment, carried: vec![batch] };
+        let next = Successor {
+            written_by: walrus_replication::WrittenBy::Clients,
+            record: open(2, &[2]),
+            segment,
+            carried: vec![batch],
+        };
         partition.sealed(Offset::ZERO, Some(next), clock.uptime());
         assert_eq!(receipt.outcome().await.map(|appended| appended.base), expected);
         assert_eq!(lease.is_fenced(), !is_writable);

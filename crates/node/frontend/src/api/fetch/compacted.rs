@@ -1,4 +1,4 @@
-//! Keeps batches without records, which stand at the end of compacted segments, away from clients.
+//! Keeps batches without records, which compacted segments and mirrors have, away from clients.
 //!
 //! With such a batch kafkajs requests the same offset for ever, and kafka-go starts again at offset
 //! 1. So Fetch passes over them. Where the log ends in them, clients still have to reach its end.
@@ -8,7 +8,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use walrus_storage::segment::Chunk;
 use walrus_types::{
-    Offset, TimestampMs,
+    Offset,
     batch::{self, BatchHeader},
 };
 
@@ -17,6 +17,11 @@ const BLANK_RECORD: [u8; 7] = [12, 0, 0, 0, 1, 1, 0];
 
 /// Removes the batches without records. The chunk may be empty afterwards.
 pub(super) fn keep_records(chunk: &mut Chunk) {
+    let has_filler =
+        |piece: &Bytes| batch::batches(piece).flatten().any(|(it, _)| it.record_count == 0);
+    if !chunk.bytes.iter().any(has_filler) {
+        return;
+    }
     let mut kept: Vec<Bytes> = Vec::new();
     for piece in &chunk.bytes {
         let (mut from, mut at) = (0, 0);
@@ -44,13 +49,7 @@ pub(super) fn bridge(offsets: Range<Offset>) -> Bytes {
     } else {
         (offsets.start, 0, &[][..])
     };
-    let header = BatchHeader {
-        base_offset,
-        base_timestamp: TimestampMs::NONE,
-        max_timestamp: TimestampMs::NONE,
-        record_count,
-        ..batch::plain_header(i32::try_from(offsets.end.since(base_offset)).unwrap_or(i32::MAX))
-    };
+    let header = BatchHeader { record_count, ..batch::filler(base_offset..offsets.end) };
     batch::build(&header, records).into()
 }
 

@@ -342,9 +342,7 @@ impl Gathering {
             let Some(mut chunk) = read.await? else {
                 return Ok((Records { held_up: Some(SLOW_BUCKET), ..records }, None));
             };
-            if place.segment.id().revision > 0 {
-                compacted::keep_records(&mut chunk);
-            }
+            compacted::keep_records(&mut chunk);
             if chunk.total > 0 || chunk.next >= readable.high_watermark {
                 break chunk;
             }

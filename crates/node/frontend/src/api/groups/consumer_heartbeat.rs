@@ -44,6 +44,9 @@ pub async fn consumer_heartbeat(
         Err(refusal) => return head.ready(&refused(&refusal)),
     };
     if request.member_epoch == 0 {
+        if let Err(refusal) = frontend.admit(&heartbeat.group).await {
+            return head.ready(&refused(&refusal));
+        }
         client.connection.tally().joined(hash_64(request.group_id.as_bytes()), 1);
     }
     let asked = ask(frontend, &head, &heartbeat).await;

@@ -35,7 +35,11 @@ pub async fn join(
     head: Head,
     request: JoinGroupRequest,
 ) -> Reply {
-    if let Err(refusal) = head.access.group(&request.group_id) {
+    let admitted = async {
+        head.access.group(&request.group_id)?;
+        frontend.admit(&request.group_id).await
+    };
+    if let Err(refusal) = admitted.await {
         return head.ready(&refused(head.version, &refusal, request.member_id));
     }
     if request.member_id.is_empty() {

@@ -15,7 +15,7 @@ mod transactional;
 use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 
 use bytes::{Bytes, BytesMut};
-use tokio::time::Instant;
+use tokio::{task::JoinHandle, time::Instant};
 use walrus_admin_api::usage::Stage;
 use walrus_broker::{
     TopicView,
@@ -40,6 +40,7 @@ use super::{Head, topics};
 use crate::{
     codes::Refusal,
     frontend::Frontend,
+    linked::{Forwarded, MirrorWrite},
     net::{client::Client, clients::Connection, local_endpoint::LocalEndpoint, replies::Reply},
 };
 
@@ -69,9 +70,28 @@ struct PartitionAppend {
 
 /// A batch that its partition has got.
 struct Sent {
-    receipt: Receipt,
+    receipt: Pending,
     records: i32,
     bytes: usize,
+}
+
+enum Pending {
+    Appended(Receipt),
+    Forwarded(JoinHandle<Result<Appended, Refusal>>),
+}
+
+impl Pending {
+    async fn wait(self, deadline: Instant) -> Result<Appended, Refusal> {
+        match self {
+            Self::Appended(receipt) => {
+                receipt.wait(deadline).await.map_err(|why| Refusal::from(&why))
+            }
+            Self::Forwarded(sent) => match tokio::time::timeout_at(deadline, sent).await {
+                Ok(Ok(outcome)) => outcome,
+                _ => Err(Refusal::from(&AppendFailure::Unknown)),
+            },
+        }
+    }
 }
 
 /// Appends the batches. The response is sent when they are acknowledged as `acks` requires.
@@ -189,12 +209,17 @@ async fn without_response(
     for PartitionAppend { topic, partition, receipt } in parts {
         let refusal = match receipt {
             Ok(Sent { receipt, records, bytes }) => match receipt.wait(deadline).await {
-                // `Unknown`: the batch still waits for a roll, which is not an error.
-                Ok(_) | Err(AppendFailure::Unknown) => {
+                // A batch may still wait for a roll, which is not an error.
+                Err(refusal)
+                    if Instant::now() < deadline
+                        || refusal.code != ResponseError::RequestTimedOut =>
+                {
+                    refusal
+                }
+                _ => {
                     client.connection.tally().wrote(partition, records, bytes);
                     continue;
                 }
-                Err(failure) => Refusal::from(&failure),
             },
             Err(refusal) => refusal,
         };
@@ -268,9 +293,30 @@ async fn append(
     // While replicas or the disk are too slow, producers wait here, before the batch gets an offset.
     partition.room(patient_until).await;
     partition.open_segment().room().await;
-    let (bytes, batch) = (bytes.len(), Prepared { header, bytes, stamped });
-    let receipt = partition.append_from(origin, batch, acks, frontend.broker.clock.uptime());
-    Ok(Sent { receipt, records: header.record_count, bytes })
+    let (bytes, mut batch) = (bytes.len(), Prepared { header, bytes, stamped });
+    let sent = |receipt| Ok(Sent { receipt, records: header.record_count, bytes });
+    if topic.topic.linked().is_some()
+        && (topic.topic.mirrored_by().is_some() || partition.is_mirror())
+    {
+        let links =
+            frontend.links().ok_or_else(|| not_here(Refusal::from(&AppendFailure::NotLeader)))?;
+        let write = MirrorWrite {
+            partition: Arc::clone(&partition),
+            batch,
+            origin: origin.clone(),
+            until: patient_until,
+        };
+        batch = match links.forward(write).await? {
+            Forwarded::Sent(task) => return sent(Pending::Forwarded(task)),
+            Forwarded::Promoted(batch) => batch,
+        };
+    }
+    sent(Pending::Appended(partition.append_from(
+        origin,
+        batch,
+        acks,
+        frontend.broker.clock.uptime(),
+    )))
 }
 
 /// The failure of a batch whose partition is unavailable; `None` if the partition does not exist.
@@ -316,8 +362,7 @@ async fn collect(
             Ok(Sent { receipt, records, bytes }) => receipt
                 .wait(deadline)
                 .await
-                .inspect(|_| connection.tally().wrote(partition, records, bytes))
-                .map_err(|failure| Refusal::from(&failure)),
+                .inspect(|_| connection.tally().wrote(partition, records, bytes)),
             Err(refusal) => Err(refusal),
         };
         let index = partition.partition.0;

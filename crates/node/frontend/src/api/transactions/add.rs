@@ -92,6 +92,9 @@ fn check(frontend: &Frontend, head: &Head, (topic, index): &NamedPartition) -> R
         // Its marker could never be written.
         return Err(Refusal::from(&AppendFailure::ReadOnly));
     }
+    if view.topic.mirrored_by().is_some() {
+        return Err(Refusal::from(&AppendFailure::Mirror));
+    }
     view.topic.partition(PartitionIndex(*index)).map(drop).ok_or_else(Refusal::unknown_topic)
 }
 

@@ -91,6 +91,7 @@ pub fn abortable_since(since: i16, version: i16, refusal: Refusal) -> Refusal {
 
 /// A producer id that nobody has.
 pub(super) async fn producer_id(frontend: &Frontend) -> Result<ProducerId, Refusal> {
+    frontend.producer_ids.drop_below(frontend.broker.metadata().links().shared_ids).await;
     frontend.producer_ids.next(block(frontend)).await
 }
 

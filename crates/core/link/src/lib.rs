@@ -1,0 +1,20 @@
+//! The decisions of a link, which copies topics of another cluster at the same offsets.
+//!
+//! ```text
+//!  settings ─ what an operator has asked for
+//!  copy ───── the batches that a response of the source adds to a mirror
+//!  groups ─── the committed offsets that are copied
+//!  compare ── the first offset at which two logs differ
+//!  back ───── the requests that give records the same offsets at a plain Kafka
+//! ```
+//!
+//! All bytes are input from outside. `docs/internals/links.md` has the rules.
+
+pub mod back;
+pub mod compare;
+pub mod copy;
+pub mod groups;
+mod records;
+pub mod settings;
+
+pub use records::whole_batches;

@@ -1,0 +1,87 @@
+//! Reads the batches of another cluster.
+
+use walrus_metadata::{limits::OFFSETS, link::Stop};
+use walrus_types::{
+    Offset,
+    batch::{self, BatchError, BatchHeader},
+    limits::{BATCH_BYTES_MAX, INFLATED_BYTES_MAX},
+};
+use walrus_wire::records::{Record, Records};
+
+/// The checked batches of a response to a Fetch from `from`, which may end within one.
+pub fn whole_batches(
+    bytes: &[u8],
+    mut from: Offset,
+) -> impl Iterator<Item = Result<(BatchHeader, &[u8]), Stop>> {
+    let whole =
+        batch::batches(bytes).take_while(|it| !matches!(it, Err(BatchError::Truncated { .. })));
+    whole.map(move |found| {
+        let (header, bytes) = found.map_err(|why| unreadable(from, why))?;
+        batch::check_crc(bytes).and_then(|it| it.codec()).map_err(|why| unreadable(from, why))?;
+        if let Some(why) = flaw(&header) {
+            return Err(unreadable(from, why));
+        }
+        from = from.max(header.end());
+        Ok((header, bytes))
+    })
+}
+
+fn flaw(header: &BatchHeader) -> Option<&'static str> {
+    let has_producer = header.producer_id.is_some() && header.producer_epoch.0 >= 0;
+    if header.batch_bytes > BATCH_BYTES_MAX {
+        Some("it is larger than 32 MiB")
+    } else if !OFFSETS.contains(&header.base_offset) || header.last_offset_delta < 0 {
+        Some("its offsets are out of range")
+    } else if header.record_count < 0 || header.record_count - 1 > header.last_offset_delta {
+        Some("its record count does not fit its offsets")
+    } else if !has_producer && (header.is_transactional() || header.producer_id.is_some()) {
+        Some("it lacks a producer id or epoch")
+    } else {
+        None
+    }
+}
+
+pub(crate) fn unreadable(at: Offset, why: impl ToString) -> Stop {
+    Stop::Unreadable(at, why.to_string())
+}
+
+/// Calls `take` for each record of a batch from an offset on, in the order of their offsets.
+pub(crate) fn visit(
+    (header, bytes): (BatchHeader, &[u8]),
+    from: Offset,
+    mut take: impl FnMut(&Record<'_>),
+) -> Result<(), Stop> {
+    if header.record_count == 0 {
+        return Ok(());
+    }
+    let mut next = header.base_offset;
+    for record in
+        &Records::decode(bytes, INFLATED_BYTES_MAX).map_err(|why| unreadable(next, why))?
+    {
+        let record = record.map_err(|why| unreadable(header.base_offset, why))?;
+        if !(next..header.end()).contains(&record.offset) {
+            return Err(unreadable(header.base_offset, "its records are out of order"));
+        }
+        next = record.offset.plus(1);
+        if record.offset >= from {
+            take(&record);
+        }
+    }
+    Ok(())
+}
+
+/// Adds a record to those of a batch, whose offsets it must fit.
+pub(crate) fn push(header: &mut BatchHeader, records: &mut Vec<u8>, record: &Record<'_>) {
+    let delta =
+        i32::try_from(record.offset.since(header.base_offset)).expect("the record fits the batch");
+    record.encode(records, delta, record.timestamp.0.wrapping_sub(header.base_timestamp.0));
+    header.record_count += 1;
+    header.last_offset_delta = header.last_offset_delta.max(delta);
+    header.max_timestamp = header.max_timestamp.max(record.timestamp);
+}
+
+/// The batch, compressed as its header says.
+pub(crate) fn build(header: &BatchHeader, records: Vec<u8>) -> Vec<u8> {
+    let codec = header.codec().expect("its records were decoded");
+    batch::build(header, &walrus_wire::records::deflate(codec, records))
+}

@@ -1,0 +1,277 @@
+//! A link copies a source that compacts, aborts and loses records, until a promotion or a failover.
+//! The numbers are those of the invariants in `docs/internals/links.md`.
+
+mod mirror;
+mod rules;
+mod source;
+
+use walrus_link::{
+    back, compare, copy,
+    groups::{self, Here},
+};
+use walrus_metadata::{
+    PartitionStep, TopicStep,
+    link::{PRODUCER_ID_MIN, Stage, Stop},
+};
+use walrus_replication::{Accepted, Acks, AppendRefusal};
+use walrus_testing::seeds::{self, Reached};
+use walrus_types::{
+    Offset, ProducerEpoch, Sequence, TimestampMs,
+    batch::{self, BatchHeader},
+    chance::Chance,
+    marker::Ending,
+};
+
+use self::{
+    mirror::{Mirror, NOW, SOURCE_EPOCH},
+    source::Source,
+};
+
+#[test]
+fn a_mirror_has_what_its_source_had() {
+    seeds::run(
+        150,
+        run,
+        &["gap", "diverged", "marker lost", "promoted", "failover with an open transaction"],
+    );
+}
+
+#[cfg(feature = "planted")]
+#[test]
+fn every_planted_bug_is_caught() {
+    let planted = [
+        "joined-batch-skipped",
+        "divergence-ignored",
+        "late-copy-appended",
+        "lost-marker-ignored",
+        "empty-batch-opens-transaction",
+        "mirror-epoch-too-low",
+        "producer-ids-not-moved",
+        "copied-producer-kept",
+        "own-commit-replaced",
+        "cut-before-end",
+        "skip-goes-back",
+    ];
+    walrus_types::planted::assert_each_is_caught(
+        &planted.map(|bug| (bug, 300)),
+        "one_planted_bug_is_caught",
+    );
+}
+
+#[cfg(feature = "planted")]
+#[test]
+#[ignore = "run by every_planted_bug_is_caught, with a bug"]
+fn one_planted_bug_is_caught() {
+    seeds::catch(walrus_types::planted::bug_and_seeds(), run);
+}
+
+struct World {
+    source: Source,
+    mirror: Mirror,
+    chance: Chance,
+    is_compacted: bool,
+    /// From where the source has lost records that the mirror has.
+    lost_from: Option<Offset>,
+    reached: Reached,
+}
+
+fn run(seed: u64) -> Reached {
+    let mut world = World {
+        source: Source::default(),
+        mirror: Mirror::new(),
+        chance: Chance::seeded(seed),
+        is_compacted: !seed.is_multiple_of(3),
+        lost_from: None,
+        reached: Reached::default(),
+    };
+    for _ in 0..60 {
+        let (source, mirror, chance) = (&mut world.source, &mut world.mirror, &mut world.chance);
+        match chance.below(12) {
+            0..4 => source.write(chance.below(3).cast_signed(), chance),
+            4..7 => source.end_transaction(
+                chance.between(1, 2).cast_signed(),
+                Ending::of(chance.one_in(2)),
+                chance,
+            ),
+            7 if world.is_compacted => source.compact(seed % 3 == 1),
+            7 => {
+                world.lost_from = world
+                    .lost_from
+                    .into_iter()
+                    .chain([source.lose_tail()])
+                    .min()
+                    .filter(|at| *at < mirror.end());
+            }
+            8 => mirror.roll(),
+            _ => world.copy(),
+        }
+    }
+    world.copy();
+    let late = world.mirror.step(PartitionStep::Skip(Offset::ZERO));
+    assert!(late.is_err(), "8: the link has shortened a log");
+    if seed.is_multiple_of(2) {
+        world.promote();
+    } else {
+        world.mirror.begin_switch(TopicStep::Failover, Stage::FailedOver);
+    }
+    world.mirror.roll();
+    world.check_cut();
+    world.reached
+}
+
+impl World {
+    /// One response, for a new leader. An operator rewinds what has stopped.
+    fn copy(&mut self) {
+        match self.try_copy() {
+            Ok(()) => {}
+            Err(Stop::Diverged(_)) => {
+                self.reached.count("diverged");
+                self.mirror.rewind(self.lost_from.take().expect("only lost records stop a mirror"));
+            }
+            Err(Stop::MarkerLost(_)) => {
+                self.reached.count("marker lost");
+                self.mirror.rewind(Offset::ZERO);
+            }
+            Err(other) => panic!("{other}"),
+        }
+        let (seen, stable, chain) =
+            (self.mirror.committed(), self.mirror.table().last_stable(), self.mirror.chain());
+        assert!(
+            seen.iter().all(|(at, it)| self.source.committed.get(at) == Some(it)),
+            "1, 3: a record that the source has not committed"
+        );
+        let kept = self
+            .source
+            .log
+            .iter()
+            .filter(|it| it.ending == Some(Ending::Commit))
+            .flat_map(|it| &it.records);
+        assert!(
+            kept.filter(|(at, _)| *at < stable).all(|(at, _)| seen.contains_key(at)),
+            "1, 3: a record is missing"
+        );
+        assert!(
+            chain.leader_epoch() > SOURCE_EPOCH && chain.lost_from(SOURCE_EPOCH).is_none(),
+            "4: a consumer is turned back"
+        );
+        let (theirs, ours) = (
+            Offset(self.chance.below(99).cast_signed()),
+            Offset(self.chance.below(99).cast_signed()),
+        );
+        assert!(
+            groups::copied(Here::Copied(ours), theirs, stable)
+                .is_some_and(|it| it <= theirs && it <= stable),
+            "6: a commit is ahead"
+        );
+        assert_eq!(
+            groups::copied(Here::Own(ours), theirs, stable),
+            None,
+            "6: a commit is replaced"
+        );
+    }
+
+    fn try_copy(&mut self) -> Result<(), Stop> {
+        let (end, mut leader) = (self.mirror.end(), self.mirror.leader());
+        if self.source.end() < end {
+            return Err(Stop::Diverged(self.source.end()));
+        }
+        if let Some((last, ours)) = self.mirror.batches().last() {
+            compare::overlap(
+                [&self.source.fetch(last.base_offset, 3), ours],
+                last.base_offset,
+                self.is_compacted,
+            )?;
+        }
+        let response = self.source.fetch(end, [1, 2, 3, 4, 99][self.chance.index(5)]);
+        let copied = copy::batches(
+            end,
+            &response,
+            leader.producers().transactions().open().keys().copied().collect(),
+        )?;
+        if copied.gaps > 0 {
+            self.reached.count("gap");
+        }
+        for batch in copied.batches {
+            assert_eq!(leader.copy(&batch::check_crc(&batch).expect("a valid batch"), NOW), Ok(()));
+            self.mirror.log.extend(&*batch);
+        }
+        Ok(())
+    }
+
+    fn promote(&mut self) {
+        for producer in [1, 2] {
+            self.source.end_transaction(producer, Ending::Commit, &mut self.chance);
+        }
+        if self.is_compacted {
+            self.source.compact(false);
+        }
+        for round in 0.. {
+            let end = self.mirror.end();
+            if copy::may_cut(
+                (self.mirror.table().last_stable() == end).then_some(end),
+                self.source.end(),
+            ) {
+                break;
+            }
+            assert!(round < 500, "3: a transaction hangs");
+            self.copy();
+        }
+        assert_eq!(self.mirror.end(), self.source.end(), "7: a promotion loses records");
+        self.mirror.begin_switch(TopicStep::Promote { at: TimestampMs(2) }, Stage::Promoted);
+        self.reached.count("promoted");
+        let runs = back::runs(&self.mirror.log, Offset::ZERO, self.mirror.is_aborted(), 150)
+            .expect("records");
+        let mut sent = Vec::new();
+        for run in runs {
+            let (place, mut bytes) = (run.header, run.into_batch(ProducerEpoch(1), Sequence(0)));
+            assert!(
+                batch::check(&bytes).is_ok_and(|it| it.base_offset == Offset::ZERO),
+                "Kafka would refuse a batch of the way back"
+            );
+            batch::set_place(&mut bytes, place.base_offset, place.epoch);
+            sent.push(bytes);
+        }
+        assert!(
+            sent.iter().flat_map(|it| mirror::records(it)).eq(self.mirror.committed()),
+            "the way back has other records"
+        );
+    }
+
+    fn check_cut(&mut self) {
+        let (chain, end, mut leader) =
+            (self.mirror.chain(), self.mirror.end(), self.mirror.leader());
+        assert_eq!(
+            (chain.lost_from(SOURCE_EPOCH), chain.lost_from(chain.leader_epoch())),
+            (Some(end), None),
+            "4: the cut"
+        );
+        assert!(
+            leader.copy(&batch::filler(end..end.plus(1)), NOW).is_err(),
+            "2: a late response is appended"
+        );
+        assert!(
+            self.mirror.cluster.metadata.next_producer() >= PRODUCER_ID_MIN,
+            "5: new producers get ids of the source"
+        );
+        let twin = self
+            .mirror
+            .batches()
+            .map(|(it, _)| it)
+            .filter(|it: &BatchHeader| it.producer_id.0 == 0)
+            .last();
+        let appended = leader.append(&twin.unwrap_or(batch::plain_header(1)), Acks::All, NOW);
+        if self.mirror.table().last_stable() < end {
+            self.reached.count("failover with an open transaction");
+            assert_eq!(
+                appended,
+                Err(AppendRefusal::NotReady),
+                "7: a record comes before the abort"
+            );
+        } else {
+            assert!(
+                matches!(appended, Ok(Accepted::Fresh { .. })),
+                "5: producer 0 of this cluster is taken for that of the source"
+            );
+        }
+    }
+}

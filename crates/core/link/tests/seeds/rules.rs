@@ -1,0 +1,158 @@
+//! Rules by their cases.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use walrus_link::{
+    back,
+    compare::{self, Comparison},
+    copy,
+    settings::Patterns,
+};
+use walrus_metadata::{
+    LinkChange, LinkRefusal, PartitionStep, TopicStep,
+    link::{Stage, Stop},
+};
+use walrus_testing::seeds;
+use walrus_types::{
+    Epoch, Offset,
+    batch::{self, BatchHeader, HEADER_BYTES},
+    chance::Chance,
+    marker::Ending,
+};
+use walrus_wire::records::{NewRecord, build_batch, encode_record};
+
+use crate::{
+    mirror::{Mirror, NOW},
+    source::Source,
+};
+
+#[test]
+fn patterns_match_whole_names() {
+    for (pattern, name, matches) in [
+        ("a", "ab", false),
+        ("a*", "a", true),
+        ("a*a", "a", false),
+        ("*b*c", "abxc", true),
+        ("x, a", "a", true),
+        ("*,!a*", "ab", false),
+        ("", "a", false),
+    ] {
+        assert_eq!(Patterns(pattern.into()).matches(name), matches, "{pattern} {name}");
+    }
+}
+
+/// A word for each offset: key and value, `-` as the value of a tombstone, `!` if aborted, `.` for none.
+fn entries(log: &str) -> VecDeque<compare::Entry> {
+    let each = (0..).zip(log.split(' ')).filter(|(_, it)| *it != ".").flat_map(|(at, word)| {
+        let (key, value) = word.as_bytes()[..2].split_at(1);
+        let mut bytes = build_batch(&[NewRecord {
+            key: Some(key),
+            value: (value != b"-").then_some(value),
+            ..NewRecord::default()
+        }]);
+        batch::set_place(&mut bytes, Offset(at), Epoch(0));
+        compare::entries(
+            (batch::check(&bytes).expect("a batch"), &bytes),
+            Offset::ZERO,
+            word.ends_with('!'),
+        )
+        .expect("records")
+    });
+    each.collect()
+}
+
+#[test]
+fn a_comparison_finds_the_first_offset_that_compaction_does_not_explain() {
+    for (logs, plain, compacted) in [
+        (["a1 b1", "a1 b1"], None, None),
+        (["a1 b1 c1", "a1 b2 c2"], Some(1), Some(1)),
+        (["a1 b1 c1", "a1 . c1"], Some(1), Some(1)),
+        (["a1 b1", "a1 b1!"], Some(1), Some(1)),
+        ([". a2", "a1 a2"], Some(0), None),
+        ([". . b1", "a1 a- b1"], Some(0), None),
+        ([". . b1", "a1 . b1"], Some(0), Some(0)),
+        (["a1 a2!", ". ."], Some(0), Some(0)),
+    ] {
+        let found = [false, true].map(|is_compacted| {
+            let (mut sides, mut comparison) = (logs.map(entries), Comparison::new(is_compacted));
+            let last = std::iter::repeat_with(|| comparison.step(sides.each_mut()))
+                .find(|it| *it != Ok(true));
+            last.unwrap().err().or(comparison.of_keys()).map(|it| it.offset.0)
+        });
+        assert_eq!(found, [plain, compacted], "{logs:?}");
+    }
+}
+
+#[test]
+fn a_marker_is_known_after_kafka_has_set_its_delete_horizon() {
+    let (mut bytes, record) = (
+        Vec::new(),
+        NewRecord { key: Some(&[0, 0, 0, 1]), value: Some(&[0; 6]), ..NewRecord::default() },
+    );
+    encode_record(&mut bytes, 0, -86_400_000, &record);
+    let marker = batch::build(&BatchHeader { attributes: 0x70, ..batch::plain_header(1) }, &bytes);
+    assert_eq!(
+        BatchHeader::parse(&marker).unwrap().marker.map(|it| it.ending),
+        Some(Ending::Commit)
+    );
+}
+
+#[test]
+fn an_old_format_stops_a_partition_after_the_batches_before_it() {
+    let (good, mut old) = (build_batch(&[NewRecord::default()]), vec![0; 40]);
+    old[16] = 1;
+    assert_eq!(
+        copy::batches(Offset(0), &[&good[..], &old].concat(), BTreeSet::new()).unwrap().end,
+        Offset(1)
+    );
+    assert!(matches!(
+        copy::batches(Offset(1), &old, BTreeSet::new()),
+        Err(Stop::Unreadable(Offset(1), _))
+    ));
+}
+
+#[test]
+fn whatever_a_source_sends_is_refused_or_leaves_a_sound_log() {
+    seeds::each(3_000, |seed| {
+        let (mut chance, mut source, mut mirror) =
+            (Chance::seeded(seed), Source::default(), Mirror::new());
+        (0..3).for_each(|producer| source.write(producer, &mut chance));
+        source.end_transaction(1, Ending::Abort, &mut chance);
+        let mut batches: Vec<_> = source.log.iter().map(|it| it.bytes()).collect();
+        for _ in 0..3 {
+            let bytes = &mut batches[chance.index(4)];
+            bytes[chance.index(HEADER_BYTES + 12)] = [0, 1, 0x7f, 0x80, 0xff][chance.index(5)];
+            let crc = batch::crc32c(&bytes[batch::CRC_START..]);
+            bytes[17..21].copy_from_slice(&crc.to_be_bytes());
+        }
+        let (response, mut leader) = (batches.concat(), mirror.leader());
+        drop(compare::overlap([&response, &source.fetch(Offset(0), 9)], Offset(1), true));
+        drop((
+            back::runs(&response, Offset(1), |_| false, 100),
+            copy::batches(Offset(1), &response, BTreeSet::new()),
+        ));
+        for batch in copy::batches(Offset(0), &response, BTreeSet::new())
+            .into_iter()
+            .flat_map(|it| it.batches)
+        {
+            assert_eq!(leader.copy(&batch::check_crc(&batch).unwrap(), NOW), Ok(()));
+            mirror.log.extend(&*batch);
+        }
+        assert_eq!(mirror.table().end(), mirror.end());
+    });
+}
+
+#[test]
+fn a_writer_changes_only_at_the_offset_that_the_leader_has_named() {
+    for (end, cut) in [(0, Some(Offset(0))), (1, None)] {
+        let mut mirror = Mirror::new();
+        assert_eq!(
+            mirror.step(PartitionStep::Switch(Stage::Promoted, Offset(0))),
+            Err(LinkRefusal::Changed)
+        );
+        mirror.begin_switch(TopicStep::Failover, Stage::FailedOver);
+        mirror.cluster.roll("t", end, 1);
+        assert_eq!(mirror.chain().cut(), cut);
+        assert_eq!(mirror.change(LinkChange::Delete).is_ok(), cut.is_some());
+    }
+}

@@ -1,0 +1,211 @@
+//! Links, which copy topics of another cluster: `/v1/links`.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use walrus_types::{Offset, TimestampMs};
+
+use crate::{Kind, finding::Finding, group::Missing};
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct LinkList {
+    pub items: Vec<LinkStatus>,
+    /// Nodes that have not reported their partitions and groups.
+    pub missing: Vec<Missing>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct LinkStatus {
+    pub link: String,
+    /// By the names of the flags of `walrusctl link create`.
+    pub settings: BTreeMap<String, String>,
+    /// The id of the source, from the first contact on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<String>,
+    pub topics: Vec<LinkTopic>,
+    pub groups: Vec<LinkGroup>,
+    pub findings: Vec<Finding>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct LinkTopic {
+    #[serde(flatten)]
+    pub sum: LinkSum,
+    /// The time of the last `walrusctl link verify`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verified_at_ms: Option<TimestampMs>,
+    /// Its result.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub is_equal: Option<bool>,
+    pub partitions: Vec<LinkPartition>,
+}
+
+/// Partitions of one topic.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct LinkSum {
+    pub link: String,
+    pub topic: String,
+    /// That of the partition that needs the most attention.
+    pub state: LinkState,
+    /// Offsets that are not copied yet. Missing if that is not known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lag: Option<u64>,
+    /// For how long the copy has been behind.
+    pub lag_ms: u64,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct LinkPartition {
+    pub partition: i32,
+    pub state: LinkState,
+    /// Whether the link writes it.
+    pub is_mirror: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub problem: Option<String>,
+    /// The high watermark here.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub end: Option<Offset>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source_end: Option<Offset>,
+    /// Where the records of clients here begin.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cut: Option<Offset>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lag: Option<u64>,
+    pub lag_ms: u64,
+    /// At the speed since it fell behind. Missing unless it is catching up.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub catch_up_ms: Option<u64>,
+    /// When retention at the source deletes the next record, if it is not copied until then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub overtaken_in_ms: Option<u64>,
+    /// For how long nothing but forwarded records was written at the source.
+    pub quiet_ms: u64,
+    /// For how long it has had its problem.
+    pub failing_ms: u64,
+    /// The producer ids of the first open transactions.
+    pub open_transactions: Vec<i64>,
+}
+
+/// From the state that needs the least attention to that which needs the most.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum LinkState {
+    Promoted,
+    FailedOver,
+    Reversed,
+    Copying,
+    Promoting,
+    Demoting,
+    Paused,
+    /// Its leader has not reported it, or has not compared it with the source yet.
+    #[default]
+    Unknown,
+    Stale,
+    Failing,
+    SourceGone,
+    SourceRecreated,
+    Stopped,
+    Diverged,
+    SourceWrittenAfterCut,
+}
+
+impl LinkState {
+    /// The name in JSON.
+    pub fn word(self) -> String {
+        serde_json::to_string(&self).expect("a name").replace('"', "")
+    }
+}
+
+impl LinkSum {
+    /// Adds other partitions of the topic.
+    pub fn add(&mut self, state: LinkState, lag: Option<u64>, lag_ms: u64) {
+        self.lag = self.lag.zip(lag).map(|(one, other)| one.saturating_add(other));
+        (self.state, self.lag_ms) = (self.state.max(state), self.lag_ms.max(lag_ms));
+    }
+}
+
+/// A group that has offsets for topics of a link.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct LinkGroup {
+    pub group: String,
+    /// `source`, `here` or `both`, where it has members; else `none`.
+    pub works_at: String,
+    /// Whether the link has nothing left to copy, in either direction.
+    pub is_current: bool,
+    /// The topics that it reads at the source.
+    pub topics: Vec<String>,
+}
+
+/// The body of `POST /v1/links`. Each request can be repeated.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct LinkRequest {
+    pub link: String,
+    pub action: LinkAction,
+    /// For the actions that change topics.
+    #[serde(default)]
+    pub topics: Vec<String>,
+    #[serde(default)]
+    pub dry_run: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(tag = "verb", rename_all = "snake_case", deny_unknown_fields)]
+pub enum LinkAction {
+    Create {
+        settings: BTreeMap<String, String>,
+    },
+    /// Settings that are not named stay.
+    Alter {
+        settings: BTreeMap<String, String>,
+    },
+    Delete,
+    /// Nothing may have been written at the source for this time.
+    Promote {
+        quiet_ms: u64,
+    },
+    Failover,
+    Reverse,
+    Demote,
+    Retry,
+    /// Records the result of a comparison.
+    Verified {
+        is_equal: bool,
+    },
+    /// Deletes the records of a mirror from `offset` on, if it still ends at `end`.
+    Rewind {
+        partition: i32,
+        offset: Offset,
+        end: Offset,
+    },
+}
+
+/// What a request does, or would do.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct LinkPlan {
+    pub changes: Vec<String>,
+    /// What happens to records and clients, one sentence each.
+    pub effects: Vec<String>,
+    /// Nothing is changed while there are any.
+    pub waits_for: Vec<String>,
+    pub is_done: bool,
+}
+
+impl Kind for LinkList {
+    const KIND: &'static str = "LinkList";
+}
+
+impl Kind for LinkPlan {
+    const KIND: &'static str = "LinkPlan";
+}

@@ -1,0 +1,47 @@
+//! Which configs a mirror takes from its source.
+
+use std::collections::BTreeMap;
+
+use super::{TopicConfig, check, entry};
+
+/// How the names of configs begin that belong to a cluster, not to the records.
+const LOCAL: [&str; 8] =
+    ["min.insync.", "unclean.", "leader.", "follower.", "remote.", "local.", "flush.", "walrus."];
+
+/// Whether the link decides this config of a mirror.
+pub fn is_copied(name: &str) -> bool {
+    !LOCAL.iter().any(|start| name.starts_with(start))
+}
+
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Copied {
+    pub configs: BTreeMap<String, String>,
+    /// Why configs were left out, one sentence each.
+    pub refused: Vec<String>,
+    /// Whether the source is Walrus.
+    pub is_of_walrus: bool,
+}
+
+impl Copied {
+    /// From the name and the value of each config at the source, and whether the topic itself sets it.
+    pub fn of<'a>(theirs: impl Iterator<Item = (&'a str, &'a str, bool)>) -> Self {
+        let (mut copied, defaults) =
+            (Self::default(), TopicConfig::defaults(&crate::Config::default()));
+        for (name, value, is_set) in theirs {
+            copied.is_of_walrus |= name.starts_with("walrus.");
+            // What the topic inherits there must not change with the settings here.
+            let matters = entry(name).is_some_and(|it| {
+                !it.is_kept()
+                    && !name.starts_with("segment.")
+                    && (it.setting.is_some() || it.default(&defaults) != value)
+            });
+            if is_copied(name) && (is_set || matters) {
+                match check(name, value) {
+                    Ok(value) => drop(copied.configs.insert(name.to_owned(), value)),
+                    Err(why) => copied.refused.push(why.to_string()),
+                }
+            }
+        }
+        copied
+    }
+}

@@ -1,0 +1,160 @@
+//! The steps that the tasks of a linked partition share.
+
+use std::{fmt, sync::Arc, time::Duration};
+
+use tokio::{
+    sync::Notify,
+    time::{Instant, sleep, timeout_at},
+};
+use walrus_broker::{
+    TopicView,
+    partition::{AppendFailure, Partition, registry::Unavailable, remote_read},
+};
+use walrus_kafka_client::Located;
+use walrus_metadata::{LinkChange, Partition as Chain, PartitionStep, link::Stage};
+use walrus_replication::RollReason;
+use walrus_storage::segment::HeldFor;
+use walrus_types::{Offset, TopicPartition};
+
+use super::{
+    source::{Contact, Halt, Source},
+    state::Shared,
+};
+use crate::Operator;
+
+/// The pause between two looks at what ends in a moment, such as a roll.
+pub(super) const MOMENT: Duration = Duration::from_millis(5);
+/// A step here that takes longer is reported, and begun again.
+pub(super) const PATIENCE: Duration = Duration::from_secs(5);
+
+#[derive(Debug)]
+pub(super) struct Worker {
+    pub operator: Arc<Operator>,
+    pub source: Arc<Source>,
+    pub id: TopicPartition,
+    pub name: Arc<str>,
+    pub stage: Stage,
+    pub shared: Arc<Shared>,
+}
+
+impl fmt::Display for Worker {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.name, self.id.partition)
+    }
+}
+
+impl Worker {
+    pub(super) fn topic(&self) -> Result<TopicView, Halt> {
+        Ok(self.operator.broker.topic_by_id(self.id.topic).ok_or(Unavailable::Unknown)?)
+    }
+
+    pub(super) fn chain(&self) -> Result<Arc<Chain>, Halt> {
+        Ok(self
+            .operator
+            .broker
+            .metadata()
+            .partition(self.id)
+            .cloned()
+            .ok_or(Unavailable::Unknown)?)
+    }
+
+    pub(super) async fn partition(&self) -> Result<Arc<Partition>, Halt> {
+        let partition = self.operator.broker.leased(&self.topic()?, self.id.partition.0).await?;
+        if self.chain()?.is_reopened_since(partition.marks().epoch) {
+            return Err(Unavailable::Sealing.into());
+        }
+        Ok(partition)
+    }
+
+    pub(super) async fn locate(&self) -> Result<(Arc<Contact>, Located), Halt> {
+        let contact = self.source.contact(&self.operator.broker).await?;
+        let located = contact.locate(&self.topic()?.topic, self.id.partition.0)?;
+        Ok((contact, located))
+    }
+
+    pub(super) async fn propose(
+        &self,
+        partition: &Partition,
+        step: PartitionStep,
+    ) -> Result<(), Halt> {
+        let change = LinkChange::Partition(self.id, partition.marks().epoch, step);
+        Ok(self.source.propose(&self.operator.broker, change).await?)
+    }
+
+    /// Proposes a step that takes effect with the next segment, and rolls.
+    pub(super) async fn roll_with(
+        &self,
+        partition: &Arc<Partition>,
+        step: PartitionStep,
+    ) -> Result<(), Halt> {
+        rolled(partition).await?;
+        self.propose(partition, step).await?;
+        partition.begin_roll(RollReason::Operator, self.operator.broker.clock.uptime());
+        rolled(partition).await
+    }
+
+    /// Gives the partition to the writer of the stage, unless its log has grown past `end`.
+    pub(super) async fn switch(&self, partition: &Arc<Partition>, end: Offset) -> Result<(), Halt> {
+        self.roll_with(partition, PartitionStep::Switch(self.stage, end)).await
+    }
+
+    /// Both clusters agree, and `lag` offsets are left to copy.
+    pub(super) fn works(
+        &self,
+        (contact, located): (&Contact, &Located),
+        source_end: Offset,
+        lag: u64,
+    ) {
+        let mut progress = self.shared.progress.lock();
+        progress.saw(source_end, lag, self.operator.broker.clock.now());
+        progress.problem.set(&self.source.name, self, None);
+        progress.route.get_or_insert_with(|| (contact.writer(located).clone(), located.clone()));
+    }
+}
+
+/// The end of the log, if it has no open transaction.
+pub(super) fn decided_end(partition: &Partition) -> Option<Offset> {
+    partition.with_leader(|it| {
+        it.producers().transactions().open().is_empty().then(|| it.cursors().log_end())
+    })
+}
+
+pub(super) async fn rolled(partition: &Partition) -> Result<(), Halt> {
+    let began = Instant::now();
+    while partition.is_rolling() {
+        if began.elapsed() > PATIENCE {
+            return Err(Halt::Other("its next segment is not opened".into()));
+        }
+        sleep(MOMENT).await;
+    }
+    Ok(())
+}
+
+/// Waits until the high watermark has reached `end`.
+pub(super) async fn committed(
+    partition: &Partition,
+    end: Offset,
+    within: Duration,
+) -> Result<(), AppendFailure> {
+    let (until, moved) = (Instant::now() + within, Arc::new(Notify::new()));
+    while partition.watch(end.plus(-1), &moved) {
+        timeout_at(until, moved.notified()).await.map_err(|_elapsed| AppendFailure::Unknown)?;
+    }
+    if partition.marks().high_watermark >= end { Ok(()) } else { Err(AppendFailure::Overtaken) }
+}
+
+/// Committed batches from the one with `from` on.
+pub(super) async fn read(
+    operator: &Operator,
+    partition: &Arc<Partition>,
+    from: Offset,
+    bytes_max: usize,
+) -> Result<Vec<u8>, Halt> {
+    let whose: HeldFor = Arc::new("a link");
+    let read =
+        remote_read::read_committed(&operator.broker, partition, from, bytes_max, &whose).await?;
+    let (_, chunk) = read
+        .filter(|(at, _)| *at == from)
+        .ok_or_else(|| Halt::Other(format!("offset {from} was deleted here")))?;
+    Ok(chunk.bytes.concat())
+}

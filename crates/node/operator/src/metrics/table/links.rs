@@ -1,0 +1,42 @@
+//! Links, for the 100 topics of this node that need the most attention.
+
+use std::time::Duration;
+
+use walrus_admin_api::link::LinkState;
+
+use crate::metrics::family::Family;
+
+const LABELS: &[&str] = &["link", "topic"];
+
+pub(super) const LINKS: &[Family] = &[
+    Family::gauge(
+        "walrus_link_lag_offsets",
+        "Offsets that a link has not copied yet, in partitions that this node leads",
+        |node, out| {
+            for (one, lag) in node.facts.links.iter().filter_map(|it| Some((it, it.lag?))) {
+                out.of(&[&one.link, &one.topic], lag);
+            }
+        },
+    )
+    .by(LABELS),
+    Family::gauge(
+        "walrus_link_lag_seconds",
+        "For how long the copy of these partitions has been behind",
+        |node, out| {
+            for one in &node.facts.links {
+                out.of(&[&one.link, &one.topic], Duration::from_millis(one.lag_ms).as_secs_f64());
+            }
+        },
+    )
+    .by(LABELS),
+    Family::gauge(
+        "walrus_link_problem",
+        "1 if one of these partitions fails, has stopped or is stale",
+        |node, out| {
+            for one in &node.facts.links {
+                out.of(&[&one.link, &one.topic], u64::from(one.state > LinkState::Unknown));
+            }
+        },
+    )
+    .by(LABELS),
+];

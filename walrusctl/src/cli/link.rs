@@ -1,0 +1,239 @@
+//! The command line of `walrusctl link`.
+
+use std::{path::PathBuf, time::Duration};
+
+use clap::{Args, Subcommand};
+use walrus_types::{TimestampMs, units::past_flag};
+
+use super::order::Consent;
+use crate::pace::duration;
+
+/// `walrusctl link`.
+#[derive(Debug, Subcommand)]
+pub enum Link {
+    /// Show what a move from a Kafka cluster takes
+    ///
+    /// Needs no Walrus cluster and changes nothing. The exit status is 6 if something blocks the move,
+    /// and 9 if something could not be seen.
+    #[command(after_help = "\
+Examples:
+  walrusctl link assess kafka-1:9092
+  walrusctl link assess kafka-1:9093 --source-config client.properties --topics 'orders*'")]
+    Assess(Assess),
+    /// Copy topics of another cluster into mirrors with the same offsets
+    #[command(after_help = "\
+Examples:
+  walrusctl link create old kafka-1:9092 --topics 'orders*'
+  walrusctl link create old kafka-1:9092 --topics '*,!tmp-*' --rate 50MiB --forward")]
+    #[command(mut_arg("topics", |topics| topics.required(true)))]
+    Create {
+        /// A name for the link
+        link: String,
+        /// Brokers of the other cluster
+        #[arg(value_name = "SOURCE")]
+        source: String,
+        #[command(flatten)]
+        settings: LinkSettings,
+    },
+    /// Change settings of a link
+    #[command(after_help = "\
+Examples:
+  walrusctl link alter old --rate 0 --forward
+  walrusctl link alter old --groups '*,!billing'")]
+    Alter {
+        /// The link
+        link: String,
+        /// Other addresses of the same cluster
+        #[arg(long, value_name = "HOST:PORT,...")]
+        source: Option<String>,
+        #[command(flatten)]
+        settings: LinkSettings,
+    },
+    /// Show the topics and groups of links, with lag and problems
+    #[command(after_help = "\
+Examples:
+  walrusctl link status
+  walrusctl link status old --partitions")]
+    Status {
+        /// Only this link
+        link: Option<String>,
+        /// Show each partition
+        #[arg(long)]
+        partitions: bool,
+    },
+    /// Read both clusters, and show the first offset that differs
+    ///
+    /// The exit status is 10 if records differ, and 9 if some could not be compared.
+    #[command(after_help = "\
+Examples:
+  walrusctl link verify old
+  walrusctl link verify old --topics orders")]
+    Verify {
+        /// The link
+        link: String,
+        /// Only these topics of the link
+        #[arg(long, value_name = "PATTERN", default_value = "*")]
+        topics: String,
+        #[command(flatten)]
+        login: SourceLogin,
+    },
+    /// Let clients write mirrors, after all records of the source
+    ///
+    /// Waits until producers have left the source and all is copied. Until then Ctrl-C leaves no trace.
+    #[command(after_help = "\
+Examples:
+  walrusctl link promote orders payments --dry-run
+  walrusctl link promote 'orders*' --yes")]
+    Promote {
+        #[command(flatten)]
+        which: LinkTopics,
+        /// For how long nothing may have been written at the source
+        #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = duration)]
+        idle: Duration,
+    },
+    /// Let clients write mirrors at once, without the source
+    ///
+    /// What is not copied yet is lost, and open transactions are aborted.
+    #[command(after_help = "\
+Examples:
+  walrusctl link failover '*' --dry-run
+  walrusctl link failover orders --yes")]
+    #[command(mut_arg("topics", |topics| topics.required(false).default_value("*")))]
+    Failover(LinkTopics),
+    /// Send the new records of promoted topics back to the source, at the same offsets
+    #[command(after_help = "\
+Examples:
+  walrusctl link reverse orders")]
+    #[command(mut_arg("topics", |topics| topics.required(false).default_value("*")))]
+    Reverse(LinkTopics),
+    /// Make topics that clients write here mirrors of the source
+    ///
+    /// Ends the way back to Kafka, and begins a planned switch or a failback between two sites.
+    #[command(after_help = "\
+Examples:
+  walrusctl link demote orders")]
+    Demote(LinkTopics),
+    /// Save the records that the source lacks as TOPIC.diverged, and follow it again
+    #[command(after_help = "\
+Examples:
+  walrusctl link rewind orders --dry-run")]
+    Rewind {
+        #[command(flatten)]
+        which: LinkTopics,
+        #[command(flatten)]
+        login: SourceLogin,
+    },
+    /// Try stopped partitions again, or copy a deleted mirror again
+    #[command(after_help = "\
+Examples:
+  walrusctl link retry orders")]
+    Retry(LinkTopics),
+    /// Copy the ACLs and quotas of the source once
+    #[command(after_help = "\
+Examples:
+  walrusctl link copy-access old --dry-run")]
+    CopyAccess {
+        /// The link
+        link: String,
+        /// Also allow this principal what it may do with the cluster itself
+        #[arg(long, value_name = "PRINCIPAL")]
+        cluster_rights: Vec<String>,
+        #[command(flatten)]
+        login: SourceLogin,
+        #[command(flatten)]
+        consent: Consent,
+    },
+    /// Stop copying for a while
+    #[command(after_help = "\
+Examples:
+  walrusctl link pause old")]
+    Pause {
+        /// The link
+        link: String,
+    },
+    /// Go on after a pause
+    #[command(after_help = "\
+Examples:
+  walrusctl link resume old")]
+    Resume {
+        /// The link
+        link: String,
+    },
+    /// Delete a link that has no mirrors any more
+    #[command(after_help = "\
+Examples:
+  walrusctl link delete old")]
+    Delete {
+        /// The link
+        link: String,
+        #[command(flatten)]
+        consent: Consent,
+    },
+}
+
+/// `walrusctl link assess`.
+#[derive(Debug, Args)]
+pub struct Assess {
+    /// Brokers of the cluster
+    pub source: String,
+    /// Names with * and commas; ! leaves one out
+    #[arg(long, value_name = "PATTERN", default_value = "*")]
+    pub topics: String,
+    /// The bytes per second with which the time to copy is estimated
+    #[arg(long, value_name = "BYTES", default_value = "100MiB")]
+    pub rate: String,
+    #[command(flatten)]
+    pub login: SourceLogin,
+}
+
+/// How this program logs in to the source.
+#[derive(Debug, Args)]
+pub struct SourceLogin {
+    /// Properties of a Kafka client, for TLS and login [default: the file that the link names]
+    #[arg(long, value_name = "FILE")]
+    pub source_config: Option<PathBuf>,
+}
+
+/// The settings of a link.
+#[derive(Debug, Args)]
+pub struct LinkSettings {
+    /// Names with * and commas; ! leaves one out
+    #[arg(long, value_name = "PATTERN")]
+    pub topics: Option<String>,
+    /// The groups whose offsets are copied [default: *]
+    #[arg(long, value_name = "PATTERN")]
+    pub groups: Option<String>,
+    /// A file on each node with the properties of a Kafka client, for TLS and login
+    #[arg(long, value_name = "FILE")]
+    pub source_config: Option<PathBuf>,
+    /// Bytes per second for the whole link; 0 for no limit
+    #[arg(long, value_name = "BYTES")]
+    pub rate: Option<String>,
+    /// Begin new mirrors at this time, like 2026-12-01T00:00:00Z or 3d
+    #[arg(long, value_name = "TIME", value_parser = past_flag)]
+    pub from: Option<TimestampMs>,
+    /// Keep records by the retention here, also if the source deletes them
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub keep: Option<String>,
+    /// Pass what producers write to a mirror on to the source
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub forward: Option<String>,
+    #[command(flatten)]
+    pub consent: Consent,
+}
+
+/// The topics of a change.
+#[derive(Debug, Args)]
+pub struct LinkTopics {
+    /// Topics of one link, with * for any text; or the name of a link for all of its topics
+    #[arg(value_name = "TOPIC", required = true)]
+    pub topics: Vec<String>,
+    /// The link, if several have such topics
+    #[arg(long, value_name = "NAME")]
+    pub link: Option<String>,
+    /// Wait no longer than this; then the exit status is 8
+    #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = duration)]
+    pub timeout: Duration,
+    #[command(flatten)]
+    pub consent: Consent,
+}
