@@ -31,6 +31,8 @@ pub enum Screen {
     Clients,
     /// Certificates, refused logins and requests, users
     Security,
+    /// Mirrors of other clusters, with their lag
+    Links,
 }
 
 impl Screen {
@@ -51,6 +53,7 @@ impl Screen {
             Self::Gc => "GC",
             Self::Clients => "Clients",
             Self::Security => "Security",
+            Self::Links => "Links",
         }
     }
 }

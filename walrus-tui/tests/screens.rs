@@ -406,3 +406,31 @@ fn storage_lists_the_disks_of_a_node_with_several_and_a_failed_one_first() {
     press(&mut app, &simulated, "6");
     compare("storage-disks", &mut app);
 }
+
+#[test]
+fn links_add_up_the_nodes_and_put_a_stopped_topic_first() {
+    use walrus_admin_api::link::{LinkState, LinkSum};
+    let (mut app, simulated, now) = console(60, Theme::default());
+    let mut snapshot = Arc::unwrap_or_clone(simulated.shared());
+    let orders = LinkSum {
+        link: "old".into(),
+        topic: "orders".into(),
+        state: LinkState::Copying,
+        lag: Some(700),
+        lag_ms: 4_000,
+    };
+    let stopped = LinkSum {
+        topic: "payments".into(),
+        state: LinkState::Diverged,
+        lag: None,
+        ..orders.clone()
+    };
+    for (node, links) in
+        snapshot.nodes.iter_mut().zip([vec![orders.clone()], vec![orders, stopped]])
+    {
+        node.vitals.as_mut().expect("it responds").links = links;
+    }
+    app.update(Message::Update(Update::Snapshot(snapshot.into())), now);
+    press(&mut app, &simulated, "M");
+    compare("links", &mut app);
+}

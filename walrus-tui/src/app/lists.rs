@@ -56,7 +56,11 @@ impl Listing {
             Screen::Gc => Some(Self::Deletions),
             Screen::Clients => Some(Self::Clients),
             Screen::Playbooks => Some(Self::Playbooks),
-            Screen::Overview | Screen::Raft | Screen::Storage | Screen::Security => None,
+            Screen::Overview
+            | Screen::Raft
+            | Screen::Storage
+            | Screen::Security
+            | Screen::Links => None,
         }
     }
 

@@ -163,6 +163,7 @@ pub const KEYS: &[Binding] = &[
     goes(&[Char('D')], Screen::Gc, "gc"),
     goes(&[Char('K')], Screen::Clients, "clients"),
     goes(&[Char('U')], Screen::Security, "security"),
+    goes(&[Char('M')], Screen::Links, "links"),
 ];
 
 /// How many actions of the table the footer shows, besides quit.

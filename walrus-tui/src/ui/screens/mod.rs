@@ -8,6 +8,7 @@ pub(super) mod group;
 mod groups;
 mod leases;
 mod lines;
+mod links;
 mod node_row;
 mod nodes;
 mod notice;
@@ -42,6 +43,7 @@ pub(super) fn draw(app: &App, screen: Screen, canvas: &mut Canvas<'_>) {
         Screen::Gc => gc::draw(app, canvas),
         Screen::Clients => clients::draw(app, canvas),
         Screen::Security => security::draw(app, canvas),
+        Screen::Links => links::draw(app, canvas),
         Screen::Operations => operations::draw(app, canvas),
         Screen::Playbooks => playbooks::draw(app, canvas),
     }
