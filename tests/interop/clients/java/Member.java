@@ -55,12 +55,17 @@ public final class Member {
         Map<String, Object> config = new HashMap<>(Map.of(
             "bootstrap.servers", args[0],
             "group.id", args[2],
-            "partition.assignment.strategy", ASSIGNORS.get(args[3]),
+            "partition.assignment.strategy", ASSIGNORS.getOrDefault(args[3], ""),
             "session.timeout.ms", 6_000,
             "heartbeat.interval.ms", 500,
             "max.poll.interval.ms", 7_000,
             "enable.auto.commit", false,
-            "auto.offset.reset", "earliest"));
+            "auto.offset.reset", System.getenv().getOrDefault("MEMBER_RESET", "earliest")));
+        if (args[3].equals("consumer")) {
+            config.put("group.protocol", "consumer");
+            config.keySet().removeAll(List.of(
+                "partition.assignment.strategy", "session.timeout.ms", "heartbeat.interval.ms"));
+        }
         if (!args[4].equals("-")) {
             config.put("group.instance.id", args[4]);
             // Another process has to be back within it, and a Java machine takes its time to start.

@@ -2,6 +2,7 @@
 groups.py says which."""
 
 import collections
+import os
 import sys
 import threading
 
@@ -10,6 +11,7 @@ Given = collections.namedtuple("Given", "bootstrap topic group assignor instance
 #: The same for every member, in milliseconds.
 SESSION_MS, HEARTBEAT_MS, MAX_POLL_MS = 6_000, 500, 7_000
 COOPERATIVE = "cooperative-sticky"
+RESET = os.environ.get("MEMBER_RESET", "earliest")
 
 
 def given():

@@ -28,7 +28,7 @@ async def main():
         partition_assignment_strategy=(ASSIGNORS[given.assignor],),
         session_timeout_ms=member.SESSION_MS, heartbeat_interval_ms=member.HEARTBEAT_MS,
         max_poll_interval_ms=member.MAX_POLL_MS, enable_auto_commit=False,
-        auto_offset_reset="earliest", **settings)
+        auto_offset_reset=member.RESET, **settings)
     consumer.subscribe([given.topic], listener=Listener())
     await consumer.start()
     uncommitted = False

@@ -17,8 +17,12 @@ settings = {
     "heartbeat.interval.ms": member.HEARTBEAT_MS,
     "max.poll.interval.ms": member.MAX_POLL_MS,
     "enable.auto.commit": False,
-    "auto.offset.reset": "earliest",
+    "auto.offset.reset": member.RESET.replace("none", "error"),
 }
+if given.assignor == "consumer":
+    settings["group.protocol"] = "consumer"
+    for name in ("partition.assignment.strategy", "session.timeout.ms", "heartbeat.interval.ms"):
+        del settings[name]
 if given.instance:
     settings["group.instance.id"] = given.instance
 consumer = Consumer(settings)

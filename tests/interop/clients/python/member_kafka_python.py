@@ -34,7 +34,7 @@ consumer = KafkaConsumer(
     partition_assignment_strategy=[ASSIGNORS[given.assignor]],
     session_timeout_ms=member.SESSION_MS, heartbeat_interval_ms=member.HEARTBEAT_MS,
     max_poll_interval_ms=member.MAX_POLL_MS, enable_auto_commit=False,
-    auto_offset_reset="earliest",
+    auto_offset_reset=member.RESET,
     # It computes checksums in Python: a fetch of the default size can take a second.
     max_partition_fetch_bytes=64 << 10, **settings)
 consumer.subscribe([given.topic], listener=Listener())

@@ -20,10 +20,10 @@ def counted(pattern):
 class Reader:
     """A process that reads, with the offset of each of its records and when it came."""
 
-    def __init__(self, command, bootstrap, topic, group):
+    def __init__(self, command, bootstrap, topic, group, assignor="range"):
         self.came, self.offsets, self.errors = [], [], []
         self.process = subprocess.Popen(
-            [*command, bootstrap, topic, group, "range", "-"],
+            [*command, bootstrap, topic, group, assignor, "-"],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         threading.Thread(target=self._hear, daemon=True).start()
         threading.Thread(target=self._complaints, daemon=True).start()

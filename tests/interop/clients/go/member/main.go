@@ -59,6 +59,9 @@ func main() {
 			}),
 		kgo.OnPartitionsRevoked(fewer), kgo.OnPartitionsLost(fewer),
 	}
+	if os.Getenv("MEMBER_RESET") == "none" {
+		options = append(options, kgo.ConsumeResetOffset(kgo.NoResetOffset()))
+	}
 	if instance != "-" {
 		options = append(options, kgo.InstanceID(instance))
 	}
