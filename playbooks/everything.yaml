@@ -179,6 +179,22 @@ rounds:
       quiet: 3s
       shown-by: withheld records of writers
 
+    mirrors:
+      cluster: {mirror: mirrored}
+      topics:
+        mirrored:
+          partitions: 3
+          config:
+            cleanup.policy: compact
+            segment.ms: 2000
+            min.cleanable.dirty.ratio: 0.01
+            # A forwarded batch that the source compacts before it is copied stays unacknowledged.
+            min.compaction.lag.ms: 20000
+      workloads:
+        forwarders: {produce: mirrored, rate: 10/s, keys: 90}
+        mirror-members: {consume: mirrored, group: mirror, client-config: *member}
+      shown-by: [acknowledgements of forwarders, commits of mirror-members]
+
     # These two are left out unless their programs are installed: tests/interop/playbooks/libraries.
     Java:
       workloads:

@@ -14,6 +14,7 @@ mod gc;
 mod group;
 mod history;
 mod life;
+mod link;
 mod operations;
 mod plans;
 mod playbook;
