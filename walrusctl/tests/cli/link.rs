@@ -64,6 +64,8 @@ fn a_topic_moves_with_its_offsets_configs_and_groups_and_a_late_write_is_found()
     done(b, PROMOTE)?;
     write(b, "c\n")?;
     assert_eq!(read(b, "t")?, "0a 1b 4c");
+    producer.client = RawProducer::init(b.client_address(), "other", "t", true, 600_000)?.client;
+    assert_eq!(producer.end(true)?, 90, "a producer of the source is fenced");
     for (line, part) in
         [("export", "2592000000"), ("event list", "promoted"), ("why topic t", "link l: promoted")]
     {
@@ -144,6 +146,21 @@ fn a_forwarded_batch_that_is_sent_again_after_compaction_is_acknowledged() -> Re
     walrus_tests::load::until("compaction", || read(b, "c").is_ok_and(|it| it == "1w"))?;
     batches::store(&mut client, &request)?;
     assert_eq!(read(&source.node, "c")?, "0v 1w");
+    Ok(())
+}
+
+#[test]
+fn a_mirror_of_a_mirror_follows_its_promotion() -> Result<()> {
+    let ((source, site), third) = (linked("")?, World::with("")?);
+    let (a, b, c) = (&source.node, &site.node, &third.node);
+    done(c, &format!("link create l {} --topics t", b.bootstrap()))?;
+    write(a, "c\n")?;
+    until_end(c, 3)?;
+    for (node, line) in [(b, "d\n"), (c, "e\n")] {
+        done(node, PROMOTE)?;
+        write(node, line)?;
+    }
+    assert_eq!(read(c, "t")?, "0a 1b 2c 3d 4e");
     Ok(())
 }
 

@@ -68,12 +68,17 @@ impl Metadata {
         if self.links.by_name.len() > LINKS_MAX {
             return Err(LinkRefusal::TooMany(LINKS_MAX as u64));
         }
-        if self.next_producer < PRODUCER_ID_MIN && !planted::is("producer-ids-not-moved") {
+        if !self.was_linked() && !planted::is("producer-ids-not-moved") {
             Arc::make_mut(&mut self.links).shared_ids = self.next_producer.0;
             self.next_producer =
                 ProducerId(PRODUCER_ID_MIN.0 + (i64::from(random % PRODUCER_RANGES) << 32));
         }
         Ok(())
+    }
+
+    /// Whether the cluster has ever had a link.
+    pub fn was_linked(&self) -> bool {
+        self.next_producer >= PRODUCER_ID_MIN
     }
 
     fn delete_link(&mut self, name: &str) -> Result<(), LinkRefusal> {

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use walrus_transactions::{Protocol, Sender};
+use walrus_transactions::{Protocol, Sender, TransactionError};
 use walrus_types::marker::{Ending, Producer};
 use walrus_wire::kafka_protocol::messages::{EndTxnRequest, EndTxnResponse, ProducerId};
 
@@ -32,6 +32,7 @@ pub async fn end(
         producer: Producer::new(request.producer_id.0, request.producer_epoch),
         connection: (protocol == Protocol::V1).then(|| connection(client)),
     };
+    let was_linked = frontend.broker.metadata().was_linked();
     let ended = async {
         head.access.transactional_id(sender.transactional_id)?;
         let decided = decide(
@@ -40,7 +41,21 @@ pub async fn end(
             FENCED_SINCE,
             sender.transactional_id,
             |coordinator, unused, at, out| {
-                coordinator.end(sender, Ending::of(request.committed), protocol, unused, at, out)
+                match coordinator.end(
+                    sender,
+                    Ending::of(request.committed),
+                    protocol,
+                    unused,
+                    at,
+                    out,
+                ) {
+                    // Flink commits the transactions of a savepoint again, even those of a link's
+                    // source. It goes on if their producer is fenced, but never if it is unknown.
+                    Err(TransactionError::UnknownProducer) if was_linked => {
+                        Err(TransactionError::Fenced)
+                    }
+                    other => other,
+                }
             },
         );
         decided.await
