@@ -1,20 +1,21 @@
 """Mirrors of the logs that Kafka leaves."""
 
 import os
+import re
 import time
 
-from confluent_kafka.admin import NewPartitions
+from confluent_kafka.admin import NewPartitions, NewTopic
 
 import cluster
 from bench import Bench, same
-from scene import READERS, WALRUS, commit, committed, log, transact
+from scene import KAFKA, READERS, WALRUS, commit, committed, log, transact
 
 COMPACTED = {"cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.dirty.ratio": "0"}
 
 
 def shapes(scene):
     """Gaps, empty batches and markers with a delete horizon in all codecs; a log start within a batch of
-    an aborted transaction. Then compaction and a restore."""
+    an aborted transaction. Then compaction, the scrubber and a restore."""
     old, new = scene.start()
     scene.ctl(f"bucket add file://{scene.folder}/bucket --yes")
     old.make("plain", 1)
@@ -56,7 +57,23 @@ def shapes(scene):
     new.until(lambda: len(log(new, "keys", 0, "read_uncommitted")) == 10, "compaction of the mirror")
     new.until(lambda: "plain/1" in scene.ctl("link status --partitions"), "the new partition")
     scene.ctl("link verify old")
+    scrubbed(scene)
     restored(scene, {topic: log(new, topic) for topic in ("plain", "keys")})
+
+
+def scrubbed(scene):
+    scene.ctl("rollover plain --yes --wait")
+    node = scene.walrus.nodes[1]
+    node.stop()
+    node.flags = ["--scrub"]
+    node.start().ready()
+
+    def is_done():
+        figures = dict(re.findall(r"^walrus_scrub_(read|due)_bytes\S* (\S+)", node.ask("/metrics"), re.MULTILINE))
+        return float(figures["read"]) > 0 == float(figures["due"])
+
+    scene.new.until(is_done, "the scrubber")
+    same(re.findall("damage.*", scene.ctl("cluster health -o json", None)), [], "findings")
 
 
 def restored(scene, logs):
@@ -69,7 +86,7 @@ def restored(scene, logs):
 
 
 def truncated(scene):
-    """Kafka loses its last records, as in an unclean election, and gets others in their place."""
+    """Kafka loses its last records, as in a power cut, and gets others in their place."""
     old, new = scene.start(3)
     old.make("t", 1)
     old.write("t", "ab")
@@ -81,6 +98,29 @@ def truncated(scene):
     old.write("t", "cd")
     new.values("t", 4)
     scene.restart_kafka(lambda: os.truncate(file, kept))
+    diverges(scene)
+
+
+def unclean(scene):
+    """A replica that lacks the last records becomes the leader."""
+    scene.kafka = cluster.KafkaCluster(scene.folder / "three", KAFKA + "unclean.leader.election.interval.ms=1000\n")
+    (old, new), nodes = scene.start(), scene.kafka.nodes
+    topic = NewTopic("t", 1, replica_assignment=[[1, 2]], config={"unclean.leader.election.enable": "true"})
+    old.admin.create_topics([topic])["t"].result()
+    old.write("t", "ab")
+    scene.link()
+    scene.until_state("copying")
+    nodes[2].kill()
+    old.write("t", "cd")
+    new.values("t", 4)
+    nodes[1].kill()
+    nodes[2].start().ready()
+    diverges(scene)
+
+
+def diverges(scene):
+    """The mirror has the records a to d, and the source a and b."""
+    old, new = scene.old, scene.new
     old.write("t", "xyz")
     scene.until_state("diverged")
     same(new.values("t", 4), list("abcd"), "the stopped mirror")

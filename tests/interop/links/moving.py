@@ -231,3 +231,27 @@ def streams(scene):
     plan = scene.ctl("link copy-access old --dry-run")
     assert "read topic" in plan and "cluster" not in plan, plan
     scene.ctl("link delete old --yes")
+
+
+def flink(scene):
+    """A job with an exactly-once sink stops at Kafka with a savepoint, and starts from it here."""
+    (old, new), values = scene.start(), [f"{number:03}" for number in range(300)]
+
+    def start(bench):
+        return bench.java(made.jars("flink"), "FlinkCopy", bench.bootstrap, "from", "to", old.folder)
+
+    for topic in ("from", "to"):
+        old.make(topic)
+    program = start(old)
+    old.write("from", values[:100])
+    old.values("to", 100, "read_uncommitted")
+    scene.link()
+    for order in ("stop", "take"):
+        (old.folder / order).touch()
+    same(program.process.wait(PATIENCE_S), 0, "the end of the job")
+    old.write("from", values[100:200])
+    scene.until_state("copying", 2)
+    scene.ctl("link promote * --yes --idle 1s")
+    start(new)
+    new.write("from", values[200:])
+    same(sorted(new.values("to", 300)), values, "copies")

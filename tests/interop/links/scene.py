@@ -71,7 +71,7 @@ class Scene(contextlib.ExitStack):
         if not self.new:
             return self.kafka.log_tail()
         return "\n".join([self.ctl("link status --partitions", None), self.walrus.log_tail(),
-                          self.kafka.log_tail(5), self.old.logs(), self.new.logs()])
+                          self.kafka.log_tail(), self.old.logs(), self.new.logs()])
 
 
 def log(bench, topic, partition=0, isolation="read_committed"):

@@ -13,7 +13,8 @@ import org.apache.flink.streaming.api.environment.StreamExecutionEnvironment;
 
 /**
  * Copies a topic with an EXACTLY_ONCE sink. Arguments: bootstrap, from, to, folder. It starts from
- * the savepoint that `folder/savepoint` names, and takes one when `folder/take` appears.
+ * the savepoint that `folder/savepoint` names, and takes one when `folder/take` appears. It stops
+ * with that one if `folder/stop` exists.
  */
 public class FlinkCopy {
     public static void main(String[] arguments) throws Exception {
@@ -46,7 +47,10 @@ public class FlinkCopy {
         while (!Files.deleteIfExists(folder.resolve("take"))) {
             Thread.sleep(50);
         }
-        var path = running.triggerSavepoint(folder.toUri().toString(), SavepointFormatType.CANONICAL);
+        var target = folder.toUri().toString();
+        var path = Files.exists(folder.resolve("stop"))
+                ? running.stopWithSavepoint(false, target, SavepointFormatType.CANONICAL)
+                : running.triggerSavepoint(target, SavepointFormatType.CANONICAL);
         Files.move(Files.writeString(folder.resolve("new"), path.get()), named);
         running.getJobExecutionResult().get();
     }
