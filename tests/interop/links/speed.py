@@ -13,11 +13,12 @@ from confluent_kafka.admin import OffsetSpec
 
 import brokers
 import made
+from bench import same
 from moving import Writer
 
 PARTITIONS, RECORDS, RECORD_BYTES = 4, 400_000, 1_000
 WARM_ROUNDS, ROUNDS = 2, 3
-IDLE_PARTITIONS, IDLE_S = 10_000, 30
+IDLE_PARTITIONS, IDLE_TOPICS, IDLE_S = 10_000, 2, 30
 
 
 def cpu_s(pids):
@@ -49,6 +50,7 @@ def catching_up(scene):
 
     def measure(topic, resume):
         before, cpu = copied(topic), cpu_s(pids)
+        same(before, 1 + len(figures[topic]) * RECORDS, f"records in {topic}")
         resume()
         first, began = brokers.until("the first records", lambda: copied(topic) - before), time.monotonic()
         brokers.until("all records", lambda: copied(topic) >= before + RECORDS, 300)
@@ -58,6 +60,8 @@ def catching_up(scene):
     producer = Producer({**old.settings, "batch.size": 16_384, "queue.buffering.max.messages": RECORDS})
     for _ in range(WARM_ROUNDS + ROUNDS):
         scene.ctl("link pause old")
+        # Its tasks end in a moment.
+        time.sleep(1)
         maker.process.send_signal(signal.SIGSTOP)
         for number in range(RECORDS):
             producer.produce("bulk", value, partition=number % PARTITIONS)
@@ -94,11 +98,15 @@ def steady(scene):
 
 
 def idle(scene):
-    scene.old.make("idle", IDLE_PARTITIONS)
+    old, _ = scene.start(settings="")
+    # Kafka refuses so many in one request.
+    for number in range(IDLE_TOPICS):
+        old.make(f"idle-{number}", IDLE_PARTITIONS // IDLE_TOPICS)
+    scene.link()
 
     def is_copying():
         time.sleep(3)
-        return ("idle", "copying") in [(one["topic"], one["state"]) for one in scene.status()["topics"]]
+        return [one["state"] for one in scene.status()["topics"]] == ["copying"] * IDLE_TOPICS
 
     brokers.until("the mirror", is_copying, 600)
     for state in ("copied", "with a paused link"):
@@ -111,5 +119,5 @@ def idle(scene):
 
 def run(scene):
     scene.start(settings="")
-    for part in (catching_up, steady, idle):
-        part(scene)
+    catching_up(scene)
+    steady(scene)
