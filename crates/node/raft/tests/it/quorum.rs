@@ -256,8 +256,11 @@ fn a_learner_that_got_the_vote_of_a_dead_voter_counts_in_its_place() {
     make(&group, 4, 1).unwrap();
     group.start(3);
     group.eventually("the topic, at the earlier voter", |group| topics(group, 3) == 1);
-    let members = group.life(3).node.quorum().members();
-    assert_eq!(members.iter().map(|one| one.votes).collect::<Vec<_>>(), [true, true, false, true]);
+    // Raft publishes its members after it has applied the entries.
+    group.eventually("the new voters, at the earlier voter", |group| {
+        let members = group.life(3).node.quorum().members();
+        members.iter().map(|one| one.votes).eq([true, true, false, true])
+    });
 }
 
 #[test]
