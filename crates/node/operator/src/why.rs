@@ -63,7 +63,7 @@ pub async fn explain(operator: &Arc<Operator>, object: &Object) -> Result<Why, A
     })
 }
 
-/// Adds what links do with a topic or a group. Their findings come before a note.
+/// Adds what links do with a topic or a group. The most severe finding is the cause.
 async fn with_links(
     operator: &Operator,
     Object { kind, name }: &Object,
