@@ -339,7 +339,9 @@ class Walrus(Broker):
 
     @staticmethod
     def version() -> str:
-        """The last commit that changed what is built, or what the program in WALRUSD says."""
+        """The last commit that changed what is built, or for a program in WALRUSD, what WALRUSD_COMMIT or it says."""
+        if given := os.environ.get("WALRUSD_COMMIT"):
+            return f"Walrus {given}"
         if "WALRUSD" in os.environ:
             said = subprocess.check_output([cargo_program("walrusd"), "--version"], text=True)
             return said.splitlines()[0].replace("walrusd", "Walrus")

@@ -155,13 +155,14 @@ public final class Ordinary {
 
     private void follow(int group, CountDownLatch joined) {
         var own = (Properties) words.clone();
-        own.put("group.id", words.getProperty("topic") + "-" + group);
-        own.put("auto.offset.reset", "earliest");
+        own.put("group.id", words.getProperty("topic") + "-" + group + "-" + System.nanoTime());
         try (var consumer = new KafkaConsumer<>(own, new ByteArrayDeserializer(), new ByteArrayDeserializer())) {
             consumer.subscribe(List.of(words.getProperty("topic")));
             while (consumer.assignment().isEmpty()) {
                 consumer.poll(Duration.ofMillis(20));
             }
+            // It begins at the end, after the records of earlier runs.
+            consumer.assignment().forEach(consumer::position);
             joined.countDown();
             while (!ends) {
                 consumer.poll(Duration.ofMillis(100)).forEach(record -> took(ByteBuffer.wrap(record.value()).getLong()));

@@ -1,8 +1,8 @@
 """Workloads as most programs have them, sent by Kafka's Java clients.
 
 All brokers of a comparison run side by side and get the load in turn. Each is first warmed until
-its rate is steady. A run has a new topic, and begins when the disk has written what the last one
-left.
+its rate is steady. A workload has a topic of its own, and a run begins when the disk has written what
+the last one left.
 """
 
 import contextlib
@@ -24,8 +24,8 @@ STEADY, WARM_RUNS_MAX = 1.05, 200
 #: On few cores a rate also stands still while the JVM compiles. This share of its CPU is little.
 COMPILING_MAX = 0.1
 OLD_MB_PER_S = 100
-#: Topics stay while this much is free: deleting is work too, which the next run must wait for.
-FREE_BYTES_MIN, DELETION_S = 15 << 30, 20
+#: The topic of a workload stays while this much is free: deleting is work too, which the next run must wait for.
+FREE_BYTES_MIN, DELETION_S = 15 << 30, 5
 
 Report = dict[str, Any]
 
@@ -99,6 +99,8 @@ class Clients:
     def __init__(self, process: "subprocess.Popen[str]") -> None:
         self.process = process
         self.numbers = itertools.count()
+        #: That of the current workload, for each bench.
+        self.topics: dict[Any, str] = {}
 
     def line(self) -> str:
         assert self.process.stdout
@@ -123,19 +125,27 @@ class Clients:
                 "switches_per_record": round(switches / report["records"], 3)}
 
     def run(self, bench: Any, workload: Workload) -> Report:
-        # The floor takes the number of partitions from the name.
-        topic = f"load{next(self.numbers)}-{workload.partitions}"
         if isinstance(bench.broker, Floor):
-            return self.send(bench, {**workload.words, "topic": topic})
-        bench.create(topic, workload.partitions)
+            # It takes the number of partitions from the name.
+            return self.send(bench, {**workload.words, "topic": f"load-{workload.partitions}"})
+        if bench not in self.topics:
+            self.topics[bench] = f"load{next(self.numbers)}"
+            bench.create(self.topics[bench], workload.partitions)
         if "old" in workload.words:
             make_old(bench)
-        report = self.send(bench, {**workload.words, "topic": topic})
+        report = self.send(bench, {**workload.words, "topic": self.topics[bench]})
         if shutil.disk_usage(bench.broker.folder).free < FREE_BYTES_MIN:
-            bench.load("delete-topic", "-t", topic)
-            time.sleep(DELETION_S)
+            self.delete_topics()
         os.sync()
         return report
+
+    def delete_topics(self) -> None:
+        """Each Fetch between Kafka's nodes gets slower with every partition that is left."""
+        while self.topics:
+            bench, topic = self.topics.popitem()
+            bench.load("delete-topic", "-t", topic)
+        time.sleep(DELETION_S)
+        os.sync()
 
     def warm(self, bench: Any, workload: Workload, seconds: float) -> None:
         """Until a record no longer gets cheaper for the broker, nor the rate greater, and it has compiled."""
@@ -147,6 +157,7 @@ class Clients:
             compiling = (compiling_s(pids) - before[0]) / (cost(pids)[0] - before[1])
             figure = report["records_per_s"] / report["broker_cpu_s_per_million"]
             best, misses = max(best, figure), 0 if figure > best * STEADY else misses + 1
+            print(f"  warming {bench.broker.name}: {report['records_per_s']:,.0f}/s, {compiling:.0%} compiling", flush=True)
             if bench.quick or (misses >= 2 and compiling < COMPILING_MAX):
                 return
         raise RuntimeError(f"{bench.broker.name} is not warm after {WARM_RUNS_MAX} runs")

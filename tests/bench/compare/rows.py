@@ -1,6 +1,6 @@
 """The tables of docs/performance.md: which figure of which line each row shows."""
 
-from table import FLOOR, FLUSHED, KAFKA, KAFKA_TLS, WALRUS, WALRUS_TLS, WALRUS_TWICE, Row, Table
+from table import FLOOR, KAFKA, KAFKA_TLS, WALRUS, WALRUS_TLS, WALRUS_TWICE, Row, Table
 
 RATE, CPU = "records_per_s", "broker_cpu_s_per_million"
 P50, P99 = ("latency.p50_us", 2, 1000), ("latency.p99_us", 1, 1000)
@@ -42,13 +42,14 @@ TABLES = {
     "ordinary": Table((WALRUS, KAFKA, FLOOR), ordinary("ordinary")),
     "ordinary-3": Table((WALRUS, KAFKA), ordinary("ordinary-3")),
     "ordinary-tls": Table((WALRUS_TLS, KAFKA_TLS), java("ordinary-tls")),
+    "ordinary-3-tls": Table((WALRUS_TLS, KAFKA_TLS), java("ordinary-3-tls")),
     "disks": Table((WALRUS,), [
         Row("Four disks of 50 MB/s, times one", "disks/four-disks", "times_one", 2),
         Row("p99 beside the scrubber, times its quiet value", "disks/scrubber", "p99_times_quiet", 2),
         Row("… beside uploads", "disks/uploads", "p99_times_quiet", 2),
         Row("… beside the repair, three nodes", "disks-3/repair", "p99_times_quiet", 2),
     ]),
-    "three": Table((WALRUS, KAFKA, FLUSHED), produce(3)),
+    "three": Table((WALRUS,), produce(3)),
     "failover": Table((WALRUS, KAFKA), [
         Row("No fault, ms", "3/failover-control", "pause_others_ms"),
         Row("`kill -9` of a leader, ms", "3/failover-kill", "pause_led_ms"),
@@ -56,7 +57,7 @@ TABLES = {
         Row("SIGTERM of a leader, ms", "3/failover-term", "pause_led_ms"),
         Row("SIGSTOP of a leader until 2 s after others lead, ms", "3/failover-stop", "pause_led_ms"),
     ]),
-    "one": Table((WALRUS, KAFKA, FLUSHED), [
+    "one": Table((WALRUS,), [
         *produce(1),
         Row("Batches of 128 KiB over 5,000 partitions, records/s", "1/sticky-5000", RATE),
         Row("Fetch 2 GB, warm, MB/s", "1/consume-2gb", "warm.mb_per_s"),
@@ -67,7 +68,7 @@ TABLES = {
         Row("Batches of 1 MB", "storage/records-1k", "device_bytes_per_byte", 2),
         Row("Batches of 64 KiB", "storage/batches-64k", "device_bytes_per_byte", 2),
     ]),
-    "groups": Table((WALRUS, KAFKA), [
+    "groups": Table((WALRUS,), [
         Row("Offset commits/s, one consumer", "groups/commits-1", "commits_per_s"),
         Row("… 64 consumers in 64 groups", "groups/commits-64", "commits_per_s"),
         Row("`kill -9` of a coordinator, until commits resume, ms", "groups/coordinator-kill", "commit_ms"),
@@ -82,12 +83,21 @@ TABLES = {
         Row("Peak RSS, MiB", "compaction/keys-1m", "rss_peak_kib", 0, 1024),
         Row("p99 of another topic's producer, times its quiet value", "compaction/keys-1m", "p99_times_quiet", 2),
     ]),
-    "tls": Table((WALRUS_TLS, KAFKA_TLS), [
+    "tls": Table((WALRUS_TLS,), [
         Row("1 KiB records/s", "tls/throughput-1k", RATE),
         Row("… CPU, s per million", "tls/throughput-1k", CPU, 2),
         Row("Full handshakes with X25519, per s and core", "tls/connections", "handshakes_per_cpu_s"),
     ]),
 }
+
+#: The README's table.
+SUMMARY = Table((WALRUS, KAFKA), [
+    Row("Java's producer with its defaults, 1 KiB records/s", "ordinary/java-defaults", RATE),
+    Row("… broker CPU, µs per record", "ordinary/java-defaults", CPU, 1),
+    Row("The same on three nodes, records/s", "ordinary-3/java-defaults", RATE),
+    Row("One record in flight, median, ms", "ordinary/one-in-flight", *P50),
+    Row("Producer to consumer on three nodes, p99, ms", "ordinary-3/groups-1", *P99),
+])
 
 #: The lines whose results are recorded, each with the brokers that the page shows.
 SHOWN = {row.line: table.brokers for table in TABLES.values() for row in table.rows}

@@ -8,10 +8,11 @@ from typing import Any, NamedTuple
 HERE = pathlib.Path(__file__).resolve().parent
 RESULTS = HERE / "results"
 PAGE = HERE.parents[2] / "docs" / "performance.md"
-KAFKA, FLUSHED, WALRUS = "kafka", "kafka-flushed", "walrus"
+README = HERE.parents[2] / "README.md"
+KAFKA, WALRUS = "kafka", "walrus"
 KAFKA_TLS, WALRUS_TLS, WALRUS_TWICE = "kafka-tls", "walrus-tls", "walrus-twice"
 FLOOR = "floor"
-HEADS = {FLOOR: "Floor", WALRUS: "Walrus", KAFKA: "Kafka", FLUSHED: "Kafka, flushed", WALRUS_TLS: "Walrus",
+HEADS = {FLOOR: "Floor", WALRUS: "Walrus", KAFKA: "Kafka", WALRUS_TLS: "Walrus",
          KAFKA_TLS: "Kafka", WALRUS_TWICE: "Walrus, no direct writes"}
 
 
@@ -73,15 +74,21 @@ def letter(machines: list[str], machine: str) -> str:
     return chr(ord("A") + machines.index(machine))
 
 
-def page(tables: dict[str, Table]) -> str:
-    """The page as it should be. Each generated part reaches from its marker to the next empty line."""
+def pages(tables: dict[str, Table], summary: Table) -> dict[pathlib.Path, str]:
+    """The files with tables, as they should be."""
     machines: list[str] = []
     parts = {name: text_of(table, machines) for name, table in tables.items()}
     parts["machines"] = "\n".join(f"- Machine {letter(machines, one)}: {one}." for one in machines)
-    text = PAGE.read_text()
+    without_build = "| |" + text_of(summary, machines).split("|", 2)[2]
+    return {PAGE: filled(PAGE, parts), README: filled(README, {"summary": without_build})}
+
+
+def filled(path: pathlib.Path, parts: dict[str, str]) -> str:
+    """Each generated part reaches from its marker to the next empty line."""
+    text = path.read_text()
     for name, part in parts.items():
         before, marker, rest = text.partition(f"<!-- generated: {name} -->")
         if not marker:
-            raise SystemExit(f"{PAGE} has no marker for {name}")
+            raise SystemExit(f"{path} has no marker for {name}")
         text = f"{before}{marker}\n{part}\n\n" + rest.partition("\n\n")[2]
     return text
