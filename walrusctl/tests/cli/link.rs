@@ -196,7 +196,10 @@ fn a_mirror_outlives_its_source_topic_and_is_copied_again_only_on_request() -> R
     done(a, "topic create t --partitions 1")?;
     write(a, "x\ny\nz\n")?;
     until_said(b, "link status", "source_recreated")?;
-    expect(b, PROMOTE, 6, "another topic with this name")?;
+    // Each partition finds that out by itself.
+    walrus_tests::load::until("the refusal", || {
+        expect(b, PROMOTE, 6, "another topic with this name").is_ok()
+    })?;
     assert_eq!(read(b, "t")?, "0a 1b");
     Ok(())
 }
