@@ -42,6 +42,8 @@ pub(crate) enum Request {
     QuorumStatus,
     /// As `Snapshot`, in several requests.
     SnapshotPiece(SnapshotPiece),
+    /// The index up to which a reader has to apply the log. Since feature level 3.
+    ReadIndex,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -78,6 +80,7 @@ pub(crate) enum Response {
     QuorumStatus(Option<QuorumStatus>),
     /// The position of the next piece. The response to the last one is `Snapshot`.
     SnapshotWanted(usize),
+    ReadIndex(u64),
 }
 
 /// An applied command.

@@ -50,6 +50,8 @@ pub struct MetadataNode {
     pieces: Arc<Mutex<Pieces>>,
     snapshots: Snapshots,
     watcher: JoinHandle<()>,
+    /// When the last read began for which this node has caught up.
+    pub(crate) last_read: tokio::sync::Mutex<Option<tokio::time::Instant>>,
     /// Starts the election timers when [`RestartGuard`] permits it.
     candidate: Option<JoinHandle<()>>,
 }
@@ -161,6 +163,7 @@ impl MetadataNode {
                 snapshots,
                 watcher,
                 candidate,
+                last_read: tokio::sync::Mutex::default(),
             };
             let bootstrapped = node.begin(id, start, config.start_timeout).await?;
             let opened = Opened { bootstrapped, entries, wal_bytes, took: started.elapsed() };

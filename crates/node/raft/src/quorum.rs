@@ -105,6 +105,10 @@ impl Quorum {
                 Response::LearnerAdded(added)
             }
             Request::QuorumStatus => Response::QuorumStatus(self.status_here()),
+            Request::ReadIndex => self
+                .read_index_here()
+                .await
+                .map_or_else(|| failed(&"it is not the leader of a majority"), Response::ReadIndex),
         }
     }
 
@@ -127,6 +131,7 @@ fn stopped(request: &Request) -> Response {
         | Request::Snapshot(_)
         | Request::SnapshotPiece(_)
         | Request::Transfer(_)
+        | Request::ReadIndex
         | Request::QuorumStatus => Response::Failed("this node is shutting down".into()),
     }
 }

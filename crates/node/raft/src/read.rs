@@ -1,0 +1,78 @@
+//! Reads that see every command that was acknowledged before they began, at whatever node. The leader
+//! has a majority confirm that it leads, and writes nothing.
+
+use std::{sync::Arc, time::Duration};
+
+use openraft::{ReadPolicy, async_runtime::WatchReceiver as _};
+use tokio::time::{Instant, sleep, timeout};
+use walrus_metadata::Metadata;
+
+use crate::{
+    message::{Request, Response},
+    node::MetadataNode,
+    propose::RETRY_AFTER,
+    quorum::Quorum,
+};
+
+/// An election fits into it.
+const READ_MAX: Duration = Duration::from_secs(5);
+/// A leader that is silent for this time may have been replaced.
+const ATTEMPT_MAX: Duration = Duration::from_secs(1);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("this node cannot catch up with the metadata quorum; try again, or use another node")]
+pub struct NotCurrent;
+
+impl MetadataNode {
+    /// The metadata with all that was acknowledged before this call. Calls that wait share a request.
+    pub async fn current(&self) -> Result<Arc<Metadata>, NotCurrent> {
+        let (called, quorum) = (Instant::now(), self.quorum());
+        let read = Box::pin(async {
+            let mut last = self.last_read.lock().await;
+            while last.is_none_or(|began| began <= called) {
+                let began = Instant::now();
+                match quorum.read_index().await {
+                    Some(index) => *last = Some(self.applied(index).await.map(|_| began).ok()?),
+                    None => sleep(RETRY_AFTER).await,
+                }
+            }
+            Some(self.state())
+        });
+        timeout(READ_MAX, quorum.proposer.stops.unless(read))
+            .await
+            .ok()
+            .flatten()
+            .flatten()
+            .ok_or(NotCurrent)
+    }
+}
+
+impl Quorum {
+    pub(crate) async fn read_index_here(&self) -> Option<u64> {
+        Some(
+            timeout(ATTEMPT_MAX, self.raft.ensure_linearizable(ReadPolicy::ReadIndex))
+                .await
+                .ok()?
+                .ok()?
+                .index(),
+        )
+    }
+
+    async fn read_index(&self) -> Option<u64> {
+        let leader = self.leader()?;
+        let peer = self
+            .raft
+            .metrics()
+            .borrow_watched()
+            .membership_config
+            .membership()
+            .get_node(&leader)
+            .cloned();
+        let Some(to) = self.proposer.other(Some((leader, peer?))) else {
+            return self.read_index_here().await;
+        };
+        let response =
+            self.proposer.ask(to, &Request::ReadIndex, Instant::now() + ATTEMPT_MAX).await?;
+        if let Ok(Response::ReadIndex(index)) = response { Some(index) } else { None }
+    }
+}
