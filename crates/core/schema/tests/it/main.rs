@@ -1,0 +1,7 @@
+//! The three formats. `tests/interop/schemas` holds them against other implementations.
+
+mod compatibility;
+mod hostile;
+mod identity;
+mod records;
+mod samples;
