@@ -22,6 +22,7 @@ mod playbook_run;
 mod produce;
 mod raft;
 mod restart;
+mod schema;
 mod security;
 mod segment;
 mod shell;
@@ -58,6 +59,7 @@ pub use self::{
     produce::Produce,
     raft::Raft,
     restart::{Impact, Restart},
+    schema::{Schema, SchemaFile, SchemaImport, Versioned},
     security::{Acl, Role, RoleOrNone, Token, User, Who},
     segment::{Place, Rollover, Segment},
     shell::Shell,
@@ -398,6 +400,11 @@ Examples:
     Client {
         #[command(subcommand)]
         verb: Client,
+    },
+    /// Show, check, register, delete and import schemas
+    Schema {
+        #[command(subcommand)]
+        verb: Schema,
     },
     /// Move in from Kafka with the same offsets, move back, or keep a second site
     Link {

@@ -24,6 +24,7 @@ pub struct Started<'a> {
     /// `None` if the peer port is not open.
     pub peer: Option<SocketAddr>,
     pub admin: SocketAddr,
+    pub registry: Option<SocketAddr>,
     pub folder: &'a Path,
     /// How the log accesses the disk, like `io_uring`.
     pub backend: &'a str,
@@ -72,12 +73,14 @@ fn text(config: &Config, started: &Started<'_>) -> String {
     let limit = config.memory_limit.map(|limit| format!(" of the {} MiB allowed", limit >> 20));
     let limit = limit.unwrap_or_default();
     let scheme = if config.security.tls() == Tls::Required { "https" } else { "http" };
-    let mut text = format!(
+    let registry =
+        started.registry.map_or_else(String::new, |at| format!("\n  registry  {scheme}://{at}"));
+    format!(
         "walrusd {version}: a Kafka-compatible broker, node {node} of {cluster}, start \
          {broker_epoch}, ready after {} ms\n  \
          clients   {}{further}\n  \
          peers     {}{others}\n  \
-         admin     {scheme}://{admin}  /healthz /readyz /metrics\n  \
+         admin     {scheme}://{admin}  /healthz /readyz /metrics{registry}\n  \
          data      {}{default}\n  \
          durable   {durable} ({backend})\n  \
          memory    records and requests take at most {} MiB{limit}\n",
@@ -86,7 +89,11 @@ fn text(config: &Config, started: &Started<'_>) -> String {
         shown(peer),
         folder.display(),
         config.memory_bytes_max() >> 20,
-    );
+    ) + &first_commands(config, *client)
+}
+
+fn first_commands(config: &Config, client: Option<SocketAddr>) -> String {
+    let mut text = String::new();
     if let Some(dir) = &config.security.tls_dir {
         let dir = dir.display();
         text += &format!(

@@ -43,6 +43,8 @@ fn exposed(config: &Config) -> Vec<(String, HostPort, &'static str)> {
             (Tls::Off | Tls::Optional, true) => "without TLS",
             (Tls::Off | Tls::Optional, false) => "without TLS and login",
         };
+        let registry = config.registry_listen().filter(|_| listener.name == walrus_config::CLIENT);
+        found.extend(registry.map(|at| ("registry".into(), at, why)));
         found.push((listener.name, listener.bind, why));
     }
     if config.security.tls() != Tls::Required {

@@ -82,7 +82,7 @@ impl Running {
         // Clients that connect meanwhile wait in the backlog of the port.
         resume(&operator.broker).await;
         health.ready();
-        show(&operator, &data_dir, &clients, peers.address(), admin.address(), begun);
+        show(&operator, &data_dir, &clients, peers.address(), admin, begun);
         // After the node is ready, because this takes a second on a slow disk.
         operator.broker.store.each().for_each(|store| store.make_all_files());
         let ending = tokio::select! {
@@ -171,7 +171,7 @@ fn show(
     data_dir: &DataDir,
     clients: &[ClientPort],
     peer: Option<SocketAddr>,
-    admin: SocketAddr,
+    admin: &AdminServer,
     begun: Instant,
 ) {
     let metadata = operator.broker.metadata();
@@ -192,7 +192,8 @@ fn show(
             client,
             further: &bound,
             peer,
-            admin,
+            admin: admin.address(),
+            registry: admin.registry(),
             folder: data_dir.path(),
             backend: operator.broker.store_backend(),
             took: begun.elapsed(),

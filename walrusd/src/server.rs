@@ -149,7 +149,8 @@ async fn serve(
         health.clone(),
         metrics.clone(),
         hooks,
-    )?;
+    )?
+    .with_registry(config)?;
     if let Err(why) = data_dir.note_admin(banner::reachable(admin.address())) {
         warn!(%why, "health checks of containers will fail: cannot save the admin port");
     }

@@ -218,6 +218,12 @@ pub struct LinkSettings {
     /// Pass what producers write to a mirror on to the source
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub forward: Option<String>,
+    /// Also copy this schema registry, with its ids
+    #[arg(long, value_name = "URL")]
+    pub registry: Option<String>,
+    /// A file on each node with the properties of a serializer, for TLS and login
+    #[arg(long, value_name = "FILE")]
+    pub registry_config: Option<PathBuf>,
     #[command(flatten)]
     pub consent: Consent,
 }

@@ -22,6 +22,15 @@ pub struct Produce {
     /// What a line is: text is the value, json a record as consume --format json writes it
     #[arg(long, value_name = "FORMAT", value_parser = ["text", "json"], ignore_case = true, conflicts_with = "key_separator")]
     pub format: Option<String>,
+    /// Read each value as JSON, and encode it with this schema [default version: the latest]
+    #[arg(long, value_name = "SUBJECT[@VERSION]")]
+    pub schema: Option<super::Versioned>,
+    /// The same for keys
+    #[arg(long, value_name = "SUBJECT[@VERSION]")]
+    pub key_schema: Option<super::Versioned>,
+    /// The Protobuf message of the values [default: the first]
+    #[arg(long, value_name = "NAME", requires = "schema")]
+    pub message: Option<String>,
     /// Add a header to every record; may be repeated
     #[arg(short = 'H', long = "header", value_name = "NAME=VALUE", value_parser = header)]
     pub headers: Vec<(String, String)>,

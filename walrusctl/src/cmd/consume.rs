@@ -14,6 +14,7 @@ use tokio::{
 };
 use walrus_admin_client::Client;
 use walrus_kafka_client::{At, Client as Kafka, Filter, Page, Reader};
+use walrus_schema_client::Decoder;
 
 use super::kafka::connect;
 use crate::{
@@ -73,16 +74,11 @@ pub(super) async fn run(
     let readers = [first, rest]
         .map(|from| Reader::new(&kafka, &what.topic, &from, until, Some(what.isolation.into())));
     let total = (!search.is_for_all() && !what.follow).then(|| between(&from, &readable));
-    let mut reading = Reading {
-        records: 0,
-        bytes: 0,
-        next: from,
-        committed: true,
-        has_warned: false,
-        passed: 0,
-        total,
-    };
-    let shown = show(&kafka, &what, console, readers, search, &mut reading).await;
+    let mut reading = Reading { next: from, committed: true, total, ..Reading::default() };
+    let registry = super::schema::of_records(client, &what.bootstrap)?
+        .filter(|_| what.format != Some(Format::Raw));
+    let decoders = registry.map(|it| Decoder::both(&it, &what.topic));
+    let shown = show(&kafka, &what, console, readers, (search, decoders), &mut reading).await;
     // After a closed pipe it is unknown which records the reader received.
     let committed = if shown.as_ref().is_err_and(|failure| failure.exit == Exit::Pipe) {
         Ok(())
@@ -90,6 +86,9 @@ pub(super) async fn run(
         reading.commit(&kafka, &what).await
     };
     shown.and(committed)?;
+    if reading.undecoded > 1 {
+        console.note(format_args!("{} were not decoded", records(reading.undecoded)));
+    }
     let topic = &what.topic;
     if let Some((index, stable)) =
         readable.iter().find(|(index, stable)| ends.get(index) > Some(stable))
@@ -231,7 +230,10 @@ async fn committed(
 }
 
 /// Progress of the output.
+#[derive(Default)]
 struct Reading {
+    /// Values that name a schema and are not decoded.
+    undecoded: u64,
     records: u64,
     bytes: u64,
     /// The next offset of each partition.
@@ -247,7 +249,16 @@ struct Reading {
 
 impl Reading {
     fn add(&mut self, console: &Console, topic: &str, printed: &Printed) {
-        let Printed { partition, next, records, bytes, deleted, uncommitted } = *printed;
+        let Printed { partition, next, records, bytes, deleted, uncommitted, .. } = *printed;
+        if let Some((count, why)) = &printed.undecoded {
+            if self.undecoded == 0 {
+                console.note(format_args!(
+                    "{topic}/{partition}: {}",
+                    walrus_admin_api::printable(why)
+                ));
+            }
+            self.undecoded += count;
+        }
         if let Some((offset, outcome)) = uncommitted.filter(|_| !self.has_warned) {
             self.has_warned = true;
             console.note(format_args!(
@@ -282,7 +293,7 @@ async fn show(
     what: &Consume,
     console: &Console,
     readers: [Reader; 2],
-    search: Search,
+    (search, decoders): (Search, Option<[Decoder; 2]>),
     reading: &mut Reading,
 ) -> Result<(), Failure> {
     let to_terminal = io::stdout().is_terminal();
@@ -298,7 +309,7 @@ async fn show(
     let (tell, mut told) = mpsc::channel(1);
     let count = what.count;
     let reads = tokio::spawn(read(readers, to_print));
-    thread::spawn(move || print(&shape, &search, count, pages, &tell));
+    thread::spawn(move || print(&shape, &search, decoders, count, pages, &tell));
     let failed = |why| Failure::new(Exit::Failed, "cannot listen for signals", why);
     let mut interrupts = signal(SignalKind::interrupt()).map_err(failed)?;
     let mut commits = interval(COMMIT_EVERY);

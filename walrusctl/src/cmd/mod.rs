@@ -34,6 +34,7 @@ mod quota;
 mod raft;
 mod restart;
 mod rollover;
+mod schema;
 mod security;
 mod segment;
 pub(crate) mod shell;
@@ -89,6 +90,7 @@ pub async fn run(command: Command, client: &Client, console: &Console) -> Result
             client::list(client, console, node, limit).await
         }
         Command::Link { verb } => Box::pin(link::run(verb, client, console)).await,
+        Command::Schema { verb } => Box::pin(schema::run(verb, client, console)).await,
         Command::Disk { verb } => disk::run(client, console, verb).await,
         Command::Gc { verb: Gc::Status } => gc::status(client, console).await,
         Command::Gc { verb: Gc::Resume { node, consent } } => {

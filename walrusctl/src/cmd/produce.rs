@@ -16,9 +16,12 @@ use walrus_kafka_client::{Producer, Writing};
 
 use super::kafka::connect;
 use crate::{
-    cli::Produce,
+    cli::{Produce, Versioned},
     failure::{Exit, Failure},
-    lines::{BLOCKS_AHEAD, Block, SendError, Sender},
+    lines::{
+        BLOCKS_AHEAD, Block, SendError, Sender,
+        encoder::{Encoder, Encoders},
+    },
     out::Console,
     tally::{Tally, records},
 };
@@ -81,6 +84,7 @@ pub(super) async fn run(
         }
         (what.partition, what.topic) = (index.parse().ok(), topic.to_owned());
     }
+    let encoders = Box::pin(encoders(&what, client)).await?;
     let mut blocks = open(what.file.as_deref())?;
     let kafka = connect(client, &what.bootstrap).await?;
     let topic = kafka.topic_or_created(&what.topic).await?;
@@ -92,7 +96,7 @@ pub(super) async fn run(
     }
     let tally = Tally::new(console, !is_typed);
     let sent = tokio::select! {
-        sent = send(&what, &mut blocks, &mut producer, &tally) => sent,
+        sent = send(&what, encoders, &mut blocks, &mut producer, &tally) => sent,
         _ = ctrl_c() => Err(interrupted()),
     };
     // Lines that were read before an error or an interrupt are still written; a second interrupt
@@ -113,6 +117,22 @@ pub(super) async fn run(
             Err(failure)
         }
     }
+}
+
+async fn encoders(what: &Produce, client: &Client) -> Result<Encoders, Failure> {
+    let of = async |which: Option<&Versioned>, message| {
+        let Some(which) = which else { return Ok::<_, Failure>(None) };
+        let unnamed = || {
+            Failure::new(Exit::Usage, "--schema", "with --bootstrap the registry is not known")
+                .next("name it in the context: registry = \"URL\"")
+        };
+        let registry = super::schema::of_records(client, &what.bootstrap)?.ok_or_else(unnamed)?;
+        Ok(Some(Encoder::of(&registry, &which.subject, which.version, message).await?))
+    };
+    Ok([
+        of(what.key_schema.as_ref(), None).await?,
+        of(what.schema.as_ref(), what.message.clone()).await?,
+    ])
 }
 
 fn interrupted() -> Failure {
@@ -136,12 +156,14 @@ fn open(file: Option<&Path>) -> Result<mpsc::Receiver<io::Result<Block>>, Failur
 
 async fn send(
     what: &Produce,
+    encoders: Encoders,
     blocks: &mut mpsc::Receiver<io::Result<Block>>,
     producer: &mut Producer,
     tally: &Tally,
 ) -> Result<(), Failure> {
     let mut sender = Sender::new(what.key_separator.as_deref(), &what.headers);
     sender.is_json = what.format.as_ref().is_some_and(|it| it.eq_ignore_ascii_case("json"));
+    sender.encoders = encoders;
     let mut bytes = 0_u64;
     let mut pushed = Instant::now();
     while let Some(block) = next(blocks, producer).await? {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use walrus_admin_api::{
     definition::{Definition, Quota, TopicDefinition},
     edit::{Edit, Values},
+    schema::{self, Subjects},
 };
 
 use super::read::Wanted;
@@ -49,6 +50,8 @@ impl Diff {
             let old = has.groups.remove(&group).unwrap_or_default();
             changes.extend(between(old, new).map(|values| Edit::GroupConfigs { group, values }));
         }
+        changes.extend(schema::edits(&wanted.schemas, &has.schemas));
+        has.schemas.retain(|subject, _| !wanted.schemas.contains_key(subject));
         for (link, settings) in wanted.links {
             if has.links.remove(&link).as_ref() != Some(&settings) {
                 changes.push(Edit::Link { link, settings });
@@ -83,7 +86,8 @@ impl Diff {
 fn removals(has: Definition, sections: &BTreeSet<&str>) -> Vec<Edit> {
     let none = |old| between(old, BTreeMap::new()).unwrap_or_default();
     let settings = between(has.settings, BTreeMap::new());
-    let left: [(&str, Vec<Edit>); 7] = [
+    let left: [(&str, Vec<Edit>); 8] = [
+        ("schemas", subject_removals(has.schemas)),
         (
             "settings",
             settings.into_iter().map(|values| Edit::Settings { node: None, values }).collect(),
@@ -125,4 +129,18 @@ fn of_topic(name: &str, old: TopicDefinition, new: TopicDefinition) -> [Option<E
         partitions.map(|to| Edit::Partitions { topic: name.into(), to }),
         factor.map(|to| Edit::ReplicationFactor { topic: name.into(), to }),
     ]
+}
+
+/// The newest first, because a schema refers only to older ones.
+fn subject_removals(has: Subjects) -> Vec<Edit> {
+    let mut all = Vec::from_iter(has);
+    all.sort_by_key(|(_, it)| std::cmp::Reverse(it.versions.first().map(|it| it.id)));
+    let removals = all.into_iter().filter_map(|(subject, it)| {
+        if it.versions.iter().any(|it| !it.deleted) {
+            Some(Edit::DeleteSubject { subject })
+        } else {
+            (!it.config.is_empty()).then(|| Edit::SchemaConfig { subject, config: BTreeMap::new() })
+        }
+    });
+    removals.collect()
 }

@@ -10,19 +10,22 @@ use std::{
 use walrus_admin_api::{
     acl,
     definition::{Definition, Quota, QuotaEntity, TopicDefinition, UserDefinition},
+    schema::{SchemaReference, SchemaVersion, SubjectDefinition, Subjects},
     security::Rule,
     yaml::{self, Node, Value},
 };
 use walrus_config::{access, dynamic, group, topic};
 use walrus_link::settings as link;
 use walrus_playbook::parse::{Mistake, nearest, shown, syntax_mistake};
+use walrus_schema_client::Format;
 use walrus_security::{Change, Operation, PatternType, Permission, ResourceType, Role, Security};
 
 /// Values in one file, with those that aliases repeat.
 const NODES_MAX: u32 = 4_000_000;
 /// The file is parsed again for the position of each.
 const MISTAKES_MAX: usize = 20;
-const SECTIONS: [&str; 7] = ["settings", "topics", "groups", "users", "acls", "quotas", "links"];
+const SECTIONS: [&str; 8] =
+    ["settings", "topics", "groups", "users", "acls", "quotas", "links", "schemas"];
 /// What `export -o json` adds.
 const IGNORED: [&str; 3] = ["apiVersion", "kind", "left-out"];
 
@@ -106,7 +109,7 @@ impl Reading<'_> {
         wanted: &mut Wanted,
         quotas: &mut BTreeMap<QuotaEntity, Values>,
     ) {
-        let found @ [settings, topics, groups, users, acls, limits, links] =
+        let found @ [settings, topics, groups, users, acls, limits, links, schemas] =
             self.fields(root, SECTIONS);
         wanted
             .sections
@@ -144,6 +147,7 @@ impl Reading<'_> {
             };
             self.once(key, all.users.insert(name.to_owned(), user));
         }
+        self.subjects(schemas, &mut all.schemas);
         for (key, name, node) in self.entries(links) {
             let link = self.link(node);
             self.once(key, all.links.insert(name.to_owned(), link));
@@ -181,6 +185,72 @@ impl Reading<'_> {
                 .map(|it| it.get().into()),
             config,
         }
+    }
+
+    fn subjects(&mut self, node: Option<&Node>, all: &mut Subjects) {
+        for (key, name, node) in self.entries(node) {
+            let ([given, versions], mut config) =
+                (self.fields(node, ["config", "versions"]), Values::new());
+            self.values(given, "", &mut config, &|name, value| {
+                let checked = walrus_registry::settings::with(
+                    Values::new(),
+                    &[(name.to_owned(), value.to_owned())].into(),
+                );
+                checked.map_err(|why| why.message)?.pop_first().ok_or_else(|| "a value".to_owned())
+            });
+            let (mut numbers, mut subject) =
+                (BTreeSet::new(), SubjectDefinition { config, versions: Vec::new() });
+            for node in self.items(versions) {
+                let version = self.schema(node);
+                self.once(node, numbers.replace(version.version));
+                subject.versions.push(version);
+            }
+            self.once(key, all.insert(name.to_owned(), subject));
+        }
+    }
+
+    fn schema(&mut self, node: &Node) -> SchemaVersion {
+        let keys = [
+            "version",
+            "schema",
+            "type",
+            "id",
+            "guid",
+            "references",
+            "metadata",
+            "rules",
+            "deleted",
+        ];
+        let [version, schema, format, id, guid, references, metadata, rules, deleted] =
+            self.fields(node, keys);
+        if version.and(schema).is_none() {
+            self.refuse(node, "a version with `version` and `schema`");
+        }
+        let [metadata, rules] = [metadata, rules]
+            .map(|it| Some(self.parsed::<serde_json::Value>(it, "JSON in quotes")?.to_string()));
+        SchemaVersion {
+            version: self.parsed(version, "a number").unwrap_or(0),
+            id: self.parsed(id, "a number"),
+            guid: self.text(guid),
+            format: self.word::<Format>(format).unwrap_or_else(|| Format::Avro.to_string()),
+            schema: self.text(schema).unwrap_or_default(),
+            references: self.items(references).iter().filter_map(|it| self.reference(it)).collect(),
+            metadata,
+            rules,
+            deleted: self.parsed(deleted, "true or false").unwrap_or(false),
+        }
+    }
+
+    fn reference(&mut self, node: &Node) -> Option<SchemaReference> {
+        let [name, subject, version] = self.fields(node, ["name", "subject", "version"]);
+        if name.and(subject).and(version).is_none() {
+            self.refuse(node, "a reference with `name`, `subject` and `version`");
+        }
+        Some(SchemaReference {
+            name: self.text(name)?,
+            subject: self.text(subject)?,
+            version: self.parsed(version, "a number")?,
+        })
     }
 
     fn link(&mut self, node: &Node) -> Values {

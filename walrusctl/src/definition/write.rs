@@ -54,12 +54,18 @@ pub(crate) fn schema() -> serde_json::Value {
     let user = json!({ "role": one_of(&Role::ALL), "has-password": { "type": "boolean" } });
     let quota =
         json!({ "user": text, "client-id": text, "ip": text, "limits": named(text.clone()) });
+    let version = object(json!({
+        "version": count, "id": count, "guid": text, "type": text, "schema": text, "metadata": text,
+        "rules": text, "deleted": { "type": "boolean" },
+        "references": list(object(json!({ "name": text, "subject": text, "version": count }))),
+    }));
     let mut schema = object(json!({
         "settings": object(dynamic::KEYS.iter().map(|(key, _)| (*key, text.clone())).collect()),
         "topics": named(object(topic)),
         "groups": named(object(group::ENTRIES.iter().map(|it| (it.name, text.clone())).collect())),
         "users": named(object(user)),
         "acls": list(acl),
+        "schemas": named(object(json!({ "config": named(text.clone()), "versions": list(version) }))),
         "quotas": list(object(quota)),
         "links": named(object(walrus_link::settings::NAMES.iter().map(|it| (*it, text.clone())).collect())),
     }));

@@ -1,7 +1,9 @@
 //! Reads a record as `consume --format json` writes it.
 
+use super::encoder::{Encoder, Encoders, without_mark};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::Value;
+use walrus_schema_client::Part;
 use walrus_types::TimestampMs;
 
 pub(super) struct Exported {
@@ -12,12 +14,8 @@ pub(super) struct Exported {
 }
 
 impl Exported {
-    pub(super) fn parse(line: &[u8]) -> Result<Self, String> {
-        let line = line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(line);
-        if line.starts_with(b"\xff\xfe") || line.starts_with(b"\xfe\xff") {
-            return Err("the input is UTF-16; save it as UTF-8".to_owned());
-        }
-        let record: Value = serde_json::from_slice(line)
+    pub(super) fn parse(line: &[u8], [keys, values]: &Encoders) -> Result<Self, String> {
+        let record: Value = serde_json::from_slice(without_mark(line)?)
             .map_err(|why| format!("it is not JSON, at column {}", why.column()))?;
         // A typing mistake must not delete a key.
         if record.get("value").or(record.get("value_base64")).is_none() {
@@ -32,7 +30,7 @@ impl Exported {
             let name = header["name"].as_str().ok_or("a header has no \"name\"")?;
             Ok::<_, String>((name.to_owned(), bytes(header, "value")?))
         };
-        let headers = match &record["headers"] {
+        let mut headers = match &record["headers"] {
             Value::Null => Vec::new(),
             list => list
                 .as_array()
@@ -41,18 +39,30 @@ impl Exported {
                 .map(header)
                 .collect::<Result<_, _>>()?,
         };
+        let mut part = |part: Part, encoder: Option<&Encoder>| {
+            let (name, Some(encoder)) = (part.name(), encoder) else {
+                return bytes(&record, part.name());
+            };
+            // Readers prefer the id in a header to the new one.
+            headers.retain(|(header, _)| header != part.header());
+            match (
+                &record[name],
+                record.get(format!("{name}_schema")),
+                record.get(format!("{name}_base64")),
+            ) {
+                (Value::Null, None, None) => Ok(None),
+                (Value::Null, None, Some(_)) => Err(format!("its {name} was not decoded")),
+                (json, ..) => encoder.encode(json.to_string().as_bytes()).map(Some),
+            }
+        };
+        let (key, value) = (part(Part::Key, keys.as_ref())?, part(Part::Value, values.as_ref())?);
         let timestamp = match &record["timestamp"] {
             Value::Null => None,
             at => Some(TimestampMs(
                 at.as_i64().ok_or("\"timestamp\" is not a number of milliseconds")?,
             )),
         };
-        Ok(Self {
-            timestamp,
-            key: bytes(&record, "key")?,
-            value: bytes(&record, "value")?,
-            headers,
-        })
+        Ok(Self { timestamp, key, value, headers })
     }
 }
 
@@ -60,7 +70,9 @@ fn bytes(of: &Value, field: &str) -> Result<Option<Vec<u8>>, String> {
     match (&of[field], &of[format!("{field}_base64")]) {
         (Value::Null, Value::Null) => Ok(None),
         (Value::String(text), Value::Null) => Ok(Some(text.clone().into_bytes())),
-        (Value::Null, Value::String(text)) => {
+        (shown, Value::String(text))
+            if shown.is_null() || of.get(format!("{field}_schema")).is_some() =>
+        {
             BASE64_STANDARD.decode(text).map(Some).map_err(|why| format!("{field}_base64: {why}"))
         }
         _ => Err(format!("give either {field} or {field}_base64, as a string")),

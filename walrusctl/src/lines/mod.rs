@@ -6,6 +6,7 @@
 //!  input ── read ── Block ── Sender ── Producer        Reader ── Page ── print ── standard output
 //! ```
 
+pub(crate) mod encoder;
 mod exported;
 mod input;
 mod printer;

@@ -4,8 +4,9 @@ use std::io::{self, Write as _};
 
 use tokio::sync::mpsc;
 use walrus_kafka_client::{Page, Uncommitted};
+use walrus_schema_client::Decoder;
 
-use super::{search::Search, shape::Shape};
+use super::{search::Search, shape::Parts, shape::Shape};
 
 /// Size of the write buffer.
 const WRITE_BYTES: usize = 256 << 10;
@@ -34,12 +35,15 @@ pub(crate) struct Printed {
     pub deleted: i64,
     /// The offset of the first uncommitted record that was written.
     pub uncommitted: Option<(i64, Uncommitted)>,
+    /// Values that name a schema and are not decoded: their number, and why the first is not.
+    pub undecoded: Option<(u64, String)>,
 }
 
 /// Writes records until `count` are written or `pages` is closed.
 pub(crate) fn print(
     shape: &Shape,
     search: &Search,
+    mut decoders: Option<[Decoder; 2]>,
     count: Option<u64>,
     mut pages: mpsc::Receiver<Page>,
     results: &mpsc::Sender<Result<Printed, PrintError>>,
@@ -47,7 +51,7 @@ pub(crate) fn print(
     let mut left = count.unwrap_or(u64::MAX);
     let mut out = Vec::with_capacity(WRITE_BYTES);
     while let Some(page) = pages.blocking_recv().filter(|_| left > 0) {
-        let printed = print_page(shape, search, &page, &mut left, &mut out);
+        let printed = print_page(shape, search, &mut decoders, &page, &mut left, &mut out);
         let failed = printed.is_err();
         if results.blocking_send(printed).is_err() || failed || left == 0 {
             return;
@@ -58,19 +62,38 @@ pub(crate) fn print(
 fn print_page(
     shape: &Shape,
     search: &Search,
+    decoders: &mut Option<[Decoder; 2]>,
     page: &Page,
     left: &mut u64,
     out: &mut Vec<u8>,
 ) -> Result<Printed, PrintError> {
     let (partition, deleted) = (page.partition, page.deleted);
-    let mut printed =
-        Printed { partition, next: page.next, records: 0, bytes: 0, deleted, uncommitted: None };
+    let mut printed = Printed {
+        partition,
+        next: page.next,
+        records: 0,
+        bytes: 0,
+        deleted,
+        uncommitted: None,
+        undecoded: None,
+    };
     let mut written = Ok(());
     let visited = page.visit(|record, outcome| {
-        if !search.wants(partition, record) {
+        let parts = decoders
+            .as_mut()
+            .map_or_else(Parts::default, |both| Parts(both.each_mut().map(|it| it.decode(record))));
+        if let Some(Err(why)) = &parts.0[1] {
+            printed
+                .undecoded
+                .get_or_insert_with(|| {
+                    (0, format!("offset {} is not decoded: {why}", record.offset))
+                })
+                .0 += 1;
+        }
+        if !search.wants(partition, record, &parts) {
             return true;
         }
-        shape.write(&page.topic, partition, record, outcome, out);
+        shape.write(&page.topic, partition, (record, &parts), outcome, out);
         printed.uncommitted = printed.uncommitted.or(outcome.map(|it| (record.offset.0, it)));
         printed.records += 1;
         *left -= 1;

@@ -4,7 +4,11 @@ use memchr::memmem::Finder;
 use walrus_kafka_client::{NewRecord, Producer};
 use walrus_types::TimestampMs;
 
-use super::{exported::Exported, input::lines};
+use super::{
+    encoder::{Encoder, Encoders},
+    exported::Exported,
+    input::lines,
+};
 
 /// Why a line did not become a record.
 #[derive(Debug)]
@@ -25,6 +29,7 @@ pub(crate) struct Sender<'a> {
     line: u64,
     /// Whether each line is a record as JSON.
     pub is_json: bool,
+    pub encoders: Encoders,
 }
 
 impl<'a> Sender<'a> {
@@ -36,6 +41,7 @@ impl<'a> Sender<'a> {
             headers: headers.collect(),
             line: 0,
             is_json: false,
+            encoders: Encoders::default(),
         }
     }
 
@@ -56,10 +62,11 @@ impl<'a> Sender<'a> {
     ) -> Result<(), SendError> {
         for line in lines(block) {
             self.line += 1;
+            if (self.is_json || self.encoders[1].is_some()) && line.trim_ascii().is_empty() {
+                continue;
+            }
             if self.is_json {
-                if !line.trim_ascii().is_empty() {
-                    self.send_exported(line, timestamp, producer).await?;
-                }
+                self.send_exported(line, timestamp, producer).await?;
                 continue;
             }
             let (key, value) = match &self.separator {
@@ -69,6 +76,16 @@ impl<'a> Sender<'a> {
                     (Some(key), value)
                 }
             };
+            let encode = |by: &Option<Encoder>, json: Option<&[u8]>| {
+                by.as_ref()
+                    .zip(json)
+                    .map(|(by, json)| by.encode(json).map_err(SendError::NotARecord))
+                    .transpose()
+            };
+            let encoded =
+                (encode(&self.encoders[0], key)?, encode(&self.encoders[1], Some(value))?);
+            let (key, value) =
+                (encoded.0.as_deref().or(key), encoded.1.as_deref().unwrap_or(value));
             let record = NewRecord { timestamp, key, value: Some(value), headers: &self.headers };
             producer.send(&record).await.map_err(SendError::Kafka)?;
         }
@@ -82,7 +99,7 @@ impl<'a> Sender<'a> {
         producer: &mut Producer,
     ) -> Result<(), SendError> {
         let Exported { timestamp, key, value, headers } =
-            Exported::parse(line).map_err(SendError::NotARecord)?;
+            Exported::parse(line, &self.encoders).map_err(SendError::NotARecord)?;
         let own = headers.iter().map(|(name, value)| (name.as_str(), value.as_deref()));
         let headers: Vec<_> = own.chain(self.headers.iter().copied()).collect();
         let record = NewRecord {

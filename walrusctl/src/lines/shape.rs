@@ -2,8 +2,10 @@
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde::{Serialize, Serializer, ser::SerializeMap as _};
+use serde_json::value::RawValue;
 use walrus_admin_api::printable_bytes;
 use walrus_kafka_client::{Record, Uncommitted};
+use walrus_schema_client::Decoded;
 
 /// The format of a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,18 +30,36 @@ pub(crate) struct Shape {
     pub escapes: bool,
 }
 
+/// What schemas make of the key and the value of a record.
+#[derive(Debug, Default)]
+pub(super) struct Parts(pub [Option<Result<Decoded, String>>; 2]);
+
+impl Parts {
+    pub(super) const fn has_key(&self) -> bool {
+        matches!(self.0[0], Some(Ok(_)))
+    }
+
+    pub(super) fn key<'a>(&'a self, of: &Record<'a>) -> Option<&'a [u8]> {
+        if let Some(Ok(it)) = &self.0[0] { Some(&it.json) } else { of.key }
+    }
+
+    pub(super) fn value<'a>(&'a self, of: &Record<'a>) -> Option<&'a [u8]> {
+        if let Some(Ok(it)) = &self.0[1] { Some(&it.json) } else { of.value }
+    }
+}
+
 impl Shape {
     /// Appends a record.
     pub(super) fn write(
         &self,
         topic: &str,
         partition: i32,
-        record: &Record<'_>,
+        (record, parts): (&Record<'_>, &Parts),
         outcome: Option<Uncommitted>,
         out: &mut Vec<u8>,
     ) {
         if self.format == Format::Json {
-            let shown = Shown { topic, partition, record, outcome };
+            let shown = Shown { topic, partition, record, parts, outcome };
             serde_json::to_writer(&mut *out, &shown).expect("writing to a vector cannot fail");
             out.push(b'\n');
             return;
@@ -48,10 +68,10 @@ impl Shape {
             out.extend_from_slice(["[", outcome.name(), "] "].concat().as_bytes());
         }
         if let Some(separator) = &self.separator {
-            self.bytes(record.key.unwrap_or_default(), out);
+            self.bytes(parts.key(record).unwrap_or_default(), out);
             out.extend_from_slice(separator.as_bytes());
         }
-        self.bytes(record.value.unwrap_or_default(), out);
+        self.bytes(parts.value(record).unwrap_or_default(), out);
         if self.format == Format::Text {
             out.push(b'\n');
         }
@@ -71,12 +91,13 @@ struct Shown<'a> {
     topic: &'a str,
     partition: i32,
     record: &'a Record<'a>,
+    parts: &'a Parts,
     outcome: Option<Uncommitted>,
 }
 
 impl Serialize for Shown<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let Self { topic, partition, record, outcome } = self;
+        let Self { topic, partition, record, parts: Parts([key, value]), outcome } = self;
         let mut map = serializer.serialize_map(None)?;
         map.serialize_entry("topic", topic)?;
         map.serialize_entry("partition", partition)?;
@@ -85,8 +106,8 @@ impl Serialize for Shown<'_> {
         if let Some(outcome) = outcome {
             map.serialize_entry("transaction", outcome.name())?;
         }
-        part(&mut map, ["key", "key_base64"], record.key)?;
-        part(&mut map, ["value", "value_base64"], record.value)?;
+        decoded(&mut map, ["key", "key_base64", "key_schema"], record.key, key.as_ref())?;
+        decoded(&mut map, ["value", "value_base64", "value_schema"], record.value, value.as_ref())?;
         let headers: Vec<Header<'_>> =
             record.headers().flatten().map(|(name, value)| Header { name, value }).collect();
         map.serialize_entry("headers", &headers)?;
@@ -106,6 +127,23 @@ impl Serialize for Header<'_> {
         part(&mut map, ["value", "value_base64"], self.value)?;
         map.end()
     }
+}
+
+/// The bytes stay beside the JSON, so that `produce --format json` writes the same record.
+fn decoded<M: serde::ser::SerializeMap>(
+    map: &mut M,
+    [name, base64_name, schema_name]: [&'static str; 3],
+    bytes: Option<&[u8]>,
+    decoded: Option<&Result<Decoded, String>>,
+) -> Result<(), M::Error> {
+    let json = decoded
+        .into_iter()
+        .flatten()
+        .find_map(|it| Some((serde_json::from_slice::<&RawValue>(&it.json).ok()?, &*it.schema)));
+    let Some((json, schema)) = json else { return part(map, [name, base64_name], bytes) };
+    map.serialize_entry(name, json)?;
+    map.serialize_entry(schema_name, schema)?;
+    map.serialize_entry(base64_name, &bytes.map(|it| BASE64_STANDARD.encode(it)))
 }
 
 fn part<M: serde::ser::SerializeMap>(
@@ -145,7 +183,13 @@ mod tests {
         let batch = build_batch(&[record]);
         let records = Records::decode(&batch, 0).unwrap();
         let mut out = Vec::new();
-        shape.write("t", 3, &records.iter().next().unwrap().unwrap(), outcome, &mut out);
+        shape.write(
+            "t",
+            3,
+            (&records.iter().next().unwrap().unwrap(), &Parts::default()),
+            outcome,
+            &mut out,
+        );
         String::from_utf8_lossy(&out).into_owned()
     }
 

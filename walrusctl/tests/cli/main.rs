@@ -23,6 +23,7 @@ mod playbook_runs;
 mod records;
 mod reference;
 mod restart;
+mod schema;
 mod search;
 mod settings;
 mod shell;

@@ -31,7 +31,7 @@ use super::{listener::Bounded, sources::Sources};
 /// A password that was right is accepted again for this time, because checking it takes long.
 const REMEMBERED: Duration = Duration::from_secs(30);
 /// Passwords that are remembered.
-const REMEMBERED_MAX: usize = 64;
+const REMEMBERED_MAX: usize = 1024;
 
 /// The other end of a connection.
 #[derive(Debug, Clone)]
@@ -106,7 +106,34 @@ fn no_role(principal: &str) -> ApiError {
 pub(super) struct Remembered(Mutex<BTreeMap<[u8; 32], Known>>);
 
 /// When the password was checked, with the users of that moment.
-type Known = (Instant, Arc<Security>, Who);
+type Known = (Instant, Arc<Security>, String);
+
+impl Remembered {
+    /// The user of `Authorization: Basic`, if the password is right. A wrong one is logged.
+    pub(super) async fn user(
+        &self,
+        operator: &Operator,
+        (address, port): (IpAddr, &str),
+        encoded: &str,
+    ) -> Option<String> {
+        let (digest, users) = (login::token_digest(encoded), operator.frontend.users());
+        if let Some((at, seen, name)) = self.0.lock().get(&digest)
+            && at.elapsed() < REMEMBERED
+            && Arc::ptr_eq(seen, &users.security)
+        {
+            return Some(name.clone());
+        }
+        let (name, password) = login::basic(encoded)?;
+        let checked = login::check_password(&users, &name, password).await;
+        checked.inspect_err(|why| operator.frontend.login_failed(address, port, why)).ok()?;
+        let mut all = self.0.lock();
+        all.retain(|_, (at, ..)| at.elapsed() < REMEMBERED);
+        if all.len() < REMEMBERED_MAX {
+            all.insert(digest, (Instant::now(), users.security, name.clone()));
+        }
+        Some(name)
+    }
+}
 
 /// Finds out who sends a request.
 ///
@@ -162,7 +189,7 @@ async fn of_header(
         ApiError::new(Code::NotLoggedIn, "the login is not valid, or has expired")
             .hint("check user and password, or make a new token: walrusctl token create NAME")
     };
-    let digest = login::token_digest(given);
+
     let metadata = operator.broker.metadata();
     let security = metadata.security();
     let (scheme, secret) = given.split_once(' ').ok_or_else(refused)?;
@@ -178,25 +205,9 @@ async fn of_header(
     if !scheme.eq_ignore_ascii_case("basic") {
         return Err(refused());
     }
-    if let Some((at, seen, who)) = remembered.0.lock().get(&digest)
-        && at.elapsed() < REMEMBERED
-        && Arc::ptr_eq(seen, security)
-    {
-        return Ok(who.clone());
-    }
-    let (name, password) = login::basic(secret.trim()).ok_or_else(refused)?;
-    if let Err(why) = login::check_password(&operator.frontend.users(), &name, password).await {
-        operator.frontend.login_failed(address, "admin port", &why);
-        return Err(refused());
-    }
-    let principal = user(&name);
+    let name = remembered.user(operator, (address, "admin port"), secret.trim()).await;
+    let principal = user(&name.ok_or_else(refused)?);
     let role = login::role_of(&operator.broker.config.security, security, &principal)
         .ok_or_else(|| no_role(&principal))?;
-    let who = Who { name: Some(principal), role };
-    let mut remembered = remembered.0.lock();
-    remembered.retain(|_, (at, ..)| at.elapsed() < REMEMBERED);
-    if remembered.len() < REMEMBERED_MAX {
-        remembered.insert(digest, (Instant::now(), Arc::clone(security), who.clone()));
-    }
-    Ok(who)
+    Ok(Who { name: Some(principal), role })
 }

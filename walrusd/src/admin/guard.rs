@@ -67,7 +67,7 @@ impl Policy {
 
     /// A page in a browser can make its own name point to this machine, and so reach ports that are
     /// open for this machine only. Its requests still have that name in `Host`.
-    fn check_host(&self, caller: &Caller, headers: &HeaderMap) -> Result<(), ApiError> {
+    pub(super) fn check_host(&self, caller: &Caller, headers: &HeaderMap) -> Result<(), ApiError> {
         let Some(host) = headers.get(header::HOST).and_then(|host| host.to_str().ok()) else {
             return Ok(());
         };
@@ -96,7 +96,7 @@ fn host_of(host: &str) -> &str {
 }
 
 /// Only other origins are a danger: a page that this node has sent does not exist.
-fn check_origin(headers: &HeaderMap) -> Result<(), ApiError> {
+pub(super) fn check_origin(headers: &HeaderMap) -> Result<(), ApiError> {
     if !headers.contains_key(header::ORIGIN) {
         return Ok(());
     }
@@ -283,6 +283,8 @@ mod tests {
         let harmless = [
             // Its producer learns of it, and no committed record is lost.
             "POST /v1/transactions/{id}/abort",
+            // It tests compatibility for all, and asks for an administrator itself.
+            "POST /v1/schemas",
             "POST /v1/plans",
             "POST /v1/plans/{plan}/run",
             "POST /v1/edits/plan",

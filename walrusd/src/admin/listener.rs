@@ -28,7 +28,7 @@ use walrus_tls::{Acceptor, FIRST_BYTE, Stream};
 use super::caller::Caller;
 
 /// Further connections wait in the system's queue.
-const CONNECTIONS_MAX: usize = 128;
+pub(super) const CONNECTIONS_MAX: usize = 128;
 /// The longest time without a response.
 const SILENT_MAX: Duration = Duration::from_secs(30);
 /// The pause after a failed accept, which mostly means that no file descriptors are left.
@@ -77,7 +77,7 @@ impl Encryption {
             Err(error) => {
                 let (logged, clock) = &*FAILED_HANDSHAKES;
                 if let Some(count) = logged.note(format!("{address} {error}"), clock.uptime()) {
-                    tracing::info!(%address, %error, count, "a TLS handshake at the admin port failed");
+                    tracing::info!(%address, %error, count, "a TLS handshake at the admin port or the registry port failed");
                 }
                 None
             }
@@ -86,8 +86,12 @@ impl Encryption {
 }
 
 impl Bounded {
-    pub(super) fn new(listener: TcpListener, encryption: Option<Encryption>) -> Self {
-        let room = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+    pub(super) fn new(
+        listener: TcpListener,
+        encryption: Option<Encryption>,
+        connections_max: usize,
+    ) -> Self {
+        let room = Arc::new(Semaphore::new(connections_max));
         let begun = FuturesUnordered::new();
         Self { listener, encryption, begun, room, silent_max: SILENT_MAX }
     }
@@ -97,6 +101,7 @@ impl Bounded {
         let (encryption, silent_max) = (self.encryption.clone(), self.silent_max);
         self.begun.push(Box::pin(async move {
             let local = stream.local_addr().ok()?;
+            stream.set_nodelay(true).ok()?;
             let (stream, certificate) = match encryption {
                 Some(encryption) => {
                     timeout(HANDSHAKE_MAX, encryption.begin(stream)).await.ok()??
@@ -132,7 +137,7 @@ impl axum::serve::Listener for Bounded {
             match accepted {
                 Ok(accepted) => self.begin(accepted, room),
                 Err(error) => {
-                    tracing::warn!(%error, "cannot accept a connection on the admin port");
+                    tracing::warn!(%error, "cannot accept a connection on the admin port or the registry port");
                     tokio::time::sleep(ACCEPT_RETRY).await;
                 }
             }
@@ -201,8 +206,10 @@ mod tests {
     async fn a_client_that_only_trickles_is_closed() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let mut bounded =
-            Bounded { silent_max: Duration::from_millis(50), ..Bounded::new(listener, None) };
+        let mut bounded = Bounded {
+            silent_max: Duration::from_millis(50),
+            ..Bounded::new(listener, None, CONNECTIONS_MAX)
+        };
         let mut client = TcpStream::connect(address).await.unwrap();
         let (mut connection, _) = bounded.accept().await;
         // Bytes are always there to be read, and yet reading ends.

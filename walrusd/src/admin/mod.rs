@@ -12,6 +12,7 @@ mod caller;
 mod guard;
 mod hooks;
 mod listener;
+mod registry;
 mod routes;
 mod server;
 mod sources;

@@ -1,14 +1,10 @@
-//! Starts and stops the admin port.
+//! Starts and stops the admin port, and that of the schema registry.
 
-use std::{
-    io,
-    net::SocketAddr,
-    sync::{Arc, OnceLock, Weak},
-};
+use std::{io, net::SocketAddr, sync::Arc};
 
-use tokio::{sync::watch, task::JoinHandle};
+use tokio::{net::TcpListener, sync::watch, task::JoinSet};
 use walrus_broker::counters::Metrics;
-use walrus_config::{AdminConfig, HostPort};
+use walrus_config::{AdminConfig, Config, HostPort};
 use walrus_frontend::net::listener;
 use walrus_operator::{Operator, metrics::Facts};
 use walrus_tls::Acceptor;
@@ -17,7 +13,7 @@ use super::{
     BootstrapSignal, Health, Hooks, Policy,
     caller::Caller,
     listener::{Bounded, Encryption},
-    routes,
+    registry, routes,
     sources::Sources,
 };
 
@@ -26,22 +22,22 @@ const BACKLOG: i32 = 128;
 
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "cannot open the admin port on {at}: {error}\n  \
-     next: set --admin-host and --admin-port to a free address of this machine"
+    "cannot open the {port} port on {at}: {error}\n  \
+     next: set --{port}-host and --{port}-port to a free address of this machine"
 )]
 pub struct AdminError {
+    port: &'static str,
     at: HostPort,
     error: io::Error,
 }
 
-#[derive(Debug)]
 pub struct AdminServer {
     address: SocketAddr,
-    facts: Arc<OnceLock<Arc<dyn Facts>>>,
-    operator: Arc<OnceLock<Weak<Operator>>>,
-    bootstrap: BootstrapSignal,
+    registry: Option<SocketAddr>,
+    sources: Sources,
+    encryption: Option<Encryption>,
     stop: watch::Sender<bool>,
-    served: JoinHandle<io::Result<()>>,
+    served: JoinSet<io::Result<()>>,
 }
 
 impl AdminServer {
@@ -57,33 +53,59 @@ impl AdminServer {
         metrics: Metrics,
         hooks: Option<Hooks>,
     ) -> Result<Self, AdminError> {
-        let at = config.listen();
-        // The first address of the host name counts.
-        let bound = at.resolve().and_then(|address| listener::listen(address, BACKLOG));
-        let listener = bound.map_err(|error| AdminError { at: at.clone(), error })?;
-        let address = listener.local_addr().map_err(|error| AdminError { at, error })?;
-        let (facts, operator, bootstrap) =
-            (Arc::default(), Arc::default(), BootstrapSignal::default());
+        let (listener, address) = bind("admin", config.listen())?;
         let sources = Sources {
             health,
             metrics,
-            facts: Arc::clone(&facts),
-            operator: Arc::clone(&operator),
-            bootstrap: bootstrap.clone(),
+            facts: Arc::default(),
+            operator: Arc::default(),
+            bootstrap: BootstrapSignal::default(),
         };
         let encryption =
             acceptor.map(|acceptor| Encryption { acceptor, rules: policy.principal_rules.clone() });
-        let router = routes::router(sources, Arc::new(policy), hooks);
-        let router = router.into_make_service_with_connect_info::<Caller>();
-        let stop = watch::Sender::new(false);
-        let mut stopping = stop.subscribe();
-        let served = axum::serve(Bounded::new(listener, encryption), router)
-            .with_graceful_shutdown(async move {
-                // An error means that the server was dropped, which also ends the port.
-                drop(stopping.wait_for(|stop| *stop).await);
-            });
-        let served = tokio::spawn(async move { served.await });
-        Ok(Self { address, facts, operator, bootstrap, stop, served })
+        let router = routes::router(sources.clone(), Arc::new(policy), hooks);
+        let mut server = Self {
+            address,
+            registry: None,
+            sources,
+            encryption,
+            stop: watch::Sender::new(false),
+            served: JoinSet::new(),
+        };
+        server.accept(listener, super::listener::CONNECTIONS_MAX, router);
+        Ok(server)
+    }
+
+    /// Also opens the port of the schema registry, if it has one.
+    pub fn with_registry(mut self, config: &Config) -> Result<Self, AdminError> {
+        if let Some((listener, address)) =
+            config.registry_listen().map(|at| bind("registry", at)).transpose()?
+        {
+            self.accept(
+                listener,
+                registry::CONNECTIONS_MAX,
+                registry::router(self.sources.clone(), Policy::new(config)),
+            );
+            self.registry = Some(address);
+        }
+        Ok(self)
+    }
+
+    pub fn registry(&self) -> Option<SocketAddr> {
+        self.registry
+    }
+
+    fn accept(&mut self, listener: TcpListener, connections_max: usize, router: axum::Router) {
+        let (listener, mut stopping) = (
+            Bounded::new(listener, self.encryption.clone(), connections_max),
+            self.stop.subscribe(),
+        );
+        let served = axum::serve(listener, router.into_make_service_with_connect_info::<Caller>());
+        self.served.spawn(
+            served
+                .with_graceful_shutdown(async move { drop(stopping.wait_for(|stop| *stop).await) })
+                .into_future(),
+        );
     }
 
     /// The address, with the port that the system chose.
@@ -93,30 +115,40 @@ impl AdminServer {
 
     /// Adds the metrics of the running node. Later calls are ignored.
     pub fn plug(&self, facts: Arc<dyn Facts>) {
-        drop(self.facts.set(facts));
+        drop(self.sources.facts.set(facts));
     }
 
     /// Lets `/v1` serve requests for this node. Later calls are ignored.
     pub fn serve(&self, operator: &Arc<Operator>) {
-        drop(self.operator.set(Arc::downgrade(operator)));
+        drop(self.sources.operator.set(Arc::downgrade(operator)));
     }
 
     /// The signal that a node with `--await-bootstrap` waits for.
     pub fn bootstrap(&self) -> BootstrapSignal {
-        self.bootstrap.clone()
+        self.sources.bootstrap.clone()
     }
 
     /// Closes the port. Waits for responses in progress, `within` at most.
-    pub async fn stop(self, within: std::time::Duration) {
+    pub async fn stop(mut self, within: std::time::Duration) {
         self.stop.send_replace(true);
-        let abort = self.served.abort_handle();
-        match tokio::time::timeout(within, self.served).await {
-            Ok(Ok(Ok(()))) => {}
-            Ok(Ok(Err(error))) => tracing::warn!(%error, "the admin port failed"),
-            Ok(Err(error)) => tracing::warn!(%error, "the admin port's task failed"),
-            Err(_) => abort.abort(),
+        let until = tokio::time::Instant::now() + within;
+        while let Ok(Some(ended)) = tokio::time::timeout_at(until, self.served.join_next()).await {
+            if let Err(error) = ended.map_err(io::Error::other).flatten() {
+                tracing::warn!(%error, "the admin port or the registry port failed");
+            }
         }
+        self.served.shutdown().await;
     }
+}
+
+/// The first address of the host name counts.
+fn bind(port: &'static str, at: HostPort) -> Result<(TcpListener, SocketAddr), AdminError> {
+    let bound = at.resolve().and_then(|address| listener::listen(address, BACKLOG));
+    bound.and_then(|it| it.local_addr().map(|address| (it, address))).map_err(|error| AdminError {
+        port,
+        at,
+        error,
+    })
 }
 
 #[cfg(test)]

@@ -2,11 +2,22 @@
 
 use std::collections::BTreeMap;
 
-use walrus_metadata::link::KEEP;
+use walrus_metadata::link::{KEEP, REGISTRY};
 use walrus_types::{TimestampMs, units};
 
-pub const NAMES: [&str; 9] =
-    ["source", "source-config", "topics", "groups", "rate", "from", KEEP, "forward", "paused"];
+pub const NAMES: [&str; 11] = [
+    "source",
+    "source-config",
+    "topics",
+    "groups",
+    "rate",
+    "from",
+    KEEP,
+    "forward",
+    "paused",
+    REGISTRY,
+    "registry-config",
+];
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
@@ -14,6 +25,9 @@ pub struct Settings {
     pub source: String,
     /// A file on each node with the properties of a Kafka client.
     pub source_config: Option<String>,
+    /// The URL of the schema registry of the source, and a file with its TLS and login.
+    pub registry: Option<String>,
+    pub registry_config: Option<String>,
     pub topics: Patterns,
     pub groups: Patterns,
     /// Bytes per second.
@@ -34,9 +48,16 @@ pub fn check(name: &str, given: &str) -> Result<Option<String>, String> {
     let not = |expected: &str| format!("{name} cannot be {given:?}: expected {expected}");
     Ok(match name {
         "source" => Some(value.to_owned()),
-        "source-config" if value.starts_with('/') => Some(value.to_owned()),
-        "source-config" | "from" if value.is_empty() => None,
-        "source-config" => return Err(not("the absolute path of a file on each node")),
+        "source-config" | "registry-config" if value.starts_with('/') => Some(value.to_owned()),
+        "source-config" | "registry-config" | REGISTRY | "from" if value.is_empty() => None,
+        REGISTRY if value.contains('@') => {
+            return Err("a login belongs in registry-config, not in the URL".into());
+        }
+        REGISTRY if value.to_ascii_lowercase().starts_with("http") => Some(value.to_owned()),
+        REGISTRY => return Err(not("a URL like http://registry:8081")),
+        "source-config" | "registry-config" => {
+            return Err(not("the absolute path of a file on each node"));
+        }
         "topics"
             if value
                 .contains(|it: char| !it.is_ascii_alphanumeric() && !"._-*!, ".contains(it))
@@ -73,6 +94,8 @@ impl Settings {
         Self {
             source: text("source", "").to_owned(),
             source_config: stored.get("source-config").cloned(),
+            registry: stored.get(REGISTRY).cloned(),
+            registry_config: stored.get("registry-config").cloned(),
             topics: Patterns(text("topics", "").to_owned()),
             groups: Patterns(text("groups", "*").to_owned()),
             rate: text("rate", "").parse().ok(),

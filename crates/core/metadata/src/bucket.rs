@@ -174,6 +174,15 @@ impl BucketChange {
         let is_folded = |chain: &AdoptedChain| chain.sealed.iter().any(|it| it.reason.depth() > 0);
         let has_manifests = match self {
             Self::Replace { .. } | Self::WrittenTo { .. } => return Feature::OtherBucket,
+            Self::Restore(all)
+                if all
+                    .security
+                    .rules()
+                    .iter()
+                    .any(|it| it.resource == walrus_security::ResourceType::Subject) =>
+            {
+                return Feature::Schemas;
+            }
             Self::InheritedStates(_) => return Feature::InheritedState,
             Self::Refold(_) => true,
             Self::Adopt(topic) => topic.chains.iter().any(is_folded),

@@ -73,6 +73,8 @@ pub enum Command {
     SetGroupConfigs(String, Vec<(String, Option<String>)>),
     /// Changes the link with this name, or its topics.
     Link(String, Box<crate::LinkChange>),
+    /// Changes the schema registry: all or nothing. See [`Schemas::changed`](crate::schemas::Schemas::changed).
+    Schemas(Option<u64>, Vec<crate::schemas::SchemaChange>),
 }
 
 /// Registers a node that starts.
@@ -254,7 +256,11 @@ impl Command {
             {
                 Feature::Revocations.since()
             }
+            Self::ChangeSecurity(all) if all.iter().any(Change::is_for_subject) => {
+                Feature::Schemas.since()
+            }
             Self::ChangeSecurity(_) => Feature::Security.since(),
+            Self::Schemas(..) => Feature::Schemas.since(),
             Self::Compact(_) => Feature::Compaction.since(),
             Self::SetQuotas(_) => Feature::Quotas.since(),
             Self::SetGroupConfigs(..) => Feature::Settings.since(),
@@ -297,6 +303,7 @@ impl Command {
             | Self::ChangeSecurity(_)
             | Self::SetQuotas(_)
             | Self::SetGroupConfigs(..)
+            | Self::Schemas(..)
             | Self::Note(_) => true,
             Self::Bucket(change) => matches!(**change, BucketChange::Adopt(_)),
             Self::Link(_, change) => !change.is_routine(),
@@ -347,6 +354,7 @@ impl fmt::Display for Command {
             Self::Compact(compact) => write!(f, "compact {}", compact.partition),
             Self::SetQuotas(sets) => write!(f, "set quotas of {} entities", sets.len()),
             Self::SetGroupConfigs(..) => f.write_str("set configs of a group"),
+            Self::Schemas(..) => f.write_str("change schemas"),
             Self::Link(name, _) => write!(f, "change link {name}"),
             Self::Bucket(_) => f.write_str("change what the bucket has"),
             Self::Signed(..) => f.write_str("a change for the journal"),

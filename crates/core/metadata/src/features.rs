@@ -153,6 +153,8 @@ pub enum Feature {
     Disks,
     /// The metadata has links, and any segment may have batches without records.
     Links,
+    /// The metadata has schemas, and ACLs for subjects.
+    Schemas,
 }
 
 impl Feature {
@@ -186,7 +188,8 @@ impl Feature {
             | Self::InheritedState
             | Self::Settings
             | Self::Disks
-            | Self::Links => FeatureLevel(3),
+            | Self::Links
+            | Self::Schemas => FeatureLevel(3),
         }
     }
 }

@@ -87,6 +87,7 @@ pub enum Subject {
     Quota,
     GroupConfig,
     Link,
+    Schema,
 }
 
 impl Value {

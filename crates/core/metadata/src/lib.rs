@@ -35,6 +35,7 @@ mod queries;
 pub mod quorum;
 pub mod recovery;
 mod reply;
+pub mod schemas;
 mod segment;
 mod snapshot;
 mod topic;

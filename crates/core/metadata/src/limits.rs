@@ -80,3 +80,10 @@ pub const LINKS_MAX: usize = 32;
 
 /// The offsets that a mirror can have. No sum of them overflows.
 pub const OFFSETS: std::ops::Range<Offset> = Offset::ZERO..Offset(1 << 62);
+
+/// One schema with its references, metadata and rules. It fits into a command.
+pub const SCHEMA_BYTES_MAX: usize = 1_000_000;
+pub const REGISTRY_BYTES_MAX: usize = 64 << 20;
+/// Of all subjects. As many deleted ids are remembered.
+pub const SCHEMA_VERSIONS_MAX: usize = 100_000;
+pub const SCHEMA_CONTEXTS_MAX: usize = 1_000;

@@ -19,6 +19,8 @@ pub const EPOCH_LEAD: i32 = 100_000;
 pub const PRODUCER_ID_MIN: ProducerId = ProducerId(1 << 40);
 /// A link has this setting if retention here decides what its mirrors keep.
 pub const KEEP: &str = "keep";
+/// The setting with the URL of the schema registry of the source.
+pub const REGISTRY: &str = "registry";
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Links {

@@ -19,6 +19,7 @@ use crate::{
     node::{Leader, Node, NodeState, ReplicaId},
     operation::Operation,
     partition::Partition,
+    schemas::Schemas,
     topic::Topic,
 };
 
@@ -56,6 +57,7 @@ pub struct Metadata {
     pub(crate) bucket: Option<Arc<Bucket>>,
     pub(crate) staged: Staged,
     pub(crate) links: Arc<Links>,
+    pub(crate) schemas: Arc<Schemas>,
     pub(crate) next_producer: ProducerId,
     /// The running operations and the last ones that ended, oldest first.
     pub(crate) operations: Map<OperationId, Arc<Operation>>,
@@ -85,6 +87,7 @@ impl Default for Metadata {
             journal: Journal::default(),
             staged: Staged::default(),
             links: Arc::default(),
+            schemas: Arc::default(),
             next_producer: ProducerId(0),
             operations: Map::default(),
         }
@@ -217,6 +220,22 @@ impl Metadata {
         self.topics()
             .filter_map(|it| Some((it, it.linked().filter(|it| it.link == name)?)))
             .collect()
+    }
+
+    pub fn schemas(&self) -> &Schemas {
+        &self.schemas
+    }
+
+    /// The link that copies the schemas of its source, until its last mirror is promoted. Only the source
+    /// gives out ids meanwhile.
+    pub fn schema_link(&self) -> Option<&str> {
+        let copies = |(name, link): &(&String, &Arc<Link>)| {
+            link.settings.contains_key(crate::link::REGISTRY) && {
+                let topics = self.topics_of_link(name);
+                topics.is_empty() || topics.iter().any(|(it, _)| it.mirrored_by().is_some())
+            }
+        };
+        self.links.by_name.iter().find(copies).map(|(name, _)| &**name)
     }
 
     /// The client quotas.

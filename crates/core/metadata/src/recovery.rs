@@ -102,6 +102,7 @@ impl Metadata {
     /// Also the feature levels: the lost nodes may have finished an upgrade.
     fn skip_numbers(&mut self) {
         self.applied += VERSION_JUMP;
+        Arc::make_mut(&mut self.schemas).jump();
         self.next_producer.0 = self.next_producer.0.saturating_add(PRODUCER_JUMP);
         self.epoch_floor = Epoch(self.epoch_after_all().0.saturating_add(EPOCH_JUMP));
         self.tombstones = Map::default();

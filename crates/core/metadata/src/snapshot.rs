@@ -38,6 +38,7 @@ use crate::{
     node::{Leader, Node, ReplicaId},
     operation::Operation,
     partition::{Assignment, Partition},
+    schemas::{self, Schemas},
     segment::{Digest, Loss, Open, Reason, Sealed, SegmentKey},
     topic::Topic,
 };
@@ -68,7 +69,7 @@ type Additions = (BTreeSet<Revoked>, Vec<(TopicPartition, Vec<u8>)>);
 /// Follows [`Additions`], unless it is empty.
 type GroupConfigs = Vec<(String, BTreeMap<String, String>)>;
 
-/// Follows [`GroupConfigs`], unless it is empty.
+/// Follows [`GroupConfigs`], unless it is empty. The schemas follow it in the same way.
 type LinksImage = (Links, Vec<(TopicId, LinkedTopic)>, Vec<(TopicPartition, LinkedPartition)>);
 
 /// Why a snapshot was refused.
@@ -179,7 +180,12 @@ impl Metadata {
         let more: Additions = (self.security.revoked().clone(), states.collect());
         let groups: Vec<_> = self.group_configs.iter().collect();
         let links = self.links_image();
-        if links != LinksImage::default() {
+        if self.schemas.revision() > 0 {
+            bytes = extended(
+                bytes,
+                &(bucket, leaderships, journal, more, groups, links, self.schemas.image()),
+            );
+        } else if links != LinksImage::default() {
             bytes = extended(bytes, &(bucket, leaderships, journal, more, groups, links));
         } else if !groups.is_empty() {
             bytes = extended(bytes, &(bucket, leaderships, journal, more, groups));
@@ -248,7 +254,8 @@ impl Metadata {
         let (journal, rest): (Entries, _) = optional(rest)?;
         let ((revoked, states), rest): (Additions, _) = optional(rest)?;
         let (groups, rest): (GroupConfigs, _) = optional(rest)?;
-        let links = whole(optional(rest)?)?;
+        let (links, rest) = optional(rest)?;
+        let schemas: schemas::Image = whole(optional(rest)?)?;
         let (security, quotas, bucket) =
             (Arc::new(security.with_revoked(revoked)), Arc::new(quotas), bucket.map(Arc::new));
         let mut state =
@@ -282,6 +289,8 @@ impl Metadata {
             chain.led_since = Some(since);
         }
         state.set_links(links).ok_or(SnapshotError::Broken("a mirror does not exist"))?;
+        state.schemas =
+            Arc::new(Schemas::of(schemas).ok_or(SnapshotError::Broken("a version has no schema"))?);
         state.verify().map_err(SnapshotError::Broken)?;
         Ok(state)
     }

@@ -29,7 +29,7 @@ impl Filter {
     pub fn selects(&self, rule: &Rule) -> bool {
         let is =
             |filter: &Option<String>, value: &str| filter.as_deref().is_none_or(|f| f == value);
-        self.resource.is_none_or(|one| one == rule.resource)
+        self.resource.map_or(rule.resource != ResourceType::Subject, |one| one == rule.resource)
             && self.selects_name(rule)
             && is(&self.principal, &rule.principal)
             && is(&self.host, &rule.host)

@@ -138,7 +138,9 @@ impl Rights {
         rights
     }
 
-    /// Whether `who` may do this, and why.
+    /// Whether `who` may do this, and why. Unless a rule for the subject `T-key` or `T-value` matches,
+    /// those for the topic `T` decide.
+    #[must_use]
     pub fn decide(
         &self,
         who: Requester<'_>,
@@ -163,6 +165,17 @@ impl Rights {
         }
         match permits {
             Some(rule) => Decision { allowed: true, because: Because::Rule(Arc::clone(rule)) },
+            None if resource == ResourceType::Subject
+                && let Some((topic, "key" | "value")) = name.rsplit_once('-')
+                && !name.starts_with(':') =>
+            {
+                let of_topic = self.decide(who, operation, (ResourceType::Topic, topic));
+                if is_protected && of_topic.because == Because::Unprotected {
+                    Decision { allowed: false, because: Because::NoRule }
+                } else {
+                    of_topic
+                }
+            }
             None if !is_protected && self.allows_unprotected => {
                 Decision { allowed: true, because: Because::Unprotected }
             }

@@ -87,6 +87,8 @@ words! {
         DelegationToken = 6 "delegation-token",
         /// A user, whose tokens others manage.
         User = 7 "user",
+        /// Of the schema registry. Kafka's clients do not know this code.
+        Subject = 64 "subject",
     }
 }
 

@@ -178,6 +178,13 @@ pub enum Change {
     SetRevoked(Revoked, bool),
 }
 
+impl Change {
+    /// Such a change needs feature level 3.
+    pub fn is_for_subject(&self) -> bool {
+        matches!(self, Self::AddRule(rule) | Self::RemoveRule(rule) if rule.resource == ResourceType::Subject)
+    }
+}
+
 /// Why a change is refused.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {

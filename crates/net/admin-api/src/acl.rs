@@ -18,7 +18,7 @@ pub fn resource(given: &str) -> Result<(String, String, &'static str), ApiError>
     let (kind, name) =
         given.split_once(':').filter(|(_, name)| !name.is_empty()).ok_or_else(|| {
             ApiError::new(Code::BadRequest, format!("{given:?} is not a resource"))
-                .hint("use topic:NAME, group:NAME, transactional-id:NAME or cluster")
+                .hint("use topic:NAME, group:NAME, transactional-id:NAME, subject:NAME or cluster")
         })?;
     let (name, pattern) = match name.strip_suffix('*') {
         Some("") | None => (name, "literal"),

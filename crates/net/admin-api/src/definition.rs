@@ -26,6 +26,9 @@ pub struct Definition {
     /// The settings of each link. Its mirrors are not among the topics.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub links: BTreeMap<String, BTreeMap<String, String>>,
+    /// The schema registry, by subject.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub schemas: BTreeMap<String, crate::schema::SubjectDefinition>,
     /// What is configured and has no place in the file, one sentence each.
     #[serde(default, rename = "left-out", skip_serializing_if = "Vec::is_empty")]
     pub left_out: Vec<String>,

@@ -92,6 +92,24 @@ pub enum Edit {
     DeleteLink {
         link: String,
     },
+    /// Adds a version to a subject.
+    Schema {
+        subject: String,
+        version: crate::schema::SchemaVersion,
+    },
+    /// Replaces the config and the mode of a subject.
+    SchemaConfig {
+        subject: String,
+        config: BTreeMap<String, String>,
+    },
+    /// A soft deletion: its ids stay valid.
+    DeleteSubject {
+        subject: String,
+    },
+    /// New schemas get greater ids.
+    SkipSchemaIds {
+        to: i32,
+    },
 }
 
 /// The first offset that stays.
@@ -166,11 +184,7 @@ impl Edit {
                     host.unwrap_or_default()
                 )]
             }
-            Self::DeleteRecords { .. }
-            | Self::User { .. }
-            | Self::DeleteUser { .. }
-            | Self::Link { .. }
-            | Self::DeleteLink { .. } => Vec::new(),
+            _ => Vec::new(),
         };
         all.iter().map(|rest| format!("walrusctl {}", rest.trim_end())).collect()
     }
@@ -191,7 +205,11 @@ impl Edit {
             | Self::User { user: name, .. }
             | Self::DeleteUser { user: name }
             | Self::Link { link: name, .. }
+            | Self::Schema { subject: name, .. }
+            | Self::SchemaConfig { subject: name, .. }
+            | Self::DeleteSubject { subject: name }
             | Self::DeleteLink { link: name } => name.clone(),
+            Self::SkipSchemaIds { .. } => "registry".to_owned(),
             Self::AddAcl { rule } | Self::RemoveAcl { rule } => rule.principal.clone(),
             Self::Quotas { entity: QuotaEntity { user, client_id, ip }, .. } => {
                 user.as_ref().or(client_id.as_ref()).or(ip.as_ref()).cloned().unwrap_or_default()

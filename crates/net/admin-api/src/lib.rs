@@ -34,6 +34,7 @@ pub mod partition;
 pub mod plan;
 pub mod playbook;
 pub mod raft;
+pub mod schema;
 pub mod scrub;
 pub mod security;
 pub mod settings;

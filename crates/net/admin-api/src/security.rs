@@ -74,7 +74,7 @@ pub struct Rule {
     pub principal: String,
     /// Like read, write or describe.
     pub operation: String,
-    /// topic, group, cluster or transactional-id.
+    /// topic, group, cluster, transactional-id or subject.
     pub resource: String,
     /// The name of the resource, its beginning, or `*`.
     pub name: String,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use walrus_types::{NodeId, Offset, PartitionIndex, TimestampMs};
 
-use crate::{document::Kind, group::Missing, snapshot::Keeps, usage::Flow};
+use crate::{document::Kind, group::Missing, schema::InvalidRecords, snapshot::Keeps, usage::Flow};
 
 /// Topics in one page, at most.
 pub const TOPICS_PAGE_MAX: usize = 10_000;
@@ -56,6 +56,12 @@ pub struct TopicStatus {
     /// Client ids of the last five minutes.
     pub writers: BTreeSet<String>,
     pub readers: BTreeSet<String>,
+    /// The schema versions in samples of the last five minutes, each with its writers.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub schemas: BTreeMap<String, BTreeSet<String>>,
+    /// By client id, in the last five minutes.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub invalid: BTreeMap<String, InvalidRecords>,
     /// The lag of each group in this topic.
     pub groups: BTreeMap<String, TopicLag>,
     /// Those that are set for this topic.
@@ -114,6 +120,13 @@ impl TopicStatus {
         self.minutes += part.minutes;
         self.writers.extend(part.writers);
         self.readers.extend(part.readers);
+        for (version, writers) in part.schemas {
+            self.schemas.entry(version).or_default().extend(writers);
+        }
+        for (client, more) in part.invalid {
+            let sum = self.invalid.entry(client).or_default();
+            *sum = InvalidRecords { records: sum.records.saturating_add(more.records), ..more };
+        }
         self.groups.extend(part.groups);
         self.items.extend(part.items);
         self.items.sort_by_key(|one| one.partition);
@@ -152,6 +165,19 @@ impl TopicStatus {
 
     pub fn written_by(&self) -> String {
         listed(self.writers.iter().cloned(), "-")
+    }
+
+    /// A label and a line for each schema in use, and for each client with invalid records.
+    pub fn schema_lines(&self) -> impl Iterator<Item = (&'static str, String)> {
+        let invalid = self.invalid.iter().map(|(client, it)| {
+            (
+                "invalid",
+                format!("{} of {client}: {}", crate::finding::count(it.records, "record"), it.why),
+            )
+        });
+        invalid.chain(self.schemas.iter().map(|(version, writers)| {
+            ("schema", format!("{version} by {}", listed(writers.iter().cloned(), "-")))
+        }))
     }
 
     /// The groups with their lag, the worst first; without any, the clients that read.

@@ -44,6 +44,10 @@ pub struct LoginSettings {
     pub password_file: Option<String>,
     /// A command that prints a token, with its arguments.
     pub exec: Vec<String>,
+    /// The URL of the schema registry, if it is not that of the cluster.
+    pub registry: Option<String>,
+    /// A file with the properties of a client of that registry, for TLS and login.
+    pub registry_config: Option<String>,
 }
 
 impl LoginSettings {
@@ -111,6 +115,11 @@ impl Credentials {
             authorization = Some(Secret::new(format!("Basic {}", plain::to_basic(user, password))));
         }
         Ok(Self { tls: connector(&settings)?, settings, authorization, login })
+    }
+
+    /// For a server that is not a node.
+    pub fn of(tls: Option<Connector>, authorization: Option<Secret>) -> Self {
+        Self { tls, authorization, ..Self::default() }
     }
 
     /// The files of this login, for another process. `tls_dir` is replaced by its files.

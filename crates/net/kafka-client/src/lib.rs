@@ -51,6 +51,7 @@ pub use offsets::At;
 pub use outcomes::{Isolation, Uncommitted};
 pub use partition::{Fetched, Located, ProducerState};
 pub use producer::{Producer, Writing, Written};
+pub use properties::registry_login;
 pub use reader::Reader;
 pub use records::Page;
 pub use security::Security;

@@ -46,6 +46,26 @@ impl Client {
     }
 }
 
+/// TLS and the header `Authorization` for a schema registry. Blocks on the disk.
+pub fn registry_login(
+    file: Option<&Path>,
+    has_tls: bool,
+) -> Result<(Option<Connector>, Option<Secret>), String> {
+    let text = file.map(read).transpose()?;
+    let mut all =
+        Properties::parse(text.as_ref().map_or("", Secret::expose), file.unwrap_or(Path::new("")));
+    let own = all.values.iter().filter_map(|(key, it)| {
+        Some((key.strip_prefix("schema.registry.")?.to_owned(), it.clone()))
+    });
+    all.values.extend(own.collect::<Vec<_>>());
+    let basic = all.get(&["basic.auth.user.info"]).map(|both| {
+        let (user, password) = both.split_once(':').unwrap_or((both, ""));
+        format!("Basic {}", walrus_login::plain::to_basic(user, &Secret::new(password.to_owned())))
+    });
+    let login = basic.or(all.get(&["bearer.auth.token"]).map(|it| format!("Bearer {it}")));
+    Ok((has_tls.then(|| all.tls()).transpose()?, login.map(Secret::new)))
+}
+
 pub(crate) fn read(path: &Path) -> Result<Secret, String> {
     let mut text = String::new();
     let read =

@@ -39,6 +39,7 @@ pub mod process;
 pub mod replica;
 mod retention_stats;
 pub mod rpc;
+mod schemas;
 mod scrub;
 mod scrub_stats;
 pub mod settings;

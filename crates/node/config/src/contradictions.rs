@@ -138,6 +138,7 @@ impl Config {
             ("raft.port", None, self.raft.listen()),
             ("admin.port", None, self.admin.listen()),
         ];
+        ports.extend(self.registry_listen().map(|at| ("registry.port", None, at)));
         let further = self.listeners.further.iter();
         ports.extend(further.map(|one| ("listeners", Some(&*one.name), one.bind.clone())));
         let mut found = Vec::new();

@@ -177,6 +177,12 @@ pub struct Flags {
     /// Port for operators, Prometheus and health checks; 0: any free port [default: 7071]
     #[arg(long, global = true, value_name = "PORT", help_heading = "Operators")]
     pub admin_port: Option<String>,
+    /// Address on which to accept clients of the schema registry [default: --client-host]
+    #[arg(long, global = true, value_name = "HOST", help_heading = "Clients")]
+    pub registry_host: Option<String>,
+    /// Port for the schema registry, usually 8081 [default: none]
+    #[arg(long, global = true, value_name = "PORT", help_heading = "Clients")]
+    pub registry_port: Option<String>,
     /// File to append log lines to [default: standard error]
     #[arg(long, global = true, value_name = "FILE", help_heading = "Operators")]
     pub log_file: Option<String>,
@@ -238,6 +244,8 @@ impl Flags {
             insecure,
             admin_host,
             admin_port,
+            registry_host,
+            registry_port,
             log_file,
             log_format,
             raft_host,
@@ -267,6 +275,8 @@ impl Flags {
             ("--insecure", set(insecure)),
             ("--admin-host", admin_host),
             ("--admin-port", admin_port),
+            ("--registry-host", registry_host),
+            ("--registry-port", registry_port),
             ("--log-file", log_file),
             ("--log-format", log_format),
             ("--raft-host", raft_host),

@@ -13,7 +13,8 @@ use super::{
     setting::{Conflict, Section, Setting, Switch, ValueList, bytes, maybe, millis, parsed, whole},
 };
 
-const HOST: &str = "a host name or an IP address without a port, like 127.0.0.1, ::1 or node1";
+pub(crate) const HOST: &str =
+    "a host name or an IP address without a port, like 127.0.0.1, ::1 or node1";
 const HOST_PORT: &str = "host:port, like 10.0.0.5:9091, node1:9091 or [::1]:9091";
 
 /// A host name or IP address. IPv6 addresses have no brackets.

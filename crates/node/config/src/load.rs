@@ -19,6 +19,7 @@ use super::{
     setting::{Conflict, Section, Setting},
     yaml,
 };
+use crate::RegistryConfig;
 
 /// The configuration of a node. Constant after loading, except for [`Config::live`].
 #[derive(Debug, Clone, Default)]
@@ -35,6 +36,8 @@ pub struct Config {
     pub raft: RaftConfig,
     /// The port for operators.
     pub admin: AdminConfig,
+    /// The port of the schema registry.
+    pub registry: RegistryConfig,
     /// TLS, logins and rights of all ports.
     pub security: SecurityConfig,
     /// The identity provider whose tokens log clients in.
@@ -267,7 +270,7 @@ impl Config {
             .collect()
     }
 
-    fn sections(&mut self) -> [&mut dyn Section; 23] {
+    fn sections(&mut self) -> [&mut dyn Section; 24] {
         let Self {
             node,
             cluster,
@@ -275,6 +278,7 @@ impl Config {
             listeners,
             raft,
             admin,
+            registry,
             security,
             oauth,
             audit,
@@ -305,6 +309,7 @@ impl Config {
             listeners,
             raft,
             admin,
+            registry,
             security,
             oauth,
             audit,

@@ -41,6 +41,7 @@ use crate::{
     groups::Groups,
     linked::ServesLinks,
     log_limit::LogLimit,
+    login::Identity,
     login::{LoginError, Provider, Users},
     missing_listeners::MissingListeners,
     net::{
@@ -53,6 +54,7 @@ use crate::{
     throttle::{Throttle, Usage},
     transactions::Transactions,
     unsupported_requests::UnsupportedRequests,
+    validation::Validator,
 };
 
 /// How long a Fetch waits for memory before it returns no records.
@@ -110,6 +112,8 @@ pub struct Frontend {
     pub acks_zero_errors: AcksZeroErrors,
     /// Topics with a warning about timestamps in seconds.
     pub seconds_warnings: SecondsWarnings,
+    /// Checks records against schemas.
+    pub validator: Validator,
     /// The certificate for clients; `None` without TLS.
     pub tls: Option<Arc<Acceptor>>,
     /// Memory for requests in progress, in bytes.
@@ -158,6 +162,7 @@ impl Frontend {
             unsupported_requests: UnsupportedRequests::default(),
             acks_zero_errors: AcksZeroErrors::default(),
             seconds_warnings: SecondsWarnings::default(),
+            validator: Validator::default(),
             request_budget: Arc::new(Semaphore::new(request_bytes)),
             producer_ids: ProducerIds::default(),
             searches: Semaphore::new(SEARCHES_MAX),
@@ -213,6 +218,25 @@ impl Frontend {
             &identity.principal,
             client.peer.ip(),
             api,
+            self.broker.clock,
+        ))
+    }
+
+    /// What a client of the schema registry may do.
+    pub fn registry_access(
+        &self,
+        identity: &Identity,
+        host: IpAddr,
+    ) -> Arc<dyn walrus_registry::Rights + Send + Sync> {
+        let metadata = self.broker.metadata();
+        if identity.is_administrator(metadata.security()) {
+            return Arc::new(Access::default());
+        }
+        Arc::new(self.authorizer.access(
+            metadata.security(),
+            &identity.principal,
+            host,
+            None,
             self.broker.clock,
         ))
     }

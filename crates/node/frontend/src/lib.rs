@@ -29,6 +29,7 @@ pub mod text;
 mod throttle;
 pub mod transactions;
 mod unsupported_requests;
+pub mod validation;
 
 pub use codes::Refusal;
 pub use frontend::{Frontend, ServesOperators};

@@ -19,6 +19,7 @@ use walrus_types::NodeId;
 use crate::{
     Operator,
     ask::{self, Question},
+    schemas::definition as schemas,
 };
 
 pub fn of(metadata: &Metadata) -> Definition {
@@ -60,6 +61,11 @@ pub fn of(metadata: &Metadata) -> Definition {
             .collect(),
         acls: metadata.security().rules().iter().map(access::shown_rule).collect(),
         quotas,
+        schemas: if schemas::frozen(metadata).is_none() {
+            schemas::subjects(metadata.schemas())
+        } else {
+            Default::default()
+        },
         left_out: left_out(metadata),
     }
 }

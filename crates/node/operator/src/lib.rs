@@ -45,6 +45,8 @@ pub mod operations;
 mod operator;
 mod reach;
 mod refusals;
+pub mod registry;
+mod schemas;
 mod state;
 pub mod topics;
 pub mod transactions;

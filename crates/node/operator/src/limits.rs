@@ -5,7 +5,9 @@ use std::{sync::Arc, time::Duration};
 use tokio::time::timeout;
 use walrus_admin_api::{finding::Finding, health::limits::Limit};
 use walrus_broker::process::ProcessFacts;
-use walrus_metadata::limits::{NODES_MAX, snapshot_bytes_max};
+use walrus_metadata::limits::{
+    NODES_MAX, REGISTRY_BYTES_MAX, SCHEMA_VERSIONS_MAX, snapshot_bytes_max,
+};
 use walrus_types::limits::{PARTITIONS_MAX, PRODUCERS_PER_PARTITION_MAX};
 
 use crate::Operator;
@@ -27,6 +29,8 @@ fn uses(operator: &Operator) -> Vec<(Limit, u64, u64)> {
     let producers = led.map(|one| one.with_leader(|leader| leader.producers().len()));
     let counts = [
         (Limit::Partitions, metadata.partitions_total(), PARTITIONS_MAX),
+        (Limit::SchemaVersions, metadata.schemas().versions().len(), SCHEMA_VERSIONS_MAX),
+        (Limit::SchemaBytes, metadata.schemas().bytes(), REGISTRY_BYTES_MAX),
         (Limit::NodeIds, metadata.nodes().len(), NODES_MAX),
         (Limit::Groups(me), groups.max().unwrap_or(0), walrus_groups::GROUPS_MAX),
         (Limit::TransactionalIds(me), ids.max().unwrap_or(0), walrus_transactions::IDS_MAX),

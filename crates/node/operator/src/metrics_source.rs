@@ -59,6 +59,8 @@ fn read(operator: &Operator) -> NodeFacts {
         disk_full: Some(stats.disk_full),
         retention_paused: Some(operator.broker.time.pause().is_some()),
         certificate_days: operator.certificate_days(),
+        schema_versions: Some(operator.broker.metadata().schemas().versions().len() as u64),
+        invalid_records: Some(operator.frontend.validator.invalid()),
         denied: Some(operator.frontend.authorizer.denied()),
         audit_dropped: Some(operator.frontend.audit.dropped()),
         request_bytes: Some(operator.frontend.request_bytes()),

@@ -141,6 +141,7 @@ fn parts(
     }
     let clients = operator.windows.lock().clients(Window::Minutes);
     for (client, tally) in clients.0 {
+        crate::schemas::usage::add(&mut parts, metadata.schemas(), &client, &tally);
         for (id, flow) in tally.flows {
             let Some(part) = parts.get_mut(&id.topic) else { continue };
             for (names, bytes) in

@@ -86,11 +86,11 @@ impl From<Isolation> for walrus_kafka_client::Isolation {
 /// Format of the records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Format {
-    /// One line per record with its value; on a terminal, control characters are escaped
+    /// One line per record with its value, as JSON if it has a schema; on a terminal, control characters are escaped
     Text,
     /// One JSON document per line with partition, offset, key, value and headers
     Json,
-    /// The values byte for byte, with nothing between them
+    /// The values byte for byte, never decoded, with nothing between them
     Raw,
 }
 

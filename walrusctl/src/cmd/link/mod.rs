@@ -64,13 +64,25 @@ pub(super) async fn run(verb: Link, client: &Client, console: &Console) -> Resul
 }
 
 fn values(source: Option<String>, given: LinkSettings) -> BTreeMap<String, String> {
-    let LinkSettings { topics, groups, source_config, rate, from, keep, forward, consent: _ } =
-        given;
+    let LinkSettings {
+        topics,
+        groups,
+        source_config,
+        rate,
+        from,
+        keep,
+        forward,
+        registry,
+        registry_config,
+        consent: _,
+    } = given;
     let file =
-        source_config.map(|path| std::path::absolute(&path).unwrap_or(path).display().to_string());
+        |path: std::path::PathBuf| std::path::absolute(&path).unwrap_or(path).display().to_string();
     let all = [
         ("source", source),
-        ("source-config", file),
+        ("source-config", source_config.map(file)),
+        ("registry", registry),
+        ("registry-config", registry_config.map(file)),
         ("topics", topics),
         ("groups", groups),
         ("rate", rate),

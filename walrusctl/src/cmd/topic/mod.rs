@@ -155,13 +155,15 @@ fn changes_text(configs: &[Config], changes: &[ConfigChange]) -> Result<Vec<Stri
     let known: BTreeMap<&str, &Config> =
         configs.iter().map(|config| (config.name.as_str(), config)).collect();
     let text = |change: &ConfigChange| {
-        let Some(old) = known.get(change.name.as_str()) else {
+        // Some configs are shown only when they are set.
+        let old = known.get(change.name.as_str());
+        if old.is_none() && walrus_config::topic::entry(&change.name).is_none() {
             let why = format!("topics have no config {:?}", change.name);
             return Err(Failure::new(Exit::Usage, "nothing was changed", why)
                 .next("list all configs: walrusctl topic describe TOPIC --all-configs"));
-        };
-        let value = old.value.as_deref().unwrap_or("not set");
-        let default = if old.is_set { "" } else { " (default)" };
+        }
+        let value = old.and_then(|it| it.value.as_deref()).unwrap_or("not set");
+        let default = if old.is_none_or(|it| it.is_set) { "" } else { " (default)" };
         let new = change.value.as_deref().unwrap_or("the default");
         Ok(format!("{}: {value}{default} -> {new}", change.name))
     };

@@ -216,6 +216,11 @@ pub(super) fn described(topic: &Described, all_configs: bool) -> String {
     if let Some(status) = &topic.status {
         text += "\n";
         text += &table(&FIGURES, &[figures(status).into()]);
+        text.extend(
+            status
+                .schema_lines()
+                .map(|(label, line)| format!("{label:8} {}\n", walrus_admin_api::printable(&line))),
+        );
     }
     let configs = topic.configs.iter().filter(|config| all_configs || !config.default);
     let rows: Vec<Vec<String>> = configs

@@ -77,7 +77,7 @@ impl FromRequestParts<Sources> for Live {
 }
 
 /// The running node, or the reason why it does not serve yet or any more.
-pub(super) fn live(sources: &Sources) -> Result<Arc<Operator>, ApiError> {
+pub(in crate::admin) fn live(sources: &Sources) -> Result<Arc<Operator>, ApiError> {
     let Some(operator) = sources.operator.get() else {
         let reason = sources.health.state().reason();
         return Err(if sources.bootstrap.is_awaited() {

@@ -10,7 +10,7 @@
 //! | `nodes.rs`, `partitions.rs`, `raft.rs`, `gc.rs` | `/v1/nodes`, `/v1/partitions`, segments, `/v1/raft`, `/v1/gc` |
 //! | `topics.rs`, `groups.rs`, `clients.rs` | `/v1/topics`, `/v1/groups`, `/v1/clients` |
 //! | `transactions.rs` | `/v1/transactions`, and the abort of hanging ones |
-//! | `disks.rs`, `links.rs` | `/v1/disks`, `/v1/links` |
+//! | `disks.rs`, `links.rs`, `schemas.rs` | `/v1/disks`, `/v1/links`, `/v1/schemas` |
 //! | `bucket.rs` | `/v1/bucket` and its tasks |
 //! | `operations.rs` | `/v1/plans`, `/v1/operations` |
 //! | `edits.rs` | `/v1/definition`, `/v1/settings`, `/v1/edits`, `/v1/impact` |
@@ -41,6 +41,7 @@ mod playbooks;
 mod raft;
 mod revocations;
 mod rules;
+mod schemas;
 mod snapshot;
 mod stream;
 mod topics;
@@ -53,7 +54,7 @@ use axum::{
 };
 use walrus_metadata::security::Role;
 
-pub(super) use self::answer::{Refused, Sent, refusal};
+pub(super) use self::answer::{Refused, Sent, live, refusal};
 use self::{playbooks::Playbooks, stream::Hub};
 use super::sources::Sources;
 
@@ -107,6 +108,9 @@ routes! {
     GET "/v1/links" Viewer links::list,
     // Even a plan connects to the address that it names.
     POST "/v1/links" Admin links::change,
+    GET "/v1/schemas" Viewer schemas::read,
+    // Changes need more: see `schemas.rs`.
+    POST "/v1/schemas" Viewer schemas::send,
     GET "/v1/gc" Viewer gc::status,
     // With a wrong clock it deletes records.
     POST "/v1/gc/resume" Admin gc::resume,

@@ -15,6 +15,7 @@ use crate::{
     metadata::Metadata,
     node::{Leader, SETTINGS_CONFIG},
     partition::Partition,
+    schemas::{Schemas, Version},
     topic::Topic,
 };
 
@@ -92,6 +93,7 @@ impl Metadata {
             values.extend(by_name(Subject::Quota, &quotas(&old.quotas), &quotas(&self.quotas)));
         }
         values.extend(self.of_groups(old));
+        values.extend(of_schemas(&old.schemas, &self.schemas));
         if !Arc::ptr_eq(&old.links, &self.links) {
             values.extend(by_name(Subject::Link, &links(old), &links(self)));
         }
@@ -211,5 +213,27 @@ fn of_security(old: &Security, new: &Security) -> Vec<Value> {
         };
         Value::presence(Subject::User, name, what.to_owned(), new.revoked().contains(one))
     }));
+    values
+}
+
+fn of_schemas(old: &Schemas, new: &Schemas) -> Vec<Value> {
+    let (mut values, of) = (Vec::new(), Subject::Schema);
+    new.versions().diff(old.versions(), Version::eq, &mut |place, _| {
+        let shown =
+            |it: &Version| format!("id {}{}", it.id, if it.is_deleted { ", deleted" } else { "" });
+        let [old, new] = [old, new].map(|all| all.versions().get(place).map(shown));
+        let (name, key) = (place.0.to_string(), format!("schema version {}", place.1));
+        values.extend((old != new).then_some(Value { of, name, key, old, new }));
+    });
+    new.settings().diff(old.settings(), Arc::eq, &mut |scope, _| {
+        let [was, is] =
+            [old, new].map(|all| all.settings().get(scope).cloned().unwrap_or_default());
+        values.extend(Value::between(
+            of,
+            if scope.is_empty() { "registry" } else { scope },
+            &was,
+            &is,
+        ));
+    });
     values
 }

@@ -47,6 +47,10 @@ impl Metadata {
                 changed.step_partition(name, *id, *epoch, step)?;
             }
         }
+        if !wanted.is_routine() && self.schema_link().is_some() && changed.schema_link().is_none() {
+            // The source may have given out ids that were not copied.
+            Arc::make_mut(&mut changed.schemas).jump();
+        }
         *self = changed;
         Ok(())
     }
@@ -65,6 +69,16 @@ impl Metadata {
         }
         self.link_mut(name).settings =
             change(&BTreeMap::new(), settings.iter().map(|(key, it)| (key, Some(it))))?;
+        if self
+            .links
+            .by_name
+            .values()
+            .filter(|it| it.settings.contains_key(crate::link::REGISTRY))
+            .count()
+            > 1
+        {
+            return Err(LinkRefusal::SecondRegistry);
+        }
         if self.links.by_name.len() > LINKS_MAX {
             return Err(LinkRefusal::TooMany(LINKS_MAX as u64));
         }

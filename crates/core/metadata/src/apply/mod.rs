@@ -115,6 +115,9 @@ impl Metadata {
             }
             Command::Compact(compact) => Reply::Compacted(self.compact(compact)),
             Command::Bucket(change) => Reply::BucketChanged(self.change_bucket(change)),
+            Command::Schemas(seen, changes) => Reply::SchemasChanged(
+                self.schemas.changed(*seen, changes).map(|new| self.schemas = Arc::new(new)),
+            ),
             Command::Link(name, change) => Reply::LinkChanged(self.change_link(name, change)),
             Command::SetQuotas(sets) => {
                 let quotas = Arc::make_mut(&mut self.quotas);
@@ -163,6 +166,7 @@ fn length_limit(command: &Command) -> Option<usize> {
         Command::Assign(assigns) => (assigns.len(), all),
         Command::ChangeSecurity(changes) => (changes.len(), all),
         Command::SetQuotas(sets) => (sets.len(), all),
+        Command::Schemas(_, changes) => (changes.len(), all),
     };
     (length > limit).then_some(limit)
 }

@@ -34,4 +34,6 @@ pub enum LinkRefusal {
     Configs(#[from] ConfigRefusal),
     #[error(transparent)]
     Settings(#[from] ConfigBounds),
+    #[error("another link has a registry, and the ids of two would collide")]
+    SecondRegistry,
 }

@@ -77,6 +77,8 @@ pub enum Reply {
     Noted,
     /// To `Link`.
     LinkChanged(Result<(), LinkRefusal>),
+    /// To `Schemas`.
+    SchemasChanged(Result<(), crate::schemas::SchemaRefusal>),
 }
 
 /// The node is registered with its new broker epoch.

@@ -15,6 +15,8 @@ pub enum Limit {
     NodeIds,
     /// The bytes of a snapshot.
     Metadata,
+    SchemaVersions,
+    SchemaBytes,
     Connections(NodeId),
     OpenFiles(NodeId),
     /// Of the node's fullest coordinator.
@@ -31,8 +33,13 @@ impl Limit {
             return None;
         }
         let (code, noun, next) = self.words();
-        let shown =
-            |n: u64| if self == Self::Metadata { Size(n).to_string() } else { n.to_string() };
+        let shown = |n: u64| {
+            if matches!(self, Self::Metadata | Self::SchemaBytes) {
+                Size(n).to_string()
+            } else {
+                n.to_string()
+            }
+        };
         let has = format!("has {} {noun}, and its limit is {}", shown(used), shown(max));
         let found = match self {
             Self::Connections(node) | Self::OpenFiles(node) | Self::Groups(node) => {
@@ -42,9 +49,11 @@ impl Limit {
             Self::TransactionalIds(node) | Self::Producers(node) => {
                 note(code, node, format!("{node} {has}"))
             }
-            Self::Partitions | Self::NodeIds | Self::Metadata => {
-                warning(code, "cluster", format!("the cluster {has}"))
-            }
+            Self::Partitions
+            | Self::NodeIds
+            | Self::SchemaVersions
+            | Self::SchemaBytes
+            | Self::Metadata => warning(code, "cluster", format!("the cluster {has}")),
         };
         Some(found.next(next))
     }
@@ -67,6 +76,11 @@ impl Limit {
                 "of metadata",
                 "at the limit no node can join or return; make fewer segments with a larger \
                  segment.bytes or segment.ms",
+            ),
+            Self::SchemaVersions | Self::SchemaBytes => (
+                "schemas_near_limit",
+                if matches!(self, Self::SchemaBytes) { "of schemas" } else { "schema versions" },
+                "at the limit no schema can be registered; walrusctl schema delete --permanent",
             ),
             Self::Connections(_) => (
                 "connections_near_limit",

@@ -90,3 +90,9 @@ pub fn disks_unused(id: NodeId) -> Finding {
     warning("disks_unused", id, what)
         .next("walrusctl cluster upgrade finish, then restart the node")
 }
+
+pub fn invalid_records(topic: &str, client: &str, why: &str) -> Finding {
+    let what = format!("records of {client} fail the schema validation of {topic}: {why}");
+    crate::finding::note("invalid_records", topic, what)
+        .next(format!("walrusctl topic describe {topic} counts them by client"))
+}

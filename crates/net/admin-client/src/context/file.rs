@@ -183,6 +183,8 @@ impl<'a> Place<'a> {
                         "key" => &mut login.key,
                         "token-file" => &mut login.token_file,
                         "user" => &mut login.user,
+                        "registry" => &mut login.registry,
+                        "registry-config" => &mut login.registry_config,
                         "password-file" => &mut login.password_file,
                         _ => return Err(self.wrong(&key.span(), &name, "unknown key")),
                     };

@@ -50,11 +50,14 @@ async fn follow(broker: &Broker, id: ClusterId, newest: &mut Newest) -> Result<(
     *newest = Some((name, Arc::clone(&source)));
     let folders = &source.bucket().ok_or(BucketFailure::NoBucket)?.folders;
     let (purged, own) = (contents::purged(&bucket, folders).await?, broker.metadata());
+    let schemas =
+        [own.schemas().surplus(source.schemas()), own.schemas().lacks(source.schemas())].concat();
+    let copied = broker.change_schemas(schemas).await.map_err(BucketFailure::local);
     let changes = blocking(move || {
         let is_own = |topic: &walrus_metadata::Topic| INTERNAL_TOPICS.contains(&&*topic.name);
         Ok::<_, BucketFailure>(follow::changes(&own, &source, is_own, |id| purged.contains(&id)))
     });
-    carry_out(broker, changes.await?).await
+    carry_out(broker, changes.await?).await.and(copied)
 }
 
 /// The next pass repeats a deletion or an addition of partitions that was refused.

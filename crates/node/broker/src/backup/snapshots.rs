@@ -89,5 +89,5 @@ fn is_urgent(new: &Metadata, old: &Metadata) -> bool {
         | Difference::TopicRemoved(_)
         | Difference::TopicConfigs(_) => true,
     };
-    new.diff(old).iter().any(is_urgent)
+    new.schemas().revision() != old.schemas().revision() || new.diff(old).iter().any(is_urgent)
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{TopicConfig, check, entry};
+use super::{TopicConfig, check, entry, validation::is_about_schemas};
 
 /// How the names of configs begin that belong to a cluster, not to the records.
 const LOCAL: [&str; 8] =
@@ -10,7 +10,7 @@ const LOCAL: [&str; 8] =
 
 /// Whether the link decides this config of a mirror.
 pub fn is_copied(name: &str) -> bool {
-    !LOCAL.iter().any(|start| name.starts_with(start))
+    !LOCAL.iter().any(|start| name.starts_with(start)) && !is_about_schemas(name)
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -35,6 +35,11 @@ impl Copied {
                     && !name.starts_with("segment.")
                     && (it.setting.is_some() || it.default(&defaults) != value)
             });
+            // Without the schemas, the promoted topic would refuse all records.
+            copied.refused.extend(
+                (is_set && is_about_schemas(name))
+                    .then(|| format!("{name}={value}: set it here when the schemas are here")),
+            );
             if is_copied(name) && (is_set || matters) {
                 match check(name, value) {
                     Ok(value) => drop(copied.configs.insert(name.to_owned(), value)),

@@ -7,6 +7,7 @@
 pub mod copied;
 mod table;
 mod tiering;
+pub mod validation;
 mod values;
 
 use std::collections::BTreeMap;
@@ -86,6 +87,8 @@ pub struct TopicConfig {
     pub min_insync_replicas: i64,
     /// Who leads the next segment. `None` if the topic does not set it.
     pub rollover_leader: Option<LeaderPolicy>,
+    pub key_validation: validation::Validation,
+    pub value_validation: validation::Validation,
 }
 
 /// Why a config is rejected. Clients get this text.
@@ -225,6 +228,9 @@ impl Field {
                 }
             }
             Self::Switch(field) => *field(config) = value == "true",
+            Self::Word(all, field) => {
+                *field(config) = all.iter().find(|it| **it == value).unwrap_or(&all[0]);
+            }
             Self::DirtyRatio => {
                 let ppm = value.parse().map(|ratio: f64| format!("{:.0}", ratio * 1e6));
                 config.dirty_ppm = ppm.ok().and_then(|ppm| ppm.parse().ok()).unwrap_or(0);
@@ -250,6 +256,7 @@ impl Field {
         match self {
             Self::Number(field) => field(&mut config.clone()).to_string(),
             Self::Switch(field) => field(&mut config.clone()).to_string(),
+            Self::Word(_, field) => (*field(&mut config.clone())).to_owned(),
             Self::DirtyRatio => (f64::from(config.dirty_ppm) / 1e6).to_string(),
             Self::Cleanup => {
                 let Cleanup { compact, delete } = config.cleanup;
@@ -296,6 +303,8 @@ impl TopicConfig {
             timestamp_difference_max_ms: i64::MAX,
             min_insync_replicas: config.topics.min_insync_replicas.into(),
             rollover_leader: None,
+            key_validation: validation::Validation::OFF,
+            value_validation: validation::Validation::OFF,
         }
     }
 

@@ -6,6 +6,7 @@ use walrus_types::limits;
 
 use super::{
     TopicConfig,
+    validation::{LEVELS, STRATEGIES},
     values::{
         Values::{self, Boolean, Fraction, Numbers, Replicas, Version, Word, Words},
         from, from_32,
@@ -33,6 +34,8 @@ pub enum Field {
     Number(fn(&mut TopicConfig) -> &mut i64),
     /// True or false.
     Switch(fn(&mut TopicConfig) -> &mut bool),
+    /// One of these words.
+    Word(&'static [&'static str], WordField),
     /// `cleanup.policy`.
     Cleanup,
     /// `min.cleanable.dirty.ratio`.
@@ -42,6 +45,8 @@ pub enum Field {
     /// `walrus.rollover.leader`.
     RolloverLeader,
 }
+
+type WordField = fn(&mut TopicConfig) -> &mut &'static str;
 
 /// One config.
 #[derive(Debug, Clone, Copy)]
@@ -60,7 +65,7 @@ pub struct Entry {
     pub broker: Option<&'static str>,
     /// The node's setting that has the default.
     pub setting: Option<&'static str>,
-    /// Whether only some versions of Kafka have the config. It is shown only if it is set.
+    /// Whether only some versions of Kafka have the config, or none. It is shown only if it is set.
     pub is_of_some_versions: bool,
     /// The values that nodes of the first feature level support, if those are fewer. For others
     /// such nodes would use their default.
@@ -107,6 +112,27 @@ impl Entry {
 
 const fn number(field: fn(&mut TopicConfig) -> &mut i64) -> Role {
     Role::Works(Field::Number(field))
+}
+
+const fn validation(name: &'static str, field: WordField) -> Entry {
+    let doc = "Checks records against the schema registry. warn: counts invalid ones by client. id: refuses \
+               those without a schema of the topic's subject. payload: also those that do not fit it.";
+    Entry::new(name, KafkaKind::String, Word(LEVELS), Role::Works(Field::Word(LEVELS, field)), doc)
+        .of_some_versions()
+}
+
+const fn validation_switch(name: &'static str, field: fn(&mut TopicConfig) -> &mut bool) -> Entry {
+    let doc = "Confluent's name for schema validation by id.";
+    Entry::new(name, KafkaKind::Boolean, Boolean, Role::Works(Field::Switch(field)), doc)
+        .of_some_versions()
+}
+
+const fn strategy(name: &'static str, field: WordField) -> Entry {
+    let (role, doc) = (
+        Role::Works(Field::Word(STRATEGIES, field)),
+        "How schema validation finds the subject of a record.",
+    );
+    Entry::new(name, KafkaKind::String, Word(STRATEGIES), role, doc).of_some_versions()
 }
 
 /// The config that decides who leads the next segment.
@@ -166,6 +192,10 @@ pub const ENTRIES: &[Entry] = &[
         "No effect: the broker does not compress batches.",
     )
     .broker("compression.zstd.level"),
+    validation_switch("confluent.key.schema.validation", |c| &mut c.key_validation.is_switched_on),
+    strategy("confluent.key.subject.name.strategy", |c| &mut c.key_validation.strategy),
+    validation_switch("confluent.value.schema.validation", |c| &mut c.value_validation.is_switched_on),
+    strategy("confluent.value.subject.name.strategy", |c| &mut c.value_validation.strategy),
     Entry::new(
         "delete.retention.ms",
         KafkaKind::Long,
@@ -466,6 +496,7 @@ pub const ENTRIES: &[Entry] = &[
         "When a batch counts as written: fsync, after it was flushed to disk.",
     )
     .setting("topics.durability"),
+    validation("walrus.key.schema.validation", |c| &mut c.key_validation.level),
     Entry::new(
         "walrus.retention.generations",
         KafkaKind::Long,
@@ -491,6 +522,7 @@ pub const ENTRIES: &[Entry] = &[
         "Offsets after which a segment is sealed and the next one opened.",
     )
     .setting("segments.entries-max"),
+    validation("walrus.value.schema.validation", |c| &mut c.value_validation.level),
 ];
 
 /// Finds a topic config by its name.

@@ -82,13 +82,13 @@ impl Authorizer {
         rights
     }
 
-    /// What `principal` may do with a request of this API.
+    /// What `principal` may do with a request of this API; without one, at the schema registry.
     pub fn access(
         &self,
         security: &Arc<Security>,
         principal: &Arc<str>,
         host: IpAddr,
-        api: Api,
+        api: impl Into<Option<Api>>,
         clock: Clock,
     ) -> Access {
         if !self.is_on() {
@@ -98,7 +98,7 @@ impl Authorizer {
             rights: self.rights(security),
             principal: Arc::clone(principal),
             host,
-            api,
+            api: api.into(),
             only_logs: self.rules == Rules::Logged,
             denials: Arc::clone(&self.denials),
             clock,
@@ -115,7 +115,8 @@ struct Checked {
     rights: Arc<Rights>,
     principal: Arc<str>,
     host: IpAddr,
-    api: Api,
+    /// `None` at the schema registry.
+    api: Option<Api>,
     /// Denials are only logged.
     only_logs: bool,
     denials: Arc<Denials>,
@@ -224,7 +225,7 @@ impl Access {
         operation: impl Fn(Needs) -> Option<Operation>,
     ) -> Result<(), Refusal> {
         let Some(checked) = &self.0 else { return Ok(()) };
-        let needs = needs(checked.api);
+        let needs = checked.needs();
         let Some(operation) = operation(needs) else { return Ok(()) };
         if needs.either && resource != ResourceType::Cluster && checked.allows_all(needs) {
             return Ok(());
@@ -240,14 +241,37 @@ impl Access {
         let Some(checked) = self.0.as_ref().filter(|checked| !checked.only_logs) else {
             return true;
         };
-        let needs = needs(checked.api);
+        let needs = checked.needs();
         operation(needs).is_none_or(|operation| {
             needs.either && checked.allows_all(needs) || checked.allows(operation, of)
         })
     }
 }
 
+impl walrus_registry::Rights for Access {
+    fn allows(&self, operation: Operation, subject: Option<&str>) -> bool {
+        let (resource, name) = of_registry(subject);
+        self.may(operation, resource, name)
+    }
+
+    fn check(&self, operation: Operation, subject: Option<&str>) -> Result<(), String> {
+        let (resource, name) = of_registry(subject);
+        self.0
+            .iter()
+            .try_for_each(|it| it.judge(operation, resource, name))
+            .map_err(|why| why.message)
+    }
+}
+
+fn of_registry(subject: Option<&str>) -> (ResourceType, &str) {
+    subject.map_or((ResourceType::Cluster, CLUSTER), |name| (ResourceType::Subject, name))
+}
+
 impl Checked {
+    fn needs(&self) -> Needs {
+        needs(self.api.expect("only Kafka's requests ask for topics and groups"))
+    }
+
     fn requester(&self) -> Requester<'_> {
         Requester { principal: &self.principal, host: self.host }
     }
@@ -276,8 +300,9 @@ impl Checked {
         let what = format!("{principal} {host} {operation} {resource} {name}");
         if let Some(count) = denials.limit.note(what, clock.uptime()) {
             let words = if *only_logs { "would be denied" } else { "was denied" };
-            warn!(%principal, %host, ?api, %operation, %resource, name, count, "a request {words} by the rules");
-            let (method, resource) = (format!("{api:?}"), format!("{resource}:{name}"));
+            let method = api.map_or_else(|| "SchemaRegistry".to_owned(), |api| format!("{api:?}"));
+            warn!(%principal, %host, api = %method, %operation, %resource, name, count, "a request {words} by the rules");
+            let resource = format!("{resource}:{name}");
             let event = Event {
                 event: "access",
                 result: if *only_logs { "logged" } else { "refused" },
@@ -298,14 +323,16 @@ impl Checked {
             ResourceType::Topic => ResponseError::TopicAuthorizationFailed,
             ResourceType::Group => ResponseError::GroupAuthorizationFailed,
             ResourceType::TransactionalId => ResponseError::TransactionalIdAuthorizationFailed,
-            ResourceType::Cluster | ResourceType::User => ResponseError::ClusterAuthorizationFailed,
+            ResourceType::Cluster | ResourceType::User | ResourceType::Subject => {
+                ResponseError::ClusterAuthorizationFailed
+            }
             ResourceType::DelegationToken => ResponseError::DelegationTokenAuthorizationFailed,
         };
         let user = principal.strip_prefix("User:").unwrap_or(principal);
         // A consumer reads the group next, and a producer writes. Both include to describe.
         let useful = match (resource, api) {
-            (ResourceType::Group, Api::FindCoordinator | Api::OffsetFetch) => Operation::Read,
-            (ResourceType::TransactionalId, Api::FindCoordinator) => Operation::Write,
+            (ResourceType::Group, Some(Api::FindCoordinator | Api::OffsetFetch)) => Operation::Read,
+            (ResourceType::TransactionalId, Some(Api::FindCoordinator)) => Operation::Write,
             _ => operation,
         };
         let what = match resource {

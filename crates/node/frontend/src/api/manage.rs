@@ -37,6 +37,7 @@ pub fn accepted(reply: Reply) -> Result<(), Refusal> {
         Reply::QuotasSet(all) => Ok(all.into_iter().collect::<Result<(), _>>()?),
         Reply::Assigned(all) => Ok(all.into_iter().collect::<Result<(), _>>()?),
         Reply::SecurityChanged(all) => Ok(all.iter().try_for_each(|one| one.as_ref().map(drop))?),
+        Reply::SchemasChanged(result) => result.map_err(|why| Refusal::invalid(why.to_string())),
         Reply::LinkChanged(result) => result.map_err(|why| Refusal::invalid(why.to_string())),
         // Only a topic that is gone already is refused.
         Reply::TopicsDeleted(_) => Ok(()),

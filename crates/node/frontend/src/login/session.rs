@@ -30,7 +30,12 @@ pub struct Identity {
 }
 
 impl Identity {
-    fn nobody() -> Self {
+    /// A user whose password or token was checked for one request.
+    pub fn of_user(name: &str) -> Self {
+        Self { principal: user(name).into(), ..Self::nobody() }
+    }
+
+    pub fn nobody() -> Self {
         Self { principal: anonymous(), role: None, has_password: false }
     }
 

@@ -45,6 +45,8 @@ pub struct Connection {
     address: SocketAddr,
     since: UptimeMs,
     client_id: OnceLock<Box<str>>,
+    /// The uptime from which its records are sampled again.
+    next_sample_ms: AtomicU64,
     /// Name and version.
     software: OnceLock<(Box<str>, Box<str>)>,
     /// `User:` and the name, after a login.
@@ -149,6 +151,7 @@ impl Connection {
             address,
             since,
             client_id: OnceLock::new(),
+            next_sample_ms: AtomicU64::new(0),
             software: OnceLock::new(),
             user: OnceLock::new(),
             is_encrypted: false,
@@ -327,6 +330,13 @@ impl Connection {
         let (most, count) = did.clone().take(3).max_by_key(|(_, count)| *count)?;
         let most = if count > 0 { Some(most) } else { None };
         most.or_else(|| did.next_back().filter(|(_, count)| *count > 0).map(|(other, _)| other))
+    }
+
+    /// True for one Produce request in some seconds: its schemas are noted.
+    pub(crate) fn is_sampled(&self, now: UptimeMs) -> bool {
+        const EVERY_MS: u64 = 10_000;
+        let next = |due| (due <= now.0).then_some(now.0 + EVERY_MS);
+        self.next_sample_ms.fetch_update(Relaxed, Relaxed, next).is_ok()
     }
 
     /// Who this is, for the journal.

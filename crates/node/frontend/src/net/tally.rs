@@ -1,16 +1,18 @@
 //! What a client has done since the last sample. Each connection counts for itself, so that requests
 //! share no lock; the node takes the counts once a second.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, collections::BTreeSet, sync::Arc, time::Duration};
 
 use walrus_admin_api::usage::{CLIENTS_MAX, Flow, Stage, Timing};
+use walrus_schema::wire::Part;
 use walrus_storage::wal::Latency;
-use walrus_types::TopicPartition;
+use walrus_types::{TopicId, TopicPartition};
 use walrus_wire::kafka_protocol::ResponseError;
 
 /// Partitions of a tally. Clients can name any number that do not exist.
 const PARTITIONS_MAX: usize = 100_000;
 const GROUPS_MAX: usize = 64;
+const SCHEMAS_MAX: usize = 256;
 
 #[derive(Debug, Clone, Default)]
 pub struct Tally {
@@ -22,6 +24,10 @@ pub struct Tally {
     pub joins: BTreeMap<u64, u64>,
     pub throttled_by: Option<&'static str>,
     pub error: Option<ResponseError>,
+    /// The schema ids in a sample of its records.
+    pub schemas: BTreeSet<(TopicId, Part, i32)>,
+    /// Records that have failed the schema validation, and why the last one has.
+    pub invalid: BTreeMap<TopicId, (u64, Arc<str>)>,
 }
 
 /// Tallies by client id.
@@ -80,6 +86,19 @@ impl Tally {
         }
     }
 
+    pub fn used(&mut self, schemas: impl IntoIterator<Item = (TopicId, Part, i32)>) {
+        for one in schemas {
+            self.schemas.extend((self.schemas.len() < SCHEMAS_MAX).then_some(one));
+        }
+    }
+
+    pub fn sent_invalid(&mut self, topic: TopicId, records: u64, why: Arc<str>) {
+        let earlier = self.invalid.remove(&topic).map_or(0, |(records, _)| records);
+        self.invalid.extend(
+            (self.invalid.len() < SCHEMAS_MAX).then_some((topic, (earlier + records, why))),
+        );
+    }
+
     /// Adds a later one.
     pub fn add(&mut self, later: &Self) {
         for (id, flow) in &later.flows {
@@ -87,6 +106,10 @@ impl Tally {
         }
         for (group, times) in &later.joins {
             self.joined(*group, *times);
+        }
+        self.used(later.schemas.iter().copied());
+        for (topic, (records, why)) in &later.invalid {
+            self.sent_invalid(*topic, *records, Arc::clone(why));
         }
         self.produce.add(&later.produce);
         self.fetch.add(&later.fetch);

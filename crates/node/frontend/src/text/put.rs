@@ -19,7 +19,10 @@ use walrus_replication::Acks;
 use walrus_types::{PartitionIndex, TopicPartition, batch::BatchHeader};
 use walrus_wire::records::{NewRecord, build_batch};
 
-use crate::frontend::Frontend;
+use crate::{
+    frontend::Frontend,
+    validation::{self, Rejected},
+};
 
 /// Timeout of a PUT.
 pub(super) const PUT_MAX: Duration = Duration::from_secs(30);
@@ -128,7 +131,7 @@ pub(super) async fn begin_here(
     led.open_segment().room().await;
     let timestamp = frontend.broker.clock.now();
     let record = NewRecord { timestamp, key: None, value: Some(payload), headers: &[] };
-    let bytes = build_batch(&[record]);
+    let bytes = Bytes::from(build_batch(&[record]));
     let limit = topic.config.batch_bytes_max;
     if i64::try_from(bytes.len()).unwrap_or(i64::MAX) > limit {
         let size = payload.len();
@@ -139,6 +142,14 @@ pub(super) async fn begin_here(
         return Err(RequestError::Failed(why));
     }
     let header = BatchHeader::parse(&bytes).map_err(|why| RequestError::Failed(why.to_string()))?;
+    if validation::is_on(topic) {
+        let validated =
+            frontend.validate(topic, &bytes, |it| frontend.clients.text_tally().add(it));
+        Box::pin(validated).await.map_err(|why| match why {
+            Rejected::Invalid(refusal) => RequestError::Failed(refusal.message),
+            Rejected::Undecided => RequestError::NotHere(Unavailable::NoLease.to_string()),
+        })?;
+    }
     frontend.broker.metrics.produced(1, bytes.len());
     frontend.clients.text_tally().wrote(led.id(), 1, bytes.len());
     let batch = Prepared { header, bytes: BytesMut::from(&bytes[..]), stamped: false };

@@ -20,8 +20,9 @@ use walrus_broker::{
 use walrus_bucket::{Bucket, BucketError};
 use walrus_config::{Rules, Tls};
 use walrus_metadata::{
-    BucketChange, BucketRefusal, Command, Metadata, ReadOnly, Restore, Topic,
+    BucketChange, BucketRefusal, Command, Feature, Metadata, ReadOnly, Restore, Topic,
     recovery::PRODUCER_JUMP,
+    schemas::{ID_JUMP, SchemaChange},
     security::{Change, Security},
 };
 use walrus_types::{ClusterId, Epoch, ProducerId, TimestampMs, time::Span};
@@ -152,6 +153,19 @@ async fn configure_groups(operator: &Operator, source: &Metadata) -> Result<(), 
     Ok(())
 }
 
+/// Records may be newer than the snapshot, and an unknown id is better than a wrong schema.
+async fn copy_schemas(
+    operator: &Operator,
+    source: &Metadata,
+    jumps: i32,
+) -> Result<(), BucketFailure> {
+    let (own, theirs) = (operator.broker.metadata(), source.schemas());
+    let skip = SchemaChange::Skip(theirs.id_max().saturating_add(ID_JUMP.saturating_mul(jumps)));
+    let skip = own.features().allows(Feature::Schemas).then_some(skip);
+    let changes = skip.into_iter().chain(own.schemas().lacks(theirs)).collect();
+    operator.broker.change_schemas(changes).await.map_err(BucketFailure::local)
+}
+
 fn check_empty(operator: &Operator) -> Result<(), BucketFailure> {
     let metadata = operator.broker.metadata();
     if let Some(topic) = metadata.topics().next() {
@@ -236,6 +250,7 @@ async fn carry_out(
     task.step("changing the metadata", 0);
     revoke(operator, snapshot.security()).await?;
     configure_groups(operator, &snapshot).await?;
+    copy_schemas(operator, &snapshot, jumps).await?;
     let next_producer =
         snapshot.next_producer().0.saturating_add(PRODUCER_JUMP.saturating_mul(jumps.into()));
     let restore = Restore {
@@ -267,6 +282,7 @@ async fn serve(
         placed::for_reading(&mut adopted.topic);
     }
     task.step("changing the metadata", 0);
+    copy_schemas(operator, &survey.snapshot, 0).await?;
     let own = operator.broker.metadata();
     let restore = Restore {
         bucket,

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use walrus_admin_api::{
     ApiError, Code,
     definition::{QuotaEntity, TopicDefinition, UserDefinition},
-    edit::{Edit, EditPlan, Values},
+    edit::{Edit, EditPlan, LogStart, Values},
     plan::Danger,
     security::Rule,
 };
@@ -16,13 +16,16 @@ use walrus_config::{
     topic,
 };
 use walrus_frontend::api::manage::{self, NewTopic, Resource};
-use walrus_metadata::{Command, LinkChange, Metadata, Topic, security::Change};
+use walrus_metadata::{
+    Command, LinkChange, Metadata, Topic, schemas::SchemaChange, security::Change,
+};
 use walrus_types::limits::CHANGES_PER_COMMAND_MAX;
 
 use super::{order, replicas};
 use crate::{
     Operator, definition, links,
     refusals::{differences, refusal, refused},
+    schemas::definition as schemas,
     users,
 };
 
@@ -127,25 +130,21 @@ impl Draft {
             Edit::DeleteTopic { topic, id } => self.delete(topic, id),
             Edit::DeleteRecords { topic, before } => {
                 self.topic(topic)?;
-                Ok(before
-                    .iter()
-                    .map(|it| {
-                        format!(
-                            "{topic}/{}: delete records before offset {}",
-                            it.partition, it.offset
-                        )
-                    })
-                    .collect())
+                let line = |it: &LogStart| {
+                    format!("{topic}/{}: delete records before offset {}", it.partition, it.offset)
+                };
+                Ok(before.iter().map(line).collect())
             }
-            Edit::Link { link, settings } => self.link(
-                link,
-                LinkChange::Set {
-                    settings: links::requests::checked(settings)?,
-                    random: rand::random(),
-                },
-            ),
+            Edit::Link { link, settings } => {
+                let settings = links::requests::checked(settings)?;
+                self.link(link, LinkChange::Set { settings, random: rand::random() })
+            }
             Edit::DeleteLink { link } if self.after.link(link).is_none() => Ok(Vec::new()),
             Edit::DeleteLink { link } => self.link(link, LinkChange::Delete),
+            Edit::Schema { .. }
+            | Edit::SchemaConfig { .. }
+            | Edit::DeleteSubject { .. }
+            | Edit::SkipSchemaIds { .. } => self.schemas(edit),
             Edit::AddAcl { rule } => self.acl(rule, true),
             Edit::RemoveAcl { rule } => self.acl(rule, false),
             Edit::Quotas { entity, values } => self.quotas(entity, values),
@@ -202,6 +201,15 @@ impl Draft {
             (Some(ChangeSecurity(all)), ChangeSecurity(more)) if all.len() < MERGED_MAX => {
                 all.extend(more);
             }
+            (Some(Command::Schemas(None, all)), Command::Schemas(None, more))
+                if all.len() < MERGED_MAX =>
+            {
+                let parts = SchemaChange::in_commands([std::mem::take(all), more].concat());
+                self.actions.pop();
+                self.actions.extend(
+                    parts.into_iter().map(|it| Action::Propose(Command::Schemas(None, it))),
+                );
+            }
             (_, command) => self.actions.push(Action::Propose(command)),
         }
     }
@@ -241,6 +249,21 @@ impl Draft {
                 self.if_changed("cluster", command, |it| Some(it.cluster_configs().clone()))
             }
         }
+    }
+
+    fn schemas(&mut self, edit: &Edit) -> Lines {
+        let (changes, lines) =
+            schemas::planned(self.after.schemas(), edit).map_err(|why| refusal(why.message))?;
+        if !changes.is_empty() {
+            schemas::frozen(&self.after).map_or(Ok(()), |why| Err(refusal(why)))?;
+            // Only a registration relies on what was compared.
+            let is_checked = matches!(edit, Edit::Schema { version, .. } if version.id.is_none());
+            self.propose(Command::Schemas(
+                is_checked.then(|| self.after.schemas().revision()),
+                changes,
+            ))?;
+        }
+        Ok(lines)
     }
 
     fn link(&mut self, name: &str, change: LinkChange) -> Lines {

@@ -10,6 +10,8 @@ use walrus_config::{
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Stage {
     Settings,
+    /// Before a topic validates its records.
+    Schemas,
     Configs,
     /// After topics have got longer retentions of their own.
     LowerLimits,
@@ -48,6 +50,10 @@ pub(super) fn ordered(config: &Config, overrides: &Overrides, edits: Vec<Edit>) 
                 Stage::AddDenial
             }
             Edit::AddAcl { .. } => Stage::AddPermission,
+            Edit::Schema { .. }
+            | Edit::SchemaConfig { .. }
+            | Edit::DeleteSubject { .. }
+            | Edit::SkipSchemaIds { .. } => Stage::Schemas,
             Edit::RemoveAcl { rule } if rule.permission.eq_ignore_ascii_case("deny") => {
                 Stage::RemoveDenial
             }

@@ -60,9 +60,11 @@ fn of_value(seen: Seen, number: u64, value: Value) -> Event {
     let undo = super::undo::command(&value);
     let Value { of, name, key, old, new } = value;
     let kind = match of {
-        Subject::ClusterConfig | Subject::NodeConfig(_) | Subject::Link | Subject::TopicConfig => {
-            EventKind::Config
-        }
+        Subject::ClusterConfig
+        | Subject::NodeConfig(_)
+        | Subject::Link
+        | Subject::Schema
+        | Subject::TopicConfig => EventKind::Config,
         Subject::Topic => EventKind::Topic,
         Subject::Group | Subject::GroupConfig => EventKind::Group,
         Subject::User => EventKind::User,

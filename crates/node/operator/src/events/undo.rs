@@ -41,7 +41,7 @@ pub(super) fn command(Value { of, name, key, old, new }: &Value) -> Option<Strin
                 old.as_deref().unwrap_or("none")
             ));
         }
-        Subject::Topic | Subject::User | Subject::Link => return None,
+        Subject::Topic | Subject::User | Subject::Link | Subject::Schema => return None,
     };
     edit.commands().pop()
 }

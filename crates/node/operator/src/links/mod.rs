@@ -17,6 +17,7 @@ pub(crate) mod groups;
 mod plans;
 pub mod requests;
 pub(crate) mod run;
+pub(crate) mod schemas;
 mod source;
 pub(crate) mod state;
 pub mod status;

@@ -11,11 +11,13 @@ use walrus_admin_api::{
 use walrus_frontend::api::manage;
 use walrus_kafka_client::{At, Client, Limits};
 use walrus_link::settings::{self, Settings};
-use walrus_metadata::{Command, Feature, LinkChange, Metadata, PartitionStep, Topic, TopicStep};
+use walrus_metadata::{
+    Command, Feature, LinkChange, Metadata, PartitionStep, Topic, TopicStep, link::REGISTRY,
+};
 use walrus_types::{Offset, PartitionIndex, TopicPartition, limits::CHANGES_PER_COMMAND_MAX};
 
 use super::{
-    plans,
+    plans, schemas,
     source::{Halt, Source},
     status, topics,
 };
@@ -183,6 +185,11 @@ impl<'a> Asked<'a> {
             ));
             self.plan.effects.extend(left_out.iter().map(|what| format!("it leaves out {what}")));
         }
+        if settings.get(REGISTRY).is_some_and(|it| old.get(REGISTRY) != Some(it)) {
+            self.plan
+                .effects
+                .push(schemas::effect(&Source::new(name, Settings::of(&settings))).await?);
+        }
         if Settings::of(&old).keeps && !Settings::of(&settings).keeps {
             self.plan
                 .effects
@@ -209,6 +216,11 @@ impl<'a> Asked<'a> {
             self.plan
                 .waits_for
                 .extend(last.await.err().map(|why| format!("the configs of {}: {why}", ours.name)));
+        }
+        if !self.request.dry_run {
+            self.plan.waits_for.extend(
+                schemas::copy(self.operator, source).await.err().map(|why| why.to_string()),
+            );
         }
         let status = self.status().await?;
         status

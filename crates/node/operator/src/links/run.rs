@@ -21,7 +21,7 @@ use walrus_metadata::{Metadata, PartitionStep, link::Stage};
 use walrus_types::{Epoch, TopicPartition};
 
 use super::{
-    back, copy, forward, groups,
+    back, copy, forward, groups, schemas,
     source::{Halt, Source},
     topics,
     worker::{Worker, decided_end},
@@ -32,6 +32,8 @@ const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// For new topics and partitions, and committed offsets.
 const ROUND_EVERY: Duration = Duration::from_secs(5);
+/// The registry of the source is read for at most one part in these of the time.
+const SCHEMAS_SHARE: u32 = 10;
 const CONFIGS_EVERY: Duration = Duration::from_secs(30);
 
 impl ServesLinks for Operator {
@@ -214,7 +216,7 @@ async fn attempt(worker: &Worker, job: Job) -> Result<(), Halt> {
 
 /// Copies what is not records.
 async fn rounds(operator: &Operator, source: &Source) {
-    let mut configs_at = Instant::now();
+    let (mut configs_at, mut schemas_at) = (Instant::now(), Instant::now());
     loop {
         let broker = Arc::clone(&operator.broker);
         let is_short = spawn_blocking(move || {
@@ -233,6 +235,13 @@ async fn rounds(operator: &Operator, source: &Source) {
                     (round.left_out, configs_at) = (left_out, Instant::now() + CONFIGS_EVERY);
                 }
                 other => problem = other.err(),
+            }
+            let began = Instant::now();
+            if began >= schemas_at {
+                match schemas::copy(operator, source).await {
+                    Ok(()) => schemas_at = began + began.elapsed() * SCHEMAS_SHARE,
+                    Err(why) => problem = problem.or(Some(why)),
+                }
             }
         }
         if !source.settings.is_paused {

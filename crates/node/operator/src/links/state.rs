@@ -25,6 +25,8 @@ pub(crate) struct LinkWork {
     /// By the hash of a group: held from reading its offsets at the source until they are stored.
     pub(super) group_locks: [tokio::sync::Mutex<()>; 32],
     pub(super) is_disk_short: AtomicBool,
+    /// When the last whole copy of the schemas began. Held during a copy.
+    pub(super) schemas_copied: tokio::sync::Mutex<Option<Instant>>,
 }
 
 /// The results of the last look at the topics and groups of a link.

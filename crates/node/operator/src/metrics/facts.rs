@@ -53,6 +53,8 @@ pub struct NodeFacts {
     pub certificate_days: Option<u64>,
     /// Requests that the rules denied, or would have.
     pub denied: Option<u64>,
+    pub schema_versions: Option<u64>,
+    pub invalid_records: Option<u64>,
     /// Events that the audit log lacks.
     pub audit_dropped: Option<u64>,
     /// Memory of requests in progress.

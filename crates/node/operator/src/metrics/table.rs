@@ -21,7 +21,7 @@ use super::{
 };
 
 /// All metrics by subject, in the order of the page.
-pub(super) const SUBJECTS: [(&str, &[Family]); 16] = [
+pub(super) const SUBJECTS: [(&str, &[Family]); 17] = [
     ("Health", health::HEALTH),
     ("Node", clients::NODE),
     ("Clients", clients::CLIENTS),
@@ -37,6 +37,7 @@ pub(super) const SUBJECTS: [(&str, &[Family]); 16] = [
     ("Quotas", ecosystem::QUOTAS),
     ("Bucket", bucket::BUCKET),
     ("Links", links::LINKS),
+    ("Schemas", ecosystem::SCHEMAS),
     ("Process", cluster::PROCESS),
 ];
 

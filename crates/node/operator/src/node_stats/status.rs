@@ -85,6 +85,7 @@ fn findings(operator: &Operator) -> Vec<Finding> {
         operator.certificates.as_ref().and_then(crate::certificates::Certificates::refusal);
     all.extend(refusal.map(|why| reported::certificate_refused(broker.identity.node, &why)));
     all.extend(crate::disks::findings(broker));
+    all.extend(crate::schemas::usage::findings(operator));
     all.extend(crate::links::status::findings(operator));
     // Without the quorum nobody fences the nodes that have stopped.
     all.extend(operator.reach.finding(broker).filter(|_| operator.silent_ms().is_none()));

@@ -160,7 +160,10 @@ impl Assessment {
             }
         }
         if name == "_schemas" {
-            changes("a schema registry writes it", "promote it, and point the registry at Walrus");
+            changes(
+                "a schema registry writes it",
+                "copy its schemas with --registry URL; or promote it, and point the registry at Walrus",
+            );
         }
         self.topics.push(size);
     }

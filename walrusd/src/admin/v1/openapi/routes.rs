@@ -21,6 +21,7 @@ use walrus_admin_api::{
     plan::{Plan, RunRequest, Wanted},
     playbook::{PlaybookList, PlaybookRun, StopRequest},
     raft::RaftStatus,
+    schema::{RegistryRequest, RegistryResponse},
     security::{
         DeleteRequest, RevocationList, RevocationRequest, RuleDecision, RuleList, RuleQuestion,
         RuleRequest, RulesChanged, Token, TokenList, TokenRequest, User, UserList, UserRequest,
@@ -52,6 +53,7 @@ pub(super) fn routes() -> Vec<Route> {
         .chain(of_edits())
         .chain(of_disks())
         .chain(of_links())
+        .chain(of_schemas())
         .chain(of_the_bucket())
         .chain(of_security())
         .collect()
@@ -198,5 +200,13 @@ fn of_edits() -> Vec<Route> {
             .query(text("nodes", "the nodes, comma-separated"))
             .query(number("accept_unreplicated", (0, 1), "1: topics with the replication factor 1 may stop"))
             .returns::<NodeImpact>(),
+    ]
+}
+
+#[rustfmt::skip]
+fn of_schemas() -> Vec<Route> {
+    vec![
+        Route::get("/v1/schemas", "Reads from the schema registry").query(text("path", "a path of its REST API, with the query; default: /subjects")).returns::<RegistryResponse>(),
+        Route::post("/v1/schemas", "Sends any request to the schema registry; changes need the role admin").takes::<RegistryRequest>().returns::<RegistryResponse>(),
     ]
 }

@@ -40,8 +40,9 @@ use super::{Head, topics};
 use crate::{
     codes::Refusal,
     frontend::Frontend,
-    linked::{Forwarded, MirrorWrite},
+    linked::{Forwarded, MirrorWrite, ServesLinks},
     net::{client::Client, clients::Connection, local_endpoint::LocalEndpoint, replies::Reply},
+    validation::{self, Rejected},
 };
 
 /// Batches of this size or more are not copied out of the request's buffer.
@@ -59,6 +60,8 @@ struct Sender<'a> {
     version: i16,
     /// The end of its wait for room in partitions.
     patient_until: Instant,
+    /// Whether its schemas are noted, also in topics without validation.
+    is_sampled: bool,
 }
 
 /// One partition of the request.
@@ -116,6 +119,7 @@ pub(crate) async fn begin(
     let sender = Sender {
         client,
         version: head.version,
+        is_sampled: client.connection.is_sampled(frontend.broker.clock.uptime()),
         patient_until: began + timeout.min(CROWDED_WAIT_MAX),
     };
     let mut answers = Vec::with_capacity(request.topic_data.len());
@@ -244,7 +248,7 @@ async fn without_response(
 
 async fn append(
     frontend: &Arc<Frontend>,
-    &Sender { client, version, patient_until }: &Sender<'_>,
+    &Sender { client, version, patient_until, is_sampled }: &Sender<'_>,
     topic: Result<&TopicView, &Refusal>,
     named_as: u64,
     data: PartitionProduceData,
@@ -272,18 +276,23 @@ async fn append(
         return Err(Refusal::new(ResponseError::InvalidTopicException, why));
     }
     let of = TopicPartition { topic: topic.id(), partition: PartitionIndex(data.index) };
-    let partition = match frontend.broker.partition(topic, data.index).await {
-        Ok(partition) => partition,
-        Err(why) => {
-            if let (Some(failure), Ok(batch)) = (failure(&why), BatchHeader::parse_prefix(&bytes)) {
-                let now = frontend.broker.clock.uptime();
-                frontend.broker.leader_context().refused.note(of, &batch, &failure, now);
-            }
-            return Err(not_here(Refusal::from(&why)));
+    let unavailable = |why: Unavailable| {
+        if let (Some(failure), Ok(batch)) = (failure(&why), BatchHeader::parse_prefix(&bytes)) {
+            let now = frontend.broker.clock.uptime();
+            frontend.broker.leader_context().refused.note(of, &batch, &failure, now);
         }
+        not_here(Refusal::from(&why))
     };
+    let partition = frontend.broker.partition(topic, data.index).await.map_err(unavailable)?;
     let now = frontend.broker.clock.now();
     let sound = check::judge(&bytes, version, &topic.config, now).await?;
+    if is_sampled || validation::is_on(topic) {
+        let validated = frontend.validate(topic, &bytes, |it| client.connection.tally().add(it));
+        Box::pin(validated).await.map_err(|why| match why {
+            Rejected::Invalid(refusal) => refusal,
+            Rejected::Undecided => unavailable(Unavailable::NoLease),
+        })?;
+    }
     let mut bytes = own(bytes);
     let (header, stamped) = sound.stamp(&mut bytes, &topic.config, now)?;
     if !stamped {
@@ -293,30 +302,36 @@ async fn append(
     // While replicas or the disk are too slow, producers wait here, before the batch gets an offset.
     partition.room(patient_until).await;
     partition.open_segment().room().await;
-    let (bytes, mut batch) = (bytes.len(), Prepared { header, bytes, stamped });
-    let sent = |receipt| Ok(Sent { receipt, records: header.record_count, bytes });
+    let (bytes, batch) = (bytes.len(), Prepared { header, bytes, stamped });
+    let sent = |receipt| Sent { receipt, records: header.record_count, bytes };
     if topic.topic.linked().is_some()
         && (topic.topic.mirrored_by().is_some() || partition.is_mirror())
     {
         let links =
             frontend.links().ok_or_else(|| not_here(Refusal::from(&AppendFailure::NotLeader)))?;
-        let write = MirrorWrite {
-            partition: Arc::clone(&partition),
-            batch,
-            origin: origin.clone(),
-            until: patient_until,
-        };
-        batch = match links.forward(write).await? {
-            Forwarded::Sent(task) => return sent(Pending::Forwarded(task)),
-            Forwarded::Promoted(batch) => batch,
-        };
+        let write = MirrorWrite { partition, batch, origin, until: patient_until };
+        return forward(frontend, links, write, acks).await.map(sent);
     }
-    sent(Pending::Appended(partition.append_from(
-        origin,
-        batch,
-        acks,
-        frontend.broker.clock.uptime(),
-    )))
+    let now = frontend.broker.clock.uptime();
+    Ok(sent(Pending::Appended(partition.append_from(origin, batch, acks, now))))
+}
+
+async fn forward(
+    frontend: &Frontend,
+    links: Arc<dyn ServesLinks>,
+    write: MirrorWrite,
+    acks: Acks,
+) -> Result<Pending, Refusal> {
+    let (partition, origin) = (Arc::clone(&write.partition), write.origin.clone());
+    Ok(match links.forward(write).await? {
+        Forwarded::Sent(task) => Pending::Forwarded(task),
+        Forwarded::Promoted(batch) => Pending::Appended(partition.append_from(
+            origin,
+            batch,
+            acks,
+            frontend.broker.clock.uptime(),
+        )),
+    })
 }
 
 /// The failure of a batch whose partition is unavailable; `None` if the partition does not exist.

@@ -265,7 +265,9 @@ pub(crate) fn check_config(
 ) -> Result<String, Refusal> {
     let value = topic_config::check(name, value).map_err(|refusal| Refusal::from(&refusal))?;
     let is_upgraded = metadata.features().allows(Feature::TopicConfigValues);
-    if topic_config::needs_upgraded_nodes(name, &value) && !is_upgraded {
+    let lacks_schemas = topic_config::validation::is_about_schemas(name)
+        && !metadata.features().allows(Feature::Schemas);
+    if topic_config::needs_upgraded_nodes(name, &value) && !is_upgraded || lacks_schemas {
         return Err(Refusal::new(
             ResponseError::InvalidConfig,
             format!(

@@ -69,3 +69,16 @@ pub(super) const QUOTAS: &[Family] = &[Family::counter(
     },
 )
 .by(&["quota"])];
+
+pub(super) const SCHEMAS: &[Family] = &[
+    Family::gauge(
+        "walrus_schema_versions",
+        "Versions of all subjects in the schema registry",
+        |node, out| out.known(node.facts.schema_versions),
+    ),
+    Family::counter(
+        "walrus_schema_invalid_records_total",
+        "Records that have failed the schema validation of their topic, refused or not",
+        |node, out| out.known(node.facts.invalid_records),
+    ),
+];

@@ -1,0 +1,57 @@
+//! Which schemas producers use, and whose records fail the validation.
+
+use std::collections::BTreeMap;
+
+use walrus_admin_api::{
+    finding::Finding, health::reported, schema::InvalidRecords, topic::TopicStatus,
+};
+use walrus_frontend::net::tally::Tally;
+use walrus_metadata::schemas::{SchemaId, Schemas};
+use walrus_types::TopicId;
+
+use crate::{Operator, windows::Window};
+
+const FINDINGS_MAX: usize = 10;
+
+/// Adds what one client has sent.
+pub(crate) fn add(
+    topics: &mut BTreeMap<TopicId, TopicStatus>,
+    state: &Schemas,
+    client: &str,
+    tally: &Tally,
+) {
+    for (topic, part, id) in &tally.schemas {
+        let Some(status) = topics.get_mut(topic) else { continue };
+        let (usual, id) = (format!("{}-{}", status.topic, part.name()), SchemaId::new("", *id));
+        let place = state
+            .version_with(&usual, &id)
+            .map(|it| (usual.into(), it))
+            .or_else(|| state.uses(&id).next().cloned());
+        let name = place.map_or_else(
+            || "deleted".to_owned(),
+            |(subject, version)| format!("{subject}@{version}"),
+        );
+        status.schemas.entry(format!("{name} (id {id})")).or_default().insert(client.to_owned());
+    }
+    for (topic, (records, why)) in &tally.invalid {
+        let Some(status) = topics.get_mut(topic) else { continue };
+        status
+            .invalid
+            .insert(client.to_owned(), InvalidRecords { records: *records, why: why.to_string() });
+    }
+}
+
+pub(crate) fn findings(operator: &Operator) -> Vec<Finding> {
+    if operator.frontend.validator.invalid() == 0 {
+        return Vec::new();
+    }
+    let (metadata, clients) =
+        (operator.broker.metadata(), operator.windows.lock().clients(Window::Now));
+    let all = clients.0.iter().flat_map(|(client, it)| {
+        it.invalid.iter().map(move |(topic, (_, why))| (topic, (client, why)))
+    });
+    let each = BTreeMap::from_iter(all).into_iter().filter_map(|(topic, (client, why))| {
+        Some(reported::invalid_records(&metadata.topic(*topic)?.name, client, why))
+    });
+    each.take(FINDINGS_MAX).collect()
+}

@@ -1,0 +1,141 @@
+//! The command line of `walrusctl schema`.
+
+use std::{fmt, path::PathBuf, str::FromStr};
+
+use clap::{Args, Subcommand};
+use walrus_schema_client::Format;
+
+use super::Consent;
+
+/// `walrusctl schema`.
+#[derive(Debug, Subcommand)]
+pub enum Schema {
+    /// Show the subjects with their latest versions, or all versions of one
+    #[command(
+        after_help = "Examples:\n  walrusctl schema list\n  walrusctl schema list orders-value"
+    )]
+    List {
+        /// Show the versions of this subject
+        subject: Option<String>,
+    },
+    /// Print a schema
+    #[command(after_help = "Examples:\n  walrusctl schema get orders-value@2")]
+    Get {
+        /// Without a version, the latest
+        #[arg(value_name = "SUBJECT[@VERSION]")]
+        schema: Versioned,
+    },
+    /// Show what a version has changed, or how two differ
+    #[command(
+        after_help = "Examples:\n  walrusctl schema diff orders-value\n  walrusctl schema diff orders-value@1 orders-value@3"
+    )]
+    Diff {
+        /// Alone, it is compared with the version before it
+        #[arg(value_name = "SUBJECT[@VERSION]")]
+        first: Versioned,
+        /// The newer one
+        #[arg(value_name = "SUBJECT[@VERSION]")]
+        second: Option<Versioned>,
+    },
+    /// Test whether a schema could be the next version of a subject
+    #[command(after_help = "Examples:\n  walrusctl schema check orders-value --file order.avsc")]
+    Check(SchemaFile),
+    /// Add a schema to a subject, unless the subject has it
+    #[command(after_help = "\
+Examples:
+  walrusctl schema register orders-value --file order.avsc
+  walrusctl schema register orders-value --file order.proto --reference money.proto=money@1")]
+    Register(SchemaFile),
+    /// Show or change the compatibility level of a subject or of the registry
+    #[command(
+        after_help = "Examples:\n  walrusctl schema config orders-value --set compatibility=FULL"
+    )]
+    Config {
+        /// Without one, the registry
+        subject: Option<String>,
+        /// compatibility, compatibilityPolicy, normalize, mode, or another config; may be repeated
+        #[arg(long, value_name = "NAME=VALUE", value_parser = pair::<String>)]
+        set: Vec<(String, String)>,
+    },
+    /// Delete a version or a subject; records with its ids stay readable
+    #[command(after_help = "Examples:\n  walrusctl schema delete orders-value@1")]
+    Delete {
+        /// Without a version, the whole subject
+        #[arg(value_name = "SUBJECT[@VERSION]")]
+        schema: Versioned,
+        /// Forget what was deleted before; records with its ids cannot be decoded any more
+        #[arg(long)]
+        permanent: bool,
+        #[command(flatten)]
+        consent: Consent,
+    },
+    /// Copy the schemas of another registry, with their ids
+    #[command(after_help = "Examples:\n  walrusctl schema import http://registry:8081 --dry-run")]
+    Import(SchemaImport),
+}
+
+#[derive(Debug, Args)]
+pub struct SchemaFile {
+    /// TOPIC-value or TOPIC-key, as serializers name it
+    pub subject: String,
+    /// The schema
+    #[arg(short, long, value_name = "FILE")]
+    pub file: PathBuf,
+    /// avro, protobuf or json [default: by the name and the content of the file]
+    #[arg(long = "type", value_name = "TYPE")]
+    pub format: Option<Format>,
+    /// Where a type, an import or a $ref of the schema is; may be repeated
+    #[arg(long = "reference", value_name = "NAME=SUBJECT[@VERSION]", value_parser = pair::<Versioned>)]
+    pub references: Vec<(String, Versioned)>,
+}
+
+#[derive(Debug, Args)]
+pub struct SchemaImport {
+    /// The other registry
+    pub url: String,
+    /// The properties of a serializer, for TLS and login
+    #[arg(long, value_name = "FILE")]
+    pub registry_config: Option<PathBuf>,
+    /// Only the subjects that begin with this
+    #[arg(long, value_name = "PREFIX")]
+    pub subjects: Option<String>,
+    /// Put them into this schema context, which has ids of its own
+    #[arg(long, value_name = "NAME")]
+    pub into: Option<String>,
+    #[command(flatten)]
+    pub consent: Consent,
+}
+
+/// `SUBJECT[@VERSION]`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Versioned {
+    pub subject: String,
+    pub version: Option<i32>,
+}
+
+impl FromStr for Versioned {
+    type Err = &'static str;
+
+    fn from_str(given: &str) -> Result<Self, Self::Err> {
+        let numbered = given
+            .rsplit_once('@')
+            .and_then(|(subject, it)| Some((subject, Some(it.parse().ok()?))));
+        match numbered.unwrap_or((given, None)) {
+            ("", _) | (_, Some(..1)) => {
+                Err("expected a subject like orders-value, or orders-value@2")
+            }
+            (subject, version) => Ok(Self { subject: subject.to_owned(), version }),
+        }
+    }
+}
+
+impl fmt::Display for Versioned {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.subject).and(self.version.map_or(Ok(()), |it| write!(f, "@{it}")))
+    }
+}
+
+fn pair<T: FromStr<Err: ToString>>(given: &str) -> Result<(String, T), String> {
+    let (name, value) = given.split_once('=').ok_or("it has no =")?;
+    Ok((name.to_owned(), value.parse().map_err(|why: T::Err| why.to_string())?))
+}

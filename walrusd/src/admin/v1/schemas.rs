@@ -1,0 +1,59 @@
+//! The schema registry for the tools of operators, which need neither its port nor ACLs.
+
+use std::sync::Arc;
+
+use axum::{Extension, http::Uri};
+use walrus_admin_api::{
+    ApiError, Code,
+    schema::{RegistryRequest, RegistryResponse},
+};
+use walrus_metadata::security::{Operation, Role};
+use walrus_operator::registry::respond;
+use walrus_registry::{Request, Rights};
+
+use super::answer::{Answer, Live, Reply, Sent, parameters};
+use crate::admin::caller::Who;
+
+/// The largest schema, escaped twice.
+const REQUEST_BYTES_MAX: usize = 4 << 20;
+
+pub(super) async fn read(live: Live, who: Extension<Who>, uri: Uri) -> Answer<RegistryResponse> {
+    let path =
+        parameters(&uri, &["path"])?.remove("path").unwrap_or_else(|| "/subjects".to_owned());
+    send(live, who, Sent(RegistryRequest { method: "GET".to_owned(), path, body: String::new() }))
+        .await
+}
+
+pub(super) async fn send(
+    Live(operator): Live,
+    Extension(who): Extension<Who>,
+    Sent(sent): Sent<RegistryRequest, REQUEST_BYTES_MAX>,
+) -> Answer<RegistryResponse> {
+    match respond(
+        &operator,
+        Request::new(&sent.method, &sent.path, sent.body.into()),
+        Arc::new(who),
+    )
+    .await
+    {
+        Ok(body) => Ok(Reply(RegistryResponse { status: 200, body })),
+        Err(why) if why.status() < 500 => {
+            Ok(Reply(RegistryResponse { status: why.status(), body: why.body().to_string() }))
+        }
+        Err(why) if why.code == walrus_registry::Code::Unavailable => {
+            Err(ApiError::new(Code::Unavailable, why.message).into())
+        }
+        Err(why) => Err(ApiError::new(Code::Unknown, why.message).into()),
+    }
+}
+
+impl Rights for Who {
+    fn allows(&self, operation: Operation, subject: Option<&str>) -> bool {
+        self.check(operation, subject).is_ok()
+    }
+
+    fn check(&self, operation: Operation, _: Option<&str>) -> Result<(), String> {
+        self.need(if operation == Operation::Read { Role::Viewer } else { Role::Admin })
+            .map_err(|why| why.message)
+    }
+}
