@@ -1,17 +1,18 @@
 //! Records of a partition: which keys read them, and when they are forgotten.
 
 use crossterm::event::{KeyCode, KeyEvent};
+use walrus_schema_client::{Decoded, Format, Label, Parsed, Part};
 use walrus_tui::{
     app::{App, Effect, Message, Place, records::RECORDS_MAX},
     once,
     source::{
         Update,
-        latest::{PAGE_OFFSETS, Page, ReadError, Reading},
+        latest::{PAGE_OFFSETS, Page, Payload, ReadError, Reading},
         simulated::{Simulated, Size},
     },
-    ui::theme::Theme,
+    ui::theme::{Colors, Theme},
 };
-use walrus_types::UptimeMs;
+use walrus_types::{UptimeMs, time::Utc};
 
 struct World {
     app: App,
@@ -200,4 +201,50 @@ fn a_recording_has_no_records() {
     assert!(
         world.app.says().is_some_and(|says| says.contains("recordings do not contain the records"))
     );
+}
+
+#[test]
+fn records_with_a_schema_are_json_and_hex_shows_their_bytes() {
+    let avro = r#"{"type": "record", "name": "Order", "fields": [{"name": "item", "type": "string"},
+        {"name": "amount", "type": "int"}, {"name": "at", "type": {"type": "long", "logicalType": "timestamp-millis"}}]}"#;
+    let protobuf = "syntax = 'proto3'; import 'google/protobuf/timestamp.proto';
+        message Order { string item = 1; int32 amount = 2; google.protobuf.Timestamp at = 3; }";
+    for (format, text) in [(Format::Avro, avro), (Format::Protobuf, protobuf)] {
+        let (mut world, schema) = (World::new(false), Parsed::new(format, text, &[]).unwrap());
+        let Some(Effect::Read(reading)) = world.press("4/orders/3\nR").pop() else {
+            panic!("nothing is read")
+        };
+        let mut page = world.simulated.read(&reading).unwrap();
+        let label = Label {
+            id: 7,
+            format: format.to_string(),
+            subject: Some("orders-value".into()),
+            version: Some(2),
+        };
+        for (item, name) in page.items.iter_mut().zip(["tea", "jam", "rye bread"].iter().cycle()) {
+            let at = Utc::from(item.timestamp).to_string().replace(" UTC", "Z").replace(' ', "T");
+            let record = serde_json::json!({ "item": name, "amount": item.offset % 40, "at": at });
+            let (bytes, mut json) =
+                (schema.encode(7, None, record.to_string().as_bytes()).unwrap(), Vec::new());
+            schema.decode(Part::Value.split(&bytes, [].into_iter()).unwrap().1, &mut json).unwrap();
+            item.value = Some(
+                Payload::of(&bytes)
+                    .decoded(Some(Ok(Decoded { json, schema: label.clone().into() }))),
+            );
+        }
+        assert_eq!(world.app.update(Message::Read(reading, Ok(page)), world.app.clock()), []);
+        world.app.theme = Theme { colors: Colors::True, ascii: false };
+        let picture = once::svg::svg(&once::picture(&mut world.app, (120, 24)));
+        let file =
+            format!("{}/pictures/{}.svg", env!("CARGO_MANIFEST_DIR"), format.name().to_lowercase());
+        if std::env::var_os("WALRUS_PICTURES").is_some() {
+            std::fs::write(&file, &picture).unwrap();
+        }
+        assert!(
+            std::fs::read_to_string(&file).unwrap() == picture,
+            "walrus-tui/pictures/draw makes {file} again"
+        );
+        world.press("ff");
+        assert!(world.shows().contains("00 00 00 00 07"));
+    }
 }

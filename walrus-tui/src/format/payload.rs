@@ -55,7 +55,7 @@ impl Format {
 pub fn one_line(payload: &Payload, format: Format, cells: usize) -> String {
     let first = |bytes: usize| &payload.bytes[..payload.bytes.len().min(bytes)];
     match format {
-        Format::Hex => hex(first(cells / 3 + 2)),
+        Format::Hex => hex(&payload.raw().bytes[..payload.raw().bytes.len().min(cells / 3 + 2)]),
         Format::Json if payload.is_json => {
             let json = spaced(first(LINE_BYTES_MAX.max(cells.saturating_mul(4))), None, 1);
             printable_bytes(&json).into_owned()
@@ -68,10 +68,10 @@ pub fn one_line(payload: &Payload, format: Format, cells: usize) -> String {
 #[must_use]
 pub fn lines(payload: &Payload, format: Format, cells: usize, most: usize) -> Vec<String> {
     if format == Format::Hex {
-        let rows = payload.bytes.chunks(HEX_BYTES).take(most).enumerate();
+        let rows = payload.raw().bytes.chunks(HEX_BYTES).take(most).enumerate();
         return rows.map(|(row, bytes)| hex_row(row * HEX_BYTES, bytes)).collect();
     }
-    let spaced = (format == Format::Json && payload.is_json)
+    let spaced = ((format == Format::Json || payload.encoded.is_some()) && payload.is_json)
         .then(|| spaced(&payload.bytes, Some(INDENT_MAX.min(cells / 2)), most));
     let bytes = spaced.as_ref().unwrap_or(&payload.bytes);
     let bytes = bytes.strip_suffix(b"\n").unwrap_or(bytes);

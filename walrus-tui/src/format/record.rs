@@ -72,6 +72,11 @@ pub(crate) fn detail(item: &Item, format: Format, cells: usize, most: usize) -> 
     if item.more_headers > 0 {
         labelled("header", &format!("and {} more", item.more_headers), true);
     }
+    for (of, part) in [("key: ", &item.key), ("", &item.value)] {
+        if let Some(schema) = part.as_ref().and_then(|it| it.schema.as_ref()) {
+            labelled("schema", &format!("{of}{schema}"), true);
+        }
+    }
     let note = |text: String| Line { label: "", text, is_note: true };
     match &item.value {
         None => all.push(note("null (a tombstone: deletes the key in a compacted topic)".into())),

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use serde::de::IgnoredAny;
 use walrus_kafka_client::{Record, Uncommitted};
 use walrus_recording::data::PartitionName;
+use walrus_schema_client::{Decoded, unquoted};
 use walrus_types::TimestampMs;
 
 use super::query::{Cursor, Query};
@@ -85,10 +86,27 @@ pub struct Item {
 }
 
 impl Item {
+    /// With what schemas make of the key and the value.
+    pub fn decoded(
+        record: &Record<'_>,
+        [key, value]: [Option<Result<Decoded, String>>; 2],
+    ) -> Self {
+        let item = Self::from(record);
+        Self {
+            key: item.key.map(|it| it.decoded(key)),
+            value: item.value.map(|it| it.decoded(value)),
+            ..item
+        }
+    }
+
     /// Size in memory.
     #[must_use]
     pub fn bytes(&self) -> usize {
-        let of = |payload: &Option<Payload>| payload.as_ref().map_or(0, |one| one.bytes.len());
+        let of = |payload: &Option<Payload>| {
+            payload.as_ref().map_or(0, |one| {
+                one.bytes.len() + one.encoded.as_ref().map_or(0, |it| it.bytes.len())
+            })
+        };
         let header = |(name, value): &(Payload, Option<Payload>)| {
             size_of::<(Payload, Option<Payload>)>() + name.bytes.len() + of(value)
         };
@@ -110,7 +128,11 @@ impl Item {
         }
         let headers =
             || self.headers.iter().map(|(name, value)| (&name.bytes[..], bytes(value.as_ref())));
-        query.filter.wants_parts(bytes(self.key.as_ref()), bytes(self.value.as_ref()), headers)
+        let key = self
+            .key
+            .as_ref()
+            .map(|it| if it.encoded.is_some() { unquoted(&it.bytes) } else { &it.bytes });
+        query.filter.wants_parts(key, bytes(self.value.as_ref()), headers)
     }
 }
 
@@ -141,6 +163,10 @@ pub struct Payload {
     pub length: usize,
     /// Whether the whole payload is a JSON object or array.
     pub is_json: bool,
+    /// If it names a schema: which one, or why it is not decoded.
+    pub schema: Option<String>,
+    /// The payload of the record, if this is what a schema has made of it.
+    pub encoded: Option<Box<Self>>,
 }
 
 impl Payload {
@@ -151,7 +177,24 @@ impl Payload {
             && str::from_utf8(bytes)
                 .is_ok_and(|text| serde_json::from_str::<IgnoredAny>(text).is_ok());
         let kept = &bytes[..bytes.len().min(PAYLOAD_BYTES_MAX)];
-        Self { bytes: kept.to_vec(), length: bytes.len(), is_json }
+        Self { bytes: kept.to_vec(), length: bytes.len(), is_json, schema: None, encoded: None }
+    }
+
+    pub fn decoded(self, by: Option<Result<Decoded, String>>) -> Self {
+        match by {
+            None => self,
+            Some(Err(why)) => Self { schema: Some(format!("not decoded: {why}")), ..self },
+            Some(Ok(it)) => Self {
+                schema: Some(it.schema.to_string()),
+                encoded: Some(Box::new(self)),
+                ..Self::of(&it.json)
+            },
+        }
+    }
+
+    /// As the record has it.
+    pub fn raw(&self) -> &Self {
+        self.encoded.as_deref().unwrap_or(self)
     }
 
     fn has(&self, text: &str) -> bool {

@@ -7,6 +7,7 @@ use walrus_admin_client::Client;
 use walrus_kafka_client::{
     At, Client as Kafka, Error, Isolation, Limits, Reader, ResponseError, Security,
 };
+use walrus_schema_client::{Decoder, Registry};
 
 use super::ANSWER_MAX;
 use crate::{
@@ -26,11 +27,14 @@ const NO_LEADER: &str = "The leases screen shows the leader of each partition.";
 /// The error and a hint for the user.
 pub(super) async fn read(admin: &Client, reading: &Reading) -> Result<Page, ReadError> {
     let kafka = connect(admin).await?;
+    let registry =
+        Registry::of(admin).map_err(|why| ReadError { why: why.to_string(), next: None })?;
+    let decoders = &mut Decoder::both(&registry, &reading.of.topic);
     let page = match &reading.search {
         Some((query, cursor)) => {
-            super::search::step(&kafka, &reading.of, query, cursor.clone()).await
+            super::search::step(&kafka, decoders, &reading.of, query, cursor.clone()).await
         }
-        None => page(&kafka, &reading.of, reading.before).await,
+        None => page(&kafka, decoders, &reading.of, reading.before).await,
     };
     page.map_err(|why| unread(&reading.of, &why))
 }
@@ -62,7 +66,12 @@ fn unread(of: &PartitionName, error: &Error) -> ReadError {
     ReadError { why: error.to_string(), next }
 }
 
-async fn page(kafka: &Kafka, of: &PartitionName, before: Option<i64>) -> Result<Page, Error> {
+async fn page(
+    kafka: &Kafka,
+    decoders: &mut [Decoder; 2],
+    of: &PartitionName,
+    before: Option<i64>,
+) -> Result<Page, Error> {
     let begin = offset(kafka, of, At::Beginning).await?;
     let end = offset(kafka, of, At::End).await?;
     let until = before.map_or(end, |before| before.min(end));
@@ -72,7 +81,8 @@ async fn page(kafka: &Kafka, of: &PartitionName, before: Option<i64>) -> Result<
     let mut reader = Reader::new(kafka, &of.topic, &at(last.from), Some(&at(until)), isolation);
     while let Some(page) = reader.next().await? {
         page.visit(|record, uncommitted| {
-            last.push(Item { partition: page.partition, uncommitted, ..Item::from(record) });
+            let item = Item::decoded(record, decoders.each_mut().map(|it| it.decode(record)));
+            last.push(Item { partition: page.partition, uncommitted, ..item });
             true
         })?;
     }

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use tokio::time::{Instant, timeout_at};
 use walrus_kafka_client::{At, Client, Error, Isolation, Reader};
+use walrus_schema_client::{Decoder, unquoted};
 
 use crate::{
     model::PartitionName,
@@ -19,6 +20,7 @@ const TAIL: i64 = 5;
 
 pub(super) async fn step(
     kafka: &Client,
+    decoders: &mut [Decoder; 2],
     of: &PartitionName,
     query: &Query,
     cursor: Option<Cursor>,
@@ -56,10 +58,17 @@ pub(super) async fn step(
                 cursor.next.insert(page.partition, record.offset.0);
                 return false;
             }
-            if takes_all
-                || key.map_or_else(|| query.filter.wants(record), |key| record.key == Some(key))
-            {
-                let item = Item { partition: page.partition, uncommitted, ..Item::from(record) };
+            let decoded = decoders.each_mut().map(|it| it.decode(record));
+            let json = |part: usize| Some(&decoded[part].as_ref()?.as_ref().ok()?.json[..]);
+            let (its_key, value) = (json(0).map(unquoted).or(record.key), json(1).or(record.value));
+            let is_wanted =
+                || query.filter.wants_parts(its_key, value, || record.headers().flatten());
+            if takes_all || key.map_or_else(is_wanted, |key| its_key == Some(key)) {
+                let item = Item {
+                    partition: page.partition,
+                    uncommitted,
+                    ..Item::decoded(record, decoded)
+                };
                 bytes += item.bytes();
                 items.push(item);
             }

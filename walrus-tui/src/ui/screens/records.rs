@@ -153,7 +153,7 @@ fn cells(item: &Item, format: Format, theme: Theme) -> Vec<Cell> {
         Some(payload) => Cell::from(one_line(payload, format, cells)),
     };
     let (date, time) = moment(item.timestamp).unwrap_or_default();
-    let length = item.value.as_ref().map_or(0, |value| value.length);
+    let length = item.value.as_ref().map_or(0, |value| value.raw().length);
     let headers = item.headers.iter().map(|one| header(one, format, HEADERS_CELLS));
     let mut value = payload(&item.value, 1_000);
     if let Some(state) = item.uncommitted {
@@ -185,7 +185,7 @@ fn about(item: &Item, format: Format) -> String {
         Some(value) => {
             let is_other = format == Format::Json && !value.is_json && value.length > 0;
             let form = if is_other { "not JSON" } else { format.name() };
-            format!("{}, {form}", text::bytes(value.length as f64))
+            format!("{}, {form}", text::bytes(value.raw().length as f64))
         }
     };
     let state = item.uncommitted.map(|state| format!("  {} transaction", state.name()));

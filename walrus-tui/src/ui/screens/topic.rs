@@ -22,6 +22,8 @@ use crate::{
     },
 };
 
+/// `walrusctl topic describe` shows all.
+const SCHEMA_LINES_MAX: usize = 6;
 const COLUMNS: &[Column] = &[
     numbers("P", 4, 0),
     words("STATE", 14, 0),
@@ -50,6 +52,8 @@ pub(in crate::ui) fn draw(app: &App, name: &str, canvas: &mut Canvas<'_>) {
     let status = seen.and_then(Fetched::known);
     let failed = seen.and_then(|seen| seen.failed.clone()).map(|why| ("missing", why));
     let facts = failed.into_iter().chain(status.into_iter().flat_map(facts));
+    let facts =
+        facts.chain(status.into_iter().flat_map(TopicStatus::schema_lines).take(SCHEMA_LINES_MAX));
     let facts: Vec<Cell> = facts
         .flat_map(|(label, what)| paragraph(&format!("{label:9}"), &what, theme.text(), width))
         .collect();
