@@ -195,6 +195,13 @@ rounds:
         mirror-members: {consume: mirrored, group: mirror, client-config: *member}
       shown-by: [acknowledgements of forwarders, commits of mirror-members]
 
+    schemas:
+      cluster: {schemas: true}
+      topics:
+        # The workloads write no ids, so each record is counted, and none may be refused.
+        orders: {config: {walrus.value.schema.validation: warn}}
+      shown-by: records that failed validation
+
     # These two are left out unless their programs are installed: tests/interop/playbooks/libraries.
     Java:
       workloads:

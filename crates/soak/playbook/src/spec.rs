@@ -61,6 +61,9 @@ pub struct Local {
     /// Whether all ports have TLS, and clients log in.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub secured: bool,
+    /// Whether schemas are registered and read during the run.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub schemas: bool,
     /// A topic that is a mirror of one more node, with forwarded writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mirror: Option<String>,
@@ -83,6 +86,7 @@ impl Local {
             walrusd: None,
             bucket: None,
             secured: false,
+            schemas: false,
             mirror: None,
             quotas: BTreeMap::new(),
         }

@@ -13,6 +13,7 @@ use tokio::{
 };
 use walrus_playbook::{
     run::{Begun, How, RunEntry},
+    spec::Target,
     spec::{Does, Playbook, Until},
     timeline::{Scheduled, Timeline},
 };
@@ -64,7 +65,8 @@ pub async fn follow(
     let mut clients = Clients::new(load, &run.cluster, report, Arc::clone(&run.log))?;
     clients.declare_topics(playbook)?;
     let mut actions = JoinSet::new();
-    let mut result = drive(run, playbook, timeline, &mut clients, &mut actions).await;
+    let driven = Box::pin(drive(run, playbook, timeline, &mut clients, &mut actions));
+    let mut result = with_schemas(run, playbook, driven).await;
     let mut was_stopped = run.is_stopped();
     if was_stopped {
         run.log.note("stopping: faults are undone and records read back; a second signal ends the run at once");
@@ -101,6 +103,29 @@ pub async fn follow(
             Err(Error::failed(what, why))
         }
     }
+}
+
+async fn with_schemas(
+    run: &Run,
+    playbook: &Playbook,
+    driven: impl Future<Output = Result<(), Error>>,
+) -> Result<(), Error> {
+    if !matches!(&playbook.cluster, Target::Local(local) if local.schemas) {
+        return driven.await;
+    }
+    let mut checked = 0;
+    tokio::select! {
+        result = driven => result?,
+        why = Box::pin(crate::schemas::register(run.cluster.admin()?, &mut checked)) => return Err(why),
+    }
+    run.log.note(format!("schemas were read back {checked} times"));
+    if checked == 0 && !run.is_stopped() {
+        return Err(Error::failed(
+            "no schema was read back",
+            "no node has responded to these requests",
+        ));
+    }
+    Ok(())
 }
 
 /// Follows the timeline until its end, or until the run is stopped.

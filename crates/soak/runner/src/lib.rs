@@ -42,6 +42,7 @@ pub mod progress;
 pub mod report;
 mod rounds;
 pub mod run;
+mod schemas;
 pub mod setup;
 pub mod shared;
 pub mod state;

@@ -60,8 +60,13 @@ pub fn fit(rounds: &mut Rounds) -> Vec<String> {
         rounds.first.iter().any(|it| matches!(it.action.fault, Fault::Upgrade { .. }));
     for all in [&mut rounds.features, &mut rounds.settings] {
         all.retain(|one| {
-            if is_upgraded && one.adds.get("cluster").is_some_and(|it| !it["mirror"].is_null()) {
-                left_out.push(format!("skipped: {}: a link needs a finished upgrade", one.name));
+            if is_upgraded
+                && one
+                    .adds
+                    .get("cluster")
+                    .is_some_and(|it| !it["mirror"].is_null() || !it["schemas"].is_null())
+            {
+                left_out.push(format!("skipped: {}: it needs a finished upgrade", one.name));
                 return false;
             }
             let missing = one.libraries.iter().find_map(|library| find(library.program()).err());

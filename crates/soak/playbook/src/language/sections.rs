@@ -105,6 +105,12 @@ pub const CLUSTER: &[Key] = &[
         "whether the local nodes have TLS on all ports, and clients log in",
     ),
     Key::new(
+        "schemas",
+        Kind::Flag,
+        Value("false"),
+        "whether schemas are registered all the time; the run breaks off if a node denies an acknowledged one",
+    ),
+    Key::new(
         "mirror",
         Kind::Text,
         Else("no mirror"),

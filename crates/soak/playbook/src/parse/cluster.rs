@@ -16,8 +16,8 @@ use crate::{
 };
 
 /// Keys of a local cluster.
-const LOCAL: [&str; 8] =
-    ["nodes", "racks", "settings", "walrusd", "bucket", "secured", "mirror", "quotas"];
+const LOCAL: [&str; 9] =
+    ["nodes", "racks", "settings", "walrusd", "bucket", "secured", "schemas", "mirror", "quotas"];
 
 pub(super) fn cluster(reading: &mut Reading, node: Option<&Node>) -> Option<Target> {
     let nothing;
@@ -64,6 +64,7 @@ fn local(reading: &mut Reading, fields: &Fields<'_>) -> Option<Local> {
     let settings = settings.into_iter().map(|(key, value)| (key, scalar(value))).collect();
     let walrusd = fields.value(reading, "walrusd", values::text);
     let bucket = fields.value(reading, "bucket", values::text);
+    let schemas = fields.value(reading, "schemas", values::flag);
     let mirror = fields.value(reading, "mirror", values::text);
     let secured = fields.value(reading, "secured", values::flag);
     let quotas = fields.node("quotas").map(|node| quotas(reading, node)).unwrap_or_default();
@@ -76,6 +77,7 @@ fn local(reading: &mut Reading, fields: &Fields<'_>) -> Option<Local> {
         walrusd,
         bucket,
         secured: secured?,
+        schemas: schemas?,
         mirror,
         quotas,
     })
