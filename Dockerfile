@@ -39,7 +39,7 @@ USER 10001:10001
 ENV WALRUS_DATA_DIR=/var/lib/walrus WALRUS_CLIENT_HOST=0.0.0.0
 VOLUME /var/lib/walrus
 # Clients, other nodes, operators.
-EXPOSE 9091 6001 7071
+EXPOSE 9091 6001 7071 8081
 STOPSIGNAL SIGTERM
 # A node writes down where its admin port is; a volume may have folders of earlier nodes.
 HEALTHCHECK --interval=5s --timeout=5s --start-period=60s --retries=3 \

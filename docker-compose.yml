@@ -52,10 +52,11 @@ services:
       - --raft-advertise-host=node1
       - --admin-host=0.0.0.0
       - --admin-port=7071
+      - --registry-port=8081
       - --peers=node1:6001,node2:6002,node3:6003
     environment:
       WALRUS_ENDPOINTS: "node1:7071,node2:7072,node3:7073"
-    ports: ["9091:19091", "127.0.0.1:7071:7071"]
+    ports: ["9091:19091", "127.0.0.1:7071:7071", "127.0.0.1:8081:8081"]
     volumes: ["walrus-1:/var/lib/walrus"]
 
   node2:
@@ -74,10 +75,11 @@ services:
       - --raft-advertise-host=node2
       - --admin-host=0.0.0.0
       - --admin-port=7072
+      - --registry-port=8082
       - --peers=node1:6001,node2:6002,node3:6003
     environment:
       WALRUS_ENDPOINTS: "node2:7072,node3:7073,node1:7071"
-    ports: ["9092:19092", "127.0.0.1:7072:7072"]
+    ports: ["9092:19092", "127.0.0.1:7072:7072", "127.0.0.1:8082:8082"]
     volumes: ["walrus-2:/var/lib/walrus"]
 
   node3:
@@ -96,10 +98,11 @@ services:
       - --raft-advertise-host=node3
       - --admin-host=0.0.0.0
       - --admin-port=7073
+      - --registry-port=8083
       - --peers=node1:6001,node2:6002,node3:6003
     environment:
       WALRUS_ENDPOINTS: "node3:7073,node1:7071,node2:7072"
-    ports: ["9093:19093", "127.0.0.1:7073:7073"]
+    ports: ["9093:19093", "127.0.0.1:7073:7073", "127.0.0.1:8083:8083"]
     volumes: ["walrus-3:/var/lib/walrus"]
 
   node4:
@@ -119,10 +122,11 @@ services:
       - --raft-advertise-host=node4
       - --admin-host=0.0.0.0
       - --admin-port=7074
+      - --registry-port=8084
       - --join=node1:6001
     environment:
       WALRUS_ENDPOINTS: "node4:7074,node1:7071,node2:7072,node3:7073"
-    ports: ["9094:19094", "127.0.0.1:7074:7074"]
+    ports: ["9094:19094", "127.0.0.1:7074:7074", "127.0.0.1:8084:8084"]
     volumes: ["walrus-4:/var/lib/walrus"]
 
   prometheus:

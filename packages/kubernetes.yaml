@@ -66,6 +66,9 @@ spec:
     - name: client
       port: 9091
       targetPort: client
+    - name: registry
+      port: 8081
+      targetPort: registry
     - name: admin
       port: 7071
       targetPort: admin
@@ -160,6 +163,7 @@ spec:
             - --raft-host=0.0.0.0
             - --raft-advertise-host=$(POD_NAME).walrus-nodes.$(POD_NAMESPACE).svc
             - --admin-host=0.0.0.0
+            - --registry-port=8081
             - --peers=walrus-0.walrus-nodes:6001,walrus-1.walrus-nodes:6001,walrus-2.walrus-nodes:6001
           env:
             - name: POD_NAME
@@ -186,6 +190,8 @@ spec:
               containerPort: 6001
             - name: admin
               containerPort: 7071
+            - name: registry
+              containerPort: 8081
           # As `walrusctl node ready`: a node that starts, drains or failed gets no new clients.
           readinessProbe:
             httpGet:

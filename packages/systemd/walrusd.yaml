@@ -37,6 +37,10 @@ client:
   #advertise: node1.example.org:9091
   #connections-max: 10000
 
+# The schema registry, on the host of `client`. Remove the port to close it.
+registry:
+  port: 8081
+
 # Other nodes. Open this port to them only.
 raft:
   #host: 127.0.0.1

@@ -11,6 +11,9 @@ spec:
     - name: client
       port: 9091
       targetPort: client
+    - name: registry
+      port: 8081
+      targetPort: registry
     - name: admin
       port: 7071
       targetPort: admin

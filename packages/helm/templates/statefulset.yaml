@@ -92,6 +92,7 @@ spec:
             - --raft-host=0.0.0.0
             - --raft-advertise-host={{ $host }}
             - --admin-host=0.0.0.0
+            - --registry-port=8081
             - --peers={{ include "walrus.peers" . }}
             {{- if $tls }}
             - --tls={{ .Values.tls.mode }}
@@ -139,6 +140,8 @@ spec:
               containerPort: 6001
             - name: admin
               containerPort: 7071
+            - name: registry
+              containerPort: 8081
           # As `walrusctl node ready`: a node that starts, drains or failed gets no new clients.
           readinessProbe:
             httpGet:
