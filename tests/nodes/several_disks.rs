@@ -120,7 +120,10 @@ fn a_failed_disk_takes_only_its_replicas_and_repair_makes_them_again() -> Result
 #[ignore = "has faults: .ci/run runs it"]
 fn a_replica_on_a_missing_disk_does_not_vote_that_its_segment_is_empty() -> Result<()> {
     let folder = folder()?;
-    let mut cluster = Cluster::start(folder.path(), 3, &settings(folder.path(), "")?)?;
+    let (settings, file) = (settings(folder.path(), "")?, folder.path().join("disks.yaml"));
+    // If the third node were fenced in a pause, the missing disk would have last replicas (M4).
+    fs::write(&file, fs::read_to_string(&file)? + "\nfailover: {lease-ms: 8000}")?;
+    let mut cluster = Cluster::start(folder.path(), 3, &settings)?;
     cluster.wait_until_all_vote()?;
     change(&cluster, "drain --wait 2", cluster.node(2).data_dir())?;
     // One vote seals a segment with two replicas.
