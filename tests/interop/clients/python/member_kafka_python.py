@@ -39,7 +39,8 @@ consumer = KafkaConsumer(
     max_partition_fetch_bytes=64 << 10, **settings)
 consumer.subscribe([given.topic], listener=Listener())
 # It may join before it has asked for the topic, and then assigns no partition.
-consumer.partitions_for_topic(given.topic)
+# As a leader it also joins again when the first metadata after `subscribe` comes later.
+consumer.topics()
 uncommitted = False
 while not orders.leaving:
     if orders.paused:
