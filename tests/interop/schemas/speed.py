@@ -68,3 +68,7 @@ def memory(node):
             for it in range(first, first + 500)]})
     time.sleep(10)
     print(f"  100,000 versions of {len(schema(0))} bytes: {resident_mib() - before} MiB more resident memory")
+    node.stop()
+    node.start().ready()
+    time.sleep(10)
+    print(f"  after a restart: {resident_mib() - before} MiB")
