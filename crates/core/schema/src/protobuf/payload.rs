@@ -8,7 +8,7 @@ use prost_reflect::{
     SerializeOptions,
     prost::{
         Message as _,
-        encoding::{WireType, decode_key},
+        encoding::{DecodeContext, WireType, decode_key, skip_field},
     },
 };
 
@@ -40,7 +40,9 @@ impl Schema {
             file.clear_field_by_name("source_code_info");
             bytes = file.encode_to_vec();
         }
-        BASE64_STANDARD.encode(bytes)
+        let pool = self.file.parent_pool();
+        let of = pool.get_message_by_name("google.protobuf.FileDescriptorProto");
+        BASE64_STANDARD.encode(of.and_then(|of| with_sorted_maps(&of, &bytes)).unwrap_or(bytes))
     }
 
     /// The message that the indexes name, and its bytes.
@@ -217,4 +219,30 @@ impl serde_json::ser::Formatter for Budgeted<'_> {
         self.0.scan(text.len()).map_err(io::Error::other)?;
         out.write_all(text.as_bytes())
     }
+}
+
+/// The library writes the entries of a map in a random order, and options can have maps.
+fn with_sorted_maps(of: &MessageDescriptor, mut rest: &[u8]) -> Option<Vec<u8>> {
+    let mut fields = Vec::new();
+    while !rest.is_empty() {
+        let before = rest;
+        let (number, wire) = decode_key(&mut rest).ok()?;
+        let mut value = rest;
+        skip_field(wire, number, &mut rest, DecodeContext::default()).ok()?;
+        let mut field = before[..before.len() - rest.len()].to_vec();
+        let kind = of
+            .get_field(number)
+            .map(|it| it.kind())
+            .or_else(|| Some(of.get_extension(number)?.kind()));
+        let mut map = None;
+        if let (Some(Kind::Message(inner)), WireType::LengthDelimited) = (kind, wire) {
+            let at = field.len() - usize::try_from(read_varint(&mut value).ok()?).ok()?;
+            let inside = field.split_off(at);
+            field.extend(with_sorted_maps(&inner, &inside)?);
+            map = inner.is_map_entry().then_some(number);
+        }
+        fields.push((map, field));
+    }
+    fields.chunk_by_mut(|a, b| a.0.is_some() && a.0 == b.0).for_each(<[_]>::sort);
+    Some(fields.into_iter().flat_map(|(_, field)| field).collect())
 }

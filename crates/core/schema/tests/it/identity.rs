@@ -9,7 +9,8 @@ use crate::samples::{SAMPLES, json, parse};
 fn a_print_and_a_descriptor_are_the_same_schema_as_their_text() {
     for (format, text, _) in SAMPLES {
         let schema = parse(format, text);
-        for other in schema.serialized().iter().chain([&schema.print]) {
+        // Often enough that a random order of a map shows.
+        for other in schema.serialized().iter().chain([&schema.print]).cycle().take(20) {
             let again = Parsed::new(format, other, &[]).unwrap();
             assert_eq!((&again.print, again.serialized()), (&schema.print, schema.serialized()));
         }
