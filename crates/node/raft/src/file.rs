@@ -62,14 +62,17 @@ pub(crate) fn replace(
     dir: &Path,
     name: &str,
     kind: Kind,
-    body: &[u8],
+    body: &[&[u8]],
 ) -> io::Result<()> {
-    let mut bytes = Vec::with_capacity(HEAD_BYTES + body.len());
+    let length: usize = body.iter().map(|part| part.len()).sum();
+    let mut bytes = Vec::with_capacity(HEAD_BYTES + length);
     bytes.extend(kind.magic);
     bytes.extend(kind.version.to_le_bytes());
-    bytes.extend((body.len() as u64).to_le_bytes());
+    bytes.extend((length as u64).to_le_bytes());
     bytes.extend([0; 4]);
-    bytes.extend(body);
+    for part in body {
+        bytes.extend_from_slice(part);
+    }
     let crc = checksum(&bytes);
     bytes[CRC_AT..HEAD_BYTES].copy_from_slice(&crc.to_le_bytes());
 

@@ -64,7 +64,7 @@ pub(crate) fn check_or_create(
         None if log_is_there => Err(IdentityError::Unnamed),
         None => {
             let body = postcard::to_stdvec(&ours).expect("two ids are plain data");
-            let written = file::replace(disk, dir, NAME, KIND, &body);
+            let written = file::replace(disk, dir, NAME, KIND, &[&body]);
             written.map_err(|source| FileError::Io { path: dir.join(NAME), source }.into())
         }
     }

@@ -52,9 +52,7 @@ impl Snapshots {
     pub(crate) fn write(&self, meta: &SnapshotMeta, state: &[u8]) -> io::Result<()> {
         let meta_bytes = postcard::to_stdvec(meta).map_err(io::Error::other)?;
         let meta_length = u32::try_from(meta_bytes.len()).map_err(io::Error::other)?;
-        let mut body = meta_length.to_le_bytes().to_vec();
-        body.extend(meta_bytes);
-        body.extend(state);
+        let body = [&meta_length.to_le_bytes(), &meta_bytes[..], state];
         let index = meta.last_log_id.map_or(0, |log_id| log_id.index);
         file::replace(&self.disk, &self.dir, &file::numbered(PREFIX, index), KIND, &body)?;
         self.newest_bytes.store(state.len() as u64, Relaxed);

@@ -25,7 +25,7 @@ impl EntryFiles {
     pub(super) fn write(&self, last: u64, entries: &[Entry]) -> io::Result<()> {
         let name = file::numbered(PREFIX, last);
         let body = postcard::to_stdvec(entries).map_err(io::Error::other)?;
-        let written = file::replace(&self.disk, &self.dir, &name, KIND, &body);
+        let written = file::replace(&self.disk, &self.dir, &name, KIND, &[&body]);
         written.map_err(|source| FileError::Io { path: self.dir.join(name), source }.into())
     }
 
