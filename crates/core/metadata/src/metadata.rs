@@ -238,6 +238,13 @@ impl Metadata {
         self.links.by_name.iter().find(copies).map(|(name, _)| &**name)
     }
 
+    /// For a version that is kept for long. Schemas are indexed by digest, so the versions of an
+    /// import share little.
+    #[must_use]
+    pub fn without_schemas(&self) -> Self {
+        Self { schemas: Arc::default(), ..self.clone() }
+    }
+
     /// The client quotas.
     pub fn quotas(&self) -> &Quotas {
         &self.quotas

@@ -15,7 +15,7 @@ const VIEWS_MAX: usize = 64;
 /// The least interval between remembered versions, apart from those that were sent to a client.
 const EVERY_MS: u64 = 1_000;
 
-/// Versions ordered by number. They share unchanged data.
+/// Versions ordered by number. They share unchanged data, and have no schemas.
 #[derive(Debug, Default)]
 pub struct Views(Mutex<Remembered>);
 
@@ -55,7 +55,7 @@ impl Remembered {
         else {
             return;
         };
-        self.views.insert(at, Arc::clone(view));
+        self.views.insert(at, Arc::new(view.without_schemas()));
         if self.views.len() > VIEWS_MAX {
             self.views.pop_front();
         }
