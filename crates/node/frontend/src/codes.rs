@@ -30,6 +30,9 @@ use crate::{
     transactions::{MarkerFailure, Unconfirmed},
 };
 
+/// Most invalid records that a response lists.
+pub(crate) const RECORDS_NAMED_MAX: usize = 100;
+
 /// An error in a response: a code for the client, a message for its user.
 #[derive(Debug, Clone)]
 pub struct Refusal {

@@ -58,7 +58,10 @@ impl Validator {
         if !parses && !is_compressed(batch) {
             return Ok(walk(metadata.schemas(), &self.cache, topic, batch));
         }
-        let _permit = WALKS.acquire().await;
+        // No producer waits in line for a sample.
+        let permit =
+            if is_on(topic) { WALKS.acquire().await.ok() } else { WALKS.try_acquire().ok() };
+        let Some(_permit) = permit else { return Ok(Verdict::default()) };
         let (cache, topic, batch) = (Arc::clone(&self.cache), topic.clone(), batch.clone());
         let walked = spawn_blocking(move || walk(metadata.schemas(), &cache, &topic, &batch)).await;
         walked.map_err(|why| {
@@ -103,7 +106,15 @@ impl Frontend {
                     verdict = validator.walk(newer, topic, batch).await?;
                 }
                 Ok(_) => {}
-                Err(_) => return verdict.refusal.map_or(Ok(()), |_| Err(Rejected::Undecided)),
+                Err(why) if verdict.refusal.is_some() => {
+                    if validator.logged.note(why.to_string(), self.broker.clock.uptime()).is_some()
+                    {
+                        tracing::warn!(topic = name, %why, "schema ids cannot be checked; producers retry");
+                    }
+                    return Err(Rejected::Undecided);
+                }
+                // Nothing is refused, so the batch counts by what this node knows.
+                Err(_) => {}
             }
         }
         let mut tally = Tally::default();

@@ -15,12 +15,10 @@ use walrus_wire::{
 };
 
 use super::cache::Cache;
-use crate::Refusal;
+use crate::{Refusal, codes::RECORDS_NAMED_MAX};
 
 /// A batch is decompressed as a whole.
 const INFLATED_BYTES_MAX: usize = 64 << 20;
-/// Of a response.
-const RECORDS_NAMED_MAX: usize = 100;
 
 #[derive(Default)]
 pub(super) struct Verdict {

@@ -19,12 +19,11 @@ use walrus_wire::{
     records::{Checked, check_records},
 };
 
-use crate::codes::Refusal;
+use crate::{codes::RECORDS_NAMED_MAX, codes::Refusal};
 
 /// The first version that supports zstd (KIP-110).
 const ZSTD: i16 = 7;
-/// Most invalid records that a response lists.
-const RECORDS_NAMED_MAX: usize = 100;
+
 /// Most batches that are decompressed at once, because each needs memory for its decompressor.
 const LOOKS_MAX: usize = 4;
 
