@@ -9,6 +9,7 @@ import time
 
 import brokers
 import httpx
+from provider import Provider
 from scene import Nodes, alone, asker
 
 
@@ -54,7 +55,8 @@ def rights(folder):
     brokers.walrusctl("tls", "init", certs)
     trust, certificate = (ssl.create_default_context(cafile=certs / "ca.pem") for _ in range(2))
     certificate.load_cert_chain(certs / "admin.pem", certs / "admin.key")
-    with alone(folder, "--tls-dir", certs, "--login", "scram") as node, alone(folder / "other") as other:
+    provider, flags = Provider(certs), ("--tls-dir", certs, "--login", "scram,oauthbearer")
+    with alone(folder, *flags, settings=provider.settings()) as node, alone(folder / "other") as other:
         def ctl(line):
             return node.ctl("--tls-dir", certs, *line.split()).strip()
         url, login = node.url.replace("http", "https"), ("alice", ctl("user create alice --role viewer"))
@@ -68,6 +70,9 @@ def rights(folder):
             assert alice("POST", f"/subjects/{subject}/versions", body).get("error_code") == expected, subject
         assert alice("GET", "/subjects") == ["orders-value", "shop.Money"]
         assert [alice("GET", it)["error_code"] for it in ("/schemas/ids/1", "/associations/x")] == [40301, 404]
+        valid, expired = (asker(url, verify=trust, headers={"Authorization": f"Bearer {provider.token('alice', it)}"})
+                          for it in (3600, -3600))
+        assert (valid("GET", "/subjects"), expired("GET", "/subjects")["error_code"]) == (alice("GET", "/subjects"), 401)
         viewer = asker(f"https://{node.admin}", verify=trust, auth=login)
         assert [viewer("POST", "/v1/schemas", {"method": it, "path": "/subjects/secret/versions/1"})["status"]
                 for it in ("GET", "DELETE")] == [200, 403]

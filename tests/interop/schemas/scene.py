@@ -34,8 +34,8 @@ class Nodes(cluster.WalrusCluster):
 
 
 @contextlib.contextmanager
-def alone(folder, *flags):
-    node = Node(folder)
+def alone(folder, *flags, settings=""):
+    node = Node(folder, settings)
     node.flags += flags
     try:
         node.start()

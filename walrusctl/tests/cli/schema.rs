@@ -4,6 +4,7 @@ use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 use walrus_tests::{
     Addresses, Cluster, Node, NodeSettings, folder, load::until, program, terminal::Terminal,
+    text::TextClient,
 };
 
 use crate::tool::{Ran, World, done, expect, say, until_said};
@@ -118,6 +119,9 @@ fn validation_counts_then_refuses_by_id_then_by_payload() -> Result<()> {
             .text()?;
     }
     assert_eq!(node.metric("walrus_schema_invalid_records_total")?, 11);
+    let mut text = TextClient::connect(node.client_address())?;
+    ensure!(String::from_utf8(text.ask(b"PUT id plain")?)?.contains("has no schema id"));
+    assert_eq!(text.ask(b"PUT off plain")?, b"OK");
     done(node, "topic create keys --set confluent.key.schema.validation=true")?;
     say(node, "produce keys", "no key")?.text()?;
     ensure!(say(node, "produce keys -k =", "k=v")?.err.contains("the key has no schema id"));
@@ -167,6 +171,20 @@ fn a_link_serves_each_id_of_its_source_at_once_and_gives_out_none_until_the_prom
     refused(say(b, "schema register p -f /dev/stdin", PROTOBUF)?, 6, "link l copies the schemas")?;
     done(b, "link promote t --yes --idle 100ms --timeout 60s")?;
     assert_eq!(register(b, "p", PROTOBUF)?, 100_004);
+    Ok(())
+}
+
+#[test]
+fn ids_also_jump_when_the_last_mirror_is_deleted() -> Result<()> {
+    let ((source, url), site) = (source()?, World::new()?);
+    let (a, b) = (&source.node, &site.node);
+    with_records(a, "t2", AVRO)?;
+    done(b, &format!("link create l {} --topics t* --registry {url}", a.bootstrap()))?;
+    until_said(b, "consume t2", LINES)?;
+    done(b, "link promote t --yes --idle 100ms --timeout 60s")?;
+    done(a, "topic delete t2 --confirm t2")?;
+    done(b, "topic delete t2 --confirm t2")?;
+    assert_eq!(register(b, "p", PROTOBUF)?, 100_003);
     Ok(())
 }
 

@@ -47,12 +47,18 @@ impl Metadata {
                 changed.step_partition(name, *id, *epoch, step)?;
             }
         }
-        if !wanted.is_routine() && self.schema_link().is_some() && changed.schema_link().is_none() {
-            // The source may have given out ids that were not copied.
-            Arc::make_mut(&mut changed.schemas).jump();
+        if !wanted.is_routine() {
+            changed.jump_ids_after(self);
         }
         *self = changed;
         Ok(())
+    }
+
+    /// The source of a link that copies schemas no more may have given out ids that were not copied.
+    pub(super) fn jump_ids_after(&mut self, old: &Self) {
+        if old.schema_link().is_some() && self.schema_link().is_none() {
+            Arc::make_mut(&mut self.schemas).jump();
+        }
     }
 
     fn set_link(

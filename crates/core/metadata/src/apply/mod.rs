@@ -86,7 +86,10 @@ impl Metadata {
                 Reply::TopicsCreated(topics.iter().map(|topic| self.create_topic(topic)).collect())
             }
             Command::DeleteTopics(topics) => {
-                Reply::TopicsDeleted(topics.iter().map(|id| self.delete_topic(*id)).collect())
+                let old = self.clone();
+                let deleted = topics.iter().map(|id| self.delete_topic(*id)).collect();
+                self.jump_ids_after(&old);
+                Reply::TopicsDeleted(deleted)
             }
             Command::AddPartitions(add) => Reply::PartitionsAdded(self.add_partitions(add)),
             Command::SetConfigs(sets) => {
