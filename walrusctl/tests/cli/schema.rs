@@ -119,12 +119,13 @@ fn validation_counts_then_refuses_by_id_then_by_payload() -> Result<()> {
             .text()?;
     }
     assert_eq!(node.metric("walrus_schema_invalid_records_total")?, 11);
-    let mut text = TextClient::connect(node.client_address())?;
-    ensure!(String::from_utf8(text.ask(b"PUT id plain")?)?.contains("has no schema id"));
-    assert_eq!(text.ask(b"PUT off plain")?, b"OK");
+
     done(node, "topic create keys --set confluent.key.schema.validation=true")?;
     say(node, "produce keys", "no key")?.text()?;
     ensure!(say(node, "produce keys -k =", "k=v")?.err.contains("the key has no schema id"));
+    let mut text = TextClient::connect(node.client_address())?;
+    ensure!(String::from_utf8(text.ask(b"PUT id plain")?)?.contains("has no schema id"));
+    assert_eq!(text.ask(b"PUT keys plain")?, b"OK");
     let strategy = "confluent.value.subject.name.strategy=io.confluent.kafka.serializers.subject.RecordNameStrategy";
     done(node, &format!("topic alter id --yes --set {strategy}"))?;
     ensure!(say(node, "produce id", lines[4])?.err.contains("no version of Order"));
@@ -182,8 +183,8 @@ fn ids_also_jump_when_the_last_mirror_is_deleted() -> Result<()> {
     done(b, &format!("link create l {} --topics t* --registry {url}", a.bootstrap()))?;
     until_said(b, "consume t2", LINES)?;
     done(b, "link promote t --yes --idle 100ms --timeout 60s")?;
-    done(a, "topic delete t2 --confirm t2")?;
-    done(b, "topic delete t2 --confirm t2")?;
+    done(a, "topic delete t2 --yes")?;
+    done(b, "topic delete t2 --yes")?;
     assert_eq!(register(b, "p", PROTOBUF)?, 100_003);
     Ok(())
 }
