@@ -23,6 +23,12 @@ pub type Values = BTreeMap<String, Option<String>>;
 #[derive(Debug, utoipa::ToSchema)]
 pub struct NewValues(pub BTreeMap<String, Option<String>>);
 
+// Generators of clients fail at a map without a name in a union.
+/// Values by their names.
+#[cfg(feature = "openapi")]
+#[derive(Debug, utoipa::ToSchema)]
+pub struct NamedValues(pub BTreeMap<String, String>);
+
 /// One change.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
@@ -87,6 +93,7 @@ pub enum Edit {
     /// Creates a link, or replaces its settings.
     Link {
         link: String,
+        #[cfg_attr(feature = "openapi", schema(value_type = NamedValues))]
         settings: BTreeMap<String, String>,
     },
     DeleteLink {
@@ -100,6 +107,7 @@ pub enum Edit {
     /// Replaces the config and the mode of a subject.
     SchemaConfig {
         subject: String,
+        #[cfg_attr(feature = "openapi", schema(value_type = NamedValues))]
         config: BTreeMap<String, String>,
     },
     /// A soft deletion: its ids stay valid.

@@ -163,10 +163,12 @@ pub struct LinkRequest {
 #[serde(tag = "verb", rename_all = "snake_case", deny_unknown_fields)]
 pub enum LinkAction {
     Create {
+        #[cfg_attr(feature = "openapi", schema(value_type = crate::edit::NamedValues))]
         settings: BTreeMap<String, String>,
     },
     /// Settings that are not named stay.
     Alter {
+        #[cfg_attr(feature = "openapi", schema(value_type = crate::edit::NamedValues))]
         settings: BTreeMap<String, String>,
     },
     Delete,
