@@ -95,6 +95,8 @@ fn a_cluster_is_upgraded_node_by_node_goes_back_and_is_finished_without_a_lost_r
         r#"{"method":"POST","path":"/subjects/s/versions","body":"{\"schema\":\"[]\"}"}"#;
     let (_, refusal) = world.cluster.node(1).admin_post("/v1/schemas", register)?;
     ensure!(refusal.contains("upgrade"), "{refusal}");
+    let worker = world.cluster.ctl(&["consume", TOPIC, "--queue", "g"]);
+    ensure!(worker.is_err_and(|why| why.to_string().contains("upgrade finish")));
     let (status, body) = world.finish(3)?;
     ensure!(status == 200, "{body}");
     for id in world.cluster.ids() {

@@ -237,6 +237,7 @@ Examples:
   walrusctl consume orders --grep timeout --where '@.amount > 100' --count 5
   walrusctl consume orders --from 2026-01-31T08:00:00Z --count 100
   walrusctl consume orders --format json | jq -r '[.partition, .offset, .key] | @tsv'
+  walrusctl consume jobs --queue workers --follow --exec ./handle-job
   walrusctl consume orders --group import --format json >> orders.json
       What this group has not read yet; the next run continues from there")]
     Consume(Consume),

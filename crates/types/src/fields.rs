@@ -29,6 +29,11 @@ impl<'a> Reader<'a> {
         Self { rest: bytes, what, flexible: false }
     }
 
+    /// The bytes that are not read yet.
+    pub const fn rest(&self) -> &'a [u8] {
+        self.rest
+    }
+
     /// From now on lengths are varints.
     pub const fn set_flexible(&mut self) {
         self.flexible = true;
@@ -202,7 +207,7 @@ impl Writer {
         self.0.extend_from_slice(&bytes);
     }
 
-    fn varint(&mut self, mut value: usize) {
+    pub fn varint(&mut self, mut value: usize) {
         while value >= 0x80 {
             self.0.push(u8::try_from(value & 0x7f).expect("seven bits") | 0x80);
             value >>= 7;

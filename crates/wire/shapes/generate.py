@@ -26,7 +26,7 @@ FOLDER = "kafka/protocol/schemas/resources/"
 GUARD = pathlib.Path(__file__).resolve().parent.parent / "src" / "guard"
 # The responses that walrus-kafka decodes, by key.
 RESPONSES = {0, 1, 2, 3, 8, 9, 10, 15, 16, 17, 18, 19, 20, 21, 22, 27, 29, 32, 35, 36, 37, 42, 43, 44,
-             45, 48, 49, 50, 61}
+             45, 48, 49, 50, 61, 76, 78, 79, 90, 91}
 FIXED = {"bool": 1, "int8": 1, "int16": 2, "uint16": 2, "int32": 4, "uint32": 4,
          "int64": 8, "float64": 8, "uuid": 16}
 FOREVER = 32767
@@ -70,6 +70,81 @@ OWN = [
     of_own(71, "GetTelemetrySubscriptions", ClientInstanceId="uuid"),
     of_own(72, "PushTelemetry", ClientInstanceId="uuid", SubscriptionId="int32",
            Terminating="bool", CompressionType="int8", Metrics="bytes"),
+]
+
+
+def struct(**named):
+    """Fields. A list is an array and a tuple a struct. A name that ends in _null may be null, and one
+    that ends in _v2 exists since that version."""
+    def field(name, of):
+        name, _, mark = name.partition("_")
+        array, of = ("[]", of[0]) if isinstance(of, list) else ("", of)
+        what = {"type": array + of} if isinstance(of, str) else {"type": array + name, "fields": of}
+        return {"name": name, "versions": f"{mark[1:]}+" if mark.startswith("v") else "0+", **what,
+                **(NULLABLE if mark == "null" else {})}
+    return tuple(field(*it) for it in named.items())
+
+
+def api(key, name, versions, request, response=()):
+    return [{"apiKey": key, "type": side, "name": name, "validVersions": versions, "flexibleVersions": "0+", "fields": of}
+            for side, of in (("request", request), ("response", response)) if of]
+
+
+MEMBER = dict(GroupId="string", MemberId="string", MemberEpoch="int32")
+GROUPS = struct(GroupIds=["string"], IncludeAuthorizedOperations="bool")
+ERROR = dict(ErrorCode="int16", ErrorMessage_null="string")
+# KIP-932
+SESSION = dict(GroupId_null="string", MemberId_null="string", ShareSessionEpoch="int32")
+RANGE = dict(FirstOffset="int64", LastOffset="int64")
+BY_ID = [struct(TopicId="uuid", Partitions=["int32"])]
+ACKNOWLEDGED = [struct(TopicId="uuid", Partitions=[struct(
+    PartitionIndex="int32", AcknowledgementBatches=[struct(**RANGE, AcknowledgeTypes=["int8"])])])]
+LEADER = struct(LeaderId="int32", LeaderEpoch="int32")
+NODES = [struct(NodeId="int32", Host="string", Port="int32", Rack_null="string")]
+# KIP-1071
+PAIRS = [struct(Key="string", Value="string")]
+INTERNAL = [struct(Name="string", Partitions="int32", ReplicationFactor="int16", TopicConfigs=PAIRS)]
+TASKS = [struct(SubtopologyId="string", Partitions=["int32"])]
+TASK_OFFSETS = [struct(SubtopologyId="string", Partition="int32", Offset="int64")]
+TOPOLOGY = struct(Epoch="int32", Subtopologies=[struct(
+    SubtopologyId="string", SourceTopics=["string"], SourceTopicRegex=["string"], StateChangelogTopics=INTERNAL,
+    RepartitionSinkTopics=["string"], RepartitionSourceTopics=INTERNAL,
+    CopartitionGroups=[struct(SourceTopics=["int16"], SourceTopicRegex=["int16"], RepartitionSourceTopics=["int16"])])])
+
+OWN += [
+    *api(76, "ShareGroupHeartbeat", "1", struct(**MEMBER, RackId_null="string", SubscribedTopicNames_null=["string"]),
+         struct(ThrottleTimeMs="int32", **ERROR, MemberId_null="string", MemberEpoch="int32",
+                HeartbeatIntervalMs="int32", Assignment_null=struct(TopicPartitions=BY_ID))),
+    *api(77, "ShareGroupDescribe", "1", GROUPS),
+    *api(78, "ShareFetch", "1-2",
+         struct(**SESSION, MaxWaitMs="int32", MinBytes="int32", MaxBytes="int32", MaxRecords="int32", BatchSize="int32",
+                ShareAcquireMode_v2="int8", IsRenewAck_v2="bool", Topics=ACKNOWLEDGED, ForgottenTopicsData=BY_ID),
+         struct(ThrottleTimeMs="int32", **ERROR, AcquisitionLockTimeoutMs="int32", Responses=[struct(
+             TopicId="uuid", Partitions=[struct(
+                 PartitionIndex="int32", **ERROR, AcknowledgeErrorCode="int16", AcknowledgeErrorMessage_null="string",
+                 CurrentLeader=LEADER, Records="records", AcquiredRecords=[struct(**RANGE, DeliveryCount="int16")])])],
+             NodeEndpoints=NODES)),
+    *api(79, "ShareAcknowledge", "1-2", struct(**SESSION, IsRenewAck_v2="bool", Topics=ACKNOWLEDGED),
+         struct(ThrottleTimeMs="int32", **ERROR, AcquisitionLockTimeoutMs_v2="int32", Responses=[struct(
+             TopicId="uuid", Partitions=[struct(PartitionIndex="int32", **ERROR, CurrentLeader=LEADER)])],
+             NodeEndpoints=NODES)),
+    *api(88, "StreamsGroupHeartbeat", "0", struct(
+        **MEMBER, EndpointInformationEpoch="int32", InstanceId_null="string", RackId_null="string",
+        RebalanceTimeoutMs="int32", Topology_null=TOPOLOGY, ActiveTasks_null=TASKS, StandbyTasks_null=TASKS,
+        WarmupTasks_null=TASKS, ProcessId_null="string", UserEndpoint_null=struct(Host="string", Port="uint16"),
+        ClientTags_null=PAIRS, TaskOffsets_null=TASK_OFFSETS, TaskEndOffsets_null=TASK_OFFSETS, ShutdownApplication="bool")),
+    *api(89, "StreamsGroupDescribe", "0", GROUPS),
+    *api(90, "DescribeShareGroupOffsets", "0-1",
+         struct(Groups=[struct(GroupId="string", Topics_null=[struct(TopicName="string", Partitions=["int32"])])]),
+         struct(ThrottleTimeMs="int32", Groups=[struct(GroupId="string", Topics=[struct(
+             TopicName="string", TopicId="uuid", Partitions=[struct(
+                 PartitionIndex="int32", StartOffset="int64", LeaderEpoch="int32", Lag_v1="int64", **ERROR)])], **ERROR)])),
+    *api(91, "AlterShareGroupOffsets", "0",
+         struct(GroupId="string", Topics=[struct(
+             TopicName="string", Partitions=[struct(PartitionIndex="int32", StartOffset="int64")])]),
+         struct(ThrottleTimeMs="int32", **ERROR, Responses=[struct(
+             TopicName="string", TopicId="uuid", Partitions=[struct(PartitionIndex="int32", **ERROR)])])),
+    *api(92, "DeleteShareGroupOffsets", "0", struct(GroupId="string", Topics=[struct(TopicName="string")])),
 ]
 
 HEAD = '''//! The shape of %s: generated by `shapes/generate.py`, not to be edited.
@@ -145,7 +220,7 @@ def fields(entries, structs, indent):
         lines.append(f'{pad}Field("{entry["name"]}", {rust_span(versions)}, {null}, {tag}, {what}),')
     if not lines:
         return "&[]"
-    return "&[\n" + "\n".join(lines) + "\n" + "    " * indent + "]"
+    return "&[\n" + "\n".join(lines).removesuffix(",") + "]"
 
 
 def table(messages, kind, static, what):

@@ -12,6 +12,7 @@
 
 mod by_id;
 pub mod fetch;
+pub mod flexible;
 pub mod frame;
 pub mod guard;
 mod legacy;
@@ -19,6 +20,8 @@ pub mod produce;
 pub mod records;
 pub mod request;
 pub mod response;
+pub mod share;
+pub mod streams;
 pub mod text;
 pub mod versions;
 

@@ -12,7 +12,7 @@ use walrus_types::{fields::DecodeError, limits::CLIENT_ID_BYTES_MAX};
 use crate::{
     by_id::{self, OFFSETS_BY_ID_SINCE},
     guard::{self, GuardError},
-    legacy, response,
+    legacy, response, share, streams,
     versions::{Api, api_versions},
 };
 
@@ -151,17 +151,19 @@ fn read<T: Decodable>(mut body: Bytes, version: i16) -> Result<T, Malformed> {
 
 /// Generates the enum of bodies and their decoding, from one line for each [`Api`].
 macro_rules! bodies {
-    ($($api:ident($request:ident)),+) => {
+    ($($api:ident($request:ident)),+; $($own:ident($type:ty)),+) => {
         /// The body of a request. There is one variant for each [`Api`], so that the compiler checks
         /// that each one is handled.
         #[derive(Debug, Clone, PartialEq)]
         pub enum Body {
             $($api(messages::$request),)+
+            $($own($type),)+
         }
 
         fn decode_body(api: Api, version: i16, bytes: Bytes) -> Result<Body, Malformed> {
             Ok(match api {
                 $(Api::$api => Body::$api(read(bytes, version)?),)+
+                $(Api::$own => Body::$own(read(bytes, version)?),)+
             })
         }
     };
@@ -223,7 +225,16 @@ bodies! {
     GetTelemetrySubscriptions(GetTelemetrySubscriptionsRequest),
     PushTelemetry(PushTelemetryRequest),
     ListConfigResources(ListConfigResourcesRequest),
-    DescribeTopicPartitions(DescribeTopicPartitionsRequest)
+    DescribeTopicPartitions(DescribeTopicPartitionsRequest),
+    ShareGroupHeartbeat(ShareGroupHeartbeatRequest),
+    ShareGroupDescribe(ShareGroupDescribeRequest),
+    AlterShareGroupOffsets(AlterShareGroupOffsetsRequest),
+    DeleteShareGroupOffsets(DeleteShareGroupOffsetsRequest);
+    ShareFetch(share::ShareFetchRequest),
+    ShareAcknowledge(share::ShareAcknowledgeRequest),
+    DescribeShareGroupOffsets(share::DescribeOffsetsRequest),
+    StreamsGroupHeartbeat(streams::HeartbeatRequest),
+    StreamsGroupDescribe(streams::DescribeRequest)
 }
 
 #[cfg(test)]
@@ -312,7 +323,7 @@ mod tests {
 
     #[test]
     fn unknown_keys_and_unknown_versions_are_different_errors() {
-        for key in [-1, 4, 76, 9999] {
+        for key in [-1, 4, 83, 9999] {
             let error = decode(frame(key, 0, 1, "x", b"")).unwrap_err();
             assert_eq!(error, RequestError::UnknownKey { key, version: 0 });
         }

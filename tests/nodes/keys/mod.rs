@@ -4,6 +4,7 @@
 
 mod ecosystem;
 mod groups;
+mod queues;
 mod requests;
 mod table;
 
@@ -142,11 +143,17 @@ fn advertised(world: &World) -> Result<Vec<(i16, i16, i16)>> {
 #[ignore = "takes seconds: .ci/run runs it"]
 fn every_advertised_key_and_version_takes_sound_empty_and_hostile_requests() -> Result<()> {
     let (_folder, world) = start()?;
-    let table: Vec<(Api, Ask)> =
-        [table::of_clients(), groups::of_groups(), table::of_tools(), ecosystem::rows()]
-            .into_iter()
-            .flatten()
-            .collect();
+    let table: Vec<(Api, Ask)> = [
+        table::of_clients(),
+        groups::of_groups(),
+        table::of_tools(),
+        ecosystem::rows(),
+        queues::share(),
+        queues::streams(),
+    ]
+    .into_iter()
+    .flatten()
+    .collect();
     let named: BTreeSet<i16> = table.iter().map(|(api, _)| api.key()).collect();
     let advertised = advertised(&world)?;
     let keys: BTreeSet<i16> = advertised.iter().map(|(key, _, _)| *key).collect();

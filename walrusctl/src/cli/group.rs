@@ -70,6 +70,42 @@ Examples:
         #[command(flatten)]
         bootstrap: Bootstrap,
     },
+    /// End the lock or the delay of records in a share group, without using up an attempt
+    #[command(after_help = "\
+Example:
+  walrusctl group release workers jobs/0 1041")]
+    Release {
+        /// Group ID
+        #[arg(value_name = "GROUP", value_parser = kafka::group)]
+        group: String,
+        /// The partition
+        #[arg(value_name = "TOPIC/PARTITION")]
+        place: Place,
+        /// The records, as group get lists them
+        #[arg(value_name = "OFFSET", required = true)]
+        offsets: Vec<i64>,
+    },
+    /// Deliver the records of dead letters again, to their share group alone
+    ///
+    /// They keep their offsets and get all attempts again. The letters stay, so a second run for the
+    /// same time delivers the records once more.
+    #[command(after_help = "\
+Example:
+  walrusctl group resend workers --since 2h --dry-run")]
+    Resend {
+        /// Group ID
+        #[arg(value_name = "GROUP", value_parser = kafka::group)]
+        group: String,
+        /// The letters since a time like 2026-01-31T08:00:00Z, or 15m for the last 15 minutes
+        #[arg(long, value_name = "TIME", value_parser = walrus_types::units::past_flag)]
+        since: walrus_types::TimestampMs,
+        /// Confirmation and dry run.
+        #[command(flatten)]
+        consent: Consent,
+        /// Address of the client port.
+        #[command(flatten)]
+        bootstrap: Bootstrap,
+    },
     /// Give a group the committed offsets of another one
     ///
     /// The group that gets them must have no members, and need not exist.

@@ -1,5 +1,7 @@
 //! `walrusctl config`.
 
+use std::collections::BTreeSet;
+
 use walrus_admin_api::{
     definition::{Definition, SettingList, SettingValue},
     edit::{Edit, Values},
@@ -72,16 +74,27 @@ async fn settings(
     if let Some(id) = &of.group {
         let mut own = client.get::<Definition>("/v1/definition").await?.groups;
         let own = own.remove(id).unwrap_or_default();
-        all.items.retain_mut(|item| {
-            let Some(entry) = group::ENTRIES.iter().find(|entry| entry.setting == item.key) else {
-                return false;
+        let settings = std::mem::take(&mut all.items);
+        let nodes: BTreeSet<_> = settings.iter().flat_map(|it| it.nodes.clone()).collect();
+        for entry in group::GroupConfig::default().entries() {
+            let built_in = SettingValue {
+                key: String::new(),
+                kafka_name: None,
+                value: entry.value(),
+                source: "default".to_owned(),
+                is_dynamic: true,
+                after_restart: None,
+                nodes: nodes.iter().copied().collect(),
             };
-            (item.key, item.kafka_name) = (entry.name.to_owned(), None);
-            if let Some(value) = own.get(entry.name) {
-                (item.value, item.source) = (value.clone(), "group".to_owned());
+            let of_nodes = settings.iter().filter(|it| Some(&*it.key) == entry.setting).cloned();
+            for mut item in of_nodes.chain(entry.setting.is_none().then_some(built_in)) {
+                (item.key, item.kafka_name) = (entry.name.to_owned(), None);
+                if let Some(value) = own.get(entry.name) {
+                    (item.value, item.source) = (value.clone(), "group".to_owned());
+                }
+                all.items.push(item);
             }
-            true
-        });
+        }
     }
     Ok(all)
 }

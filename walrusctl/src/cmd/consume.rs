@@ -1,5 +1,7 @@
 //! `walrusctl consume`.
 
+mod worker;
+
 use std::{
     collections::BTreeMap,
     io::{self, IsTerminal as _},
@@ -54,6 +56,19 @@ pub(super) async fn run(
         what.isolation = Isolation::Committed;
     }
     let kafka = connect(client, &what.bootstrap).await?;
+    let registry = super::schema::of_records(client, &what.bootstrap)?
+        .filter(|_| what.format != Some(Format::Raw));
+    let decoders = registry.map(|it| Decoder::both(&it, &what.topic));
+    if let Some(group) = &what.queue {
+        return Box::pin(worker::run(
+            &kafka,
+            group,
+            &what,
+            (shape(&what, console), decoders),
+            console,
+        ))
+        .await;
+    }
     let partitions = partitions(&kafka, &what).await?;
     let ends = kafka.offsets(&what.topic, &partitions, At::End).await?;
     let readable = match what.isolation {
@@ -75,9 +90,6 @@ pub(super) async fn run(
         .map(|from| Reader::new(&kafka, &what.topic, &from, until, Some(what.isolation.into())));
     let total = (!search.is_for_all() && !what.follow).then(|| between(&from, &readable));
     let mut reading = Reading { next: from, committed: true, total, ..Reading::default() };
-    let registry = super::schema::of_records(client, &what.bootstrap)?
-        .filter(|_| what.format != Some(Format::Raw));
-    let decoders = registry.map(|it| Decoder::both(&it, &what.topic));
     let shown = show(&kafka, &what, console, readers, (search, decoders), &mut reading).await;
     // After a closed pipe it is unknown which records the reader received.
     let committed = if shown.as_ref().is_err_and(|failure| failure.exit == Exit::Pipe) {
@@ -86,10 +98,15 @@ pub(super) async fn run(
         reading.commit(&kafka, &what).await
     };
     shown.and(committed)?;
+    sum_up(console, &what.topic, &reading, &readable, &ends);
+    Ok(())
+}
+
+fn sum_up(console: &Console, topic: &str, reading: &Reading, readable: &Offsets, ends: &Offsets) {
     if reading.undecoded > 1 {
         console.note(format_args!("{} were not decoded", records(reading.undecoded)));
     }
-    let topic = &what.topic;
+
     if let Some((index, stable)) =
         readable.iter().find(|(index, stable)| ends.get(index) > Some(stable))
     {
@@ -97,7 +114,7 @@ pub(super) async fn run(
             "{topic}/{index}: an open transaction holds back the records from offset {stable} on; \
              walrusctl txn list shows it"
         ));
-    } else if let Some(total) = total {
+    } else if let Some(total) = reading.total {
         console.note(format_args!(
             "{} found in {} of {total} offsets",
             records(reading.records),
@@ -108,7 +125,6 @@ pub(super) async fn run(
             "{topic} has no records from there on; --follow waits for new records"
         ));
     }
-    Ok(())
 }
 
 /// For `--latest`, this reads all records a first time.
@@ -297,12 +313,7 @@ async fn show(
     reading: &mut Reading,
 ) -> Result<(), Failure> {
     let to_terminal = io::stdout().is_terminal();
-    let default = if console.is_json() { Format::Json } else { Format::Text };
-    let shape = Shape {
-        format: what.format.unwrap_or(default).into(),
-        separator: what.key_separator.clone(),
-        escapes: to_terminal,
-    };
+    let shape = shape(what, console);
     let tally = Tally::new(console, !to_terminal && reading.total.is_none());
     let mut said = Instant::now();
     let (to_print, pages) = mpsc::channel(1);
@@ -351,6 +362,15 @@ async fn show(
     }
     // Every page is written; only the reader can still have an error.
     reads.await.map_or(Ok(()), |read| read.map_err(Failure::from))
+}
+
+fn shape(what: &Consume, console: &Console) -> Shape {
+    let default = if console.is_json() { Format::Json } else { Format::Text };
+    Shape {
+        format: what.format.unwrap_or(default).into(),
+        separator: what.key_separator.clone(),
+        escapes: what.exec.is_none() && io::stdout().is_terminal(),
+    }
 }
 
 fn not_printed(why: PrintError) -> Failure {

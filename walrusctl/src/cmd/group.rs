@@ -1,6 +1,7 @@
 //! `walrusctl group`.
 
 mod change;
+mod queue;
 
 use walrus_admin_api::{
     escape,
@@ -14,7 +15,10 @@ use crate::{
     out::{Console, Flush, age, bytes, table},
 };
 
-pub(super) use self::change::{chosen, copy, delete, reset};
+pub(super) use self::{
+    change::{chosen, copy, delete, reset},
+    queue::{release, resend},
+};
 
 /// Lists the groups of the cluster with their lag.
 ///
@@ -112,6 +116,9 @@ fn group_text(status: &GroupStatus) -> String {
     if let Some(risk) = &group.risk {
         text += &format!("risk         {}\n", risk_text(risk, group));
     }
+    if let Some(why) = &status.not_ready {
+        text += &format!("not ready    {}\n", printable(why));
+    }
     text += "\n";
     text += &partitions_text(status);
     let shown = u64::try_from(status.items.len()).unwrap_or(u64::MAX);
@@ -122,6 +129,19 @@ fn group_text(status: &GroupStatus) -> String {
         for why in &lag.unknown {
             text += &format!("{}/{}: {why}\n", lag.topic, lag.partition);
         }
+    }
+    for lag in &status.items {
+        let stalled = lag
+            .queue
+            .iter()
+            .filter_map(|it| Some(format!("dead letters wait: {}", it.letters_stalled.as_ref()?)));
+        text.extend(
+            status
+                .queue_lines(lag)
+                .into_iter()
+                .chain(stalled)
+                .map(|line| format!("{}\n", printable(&line))),
+        );
     }
     if !status.member_list.is_empty() {
         text += "\n";

@@ -142,6 +142,12 @@ async fn of_group(verb: Group, client: &Client, console: &Console) -> Result<(),
         Group::Delete { group, consent, bootstrap } => {
             group::delete(client, console, &group, &bootstrap, consent).await
         }
+        Group::Release { group, place, offsets } => {
+            group::release(client, console, &group, place, offsets).await
+        }
+        Group::Resend { group, since, consent, bootstrap } => {
+            group::resend(client, console, &group, &bootstrap, since, consent).await
+        }
         Group::Copy { from, to, consent, bootstrap } => {
             group::copy(client, console, (&from, &to), &bootstrap, consent).await
         }

@@ -62,7 +62,7 @@ pub(crate) fn schema() -> serde_json::Value {
     let mut schema = object(json!({
         "settings": object(dynamic::KEYS.iter().map(|(key, _)| (*key, text.clone())).collect()),
         "topics": named(object(topic)),
-        "groups": named(object(group::ENTRIES.iter().map(|it| (it.name, text.clone())).collect())),
+        "groups": named(object(group::GroupConfig::default().entries().iter().map(|it| (it.name, text.clone())).collect())),
         "users": named(object(user)),
         "acls": list(acl),
         "schemas": named(object(json!({ "config": named(text.clone()), "versions": list(version) }))),

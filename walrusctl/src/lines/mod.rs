@@ -18,4 +18,4 @@ pub(crate) use self::search::{Newest, Search};
 pub(crate) use input::{BLOCKS_AHEAD, Block, read};
 pub(crate) use printer::{PrintError, Printed, print};
 pub(crate) use sender::{SendError, Sender};
-pub(crate) use shape::{Format, Shape};
+pub(crate) use shape::{Format, Parts, Shape};

@@ -32,7 +32,7 @@ pub(crate) struct Shape {
 
 /// What schemas make of the key and the value of a record.
 #[derive(Debug, Default)]
-pub(super) struct Parts(pub [Option<Result<Decoded, String>>; 2]);
+pub(crate) struct Parts(pub [Option<Result<Decoded, String>>; 2]);
 
 impl Parts {
     pub(super) const fn has_key(&self) -> bool {
@@ -50,7 +50,7 @@ impl Parts {
 
 impl Shape {
     /// Appends a record.
-    pub(super) fn write(
+    pub(crate) fn write(
         &self,
         topic: &str,
         partition: i32,

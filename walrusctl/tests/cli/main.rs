@@ -20,6 +20,7 @@ mod plans;
 mod playbook;
 mod playbook_run;
 mod playbook_runs;
+mod queue;
 mod records;
 mod reference;
 mod restart;

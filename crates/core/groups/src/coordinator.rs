@@ -5,6 +5,8 @@
 //! or when the outcome of an append cannot be known, it calls [`Coordinator::resign`] and loads a
 //! new coordinator from the log. And it calls [`Coordinator::tick`] at [`Coordinator::deadline`].
 
+mod typed;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use walrus_types::{
@@ -50,7 +52,7 @@ impl Coordinator {
         at: At,
         out: &mut Vec<Effect>,
     ) -> Self {
-        let offsets = groups.values().map(|group| group.offsets.len()).sum();
+        let offsets = groups.values().map(|group| group.positions()).sum();
         let ids: Vec<String> = groups.keys().cloned().collect();
         let (timers, in_flight) = (BTreeSet::new(), InFlight::default());
         let mut coordinator = Self {
@@ -88,7 +90,7 @@ impl Coordinator {
         act: impl FnOnce(&mut Group, &mut Context<'_>) -> T,
     ) -> Option<T> {
         let group = self.groups.get_mut(id)?;
-        let before = group.offsets.len();
+        let before = group.positions();
         let mut context = Context {
             at,
             limits: &self.topics.limits(id).unwrap_or(self.limits),
@@ -97,7 +99,7 @@ impl Coordinator {
             out,
         };
         let done = act(group, &mut context);
-        self.offsets = self.offsets - before + group.offsets.len();
+        self.offsets = self.offsets - before + group.positions();
         if cfg!(debug_assertions) {
             group.check_invariants();
         }
@@ -111,7 +113,7 @@ impl Coordinator {
 
     fn remove(&mut self, id: &str) {
         let Some(group) = self.groups.remove(id) else { return };
-        self.offsets -= group.offsets.len();
+        self.offsets -= group.positions();
         if let Some(timer) = group.timer {
             self.timers.remove(&(timer, group.id));
         }
@@ -183,25 +185,32 @@ impl Coordinator {
         at: At,
         out: &mut Vec<Effect>,
     ) {
-        let admitted =
-            check_group_name(&request.group).and_then(|()| request.check()).and_then(|()| {
-                if self.in_flight.is_full() {
-                    Err(GroupError::Busy)
-                } else if self.groups.contains_key(&request.group) {
-                    Ok(())
-                } else if request.epoch == 0 {
-                    self.make(&request.group, at)
-                } else {
-                    // Not "group not found", which ends a client: this one joins again.
-                    Err(GroupError::UnknownMember)
-                }
-            });
-        if let Err(error) = admitted {
+        if let Err(error) = self.admit_heartbeat(request, request.check(), at) {
             return out.push(Effect::Answer { waiter, answer: Answer::Heartbeat(Err(error)) });
         }
         self.with_group(&request.group, at, out, |group, context| {
             group.consumer_heartbeat(request, matching, waiter, context);
         });
+    }
+
+    /// `checked` is the result of the checks of its type of group. Creates the group if necessary.
+    fn admit_heartbeat(
+        &mut self,
+        request: &Heartbeat,
+        checked: Result<(), GroupError>,
+        at: At,
+    ) -> Result<(), GroupError> {
+        check_group_name(&request.group).and(checked)?;
+        if self.in_flight.is_full() {
+            Err(GroupError::Busy)
+        } else if self.groups.contains_key(&request.group) {
+            Ok(())
+        } else if request.epoch == 0 {
+            self.make(&request.group, at)
+        } else {
+            // Not "group not found", which ends a client: this one joins again.
+            Err(GroupError::UnknownMember)
+        }
     }
 
     /// SyncGroup. The response is an effect.

@@ -19,6 +19,8 @@ pub enum State {
     Assigning,
     /// Its members are on their way to the target assignment (KIP-848).
     Reconciling,
+    /// The topics of its topology are missing or do not fit (KIP-1071).
+    NotReady,
     /// Its members have their assignments.
     Stable,
     /// It is being deleted.
@@ -35,8 +37,29 @@ impl State {
             Self::CompletingRebalance => "CompletingRebalance",
             Self::Assigning => "Assigning",
             Self::Reconciling => "Reconciling",
+            Self::NotReady => "NotReady",
             Self::Stable => "Stable",
             Self::Dead => "Dead",
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum GroupType {
+    Classic,
+    Consumer,
+    Share,
+    Streams,
+}
+
+impl GroupType {
+    /// The name in Kafka's responses.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Classic => "classic",
+            Self::Consumer => "consumer",
+            Self::Share => "share",
+            Self::Streams => "streams",
         }
     }
 }
@@ -48,8 +71,7 @@ pub struct Listed {
     /// Such as `consumer`; empty if the group never had members.
     pub protocol_type: String,
     pub state: State,
-    /// Whether it uses the consumer protocol (KIP-848).
-    pub is_consumer_group: bool,
+    pub kind: GroupType,
 }
 
 /// A group with its members.

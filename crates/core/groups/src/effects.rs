@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use walrus_queues::Saved;
 use walrus_types::TopicPartition;
+use walrus_wire::streams::{HeartbeatResponse, InternalTopic};
 
 use crate::{
     errors::{GroupError, OffsetError},
@@ -59,8 +61,20 @@ pub enum Answer {
     DeleteGroup(Result<(), GroupError>),
     /// To a transaction coordinator that sent a marker.
     Marker(Result<(), GroupError>),
-    /// To ConsumerGroupHeartbeat.
+    /// To ConsumerGroupHeartbeat and ShareGroupHeartbeat.
     Heartbeat(Result<Reconciled, GroupError>),
+    /// To StreamsGroupHeartbeat.
+    Streams(Result<Box<Tasked>, GroupError>),
+    /// To a change of queues. A claim gets its queue.
+    Queues(Result<Option<Saved>, GroupError>),
+}
+
+/// The result of a StreamsGroupHeartbeat.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Tasked {
+    pub response: HeartbeatResponse,
+    /// The caller creates these, with the rights of the member.
+    pub missing: Vec<InternalTopic>,
 }
 
 /// The response to a ConsumerGroupHeartbeat.

@@ -1,5 +1,7 @@
 //! The errors of a group coordinator.
 
+use crate::described::GroupType;
+
 /// Why a request about a group or one of its members was refused. Nothing was changed unless a
 /// variant says otherwise.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -28,7 +30,9 @@ pub enum GroupError {
     /// The member has to join again.
     #[error("the group is rebalancing: join again")]
     Rebalancing,
-    #[error("the group already has group.max.size members")]
+    #[error(
+        "the group already has group.max.size members, or 1000 in a share group or a Streams group"
+    )]
     GroupFull,
     #[error("the coordinator already has {max} groups, the maximum", max = crate::GROUPS_MAX)]
     TooManyGroups,
@@ -71,6 +75,16 @@ pub enum GroupError {
     UnreleasedInstance,
     #[error("the group has members that are not consumers: use another group.id")]
     NotConsumers,
+    #[error("the group is a {} group: use another group.id", .0.name())]
+    OtherType(GroupType),
+    #[error("another leader has claimed the queue, or it was reset")]
+    ClaimFenced,
+    #[error("the coordinator already stores {max} offsets and queues, the maximum", max = crate::OFFSETS_MAX)]
+    TooManyQueues,
+    #[error("invalid heartbeat: {0}")]
+    Invalid(&'static str),
+    #[error("invalid topology: {0}")]
+    InvalidTopology(&'static str),
 }
 
 /// Why one offset of a request was refused. The other ones were not.

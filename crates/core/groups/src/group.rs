@@ -21,6 +21,7 @@ mod join;
 mod rebalance;
 mod replace;
 mod sync;
+mod typed;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -36,6 +37,7 @@ use crate::{
     records::{GroupValue, Record},
     requests::Identity,
     subscription::{self, CONSUMER},
+    typed::Typed,
 };
 
 /// The phase of the rebalance.
@@ -100,6 +102,8 @@ pub(crate) struct Group {
     subscribed: Option<BTreeSet<String>>,
     /// Set if the group uses the consumer protocol. Then it has no `members`.
     pub(crate) consumers: Option<Box<Consumers>>,
+    /// Set for a share group or a Streams group. Then it has neither `members` nor `consumers`.
+    pub(crate) typed: Option<Typed>,
     pub(crate) offsets: Offsets,
     /// The last committed record of the group.
     persisted: Option<GroupValue>,
@@ -125,6 +129,7 @@ impl Group {
             unsynced: BTreeSet::new(),
             subscribed: None,
             consumers: None,
+            typed: None,
             offsets: Offsets::default(),
             persisted: None,
             in_flight: 0,
@@ -171,6 +176,7 @@ impl Group {
             && self.offsets.is_empty()
             && self.persisted.is_none()
             && self.consumers.is_none()
+            && self.typed.is_none()
             && self.in_flight == 0
     }
 
@@ -195,7 +201,12 @@ impl Group {
         });
         let consumers = self.consumers.iter().flat_map(|consumers| consumers.snapshot());
         let consumers = consumers.map(|record| Record::Consumer { group: self.id.clone(), record });
-        offsets.chain(pending).chain(members).chain(consumers)
+        let typed = self
+            .typed
+            .iter()
+            .flat_map(Typed::snapshot)
+            .map(|record| Record::Typed { group: self.id.clone(), record });
+        offsets.chain(pending).chain(members).chain(consumers).chain(typed)
     }
 
     /// When [`Group::tick`] has to be called.
@@ -208,7 +219,12 @@ impl Group {
         let members = self.members.values().filter_map(Member::deadline);
         let pending = self.pending.iter().map(|pending| pending.expires);
         let consumers = self.consumers.as_ref().and_then(|consumers| consumers.deadline());
-        members.chain(pending).chain(phase).chain(consumers).min()
+        members
+            .chain(pending)
+            .chain(phase)
+            .chain(consumers)
+            .chain(self.typed.as_ref().and_then(Typed::deadline))
+            .min()
     }
 
     /// Checks that the request comes from a member of the current generation.
@@ -259,6 +275,9 @@ impl Group {
     pub(crate) fn is_subscribed(&self, topic: &str) -> bool {
         if let Some(consumers) = &self.consumers {
             return consumers.is_subscribed(topic);
+        }
+        if let Some(streams) = self.typed.as_ref().and_then(Typed::as_streams) {
+            return self.has_consumers() && streams.topology.topics().any(|it| it == topic);
         }
         match &self.subscribed {
             Some(topics) => topics.contains(topic),

@@ -18,6 +18,7 @@ use crate::{
     limits::{GroupLimits, IN_FLIGHT_MAX},
     member::Member,
     offsets::{CommittedOffset, NamedPartition},
+    records::Part,
     records::{GroupValue, Record},
     requests::At,
     topics::Topics,
@@ -34,6 +35,8 @@ pub(crate) enum Change {
     Emptied { value: GroupValue },
     /// Members of a group with the consumer protocol have changed already. The response follows.
     Consumers { response: Option<(Waiter, Answer)>, members: BTreeSet<String> },
+    /// The same for parts of a share group or a Streams group.
+    Typed { response: Option<(Waiter, Answer)>, parts: BTreeSet<Part> },
     /// A transaction ends, in all groups.
     Ended { waiter: Option<Waiter>, producer: ProducerId, ending: Ending },
     /// Offsets are committed, or become part of a transaction.
@@ -73,11 +76,21 @@ impl Change {
                 Some((waiter.take()?, Answer::DeleteOffsets(Err(error))))
             }
             Self::Deleted { waiter } => Some((waiter.take()?, Answer::DeleteGroup(Err(error)))),
-            Self::Consumers { response, .. } => {
-                let (waiter, answer) = response.take()?;
-                let is_join = matches!(answer, Answer::Join(_));
-                let join = Answer::Join(Err(JoinRefusal { error, member: String::new() }));
-                Some((waiter, if is_join { join } else { Answer::Heartbeat(Err(error)) }))
+            Self::Consumers { response, .. } | Self::Typed { response, .. } => {
+                let (waiter, mut answer) = response.take()?;
+                // A Java client ends if its heartbeat gets REQUEST_TIMED_OUT.
+                let of_heartbeat =
+                    if error == GroupError::TimedOut { GroupError::NotAvailable } else { error };
+                match &mut answer {
+                    Answer::Join(it) => *it = Err(JoinRefusal { error, member: String::new() }),
+                    Answer::Heartbeat(it) => *it = Err(of_heartbeat),
+                    Answer::Streams(it) => *it = Err(of_heartbeat),
+                    Answer::Queues(it) => *it = Err(error),
+                    Answer::Sync(it) => *it = Err(error),
+                    Answer::Commit(it) | Answer::DeleteOffsets(it) => *it = Err(error),
+                    Answer::DeleteGroup(it) | Answer::Marker(it) => *it = Err(error),
+                }
+                Some((waiter, answer))
             }
             Self::Ended { waiter, .. } => Some((waiter.take()?, Answer::Marker(Err(error)))),
             Self::Assigned { .. } | Self::Replaced(_) | Self::Emptied { .. } => None,
@@ -177,6 +190,9 @@ impl InFlight {
     pub(crate) fn changes_members(&self, group: &str, member: Option<&str>) -> bool {
         self.queue.iter().filter(|append| append.group == group).any(|append| {
             match &append.change {
+                Change::Typed { parts, .. } => {
+                    member.is_none_or(|member| parts.contains(&Part::Member(member.to_owned())))
+                }
                 Change::Consumers { members, .. } => {
                     member.is_none_or(|member| members.contains(member))
                 }
@@ -193,10 +209,10 @@ impl InFlight {
 
     /// Refuses the responses that wait for changes of the group's members.
     pub(crate) fn refuse_members(&mut self, group: &str, out: &mut Vec<Effect>) {
-        let own = self
-            .queue
-            .iter_mut()
-            .filter(|one| one.group == group && matches!(one.change, Change::Consumers { .. }));
+        let own = self.queue.iter_mut().filter(|one| {
+            one.group == group
+                && matches!(one.change, Change::Consumers { .. } | Change::Typed { .. })
+        });
         let refused = own.filter_map(|append| append.change.refusal(GroupError::NotAvailable));
         out.extend(refused.map(|(waiter, answer)| Effect::Answer { waiter, answer }));
     }
@@ -224,6 +240,7 @@ impl InFlight {
             Change::Committed { transaction: None, .. } if only_pending => &[],
             Change::Committed { offsets, .. } => offsets.as_slice(),
             Change::Assigned { .. }
+            | Change::Typed { .. }
             | Change::Consumers { .. }
             | Change::Ended { .. }
             | Change::Replaced(_)

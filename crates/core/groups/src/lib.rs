@@ -11,6 +11,7 @@
 //!
 //! Where to read next: [`records`] describes the bytes; `coordinator.rs` is the interface;
 //! `group.rs` is one group, its classic rebalance is in `group/`, the consumer protocol in `consumer/`;
+//! share groups are in `share.rs` and Streams groups in `streams/`, both behind `typed.rs`;
 //! `offsets.rs` has the committed offsets;
 //! `in_flight.rs` has the appends whose outcome is not known yet.
 
@@ -31,28 +32,33 @@ mod offsets;
 mod protocol;
 pub mod records;
 mod requests;
+mod roster;
+mod share;
+mod streams;
 mod subscription;
 mod topics;
+mod typed;
 mod views;
 
 pub use assignor::Assignor;
 pub use consumer::{DescribedConsumer, DescribedConsumers};
 pub use coordinator::Coordinator;
-pub use described::{Described, DescribedMember, Listed, State};
+pub use described::{Described, DescribedMember, GroupType, Listed, State};
 pub use effects::{
     Answer, AppendId, Effect, JoinRefusal, Joined, JoinedMember, Outcome, Reconciled, Synced,
-    Waiter,
+    Tasked, Waiter,
 };
 pub use errors::{GroupError, OffsetError};
 pub use limits::{
     COMMIT_BYTES_MAX, GROUP_BYTES_MAX, GROUP_NAME_BYTES_MAX, GROUPS_MAX, GroupLimits,
     IN_FLIGHT_MAX, MEMBER_BYTES_MAX, NEW_MEMBER_MS, OFFSETS_MAX, PENDING_MEMBERS_MAX,
-    PROTOCOLS_MAX,
+    PROTOCOLS_MAX, Timing,
 };
 pub use load::Loader;
 pub use offsets::{CommittedOffset, IsGone, NO_LEADER_EPOCH};
 pub use protocol::Protocol;
 pub use requests::{At, Commit, Heartbeat, Identity, Join, Leaver, Matching, NewOffset, Sync};
+pub use share::{DescribedSharers, QueueChange};
 pub use topics::{TopicShape, Topics};
 
 /// The prefix of the groups that store the cursors of the text protocol's queues, one per topic.

@@ -31,6 +31,15 @@ pub const PENDING_MEMBERS_MAX: usize = 1_000;
 /// are refused.
 pub const IN_FLIGHT_MAX: usize = 4_096;
 
+/// The greatest number of members of a share group or a Streams group.
+pub(crate) const SEATS_MAX: usize = 1_000;
+
+/// The heartbeat interval of a member that waits for a target or for a partition.
+pub(crate) const WAITING_INTERVAL_MS: u32 = 250;
+
+/// The topics of a group are looked up again after this time.
+pub(crate) const TOPICS_EVERY_MS: u64 = 1_000;
+
 /// How long a new member waits for the rebalance that adds it to the group.
 pub const NEW_MEMBER_MS: u64 = 300_000;
 
@@ -55,10 +64,23 @@ pub struct GroupLimits {
     pub consumer_session_ms: u32,
     /// `group.consumer.heartbeat.interval.ms`.
     pub consumer_heartbeat_ms: u32,
+    pub share: Timing,
+    pub streams: Timing,
+    /// `streams.num.standby.replicas`.
+    pub standbys: u8,
+    /// `streams.initial.rebalance.delay.ms`.
+    pub streams_delay_ms: u32,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Timing {
+    pub session_ms: u32,
+    pub heartbeat_ms: u32,
 }
 
 impl Default for GroupLimits {
     fn default() -> Self {
+        let timing = Timing { session_ms: 45_000, heartbeat_ms: 5_000 };
         Self {
             session_timeout_min_ms: 6_000,
             session_timeout_max_ms: 1_800_000,
@@ -67,8 +89,12 @@ impl Default for GroupLimits {
             offset_metadata_max: 4_096,
             offsets_retention_ms: 7 * 24 * 3_600_000,
             commit_timeout_ms: 5_000,
-            consumer_session_ms: 45_000,
-            consumer_heartbeat_ms: 5_000,
+            consumer_session_ms: timing.session_ms,
+            consumer_heartbeat_ms: timing.heartbeat_ms,
+            share: timing,
+            streams: timing,
+            standbys: 0,
+            streams_delay_ms: 3_000,
         }
     }
 }

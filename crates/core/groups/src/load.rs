@@ -14,6 +14,7 @@ use crate::{
     records::{GroupValue, Record},
     requests::At,
     topics::Topics,
+    typed::Typed,
 };
 
 /// The state after the records that were read so far.
@@ -26,8 +27,9 @@ pub struct Loader {
 #[derive(Debug, Default)]
 struct Loaded {
     value: Option<GroupValue>,
-    /// The newest kind of record counts, so only one of this and `value` is set.
+    /// The newest kind of record counts, so only one of this, `typed` and `value` is set.
     consumers: Option<Consumers>,
+    typed: Option<Typed>,
     offsets: Offsets,
 }
 
@@ -46,15 +48,20 @@ impl Loader {
             }
             Record::Group { group, value } => {
                 let group = self.groups.entry(group).or_default();
-                (group.value, group.consumers) = (value, None);
+                (group.value, group.consumers, group.typed) = (value, None, None);
             }
             Record::Consumer { group, record } => {
                 let group = self.groups.entry(group).or_default();
-                group.value = None;
+                (group.value, group.typed) = (None, None);
                 group
                     .consumers
                     .get_or_insert(Consumers::after(0, TimestampMs::NONE))
                     .replay(record);
+            }
+            Record::Typed { group, record } => {
+                let group = self.groups.entry(group).or_default();
+                (group.value, group.consumers) = (None, None);
+                Typed::replay(&mut group.typed, record);
             }
             Record::PendingOffset { producer, key, value } => {
                 self.in_transactions.entry(producer.id).or_default().insert(key.group.clone());
@@ -91,6 +98,11 @@ impl Loader {
                 consumers.resume(topics.limits(&id).unwrap_or(limits).consumer_session_ms, at.now);
                 group.consumers = Some(Box::new(consumers));
                 group.forget_members();
+            }
+            if let Some(mut typed) = loaded.typed {
+                typed.resume(&topics.limits(&id).unwrap_or(limits), at.now);
+                group.forget_members();
+                group.typed = Some(typed);
             }
             (id, group)
         });

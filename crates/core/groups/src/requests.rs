@@ -122,7 +122,8 @@ pub struct NewOffset {
     pub metadata: String,
 }
 
-/// ConsumerGroupHeartbeat. A field without a value has not changed since the member's last one.
+/// ConsumerGroupHeartbeat, and what other heartbeats have of it.
+/// A field without a value has not changed since the member's last one.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Heartbeat {
     pub group: String,
@@ -148,6 +149,14 @@ pub type Matching<'a> = &'a (dyn Fn(&str) -> BTreeSet<String> + std::marker::Syn
 impl Heartbeat {
     /// Checks what does not depend on the group.
     pub(crate) fn check(&self) -> Result<(), GroupError> {
+        self.check_any()?;
+        let is_sound =
+            self.epoch != 0 || self.is_full() && self.has.as_ref().is_some_and(BTreeSet::is_empty);
+        if is_sound { Ok(()) } else { Err(GroupError::InvalidHeartbeat) }
+    }
+
+    /// The checks that hold for every type of group.
+    pub(crate) fn check_any(&self) -> Result<(), GroupError> {
         let names =
             [&self.member, &self.client_id].into_iter().chain(&self.instance).chain(&self.rack);
         let topics = self.topics.iter().flatten();
@@ -159,11 +168,7 @@ impl Heartbeat {
         {
             return Err(GroupError::TooLarge);
         }
-        let is_sound = match self.epoch {
-            0 => self.is_full() && self.has.as_ref().is_some_and(BTreeSet::is_empty),
-            -2 => self.instance.is_some(),
-            epoch => epoch >= -1,
-        };
+        let is_sound = self.epoch >= -1 || self.epoch == -2 && self.instance.is_some();
         let is_named = [&self.member]
             .into_iter()
             .chain(&self.instance)

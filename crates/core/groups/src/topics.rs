@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use walrus_types::TopicId;
+use walrus_types::{PartitionIndex, TopicId, TopicPartition};
 
 use crate::limits::GroupLimits;
 
@@ -27,4 +27,9 @@ impl Topics for () {
     fn find(&self, _name: &str) -> Option<TopicShape> {
         None
     }
+}
+
+pub(crate) fn partitions(topic: TopicShape) -> impl Iterator<Item = TopicPartition> {
+    (0..topic.partitions)
+        .map(move |index| TopicPartition { topic: topic.id, partition: PartitionIndex(index) })
 }

@@ -10,6 +10,9 @@ impl Group {
         if let Some(consumers) = self.consumers.as_ref().filter(|_| self.phase != Phase::Dead) {
             return consumers.state();
         }
+        if let Some(typed) = self.typed.as_ref().filter(|_| self.phase != Phase::Dead) {
+            return typed.state();
+        }
         match self.phase {
             Phase::Empty => State::Empty,
             Phase::Preparing { .. } => State::PreparingRebalance,
@@ -22,15 +25,24 @@ impl Group {
     pub(crate) fn listed(&self) -> Listed {
         Listed {
             group: self.id.clone(),
-            protocol_type: self.protocol_type.clone().unwrap_or_default(),
+            protocol_type: self
+                .typed
+                .as_ref()
+                .map(|it| it.kind().name())
+                .or(self.protocol_type.as_deref())
+                .unwrap_or_default()
+                .to_owned(),
             state: self.state(),
-            is_consumer_group: self.consumers.is_some(),
+            kind: self.kind(),
         }
     }
 
     pub(crate) fn described(&self) -> Described {
         if let Some(consumers) = &self.consumers {
             return consumers.described_as_classic();
+        }
+        if let Some(typed) = &self.typed {
+            return typed.described();
         }
         let state = self.state();
         let protocol = self.protocol.clone().filter(|_| state == State::Stable);

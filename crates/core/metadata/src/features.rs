@@ -155,6 +155,8 @@ pub enum Feature {
     Links,
     /// The metadata has schemas, and ACLs for subjects.
     Schemas,
+    /// `__consumer_offsets` has the records of share groups and Streams groups.
+    Queues,
 }
 
 impl Feature {
@@ -189,7 +191,8 @@ impl Feature {
             | Self::Settings
             | Self::Disks
             | Self::Links
-            | Self::Schemas => FeatureLevel(3),
+            | Self::Schemas
+            | Self::Queues => FeatureLevel(3),
         }
     }
 }

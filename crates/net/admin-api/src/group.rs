@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 use walrus_types::{NodeId, Offset, PartitionIndex, TimestampMs};
 
-use crate::{document::Kind, finding::Finding, transaction::Hold};
+use crate::{document::Kind, finding::Finding, queue::QueueStatus, transaction::Hold};
 
 /// Groups in one page, at most.
 pub const GROUPS_PAGE_MAX: usize = 1_000;
@@ -197,6 +197,10 @@ pub struct PartitionLag {
     /// The transaction that the next record belongs to, while the group waits there.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub held_by: Option<Hold>,
+    /// For a share group. Then `committed` is the oldest unfinished offset, and `lag_records` counts
+    /// unfinished ones.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub queue: Option<Box<QueueStatus>>,
 }
 
 /// `GET /v1/groups/{group}`: a group with its members and its lag in each partition.
@@ -215,10 +219,46 @@ pub struct GroupStatus {
     /// Missing if there was none in the last five minutes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rebalances: Option<Rebalances>,
+    /// Why a Streams group gets no tasks, or got none when its last member left.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub not_ready: Option<String>,
 }
 
 impl Kind for GroupStatus {
     const KIND: &'static str = "Group";
+}
+
+impl GroupStatus {
+    pub fn is_share_group(&self) -> bool {
+        self.group.protocol_type == "share"
+    }
+
+    /// The totals and the unfinished records of a queue, a line each.
+    pub fn queue_lines(&self, lag: &PartitionLag) -> Vec<String> {
+        let Some(queue) = &lag.queue else { return Vec::new() };
+        let counts = queue
+            .states()
+            .into_iter()
+            .chain(queue.totals())
+            .filter(|(name, count)| *count > 0 || *name == "held");
+        let counts: Vec<_> =
+            counts.map(|(name, count)| format!("{} {count}", name.replace('_', " "))).collect();
+        let ranges = queue.unfinished.ranges.iter().map(|range| {
+            let member =
+                self.member_list.iter().find(|it| Some(&it.member) == range.member.as_ref());
+            range.text(member.map(GroupMember::client))
+        });
+        std::iter::once(counts.join(", "))
+            .chain(ranges)
+            .map(|line| format!("{}/{}: {line}", lag.topic, lag.partition))
+            .collect()
+    }
+}
+
+impl GroupMember {
+    pub(crate) fn client(&self) -> String {
+        format!("client {} at {}", self.client_id, self.client_host.trim_start_matches('/'))
+    }
 }
 
 impl GroupSummary {
@@ -256,6 +296,9 @@ pub struct Rebalances {
 impl PartitionLag {
     /// The offset of the record that the group has to read next.
     pub fn next(&self) -> Option<Offset> {
+        if self.queue.is_some() {
+            return self.committed.max(self.log_start);
+        }
         Some(Offset(self.end?.0.saturating_sub_unsigned(self.lag_records?)))
     }
 }

@@ -33,6 +33,7 @@ pub mod operation;
 pub mod partition;
 pub mod plan;
 pub mod playbook;
+pub mod queue;
 pub mod raft;
 pub mod schema;
 pub mod scrub;

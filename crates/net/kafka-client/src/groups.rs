@@ -2,13 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use walrus_wire::kafka_protocol::messages::{
-    DeleteGroupsRequest, DescribeGroupsRequest, GroupId, ListGroupsRequest, OffsetCommitRequest,
-    OffsetFetchRequest, TopicName,
-    offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
+use walrus_wire::{
+    kafka_protocol::messages::{
+        AlterShareGroupOffsetsRequest, DeleteGroupsRequest, DescribeGroupsRequest, GroupId,
+        ListGroupsRequest, OffsetCommitRequest, OffsetFetchRequest, TopicName,
+        alter_share_group_offsets_request::{
+            AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
+        },
+        offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
+    },
+    share::{DescribeOffsetsRequest, WantedGroup},
 };
 
-use crate::{client::Client, error::Error, topics::text};
+use crate::{ResponseError, client::Client, error::Error, topics::text};
 
 /// The committed offset of a group for a partition.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -18,6 +24,8 @@ pub struct GroupOffset {
     /// The next offset that the group will read.
     pub offset: i64,
     pub metadata: String,
+    /// Whether it is the start offset of a share group.
+    pub is_of_queue: bool,
 }
 
 /// A group in the list of all.
@@ -110,7 +118,17 @@ impl Client {
                             partition,
                             offset: one.committed_offset,
                             metadata: one.metadata.as_deref().unwrap_or_default().to_owned(),
+                            is_of_queue: false,
                         });
+                    }
+                }
+            }
+            if offsets.is_empty() {
+                match self.starts(group).await {
+                    Ok(starts) => offsets = starts,
+                    Err(why) => {
+                        retry.pause(why).await?;
+                        continue;
                     }
                 }
             }
@@ -134,12 +152,16 @@ impl Client {
             partition,
             offset,
             metadata: String::new(),
+            is_of_queue: false,
         });
         self.commit(group, &each.collect::<Vec<_>>()).await
     }
 
     /// The same for offsets of several topics, which are sorted.
     pub async fn commit(&self, group: &str, offsets: &[GroupOffset]) -> Result<(), Error> {
+        if offsets.iter().any(|it| it.is_of_queue) {
+            return self.set_starts(group, offsets).await;
+        }
         let partition = |one: &GroupOffset| {
             OffsetCommitRequestPartition::default()
                 .with_partition_index(one.partition)
@@ -169,9 +191,70 @@ impl Client {
             });
             match committed {
                 Ok(()) => return Ok(()),
+                // That is how a share group refuses a commit.
+                Err(why) if why.code() == Some(ResponseError::GroupIdNotFound) => {
+                    return self.set_starts(group, offsets).await;
+                }
                 Err(why) => retry.pause(why).await?,
             }
         }
+    }
+
+    /// Empty unless it is a share group.
+    async fn starts(&self, group: &str) -> Result<Vec<GroupOffset>, Error> {
+        let request = DescribeOffsetsRequest {
+            groups: vec![WantedGroup { group: group.to_owned(), topics: None }],
+        };
+        let response = match self.ask_coordinator(group, &request).await {
+            Err(Error::Version { .. }) => return Ok(Vec::new()),
+            other => other?,
+        };
+        let (mut all, about) = (Vec::new(), || format!("group {group}"));
+        let has_none =
+            [ResponseError::UnsupportedVersion, ResponseError::GroupIdNotFound].map(|it| it.code());
+        for found in response.groups.iter().filter(|it| !has_none.contains(&it.error_code)) {
+            Error::check(found.error_code, found.error_message.as_deref(), about)?;
+            for (topic, it) in found
+                .topics
+                .iter()
+                .flat_map(|topic| topic.partitions.iter().map(|it| (&topic.name, it)))
+            {
+                Error::check(it.error_code, it.error_message.as_deref(), about)?;
+                all.push(GroupOffset {
+                    topic: topic.clone(),
+                    partition: it.index,
+                    offset: it.start.0,
+                    metadata: String::new(),
+                    is_of_queue: true,
+                });
+            }
+        }
+        all.retain(|it| it.offset >= 0);
+        Ok(all)
+    }
+
+    async fn set_starts(&self, group: &str, offsets: &[GroupOffset]) -> Result<(), Error> {
+        let topics = offsets.chunk_by(|a, b| a.topic == b.topic).map(|some| {
+            let partitions = some.iter().map(|it| {
+                AlterShareGroupOffsetsRequestPartition::default()
+                    .with_partition_index(it.partition)
+                    .with_start_offset(it.offset)
+            });
+            AlterShareGroupOffsetsRequestTopic::default()
+                .with_topic_name(TopicName(text(&some[0].topic)))
+                .with_partitions(partitions.collect())
+        });
+        let request = AlterShareGroupOffsetsRequest::default()
+            .with_group_id(GroupId(text(group)))
+            .with_topics(topics.collect());
+        let (response, about) =
+            (self.ask_coordinator(group, &request).await?, || format!("group {group}"));
+        Error::check(response.error_code, response.error_message.as_deref(), about)?;
+        response
+            .responses
+            .iter()
+            .flat_map(|it| &it.partitions)
+            .try_for_each(|it| Error::check(it.error_code, it.error_message.as_deref(), about))
     }
 
     /// Deletes a group and its committed offsets.

@@ -42,6 +42,7 @@ mod security;
 mod session;
 mod topics;
 mod versions;
+mod worker;
 
 pub use client::{Client, Limits};
 pub use error::Error;
@@ -59,8 +60,10 @@ pub use session::{Answer, Session};
 pub use topics::{Config, ConfigChange, NewTopic, Partition, Topic};
 /// `host:port` of a node's client port.
 pub use walrus_admin_api::Endpoint;
+pub use walrus_queues::Verdict;
 pub use walrus_types::batch::Codec;
 pub use walrus_wire::{
     kafka_protocol::error::ResponseError,
     records::{NewRecord, Record},
 };
+pub use worker::{Delivered, Worker};

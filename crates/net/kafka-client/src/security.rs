@@ -39,6 +39,11 @@ impl Security {
         }
     }
 
+    /// The same with the mechanism PLAIN.
+    pub fn plain(tls: Option<Connector>, login: Option<(String, Secret)>) -> Self {
+        Self { tls, login: login.map(|(user, password)| Login::Plain(user, password)) }
+    }
+
     /// Encrypts a connection, if the cluster uses TLS.
     pub(crate) async fn begin(&self, host: &str, stream: TcpStream) -> io::Result<Stream> {
         match &self.tls {

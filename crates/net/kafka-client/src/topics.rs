@@ -266,6 +266,29 @@ impl Client {
         Error::check(result.error_code, result.error_message.as_deref(), || about(topic))
     }
 
+    pub async fn set_group_configs(
+        &self,
+        group: &str,
+        configs: &std::collections::BTreeMap<String, String>,
+    ) -> Result<(), Error> {
+        const GROUP: i8 = 32;
+        let each = configs.iter().map(|(name, value)| {
+            AlterableConfig::default().with_name(text(name)).with_value(Some(text(value)))
+        });
+        let resource = AlterConfigsResource::default()
+            .with_resource_type(GROUP)
+            .with_resource_name(text(group))
+            .with_configs(each.collect());
+        let response = self
+            .ask_any(&IncrementalAlterConfigsRequest::default().with_resources(vec![resource]))
+            .await?;
+        let result =
+            response.responses.first().ok_or_else(|| Error::missing(format!("group {group}")))?;
+        Error::check(result.error_code, result.error_message.as_deref(), || {
+            format!("group {group}")
+        })
+    }
+
     /// The time limit for the node. It is shorter than this client's, so that the response arrives
     /// in time.
     pub(crate) fn timeout_ms(&self) -> i32 {

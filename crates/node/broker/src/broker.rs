@@ -15,7 +15,10 @@ use futures::future::BoxFuture;
 use parking_lot::RwLock;
 use tokio::sync::watch;
 use walrus_config::{Config, dynamic::Settings, topic::TopicConfig};
-use walrus_controller::placement::{self, LeaderPolicy, Occasion, Previous};
+use walrus_controller::{
+    placement::LeaderPolicy,
+    placement::{self, Occasion, Previous},
+};
 use walrus_metadata::{Leader, Metadata, Placement, Topic};
 use walrus_raft::MetadataNode;
 use walrus_replication::{Limits, RollLimits, RollReason};
@@ -44,6 +47,9 @@ use crate::{
     settings::SettingsCache,
     waiting_events::NodeEvents,
 };
+
+/// How long a planned move of a leader waits for the members of share groups.
+pub(crate) const HOLDERS_WAIT_MAX: Duration = Duration::from_secs(3);
 
 pub const GROUPS_TOPIC: &str = "__consumer_offsets";
 pub const TRANSACTIONS_TOPIC: &str = "__transaction_state";
@@ -92,6 +98,17 @@ pub trait ServesClients: Send + Sync {
     /// Commits the GET cursors that this broker keeps, and blocks them until the result is dropped.
     /// The next owner of a cursor then continues at the right entry.
     fn hold_cursors(self: Arc<Self>) -> BoxFuture<'static, HeldCursors>;
+
+    /// Whether a share group reads the partition here. Its locks would end with another leader.
+    fn has_queues(&self, id: TopicPartition) -> bool;
+
+    /// Delivers nothing for a while from this partition, or from all. Ends when the members have
+    /// acknowledged what they hold, or after `limit`.
+    fn settle_queues(
+        self: Arc<Self>,
+        id: Option<TopicPartition>,
+        limit: Duration,
+    ) -> BoxFuture<'static, ()>;
 }
 
 #[derive(Debug)]
@@ -261,7 +278,7 @@ impl Broker {
         drop(self.clients.set(by));
     }
 
-    fn clients(&self) -> Option<Arc<dyn ServesClients>> {
+    pub(crate) fn clients(&self) -> Option<Arc<dyn ServesClients>> {
         self.clients.get()?.upgrade()
     }
 
@@ -351,6 +368,9 @@ impl Broker {
         let topic = metadata.topic(id.topic).ok_or(placement::Refusal::NobodyLives)?;
         let chain = topic.partition(id.partition).ok_or(placement::Refusal::NobodyLives)?;
         let TopicTerms { min_insync, policy, lax: _ } = self.terms_of(topic);
+        let stays = policy == LeaderPolicy::LeastLoaded
+            && self.clients().is_some_and(|it| it.has_queues(id));
+        let policy = if stays { LeaderPolicy::Keep } else { policy };
         let members = chain.open().replicas.to_vec();
         let assigned = nodes::assigned(&metadata, chain);
         let request = placement::Request {
@@ -385,6 +405,16 @@ impl Broker {
     ) -> bool {
         let Some(topic) = self.topic_by_id(id.topic) else { return false };
         let Ok(partition) = self.partition(&topic, id.partition.0).await else { return false };
+        let moves = to.leader.node != self.identity.node && partition.marks().epoch == epoch;
+        if let Some(clients) = self.clients().filter(|it| moves && it.has_queues(id)) {
+            let clock = self.clock;
+            // Producers and the controller do not wait, and ordinary rolls go on meanwhile.
+            tokio::spawn(async move {
+                clients.settle_queues(Some(id), HOLDERS_WAIT_MAX).await;
+                partition.begin_roll_to(partition.marks().epoch, reason, to, clock.uptime());
+            });
+            return true;
+        }
         if *topic.topic.name == *GROUPS_TOPIC {
             // The partition keeps GET cursors: they are committed before another broker takes
             // them over.

@@ -53,6 +53,8 @@ pub enum NodeRequest {
     Leave(Leave),
     /// An operator's change of a disk follows. Sent to its node.
     Disk,
+    /// A request about the queue of a share group follows.
+    Queue,
 }
 
 impl NodeRequest {

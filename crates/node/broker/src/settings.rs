@@ -7,6 +7,7 @@ use tokio::sync::watch;
 use walrus_config::{
     Config,
     dynamic::{Overrides, Settings},
+    group::GroupConfig,
 };
 use walrus_metadata::Metadata;
 
@@ -51,6 +52,13 @@ impl SettingsCache {
         }
         known.version = metadata.applied();
         Arc::clone(&known.settings)
+    }
+
+    pub fn group(&self, name: &str) -> GroupConfig {
+        let limits = self.now().config.groups.limits();
+        let own =
+            self.metadata().group_configs().get(name).map(|set| GroupConfig::new(limits, set));
+        own.unwrap_or_else(|| GroupConfig { limits, ..GroupConfig::default() })
     }
 
     /// The settings under one version of the metadata, which may be a planned one.

@@ -34,6 +34,7 @@ pub const KEYS: &[(&str, Reach)] = &[
     ("compaction.mib-per-second", Reach::Node),
     ("groups.consumer-heartbeat-ms", Reach::Cluster),
     ("groups.consumer-session-ms", Reach::Cluster),
+    ("groups.dead-letter-auto-create", Reach::Cluster),
     ("groups.initial-delay-ms", Reach::Cluster),
     ("groups.members-max", Reach::Cluster),
     ("groups.retention-minutes", Reach::Greatest),

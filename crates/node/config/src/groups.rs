@@ -1,10 +1,11 @@
 //! Section `groups`: limits of consumer groups, and how long their offsets are kept.
 
-use walrus_groups::GroupLimits;
+use std::ops::RangeInclusive;
+use walrus_groups::{GroupLimits, Timing};
 
 use super::{
     kafka_kind::KafkaKind,
-    setting::{Conflict, Section, Setting, millis, whole},
+    setting::{Conflict, Section, Setting, Switch, millis, parsed, whole},
 };
 
 /// `groups`: limits of consumer groups, and how long their offsets are kept.
@@ -34,7 +35,13 @@ pub struct GroupsConfig {
     pub consumer_session_ms: u32,
     /// Their heartbeat interval.
     pub consumer_heartbeat_ms: u32,
+    /// How the names of dead letter topics begin.
+    pub letters_prefix: String,
+    pub creates_letter_topics: bool,
 }
+
+pub(crate) const SESSION_MS: RangeInclusive<u32> = 100..=86_400_000;
+pub(crate) const HEARTBEAT_MS: RangeInclusive<u32> = 10..=86_400_000;
 
 impl Default for GroupsConfig {
     fn default() -> Self {
@@ -51,6 +58,8 @@ impl Default for GroupsConfig {
             spent_records_max: 100_000,
             consumer_session_ms: 45_000,
             consumer_heartbeat_ms: 5_000,
+            letters_prefix: "dlq.".into(),
+            creates_letter_topics: false,
         }
     }
 }
@@ -58,6 +67,10 @@ impl Default for GroupsConfig {
 impl GroupsConfig {
     /// These limits in the type of the group coordinator.
     pub fn limits(&self) -> GroupLimits {
+        let timing = Timing {
+            session_ms: self.consumer_session_ms,
+            heartbeat_ms: self.consumer_heartbeat_ms,
+        };
         let length = |max: u32| usize::try_from(max).unwrap_or(usize::MAX);
         GroupLimits {
             session_timeout_min_ms: self.session_ms_min,
@@ -69,6 +82,10 @@ impl GroupsConfig {
             commit_timeout_ms: self.commit_timeout_ms,
             consumer_session_ms: self.consumer_session_ms,
             consumer_heartbeat_ms: self.consumer_heartbeat_ms,
+            share: timing,
+            streams: timing,
+            standbys: 0,
+            streams_delay_ms: self.initial_delay_ms,
         }
     }
 }
@@ -88,9 +105,12 @@ impl Section for GroupsConfig {
             spent_records_max,
             consumer_session_ms,
             consumer_heartbeat_ms,
+            letters_prefix,
+            creates_letter_topics,
         } = self;
         let mut settings = members([session_ms_min, session_ms_max, initial_delay_ms], members_max);
         settings.extend(consumers(consumer_session_ms, consumer_heartbeat_ms));
+        settings.extend(letters(letters_prefix, creates_letter_topics));
         settings.extend(offsets(
             offsets_partitions,
             metadata_max,
@@ -172,21 +192,27 @@ fn consumers<'a>(session_ms: &'a mut u32, heartbeat_ms: &'a mut u32) -> [Setting
     [
         Setting::new(
             "groups.consumer-session-ms",
-            "Session timeout of consumers with group.protocol=consumer, in milliseconds",
+            "Session timeout in consumer, share and Streams groups, in milliseconds",
             "The default is Kafka's. Lower values give the partitions of a dead consumer to \
              others sooner, and remove consumers that only pause.",
-            millis(session_ms, 100..=86_400_000),
+            millis(session_ms, SESSION_MS),
         )
         .kafka("group.consumer.session.timeout.ms", KafkaKind::Int),
         Setting::new(
             "groups.consumer-heartbeat-ms",
-            "Heartbeat interval of consumers with group.protocol=consumer, in milliseconds",
+            "Heartbeat interval in consumer, share and Streams groups, in milliseconds",
             "The default is Kafka's. A consumer learns at its next heartbeat that it has to give \
              up a partition, so lower values make rebalances quicker.",
-            millis(heartbeat_ms, 10..=86_400_000),
+            millis(heartbeat_ms, HEARTBEAT_MS),
         )
         .kafka("group.consumer.heartbeat.interval.ms", KafkaKind::Int),
     ]
+}
+
+fn letters<'a>(prefix: &'a mut String, creates: &'a mut bool) -> [Setting<'a>; 2] {
+    [
+Setting::new("groups.dead-letter-prefix", "How the names of dead letter topics must begin", "The default is Kafka's. Nodes write dead letters whatever the ACLs say.", parsed(prefix, "any text")).kafka("errors.deadletterqueue.topic.name.prefix", KafkaKind::String),
+Setting::new("groups.dead-letter-auto-create", "Whether a missing dead letter topic is created", "The default is Kafka's. Turn it on if who may configure a group may create such topics.", Switch(creates)).kafka("errors.deadletterqueue.auto.create.topics.enable", KafkaKind::Boolean), ]
 }
 
 /// The settings of `__consumer_offsets` and of committed offsets.

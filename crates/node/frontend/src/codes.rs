@@ -13,6 +13,7 @@ use walrus_metadata::{
     AddRefusal, AssignRefusal, CreateRefusal, PartitionCountRefusal, PlacementRefusal,
     ProducerIdsSpent, PruneRefusal, Reply, UnknownTopic,
 };
+use walrus_queues::Refused;
 use walrus_quotas::QuotaRefusal;
 use walrus_raft::ProposeError;
 use walrus_replication::{OffsetOutOfRange, SequenceError};
@@ -200,7 +201,7 @@ impl From<&GroupError> for Refusal {
             GroupError::InconsistentProtocol => ResponseError::InconsistentGroupProtocol,
             GroupError::Rebalancing => ResponseError::RebalanceInProgress,
             GroupError::GroupFull => ResponseError::GroupMaxSizeReached,
-            GroupError::TooManyGroups => ResponseError::PolicyViolation,
+            GroupError::TooManyQueues | GroupError::TooManyGroups => ResponseError::PolicyViolation,
             GroupError::TooLarge => ResponseError::MessageTooLarge,
             GroupError::CommitTooLarge => ResponseError::InvalidCommitOffsetSize,
             GroupError::NotAvailable => ResponseError::CoordinatorNotAvailable,
@@ -210,14 +211,26 @@ impl From<&GroupError> for Refusal {
             GroupError::TimedOut => ResponseError::RequestTimedOut,
             GroupError::NotFound => ResponseError::GroupIdNotFound,
             GroupError::NonEmpty => ResponseError::NonEmptyGroup,
-            GroupError::InvalidHeartbeat => ResponseError::InvalidRequest,
+            GroupError::Invalid(_) | GroupError::InvalidHeartbeat => ResponseError::InvalidRequest,
             GroupError::FencedEpoch => ResponseError::FencedMemberEpoch,
             GroupError::StaleEpoch => ResponseError::StaleMemberEpoch,
             GroupError::UnreleasedInstance => ResponseError::UnreleasedInstanceId,
-            GroupError::NotConsumers => ResponseError::GroupIdNotFound,
+            GroupError::ClaimFenced => ResponseError::FencedStateEpoch,
+            GroupError::InvalidTopology(_) => ResponseError::StreamsInvalidTopology,
+            GroupError::OtherType(_) | GroupError::NotConsumers => ResponseError::GroupIdNotFound,
             GroupError::ProducerFenced => ResponseError::InvalidProducerEpoch,
         };
         Self::new(code, error.to_string())
+    }
+}
+
+impl From<Refused> for Refusal {
+    fn from(why: Refused) -> Self {
+        let code = match why {
+            Refused::Malformed => ResponseError::InvalidRequest,
+            _ => ResponseError::InvalidRecordState,
+        };
+        Self::new(code, why.to_string())
     }
 }
 

@@ -117,6 +117,7 @@ async fn serve(frontend: Arc<Frontend>, listener: ListenerId, stream: TcpStream,
         // Some clients drop what they have received if the connection ends right behind it.
         reader.wait_for_end(LAST_REPLY_MAX).await;
     }
+    frontend.shares.disconnected(&client.connection);
     drop(queue);
     match ended {
         Ok(_) => {}

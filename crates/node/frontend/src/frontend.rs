@@ -50,6 +50,7 @@ use crate::{
         local_endpoint::{ListenerId, LocalEndpoint},
     },
     producer_ids::ProducerIds,
+    share::Shares,
     text::Queues,
     throttle::{Throttle, Usage},
     transactions::Transactions,
@@ -98,6 +99,8 @@ pub struct Frontend {
     pub clients: Clients,
     /// The cursors of GET in the text protocol.
     pub queues: Queues,
+    /// The queues and sessions of share groups.
+    pub(crate) shares: Shares,
     /// Deleted topics, which consumers cannot create again.
     pub deleted_topics: DeletedTopics,
     /// Responses that wait for new partition leaders.
@@ -155,6 +158,7 @@ impl Frontend {
             failed_logins: LogLimit::default(),
             clients: Clients::default(),
             queues: Queues::default(),
+            shares: Shares::default(),
             deleted_topics: DeletedTopics::default(),
             waiting_responses: WaitingResponses::default(),
             controller_age: ControllerAge::default(),
@@ -490,6 +494,18 @@ impl ServesClients for Frontend {
         self.deleted_topics.note(&topic.name, self.broker.clock.uptime());
         self.queues.forget_topic(topic.id);
         self.groups.forget_topic(&topic.name);
+    }
+
+    fn has_queues(&self, id: TopicPartition) -> bool {
+        !self.shares.of(Some(id)).is_empty()
+    }
+
+    fn settle_queues(
+        self: Arc<Self>,
+        id: Option<TopicPartition>,
+        limit: Duration,
+    ) -> BoxFuture<'static, ()> {
+        Box::pin(async move { self.shares.settle(id, limit).await })
     }
 
     fn hold_cursors(self: Arc<Self>) -> BoxFuture<'static, HeldCursors> {

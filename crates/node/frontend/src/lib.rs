@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!  connection ──┬── api ───┬── groups (coordinator) ── walrus-groups (its decisions)
+//!               │          ├── share (queues at their leader) ── walrus-queues
 //!               └── text ──┴── transactions (coordinator) ── walrus-transactions
 //! ```
 //!
@@ -25,6 +26,7 @@ pub mod net;
 mod pattern;
 mod producer_ids;
 pub mod shards;
+mod share;
 pub mod text;
 mod throttle;
 pub mod transactions;

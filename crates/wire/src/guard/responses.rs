@@ -18,23 +18,17 @@ pub(super) static RESPONSES: &[Shape] = &[
                 Field("LogStartOffset", Span(5, FOREVER), NEVER, None, Kind::Fixed(8)),
                 Field("RecordErrors", Span(8, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                     Field("BatchIndex", Span(8, FOREVER), NEVER, None, Kind::Fixed(4)),
-                    Field("BatchIndexErrorMessage", Span(8, FOREVER), Span(8, FOREVER), None, Kind::String),
-                ]))),
+                    Field("BatchIndexErrorMessage", Span(8, FOREVER), Span(8, FOREVER), None, Kind::String)]))),
                 Field("ErrorMessage", Span(8, FOREVER), Span(8, FOREVER), None, Kind::String),
                 Field("CurrentLeader", Span(10, FOREVER), NEVER, Some(0), Kind::Struct(&[
                     Field("LeaderId", Span(10, FOREVER), NEVER, None, Kind::Fixed(4)),
-                    Field("LeaderEpoch", Span(10, FOREVER), NEVER, None, Kind::Fixed(4)),
-                ])),
-            ]))),
-        ]))),
+                    Field("LeaderEpoch", Span(10, FOREVER), NEVER, None, Kind::Fixed(4))]))])))]))),
         Field("ThrottleTimeMs", Span(1, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("NodeEndpoints", Span(10, FOREVER), NEVER, Some(0), Kind::Array(&Kind::Struct(&[
             Field("NodeId", Span(10, FOREVER), NEVER, None, Kind::Fixed(4)),
             Field("Host", Span(10, FOREVER), NEVER, None, Kind::String),
             Field("Port", Span(10, FOREVER), NEVER, None, Kind::Fixed(4)),
-            Field("Rack", Span(10, FOREVER), Span(10, FOREVER), None, Kind::String),
-        ]))),
-    ] },
+            Field("Rack", Span(10, FOREVER), Span(10, FOREVER), None, Kind::String)])))] },
     Shape { key: 1, name: "Fetch", versions: Span(4, 18), flexible: 12, fields: &[
         Field("ThrottleTimeMs", Span(1, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("ErrorCode", Span(7, FOREVER), NEVER, None, Kind::Fixed(2)),
@@ -50,31 +44,23 @@ pub(super) static RESPONSES: &[Shape] = &[
                 Field("LogStartOffset", Span(5, FOREVER), NEVER, None, Kind::Fixed(8)),
                 Field("DivergingEpoch", Span(12, FOREVER), NEVER, Some(0), Kind::Struct(&[
                     Field("Epoch", Span(12, FOREVER), NEVER, None, Kind::Fixed(4)),
-                    Field("EndOffset", Span(12, FOREVER), NEVER, None, Kind::Fixed(8)),
-                ])),
+                    Field("EndOffset", Span(12, FOREVER), NEVER, None, Kind::Fixed(8))])),
                 Field("CurrentLeader", Span(12, FOREVER), NEVER, Some(1), Kind::Struct(&[
                     Field("LeaderId", Span(12, FOREVER), NEVER, None, Kind::Fixed(4)),
-                    Field("LeaderEpoch", Span(12, FOREVER), NEVER, None, Kind::Fixed(4)),
-                ])),
+                    Field("LeaderEpoch", Span(12, FOREVER), NEVER, None, Kind::Fixed(4))])),
                 Field("SnapshotId", Span(12, FOREVER), NEVER, Some(2), Kind::Struct(&[
                     Field("EndOffset", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
-                    Field("Epoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-                ])),
+                    Field("Epoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4))])),
                 Field("AbortedTransactions", Span(4, FOREVER), Span(4, FOREVER), None, Kind::Array(&Kind::Struct(&[
                     Field("ProducerId", Span(4, FOREVER), NEVER, None, Kind::Fixed(8)),
-                    Field("FirstOffset", Span(4, FOREVER), NEVER, None, Kind::Fixed(8)),
-                ]))),
+                    Field("FirstOffset", Span(4, FOREVER), NEVER, None, Kind::Fixed(8))]))),
                 Field("PreferredReadReplica", Span(11, FOREVER), NEVER, None, Kind::Fixed(4)),
-                Field("Records", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Bytes),
-            ]))),
-        ]))),
+                Field("Records", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Bytes)])))]))),
         Field("NodeEndpoints", Span(16, FOREVER), NEVER, Some(0), Kind::Array(&Kind::Struct(&[
             Field("NodeId", Span(16, FOREVER), NEVER, None, Kind::Fixed(4)),
             Field("Host", Span(16, FOREVER), NEVER, None, Kind::String),
             Field("Port", Span(16, FOREVER), NEVER, None, Kind::Fixed(4)),
-            Field("Rack", Span(16, FOREVER), Span(16, FOREVER), None, Kind::String),
-        ]))),
-    ] },
+            Field("Rack", Span(16, FOREVER), Span(16, FOREVER), None, Kind::String)])))] },
     Shape { key: 2, name: "ListOffsets", versions: Span(1, 11), flexible: 6, fields: &[
         Field("ThrottleTimeMs", Span(2, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
@@ -85,18 +71,14 @@ pub(super) static RESPONSES: &[Shape] = &[
                 Field("OldStyleOffsets", Span(0, 0), NEVER, None, Kind::Array(&Kind::Fixed(8))),
                 Field("Timestamp", Span(1, FOREVER), NEVER, None, Kind::Fixed(8)),
                 Field("Offset", Span(1, FOREVER), NEVER, None, Kind::Fixed(8)),
-                Field("LeaderEpoch", Span(4, FOREVER), NEVER, None, Kind::Fixed(4)),
-            ]))),
-        ]))),
-    ] },
+                Field("LeaderEpoch", Span(4, FOREVER), NEVER, None, Kind::Fixed(4))])))])))] },
     Shape { key: 3, name: "Metadata", versions: Span(0, 13), flexible: 9, fields: &[
         Field("ThrottleTimeMs", Span(3, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("Brokers", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("NodeId", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
             Field("Host", Span(0, FOREVER), NEVER, None, Kind::String),
             Field("Port", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-            Field("Rack", Span(1, FOREVER), Span(1, FOREVER), None, Kind::String),
-        ]))),
+            Field("Rack", Span(1, FOREVER), Span(1, FOREVER), None, Kind::String)]))),
         Field("ClusterId", Span(2, FOREVER), Span(2, FOREVER), None, Kind::String),
         Field("ControllerId", Span(1, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
@@ -111,13 +93,10 @@ pub(super) static RESPONSES: &[Shape] = &[
                 Field("LeaderEpoch", Span(7, FOREVER), NEVER, None, Kind::Fixed(4)),
                 Field("ReplicaNodes", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4))),
                 Field("IsrNodes", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4))),
-                Field("OfflineReplicas", Span(5, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4))),
-            ]))),
-            Field("TopicAuthorizedOperations", Span(8, FOREVER), NEVER, None, Kind::Fixed(4)),
-        ]))),
+                Field("OfflineReplicas", Span(5, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))]))),
+            Field("TopicAuthorizedOperations", Span(8, FOREVER), NEVER, None, Kind::Fixed(4))]))),
         Field("ClusterAuthorizedOperations", Span(8, 10), NEVER, None, Kind::Fixed(4)),
-        Field("ErrorCode", Span(13, FOREVER), NEVER, None, Kind::Fixed(2)),
-    ] },
+        Field("ErrorCode", Span(13, FOREVER), NEVER, None, Kind::Fixed(2))] },
     Shape { key: 8, name: "OffsetCommit", versions: Span(2, 10), flexible: 8, fields: &[
         Field("ThrottleTimeMs", Span(3, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
@@ -125,10 +104,7 @@ pub(super) static RESPONSES: &[Shape] = &[
             Field("TopicId", Span(10, FOREVER), NEVER, None, Kind::Fixed(16)),
             Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                 Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-                Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
-            ]))),
-        ]))),
-    ] },
+                Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2))])))])))] },
     Shape { key: 9, name: "OffsetFetch", versions: Span(1, 10), flexible: 6, fields: &[
         Field("ThrottleTimeMs", Span(3, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("Topics", Span(0, 7), NEVER, None, Kind::Array(&Kind::Struct(&[
@@ -138,9 +114,7 @@ pub(super) static RESPONSES: &[Shape] = &[
                 Field("CommittedOffset", Span(0, 7), NEVER, None, Kind::Fixed(8)),
                 Field("CommittedLeaderEpoch", Span(5, 7), NEVER, None, Kind::Fixed(4)),
                 Field("Metadata", Span(0, 7), Span(0, 7), None, Kind::String),
-                Field("ErrorCode", Span(0, 7), NEVER, None, Kind::Fixed(2)),
-            ]))),
-        ]))),
+                Field("ErrorCode", Span(0, 7), NEVER, None, Kind::Fixed(2))])))]))),
         Field("ErrorCode", Span(2, 7), NEVER, None, Kind::Fixed(2)),
         Field("Groups", Span(8, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("GroupId", Span(8, FOREVER), NEVER, None, Kind::String),
@@ -152,12 +126,8 @@ pub(super) static RESPONSES: &[Shape] = &[
                     Field("CommittedOffset", Span(8, FOREVER), NEVER, None, Kind::Fixed(8)),
                     Field("CommittedLeaderEpoch", Span(8, FOREVER), NEVER, None, Kind::Fixed(4)),
                     Field("Metadata", Span(8, FOREVER), Span(8, FOREVER), None, Kind::String),
-                    Field("ErrorCode", Span(8, FOREVER), NEVER, None, Kind::Fixed(2)),
-                ]))),
-            ]))),
-            Field("ErrorCode", Span(8, FOREVER), NEVER, None, Kind::Fixed(2)),
-        ]))),
-    ] },
+                    Field("ErrorCode", Span(8, FOREVER), NEVER, None, Kind::Fixed(2))])))]))),
+            Field("ErrorCode", Span(8, FOREVER), NEVER, None, Kind::Fixed(2))])))] },
     Shape { key: 10, name: "FindCoordinator", versions: Span(0, 6), flexible: 3, fields: &[
         Field("ThrottleTimeMs", Span(1, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("ErrorCode", Span(0, 3), NEVER, None, Kind::Fixed(2)),
@@ -171,9 +141,7 @@ pub(super) static RESPONSES: &[Shape] = &[
             Field("Host", Span(4, FOREVER), NEVER, None, Kind::String),
             Field("Port", Span(4, FOREVER), NEVER, None, Kind::Fixed(4)),
             Field("ErrorCode", Span(4, FOREVER), NEVER, None, Kind::Fixed(2)),
-            Field("ErrorMessage", Span(4, FOREVER), Span(4, FOREVER), None, Kind::String),
-        ]))),
-    ] },
+            Field("ErrorMessage", Span(4, FOREVER), Span(4, FOREVER), None, Kind::String)])))] },
     Shape { key: 15, name: "DescribeGroups", versions: Span(0, 6), flexible: 5, fields: &[
         Field("ThrottleTimeMs", Span(1, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("Groups", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
@@ -189,11 +157,8 @@ pub(super) static RESPONSES: &[Shape] = &[
                 Field("ClientId", Span(0, FOREVER), NEVER, None, Kind::String),
                 Field("ClientHost", Span(0, FOREVER), NEVER, None, Kind::String),
                 Field("MemberMetadata", Span(0, FOREVER), NEVER, None, Kind::Bytes),
-                Field("MemberAssignment", Span(0, FOREVER), NEVER, None, Kind::Bytes),
-            ]))),
-            Field("AuthorizedOperations", Span(3, FOREVER), NEVER, None, Kind::Fixed(4)),
-        ]))),
-    ] },
+                Field("MemberAssignment", Span(0, FOREVER), NEVER, None, Kind::Bytes)]))),
+            Field("AuthorizedOperations", Span(3, FOREVER), NEVER, None, Kind::Fixed(4))])))] },
     Shape { key: 16, name: "ListGroups", versions: Span(0, 5), flexible: 3, fields: &[
         Field("ThrottleTimeMs", Span(1, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
@@ -201,34 +166,27 @@ pub(super) static RESPONSES: &[Shape] = &[
             Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
             Field("ProtocolType", Span(0, FOREVER), NEVER, None, Kind::String),
             Field("GroupState", Span(4, FOREVER), NEVER, None, Kind::String),
-            Field("GroupType", Span(5, FOREVER), NEVER, None, Kind::String),
-        ]))),
-    ] },
+            Field("GroupType", Span(5, FOREVER), NEVER, None, Kind::String)])))] },
     Shape { key: 17, name: "SaslHandshake", versions: Span(0, 1), flexible: FOREVER, fields: &[
         Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
-        Field("Mechanisms", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::String)),
-    ] },
+        Field("Mechanisms", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::String))] },
     Shape { key: 18, name: "ApiVersions", versions: Span(0, 4), flexible: 3, fields: &[
         Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
         Field("ApiKeys", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("ApiKey", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
             Field("MinVersion", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
-            Field("MaxVersion", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
-        ]))),
+            Field("MaxVersion", Span(0, FOREVER), NEVER, None, Kind::Fixed(2))]))),
         Field("ThrottleTimeMs", Span(1, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("SupportedFeatures", Span(3, FOREVER), NEVER, Some(0), Kind::Array(&Kind::Struct(&[
             Field("Name", Span(3, FOREVER), NEVER, None, Kind::String),
             Field("MinVersion", Span(3, FOREVER), NEVER, None, Kind::Fixed(2)),
-            Field("MaxVersion", Span(3, FOREVER), NEVER, None, Kind::Fixed(2)),
-        ]))),
+            Field("MaxVersion", Span(3, FOREVER), NEVER, None, Kind::Fixed(2))]))),
         Field("FinalizedFeaturesEpoch", Span(3, FOREVER), NEVER, Some(1), Kind::Fixed(8)),
         Field("FinalizedFeatures", Span(3, FOREVER), NEVER, Some(2), Kind::Array(&Kind::Struct(&[
             Field("Name", Span(3, FOREVER), NEVER, None, Kind::String),
             Field("MaxVersionLevel", Span(3, FOREVER), NEVER, None, Kind::Fixed(2)),
-            Field("MinVersionLevel", Span(3, FOREVER), NEVER, None, Kind::Fixed(2)),
-        ]))),
-        Field("ZkMigrationReady", Span(3, FOREVER), NEVER, Some(3), Kind::Fixed(1)),
-    ] },
+            Field("MinVersionLevel", Span(3, FOREVER), NEVER, None, Kind::Fixed(2))]))),
+        Field("ZkMigrationReady", Span(3, FOREVER), NEVER, Some(3), Kind::Fixed(1))] },
     Shape { key: 19, name: "CreateTopics", versions: Span(2, 7), flexible: 5, fields: &[
         Field("ThrottleTimeMs", Span(2, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
@@ -244,19 +202,14 @@ pub(super) static RESPONSES: &[Shape] = &[
                 Field("Value", Span(5, FOREVER), Span(5, FOREVER), None, Kind::String),
                 Field("ReadOnly", Span(5, FOREVER), NEVER, None, Kind::Fixed(1)),
                 Field("ConfigSource", Span(5, FOREVER), NEVER, None, Kind::Fixed(1)),
-                Field("IsSensitive", Span(5, FOREVER), NEVER, None, Kind::Fixed(1)),
-            ]))),
-        ]))),
-    ] },
+                Field("IsSensitive", Span(5, FOREVER), NEVER, None, Kind::Fixed(1))])))])))] },
     Shape { key: 20, name: "DeleteTopics", versions: Span(1, 6), flexible: 4, fields: &[
         Field("ThrottleTimeMs", Span(1, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("Responses", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("Name", Span(0, FOREVER), Span(6, FOREVER), None, Kind::String),
             Field("TopicId", Span(6, FOREVER), NEVER, None, Kind::Fixed(16)),
             Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
-            Field("ErrorMessage", Span(5, FOREVER), Span(5, FOREVER), None, Kind::String),
-        ]))),
-    ] },
+            Field("ErrorMessage", Span(5, FOREVER), Span(5, FOREVER), None, Kind::String)])))] },
     Shape { key: 21, name: "DeleteRecords", versions: Span(0, 2), flexible: 2, fields: &[
         Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
@@ -264,18 +217,14 @@ pub(super) static RESPONSES: &[Shape] = &[
             Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                 Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
                 Field("LowWatermark", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
-                Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
-            ]))),
-        ]))),
-    ] },
+                Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2))])))])))] },
     Shape { key: 22, name: "InitProducerId", versions: Span(0, 6), flexible: 2, fields: &[
         Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
         Field("ProducerId", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
         Field("ProducerEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
         Field("OngoingTxnProducerId", Span(6, FOREVER), NEVER, None, Kind::Fixed(8)),
-        Field("OngoingTxnProducerEpoch", Span(6, FOREVER), NEVER, None, Kind::Fixed(2)),
-    ] },
+        Field("OngoingTxnProducerEpoch", Span(6, FOREVER), NEVER, None, Kind::Fixed(2))] },
     Shape { key: 27, name: "WriteTxnMarkers", versions: Span(1, 2), flexible: 1, fields: &[
         Field("Markers", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("ProducerId", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
@@ -283,11 +232,7 @@ pub(super) static RESPONSES: &[Shape] = &[
                 Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
                 Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                     Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-                    Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
-                ]))),
-            ]))),
-        ]))),
-    ] },
+                    Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2))])))])))])))] },
     Shape { key: 29, name: "DescribeAcls", versions: Span(1, 3), flexible: 2, fields: &[
         Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
@@ -300,10 +245,7 @@ pub(super) static RESPONSES: &[Shape] = &[
                 Field("Principal", Span(0, FOREVER), NEVER, None, Kind::String),
                 Field("Host", Span(0, FOREVER), NEVER, None, Kind::String),
                 Field("Operation", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
-                Field("PermissionType", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
-            ]))),
-        ]))),
-    ] },
+                Field("PermissionType", Span(0, FOREVER), NEVER, None, Kind::Fixed(1))])))])))] },
     Shape { key: 32, name: "DescribeConfigs", versions: Span(1, 4), flexible: 4, fields: &[
         Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("Results", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
@@ -321,13 +263,9 @@ pub(super) static RESPONSES: &[Shape] = &[
                 Field("Synonyms", Span(1, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                     Field("Name", Span(1, FOREVER), NEVER, None, Kind::String),
                     Field("Value", Span(1, FOREVER), Span(0, FOREVER), None, Kind::String),
-                    Field("Source", Span(1, FOREVER), NEVER, None, Kind::Fixed(1)),
-                ]))),
+                    Field("Source", Span(1, FOREVER), NEVER, None, Kind::Fixed(1))]))),
                 Field("ConfigType", Span(3, FOREVER), NEVER, None, Kind::Fixed(1)),
-                Field("Documentation", Span(3, FOREVER), Span(0, FOREVER), None, Kind::String),
-            ]))),
-        ]))),
-    ] },
+                Field("Documentation", Span(3, FOREVER), Span(0, FOREVER), None, Kind::String)])))])))] },
     Shape { key: 35, name: "DescribeLogDirs", versions: Span(1, 5), flexible: 2, fields: &[
         Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("ErrorCode", Span(3, FOREVER), NEVER, None, Kind::Fixed(2)),
@@ -340,35 +278,26 @@ pub(super) static RESPONSES: &[Shape] = &[
                     Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
                     Field("PartitionSize", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
                     Field("OffsetLag", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
-                    Field("IsFutureKey", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
-                ]))),
-            ]))),
+                    Field("IsFutureKey", Span(0, FOREVER), NEVER, None, Kind::Fixed(1))])))]))),
             Field("TotalBytes", Span(4, FOREVER), NEVER, None, Kind::Fixed(8)),
             Field("UsableBytes", Span(4, FOREVER), NEVER, None, Kind::Fixed(8)),
-            Field("IsCordoned", Span(5, FOREVER), NEVER, None, Kind::Fixed(1)),
-        ]))),
-    ] },
+            Field("IsCordoned", Span(5, FOREVER), NEVER, None, Kind::Fixed(1))])))] },
     Shape { key: 36, name: "SaslAuthenticate", versions: Span(0, 2), flexible: 2, fields: &[
         Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
         Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
         Field("AuthBytes", Span(0, FOREVER), NEVER, None, Kind::Bytes),
-        Field("SessionLifetimeMs", Span(1, FOREVER), NEVER, None, Kind::Fixed(8)),
-    ] },
+        Field("SessionLifetimeMs", Span(1, FOREVER), NEVER, None, Kind::Fixed(8))] },
     Shape { key: 37, name: "CreatePartitions", versions: Span(0, 3), flexible: 2, fields: &[
         Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("Results", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
             Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
-            Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
-        ]))),
-    ] },
+            Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String)])))] },
     Shape { key: 42, name: "DeleteGroups", versions: Span(0, 2), flexible: 2, fields: &[
         Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("Results", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
-            Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
-        ]))),
-    ] },
+            Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2))])))] },
     Shape { key: 43, name: "ElectLeaders", versions: Span(0, 2), flexible: 2, fields: &[
         Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("ErrorCode", Span(1, FOREVER), NEVER, None, Kind::Fixed(2)),
@@ -377,19 +306,14 @@ pub(super) static RESPONSES: &[Shape] = &[
             Field("PartitionResult", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                 Field("PartitionId", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
                 Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
-                Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
-            ]))),
-        ]))),
-    ] },
+                Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String)])))])))] },
     Shape { key: 44, name: "IncrementalAlterConfigs", versions: Span(0, 1), flexible: 1, fields: &[
         Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("Responses", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
             Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
             Field("ResourceType", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
-            Field("ResourceName", Span(0, FOREVER), NEVER, None, Kind::String),
-        ]))),
-    ] },
+            Field("ResourceName", Span(0, FOREVER), NEVER, None, Kind::String)])))] },
     Shape { key: 45, name: "AlterPartitionReassignments", versions: Span(0, 1), flexible: 0, fields: &[
         Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("AllowReplicationFactorChange", Span(1, FOREVER), NEVER, None, Kind::Fixed(1)),
@@ -400,10 +324,7 @@ pub(super) static RESPONSES: &[Shape] = &[
             Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                 Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
                 Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
-                Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
-            ]))),
-        ]))),
-    ] },
+                Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String)])))])))] },
     Shape { key: 48, name: "DescribeClientQuotas", versions: Span(0, 1), flexible: 1, fields: &[
         Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
@@ -411,14 +332,10 @@ pub(super) static RESPONSES: &[Shape] = &[
         Field("Entries", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::Struct(&[
             Field("Entity", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                 Field("EntityType", Span(0, FOREVER), NEVER, None, Kind::String),
-                Field("EntityName", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
-            ]))),
+                Field("EntityName", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String)]))),
             Field("Values", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                 Field("Key", Span(0, FOREVER), NEVER, None, Kind::String),
-                Field("Value", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
-            ]))),
-        ]))),
-    ] },
+                Field("Value", Span(0, FOREVER), NEVER, None, Kind::Fixed(8))])))])))] },
     Shape { key: 49, name: "AlterClientQuotas", versions: Span(0, 1), flexible: 1, fields: &[
         Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("Entries", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
@@ -426,10 +343,7 @@ pub(super) static RESPONSES: &[Shape] = &[
             Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
             Field("Entity", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                 Field("EntityType", Span(0, FOREVER), NEVER, None, Kind::String),
-                Field("EntityName", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
-            ]))),
-        ]))),
-    ] },
+                Field("EntityName", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String)])))])))] },
     Shape { key: 50, name: "DescribeUserScramCredentials", versions: Span(0, 0), flexible: 0, fields: &[
         Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
@@ -440,10 +354,7 @@ pub(super) static RESPONSES: &[Shape] = &[
             Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
             Field("CredentialInfos", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                 Field("Mechanism", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
-                Field("Iterations", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-            ]))),
-        ]))),
-    ] },
+                Field("Iterations", Span(0, FOREVER), NEVER, None, Kind::Fixed(4))])))])))] },
     Shape { key: 61, name: "DescribeProducers", versions: Span(0, 0), flexible: 0, fields: &[
         Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
@@ -458,9 +369,88 @@ pub(super) static RESPONSES: &[Shape] = &[
                     Field("LastSequence", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
                     Field("LastTimestamp", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
                     Field("CoordinatorEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-                    Field("CurrentTxnStartOffset", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
-                ]))),
-            ]))),
-        ]))),
-    ] },
+                    Field("CurrentTxnStartOffset", Span(0, FOREVER), NEVER, None, Kind::Fixed(8))])))])))])))] },
+    Shape { key: 76, name: "ShareGroupHeartbeat", versions: Span(1, 1), flexible: 0, fields: &[
+        Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+        Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+        Field("MemberId", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+        Field("MemberEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("HeartbeatIntervalMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("Assignment", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Struct(&[
+            Field("TopicPartitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                Field("TopicId", Span(0, FOREVER), NEVER, None, Kind::Fixed(16)),
+                Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))])))]))] },
+    Shape { key: 78, name: "ShareFetch", versions: Span(1, 2), flexible: 0, fields: &[
+        Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+        Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+        Field("AcquisitionLockTimeoutMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("Responses", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+            Field("TopicId", Span(0, FOREVER), NEVER, None, Kind::Fixed(16)),
+            Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+                Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+                Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+                Field("AcknowledgeErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+                Field("AcknowledgeErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+                Field("CurrentLeader", Span(0, FOREVER), NEVER, None, Kind::Struct(&[
+                    Field("LeaderId", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+                    Field("LeaderEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4))])),
+                Field("Records", Span(0, FOREVER), NEVER, None, Kind::Bytes),
+                Field("AcquiredRecords", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                    Field("FirstOffset", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
+                    Field("LastOffset", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
+                    Field("DeliveryCount", Span(0, FOREVER), NEVER, None, Kind::Fixed(2))])))])))]))),
+        Field("NodeEndpoints", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+            Field("NodeId", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+            Field("Host", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("Port", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+            Field("Rack", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String)])))] },
+    Shape { key: 79, name: "ShareAcknowledge", versions: Span(1, 2), flexible: 0, fields: &[
+        Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+        Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+        Field("AcquisitionLockTimeoutMs", Span(2, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("Responses", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+            Field("TopicId", Span(0, FOREVER), NEVER, None, Kind::Fixed(16)),
+            Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+                Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+                Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+                Field("CurrentLeader", Span(0, FOREVER), NEVER, None, Kind::Struct(&[
+                    Field("LeaderId", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+                    Field("LeaderEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4))]))])))]))),
+        Field("NodeEndpoints", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+            Field("NodeId", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+            Field("Host", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("Port", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+            Field("Rack", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String)])))] },
+    Shape { key: 90, name: "DescribeShareGroupOffsets", versions: Span(0, 1), flexible: 0, fields: &[
+        Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("Groups", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+            Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                Field("TopicName", Span(0, FOREVER), NEVER, None, Kind::String),
+                Field("TopicId", Span(0, FOREVER), NEVER, None, Kind::Fixed(16)),
+                Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                    Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+                    Field("StartOffset", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
+                    Field("LeaderEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+                    Field("Lag", Span(1, FOREVER), NEVER, None, Kind::Fixed(8)),
+                    Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+                    Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String)])))]))),
+            Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+            Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String)])))] },
+    Shape { key: 91, name: "AlterShareGroupOffsets", versions: Span(0, 0), flexible: 0, fields: &[
+        Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+        Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+        Field("Responses", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+            Field("TopicName", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("TopicId", Span(0, FOREVER), NEVER, None, Kind::Fixed(16)),
+            Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+                Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+                Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String)])))])))] },
 ];

@@ -15,17 +15,13 @@ pub(super) static SHAPES: &[Shape] = &[
             Field("TopicId", Span(13, FOREVER), NEVER, None, Kind::Fixed(16)),
             Field("PartitionData", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                 Field("Index", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-                Field("Records", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Bytes),
-            ]))),
-        ]))),
-    ] },
+                Field("Records", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Bytes)])))])))] },
     Shape { key: 1, name: "Fetch", versions: Span(4, 18), flexible: 12, fields: &[
         Field("ClusterId", Span(12, FOREVER), Span(12, FOREVER), Some(0), Kind::String),
         Field("ReplicaId", Span(0, 14), NEVER, None, Kind::Fixed(4)),
         Field("ReplicaState", Span(15, FOREVER), NEVER, Some(1), Kind::Struct(&[
             Field("ReplicaId", Span(15, FOREVER), NEVER, None, Kind::Fixed(4)),
-            Field("ReplicaEpoch", Span(15, FOREVER), NEVER, None, Kind::Fixed(8)),
-        ])),
+            Field("ReplicaEpoch", Span(15, FOREVER), NEVER, None, Kind::Fixed(8))])),
         Field("MaxWaitMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("MinBytes", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("MaxBytes", Span(3, FOREVER), NEVER, None, Kind::Fixed(4)),
@@ -43,16 +39,12 @@ pub(super) static SHAPES: &[Shape] = &[
                 Field("LogStartOffset", Span(5, FOREVER), NEVER, None, Kind::Fixed(8)),
                 Field("PartitionMaxBytes", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
                 Field("ReplicaDirectoryId", Span(17, FOREVER), NEVER, Some(0), Kind::Fixed(16)),
-                Field("HighWatermark", Span(18, FOREVER), NEVER, Some(1), Kind::Fixed(8)),
-            ]))),
-        ]))),
+                Field("HighWatermark", Span(18, FOREVER), NEVER, Some(1), Kind::Fixed(8))])))]))),
         Field("ForgottenTopicsData", Span(7, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("Topic", Span(7, 12), NEVER, None, Kind::String),
             Field("TopicId", Span(13, FOREVER), NEVER, None, Kind::Fixed(16)),
-            Field("Partitions", Span(7, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4))),
-        ]))),
-        Field("RackId", Span(11, FOREVER), NEVER, None, Kind::String),
-    ] },
+            Field("Partitions", Span(7, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))]))),
+        Field("RackId", Span(11, FOREVER), NEVER, None, Kind::String)] },
     Shape { key: 2, name: "ListOffsets", versions: Span(1, 11), flexible: 6, fields: &[
         Field("ReplicaId", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("IsolationLevel", Span(2, FOREVER), NEVER, None, Kind::Fixed(1)),
@@ -62,20 +54,15 @@ pub(super) static SHAPES: &[Shape] = &[
                 Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
                 Field("CurrentLeaderEpoch", Span(4, FOREVER), NEVER, None, Kind::Fixed(4)),
                 Field("Timestamp", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
-                Field("MaxNumOffsets", Span(0, 0), NEVER, None, Kind::Fixed(4)),
-            ]))),
-        ]))),
-        Field("TimeoutMs", Span(10, FOREVER), NEVER, None, Kind::Fixed(4)),
-    ] },
+                Field("MaxNumOffsets", Span(0, 0), NEVER, None, Kind::Fixed(4))])))]))),
+        Field("TimeoutMs", Span(10, FOREVER), NEVER, None, Kind::Fixed(4))] },
     Shape { key: 3, name: "Metadata", versions: Span(0, 13), flexible: 9, fields: &[
         Field("Topics", Span(0, FOREVER), Span(1, FOREVER), None, Kind::Array(&Kind::Struct(&[
             Field("TopicId", Span(10, FOREVER), NEVER, None, Kind::Fixed(16)),
-            Field("Name", Span(0, FOREVER), Span(10, FOREVER), None, Kind::String),
-        ]))),
+            Field("Name", Span(0, FOREVER), Span(10, FOREVER), None, Kind::String)]))),
         Field("AllowAutoTopicCreation", Span(4, FOREVER), NEVER, None, Kind::Fixed(1)),
         Field("IncludeClusterAuthorizedOperations", Span(8, 10), NEVER, None, Kind::Fixed(1)),
-        Field("IncludeTopicAuthorizedOperations", Span(8, FOREVER), NEVER, None, Kind::Fixed(1)),
-    ] },
+        Field("IncludeTopicAuthorizedOperations", Span(8, FOREVER), NEVER, None, Kind::Fixed(1))] },
     Shape { key: 8, name: "OffsetCommit", versions: Span(2, 10), flexible: 8, fields: &[
         Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
         Field("GenerationIdOrMemberEpoch", Span(1, FOREVER), NEVER, None, Kind::Fixed(4)),
@@ -90,16 +77,12 @@ pub(super) static SHAPES: &[Shape] = &[
                 Field("CommittedOffset", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
                 Field("CommittedLeaderEpoch", Span(6, FOREVER), NEVER, None, Kind::Fixed(4)),
                 Field("CommitTimestamp", Span(1, 1), NEVER, None, Kind::Fixed(8)),
-                Field("CommittedMetadata", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
-            ]))),
-        ]))),
-    ] },
+                Field("CommittedMetadata", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String)])))])))] },
     Shape { key: 9, name: "OffsetFetch", versions: Span(1, 10), flexible: 6, fields: &[
         Field("GroupId", Span(0, 7), NEVER, None, Kind::String),
         Field("Topics", Span(0, 7), Span(2, 7), None, Kind::Array(&Kind::Struct(&[
             Field("Name", Span(0, 7), NEVER, None, Kind::String),
-            Field("PartitionIndexes", Span(0, 7), NEVER, None, Kind::Array(&Kind::Fixed(4))),
-        ]))),
+            Field("PartitionIndexes", Span(0, 7), NEVER, None, Kind::Array(&Kind::Fixed(4)))]))),
         Field("Groups", Span(8, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("GroupId", Span(8, FOREVER), NEVER, None, Kind::String),
             Field("MemberId", Span(9, FOREVER), Span(9, FOREVER), None, Kind::String),
@@ -107,16 +90,12 @@ pub(super) static SHAPES: &[Shape] = &[
             Field("Topics", Span(8, FOREVER), Span(8, FOREVER), None, Kind::Array(&Kind::Struct(&[
                 Field("Name", Span(8, 9), NEVER, None, Kind::String),
                 Field("TopicId", Span(10, FOREVER), NEVER, None, Kind::Fixed(16)),
-                Field("PartitionIndexes", Span(8, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4))),
-            ]))),
-        ]))),
-        Field("RequireStable", Span(7, FOREVER), NEVER, None, Kind::Fixed(1)),
-    ] },
+                Field("PartitionIndexes", Span(8, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))])))]))),
+        Field("RequireStable", Span(7, FOREVER), NEVER, None, Kind::Fixed(1))] },
     Shape { key: 10, name: "FindCoordinator", versions: Span(0, 6), flexible: 3, fields: &[
         Field("Key", Span(0, 3), NEVER, None, Kind::String),
         Field("KeyType", Span(1, FOREVER), NEVER, None, Kind::Fixed(1)),
-        Field("CoordinatorKeys", Span(4, FOREVER), NEVER, None, Kind::Array(&Kind::String)),
-    ] },
+        Field("CoordinatorKeys", Span(4, FOREVER), NEVER, None, Kind::Array(&Kind::String))] },
     Shape { key: 11, name: "JoinGroup", versions: Span(0, 9), flexible: 6, fields: &[
         Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
         Field("SessionTimeoutMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
@@ -126,25 +105,20 @@ pub(super) static SHAPES: &[Shape] = &[
         Field("ProtocolType", Span(0, FOREVER), NEVER, None, Kind::String),
         Field("Protocols", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
-            Field("Metadata", Span(0, FOREVER), NEVER, None, Kind::Bytes),
-        ]))),
-        Field("Reason", Span(8, FOREVER), Span(8, FOREVER), None, Kind::String),
-    ] },
+            Field("Metadata", Span(0, FOREVER), NEVER, None, Kind::Bytes)]))),
+        Field("Reason", Span(8, FOREVER), Span(8, FOREVER), None, Kind::String)] },
     Shape { key: 12, name: "Heartbeat", versions: Span(0, 4), flexible: 4, fields: &[
         Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
         Field("GenerationId", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("MemberId", Span(0, FOREVER), NEVER, None, Kind::String),
-        Field("GroupInstanceId", Span(3, FOREVER), Span(3, FOREVER), None, Kind::String),
-    ] },
+        Field("GroupInstanceId", Span(3, FOREVER), Span(3, FOREVER), None, Kind::String)] },
     Shape { key: 13, name: "LeaveGroup", versions: Span(0, 5), flexible: 4, fields: &[
         Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
         Field("MemberId", Span(0, 2), NEVER, None, Kind::String),
         Field("Members", Span(3, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("MemberId", Span(3, FOREVER), NEVER, None, Kind::String),
             Field("GroupInstanceId", Span(3, FOREVER), Span(3, FOREVER), None, Kind::String),
-            Field("Reason", Span(5, FOREVER), Span(5, FOREVER), None, Kind::String),
-        ]))),
-    ] },
+            Field("Reason", Span(5, FOREVER), Span(5, FOREVER), None, Kind::String)])))] },
     Shape { key: 14, name: "SyncGroup", versions: Span(0, 5), flexible: 4, fields: &[
         Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
         Field("GenerationId", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
@@ -154,24 +128,18 @@ pub(super) static SHAPES: &[Shape] = &[
         Field("ProtocolName", Span(5, FOREVER), Span(5, FOREVER), None, Kind::String),
         Field("Assignments", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("MemberId", Span(0, FOREVER), NEVER, None, Kind::String),
-            Field("Assignment", Span(0, FOREVER), NEVER, None, Kind::Bytes),
-        ]))),
-    ] },
+            Field("Assignment", Span(0, FOREVER), NEVER, None, Kind::Bytes)])))] },
     Shape { key: 15, name: "DescribeGroups", versions: Span(0, 6), flexible: 5, fields: &[
         Field("Groups", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::String)),
-        Field("IncludeAuthorizedOperations", Span(3, FOREVER), NEVER, None, Kind::Fixed(1)),
-    ] },
+        Field("IncludeAuthorizedOperations", Span(3, FOREVER), NEVER, None, Kind::Fixed(1))] },
     Shape { key: 16, name: "ListGroups", versions: Span(0, 5), flexible: 3, fields: &[
         Field("StatesFilter", Span(4, FOREVER), NEVER, None, Kind::Array(&Kind::String)),
-        Field("TypesFilter", Span(5, FOREVER), NEVER, None, Kind::Array(&Kind::String)),
-    ] },
+        Field("TypesFilter", Span(5, FOREVER), NEVER, None, Kind::Array(&Kind::String))] },
     Shape { key: 17, name: "SaslHandshake", versions: Span(0, 1), flexible: FOREVER, fields: &[
-        Field("Mechanism", Span(0, FOREVER), NEVER, None, Kind::String),
-    ] },
+        Field("Mechanism", Span(0, FOREVER), NEVER, None, Kind::String)] },
     Shape { key: 18, name: "ApiVersions", versions: Span(0, 4), flexible: 3, fields: &[
         Field("ClientSoftwareName", Span(3, FOREVER), NEVER, None, Kind::String),
-        Field("ClientSoftwareVersion", Span(3, FOREVER), NEVER, None, Kind::String),
-    ] },
+        Field("ClientSoftwareVersion", Span(3, FOREVER), NEVER, None, Kind::String)] },
     Shape { key: 19, name: "CreateTopics", versions: Span(2, 7), flexible: 5, fields: &[
         Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
@@ -179,42 +147,32 @@ pub(super) static SHAPES: &[Shape] = &[
             Field("ReplicationFactor", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
             Field("Assignments", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                 Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-                Field("BrokerIds", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4))),
-            ]))),
+                Field("BrokerIds", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))]))),
             Field("Configs", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                 Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
-                Field("Value", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
-            ]))),
-        ]))),
+                Field("Value", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String)])))]))),
         Field("timeoutMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-        Field("validateOnly", Span(1, FOREVER), NEVER, None, Kind::Fixed(1)),
-    ] },
+        Field("validateOnly", Span(1, FOREVER), NEVER, None, Kind::Fixed(1))] },
     Shape { key: 20, name: "DeleteTopics", versions: Span(1, 6), flexible: 4, fields: &[
         Field("Topics", Span(6, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("Name", Span(6, FOREVER), Span(6, FOREVER), None, Kind::String),
-            Field("TopicId", Span(6, FOREVER), NEVER, None, Kind::Fixed(16)),
-        ]))),
+            Field("TopicId", Span(6, FOREVER), NEVER, None, Kind::Fixed(16))]))),
         Field("TopicNames", Span(0, 5), NEVER, None, Kind::Array(&Kind::String)),
-        Field("TimeoutMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-    ] },
+        Field("TimeoutMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4))] },
     Shape { key: 21, name: "DeleteRecords", versions: Span(0, 2), flexible: 2, fields: &[
         Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
             Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                 Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-                Field("Offset", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
-            ]))),
-        ]))),
-        Field("TimeoutMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-    ] },
+                Field("Offset", Span(0, FOREVER), NEVER, None, Kind::Fixed(8))])))]))),
+        Field("TimeoutMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4))] },
     Shape { key: 22, name: "InitProducerId", versions: Span(0, 6), flexible: 2, fields: &[
         Field("TransactionalId", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
         Field("TransactionTimeoutMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("ProducerId", Span(3, FOREVER), NEVER, None, Kind::Fixed(8)),
         Field("ProducerEpoch", Span(3, FOREVER), NEVER, None, Kind::Fixed(2)),
         Field("Enable2Pc", Span(6, FOREVER), NEVER, None, Kind::Fixed(1)),
-        Field("KeepPreparedTxn", Span(6, FOREVER), NEVER, None, Kind::Fixed(1)),
-    ] },
+        Field("KeepPreparedTxn", Span(6, FOREVER), NEVER, None, Kind::Fixed(1))] },
     Shape { key: 23, name: "OffsetForLeaderEpoch", versions: Span(2, 4), flexible: 4, fields: &[
         Field("ReplicaId", Span(3, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
@@ -222,10 +180,7 @@ pub(super) static SHAPES: &[Shape] = &[
             Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                 Field("Partition", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
                 Field("CurrentLeaderEpoch", Span(2, FOREVER), NEVER, None, Kind::Fixed(4)),
-                Field("LeaderEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-            ]))),
-        ]))),
-    ] },
+                Field("LeaderEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4))])))])))] },
     Shape { key: 24, name: "AddPartitionsToTxn", versions: Span(0, 5), flexible: 3, fields: &[
         Field("Transactions", Span(4, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("TransactionalId", Span(4, FOREVER), NEVER, None, Kind::String),
@@ -234,35 +189,28 @@ pub(super) static SHAPES: &[Shape] = &[
             Field("VerifyOnly", Span(4, FOREVER), NEVER, None, Kind::Fixed(1)),
             Field("Topics", Span(4, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                 Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
-                Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4))),
-            ]))),
-        ]))),
+                Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))])))]))),
         Field("V3AndBelowTransactionalId", Span(0, 3), NEVER, None, Kind::String),
         Field("V3AndBelowProducerId", Span(0, 3), NEVER, None, Kind::Fixed(8)),
         Field("V3AndBelowProducerEpoch", Span(0, 3), NEVER, None, Kind::Fixed(2)),
         Field("V3AndBelowTopics", Span(0, 3), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
-            Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4))),
-        ]))),
-    ] },
+            Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))])))] },
     Shape { key: 25, name: "AddOffsetsToTxn", versions: Span(0, 4), flexible: 3, fields: &[
         Field("TransactionalId", Span(0, FOREVER), NEVER, None, Kind::String),
         Field("ProducerId", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
         Field("ProducerEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
-        Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
-    ] },
+        Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String)] },
     Shape { key: 25, name: "AddOffsetsToTxn", versions: Span(0, 4), flexible: 3, fields: &[
         Field("TransactionalId", Span(0, FOREVER), NEVER, None, Kind::String),
         Field("ProducerId", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
         Field("ProducerEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
-        Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
-    ] },
+        Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String)] },
     Shape { key: 26, name: "EndTxn", versions: Span(0, 5), flexible: 3, fields: &[
         Field("TransactionalId", Span(0, FOREVER), NEVER, None, Kind::String),
         Field("ProducerId", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
         Field("ProducerEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
-        Field("Committed", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
-    ] },
+        Field("Committed", Span(0, FOREVER), NEVER, None, Kind::Fixed(1))] },
     Shape { key: 27, name: "WriteTxnMarkers", versions: Span(1, 2), flexible: 1, fields: &[
         Field("Markers", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("ProducerId", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
@@ -270,12 +218,9 @@ pub(super) static SHAPES: &[Shape] = &[
             Field("TransactionResult", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
             Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                 Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
-                Field("PartitionIndexes", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4))),
-            ]))),
+                Field("PartitionIndexes", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))]))),
             Field("CoordinatorEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-            Field("TransactionVersion", Span(2, FOREVER), NEVER, None, Kind::Fixed(1)),
-        ]))),
-    ] },
+            Field("TransactionVersion", Span(2, FOREVER), NEVER, None, Kind::Fixed(1))])))] },
     Shape { key: 28, name: "TxnOffsetCommit", versions: Span(0, 5), flexible: 3, fields: &[
         Field("TransactionalId", Span(0, FOREVER), NEVER, None, Kind::String),
         Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
@@ -290,10 +235,7 @@ pub(super) static SHAPES: &[Shape] = &[
                 Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
                 Field("CommittedOffset", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
                 Field("CommittedLeaderEpoch", Span(2, FOREVER), NEVER, None, Kind::Fixed(4)),
-                Field("CommittedMetadata", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
-            ]))),
-        ]))),
-    ] },
+                Field("CommittedMetadata", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String)])))])))] },
     Shape { key: 29, name: "DescribeAcls", versions: Span(1, 3), flexible: 2, fields: &[
         Field("ResourceTypeFilter", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
         Field("ResourceNameFilter", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
@@ -301,8 +243,7 @@ pub(super) static SHAPES: &[Shape] = &[
         Field("PrincipalFilter", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
         Field("HostFilter", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
         Field("Operation", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
-        Field("PermissionType", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
-    ] },
+        Field("PermissionType", Span(0, FOREVER), NEVER, None, Kind::Fixed(1))] },
     Shape { key: 30, name: "CreateAcls", versions: Span(1, 3), flexible: 2, fields: &[
         Field("Creations", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("ResourceType", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
@@ -311,9 +252,7 @@ pub(super) static SHAPES: &[Shape] = &[
             Field("Principal", Span(0, FOREVER), NEVER, None, Kind::String),
             Field("Host", Span(0, FOREVER), NEVER, None, Kind::String),
             Field("Operation", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
-            Field("PermissionType", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
-        ]))),
-    ] },
+            Field("PermissionType", Span(0, FOREVER), NEVER, None, Kind::Fixed(1))])))] },
     Shape { key: 31, name: "DeleteAcls", versions: Span(1, 3), flexible: 2, fields: &[
         Field("Filters", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("ResourceTypeFilter", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
@@ -322,69 +261,50 @@ pub(super) static SHAPES: &[Shape] = &[
             Field("PrincipalFilter", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
             Field("HostFilter", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
             Field("Operation", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
-            Field("PermissionType", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
-        ]))),
-    ] },
+            Field("PermissionType", Span(0, FOREVER), NEVER, None, Kind::Fixed(1))])))] },
     Shape { key: 32, name: "DescribeConfigs", versions: Span(1, 4), flexible: 4, fields: &[
         Field("Resources", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("ResourceType", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
             Field("ResourceName", Span(0, FOREVER), NEVER, None, Kind::String),
-            Field("ConfigurationKeys", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::String)),
-        ]))),
+            Field("ConfigurationKeys", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::String))]))),
         Field("IncludeSynonyms", Span(1, FOREVER), NEVER, None, Kind::Fixed(1)),
-        Field("IncludeDocumentation", Span(3, FOREVER), NEVER, None, Kind::Fixed(1)),
-    ] },
+        Field("IncludeDocumentation", Span(3, FOREVER), NEVER, None, Kind::Fixed(1))] },
     Shape { key: 33, name: "AlterConfigs", versions: Span(0, 2), flexible: 2, fields: &[
         Field("Resources", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("ResourceType", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
             Field("ResourceName", Span(0, FOREVER), NEVER, None, Kind::String),
             Field("Configs", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                 Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
-                Field("Value", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
-            ]))),
-        ]))),
-        Field("ValidateOnly", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
-    ] },
+                Field("Value", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String)])))]))),
+        Field("ValidateOnly", Span(0, FOREVER), NEVER, None, Kind::Fixed(1))] },
     Shape { key: 34, name: "AlterReplicaLogDirs", versions: Span(1, 2), flexible: 2, fields: &[
         Field("Dirs", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("Path", Span(0, FOREVER), NEVER, None, Kind::String),
             Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                 Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
-                Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4))),
-            ]))),
-        ]))),
-    ] },
+                Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))])))])))] },
     Shape { key: 35, name: "DescribeLogDirs", versions: Span(1, 5), flexible: 2, fields: &[
         Field("Topics", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::Struct(&[
             Field("Topic", Span(0, FOREVER), NEVER, None, Kind::String),
-            Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4))),
-        ]))),
-    ] },
+            Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))])))] },
     Shape { key: 36, name: "SaslAuthenticate", versions: Span(0, 2), flexible: 2, fields: &[
-        Field("AuthBytes", Span(0, FOREVER), NEVER, None, Kind::Bytes),
-    ] },
+        Field("AuthBytes", Span(0, FOREVER), NEVER, None, Kind::Bytes)] },
     Shape { key: 37, name: "CreatePartitions", versions: Span(0, 3), flexible: 2, fields: &[
         Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
             Field("Count", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
             Field("Assignments", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::Struct(&[
-                Field("BrokerIds", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4))),
-            ]))),
-        ]))),
+                Field("BrokerIds", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))])))]))),
         Field("TimeoutMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-        Field("ValidateOnly", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
-    ] },
+        Field("ValidateOnly", Span(0, FOREVER), NEVER, None, Kind::Fixed(1))] },
     Shape { key: 42, name: "DeleteGroups", versions: Span(0, 2), flexible: 2, fields: &[
-        Field("GroupsNames", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::String)),
-    ] },
+        Field("GroupsNames", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::String))] },
     Shape { key: 43, name: "ElectLeaders", versions: Span(0, 2), flexible: 2, fields: &[
         Field("ElectionType", Span(1, FOREVER), NEVER, None, Kind::Fixed(1)),
         Field("TopicPartitions", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::Struct(&[
             Field("Topic", Span(0, FOREVER), NEVER, None, Kind::String),
-            Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4))),
-        ]))),
-        Field("TimeoutMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-    ] },
+            Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))]))),
+        Field("TimeoutMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4))] },
     Shape { key: 44, name: "IncrementalAlterConfigs", versions: Span(0, 1), flexible: 1, fields: &[
         Field("Resources", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("ResourceType", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
@@ -392,11 +312,8 @@ pub(super) static SHAPES: &[Shape] = &[
             Field("Configs", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                 Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
                 Field("ConfigOperation", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
-                Field("Value", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
-            ]))),
-        ]))),
-        Field("ValidateOnly", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
-    ] },
+                Field("Value", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String)])))]))),
+        Field("ValidateOnly", Span(0, FOREVER), NEVER, None, Kind::Fixed(1))] },
     Shape { key: 45, name: "AlterPartitionReassignments", versions: Span(0, 1), flexible: 0, fields: &[
         Field("TimeoutMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("AllowReplicationFactorChange", Span(1, FOREVER), NEVER, None, Kind::Fixed(1)),
@@ -404,107 +321,77 @@ pub(super) static SHAPES: &[Shape] = &[
             Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
             Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                 Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-                Field("Replicas", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::Fixed(4))),
-            ]))),
-        ]))),
-    ] },
+                Field("Replicas", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::Fixed(4)))])))])))] },
     Shape { key: 46, name: "ListPartitionReassignments", versions: Span(0, 0), flexible: 0, fields: &[
         Field("TimeoutMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("Topics", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::Struct(&[
             Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
-            Field("PartitionIndexes", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4))),
-        ]))),
-    ] },
+            Field("PartitionIndexes", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))])))] },
     Shape { key: 47, name: "OffsetDelete", versions: Span(0, 0), flexible: FOREVER, fields: &[
         Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
         Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
             Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-                Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-            ]))),
-        ]))),
-    ] },
+                Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4))])))])))] },
     Shape { key: 48, name: "DescribeClientQuotas", versions: Span(0, 1), flexible: 1, fields: &[
         Field("Components", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("EntityType", Span(0, FOREVER), NEVER, None, Kind::String),
             Field("MatchType", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
-            Field("Match", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
-        ]))),
-        Field("Strict", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
-    ] },
+            Field("Match", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String)]))),
+        Field("Strict", Span(0, FOREVER), NEVER, None, Kind::Fixed(1))] },
     Shape { key: 49, name: "AlterClientQuotas", versions: Span(0, 1), flexible: 1, fields: &[
         Field("Entries", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("Entity", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                 Field("EntityType", Span(0, FOREVER), NEVER, None, Kind::String),
-                Field("EntityName", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
-            ]))),
+                Field("EntityName", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String)]))),
             Field("Ops", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                 Field("Key", Span(0, FOREVER), NEVER, None, Kind::String),
                 Field("Value", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
-                Field("Remove", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
-            ]))),
-        ]))),
-        Field("ValidateOnly", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
-    ] },
+                Field("Remove", Span(0, FOREVER), NEVER, None, Kind::Fixed(1))])))]))),
+        Field("ValidateOnly", Span(0, FOREVER), NEVER, None, Kind::Fixed(1))] },
     Shape { key: 50, name: "DescribeUserScramCredentials", versions: Span(0, 0), flexible: 0, fields: &[
         Field("Users", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::Struct(&[
-            Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
-        ]))),
-    ] },
+            Field("Name", Span(0, FOREVER), NEVER, None, Kind::String)])))] },
     Shape { key: 51, name: "AlterUserScramCredentials", versions: Span(0, 0), flexible: 0, fields: &[
         Field("Deletions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
-            Field("Mechanism", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
-        ]))),
+            Field("Mechanism", Span(0, FOREVER), NEVER, None, Kind::Fixed(1))]))),
         Field("Upsertions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
             Field("Mechanism", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
             Field("Iterations", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
             Field("Salt", Span(0, FOREVER), NEVER, None, Kind::Bytes),
-            Field("SaltedPassword", Span(0, FOREVER), NEVER, None, Kind::Bytes),
-        ]))),
-    ] },
+            Field("SaltedPassword", Span(0, FOREVER), NEVER, None, Kind::Bytes)])))] },
     Shape { key: 55, name: "DescribeQuorum", versions: Span(0, 2), flexible: 0, fields: &[
         Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("TopicName", Span(0, FOREVER), NEVER, None, Kind::String),
             Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-                Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-            ]))),
-        ]))),
-    ] },
+                Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4))])))])))] },
     Shape { key: 57, name: "UpdateFeatures", versions: Span(0, 2), flexible: 0, fields: &[
         Field("timeoutMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("FeatureUpdates", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("Feature", Span(0, FOREVER), NEVER, None, Kind::String),
             Field("MaxVersionLevel", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
             Field("AllowDowngrade", Span(0, 0), NEVER, None, Kind::Fixed(1)),
-            Field("UpgradeType", Span(1, FOREVER), NEVER, None, Kind::Fixed(1)),
-        ]))),
-        Field("ValidateOnly", Span(1, FOREVER), NEVER, None, Kind::Fixed(1)),
-    ] },
+            Field("UpgradeType", Span(1, FOREVER), NEVER, None, Kind::Fixed(1))]))),
+        Field("ValidateOnly", Span(1, FOREVER), NEVER, None, Kind::Fixed(1))] },
     Shape { key: 60, name: "DescribeCluster", versions: Span(0, 2), flexible: 0, fields: &[
         Field("IncludeClusterAuthorizedOperations", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
         Field("EndpointType", Span(1, FOREVER), NEVER, None, Kind::Fixed(1)),
-        Field("IncludeFencedBrokers", Span(2, FOREVER), NEVER, None, Kind::Fixed(1)),
-    ] },
+        Field("IncludeFencedBrokers", Span(2, FOREVER), NEVER, None, Kind::Fixed(1))] },
     Shape { key: 61, name: "DescribeProducers", versions: Span(0, 0), flexible: 0, fields: &[
         Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
-            Field("PartitionIndexes", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4))),
-        ]))),
-    ] },
+            Field("PartitionIndexes", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))])))] },
     Shape { key: 64, name: "UnregisterBroker", versions: Span(0, 0), flexible: 0, fields: &[
-        Field("BrokerId", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-    ] },
+        Field("BrokerId", Span(0, FOREVER), NEVER, None, Kind::Fixed(4))] },
     Shape { key: 65, name: "DescribeTransactions", versions: Span(0, 0), flexible: 0, fields: &[
-        Field("TransactionalIds", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::String)),
-    ] },
+        Field("TransactionalIds", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::String))] },
     Shape { key: 66, name: "ListTransactions", versions: Span(0, 2), flexible: 0, fields: &[
         Field("StateFilters", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::String)),
         Field("ProducerIdFilters", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(8))),
         Field("DurationFilter", Span(1, FOREVER), NEVER, None, Kind::Fixed(8)),
-        Field("TransactionalIdPattern", Span(2, FOREVER), Span(2, FOREVER), None, Kind::String),
-    ] },
+        Field("TransactionalIdPattern", Span(2, FOREVER), Span(2, FOREVER), None, Kind::String)] },
     Shape { key: 68, name: "ConsumerGroupHeartbeat", versions: Span(0, 1), flexible: 0, fields: &[
         Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
         Field("MemberId", Span(0, FOREVER), NEVER, None, Kind::String),
@@ -517,34 +404,147 @@ pub(super) static SHAPES: &[Shape] = &[
         Field("ServerAssignor", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
         Field("TopicPartitions", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::Struct(&[
             Field("TopicId", Span(0, FOREVER), NEVER, None, Kind::Fixed(16)),
-            Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4))),
-        ]))),
-    ] },
+            Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))])))] },
     Shape { key: 69, name: "ConsumerGroupDescribe", versions: Span(0, 1), flexible: 0, fields: &[
         Field("GroupIds", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::String)),
-        Field("IncludeAuthorizedOperations", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
-    ] },
+        Field("IncludeAuthorizedOperations", Span(0, FOREVER), NEVER, None, Kind::Fixed(1))] },
     Shape { key: 71, name: "GetTelemetrySubscriptions", versions: Span(0, 0), flexible: 0, fields: &[
-        Field("ClientInstanceId", Span(0, FOREVER), NEVER, None, Kind::Fixed(16)),
-    ] },
+        Field("ClientInstanceId", Span(0, FOREVER), NEVER, None, Kind::Fixed(16))] },
     Shape { key: 72, name: "PushTelemetry", versions: Span(0, 0), flexible: 0, fields: &[
         Field("ClientInstanceId", Span(0, FOREVER), NEVER, None, Kind::Fixed(16)),
         Field("SubscriptionId", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("Terminating", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
         Field("CompressionType", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
-        Field("Metrics", Span(0, FOREVER), NEVER, None, Kind::Bytes),
-    ] },
+        Field("Metrics", Span(0, FOREVER), NEVER, None, Kind::Bytes)] },
     Shape { key: 74, name: "ListConfigResources", versions: Span(0, 1), flexible: 0, fields: &[
-        Field("ResourceTypes", Span(1, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(1))),
-    ] },
+        Field("ResourceTypes", Span(1, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(1)))] },
     Shape { key: 75, name: "DescribeTopicPartitions", versions: Span(0, 0), flexible: 0, fields: &[
         Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-            Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
-        ]))),
+            Field("Name", Span(0, FOREVER), NEVER, None, Kind::String)]))),
         Field("ResponsePartitionLimit", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("Cursor", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Struct(&[
             Field("TopicName", Span(0, FOREVER), NEVER, None, Kind::String),
-            Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-        ])),
-    ] },
+            Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4))]))] },
+    Shape { key: 76, name: "ShareGroupHeartbeat", versions: Span(1, 1), flexible: 0, fields: &[
+        Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
+        Field("MemberId", Span(0, FOREVER), NEVER, None, Kind::String),
+        Field("MemberEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("RackId", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+        Field("SubscribedTopicNames", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::String))] },
+    Shape { key: 77, name: "ShareGroupDescribe", versions: Span(1, 1), flexible: 0, fields: &[
+        Field("GroupIds", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::String)),
+        Field("IncludeAuthorizedOperations", Span(0, FOREVER), NEVER, None, Kind::Fixed(1))] },
+    Shape { key: 78, name: "ShareFetch", versions: Span(1, 2), flexible: 0, fields: &[
+        Field("GroupId", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+        Field("MemberId", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+        Field("ShareSessionEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("MaxWaitMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("MinBytes", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("MaxBytes", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("MaxRecords", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("BatchSize", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("ShareAcquireMode", Span(2, FOREVER), NEVER, None, Kind::Fixed(1)),
+        Field("IsRenewAck", Span(2, FOREVER), NEVER, None, Kind::Fixed(1)),
+        Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+            Field("TopicId", Span(0, FOREVER), NEVER, None, Kind::Fixed(16)),
+            Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+                Field("AcknowledgementBatches", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                    Field("FirstOffset", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
+                    Field("LastOffset", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
+                    Field("AcknowledgeTypes", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(1)))])))])))]))),
+        Field("ForgottenTopicsData", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+            Field("TopicId", Span(0, FOREVER), NEVER, None, Kind::Fixed(16)),
+            Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))])))] },
+    Shape { key: 79, name: "ShareAcknowledge", versions: Span(1, 2), flexible: 0, fields: &[
+        Field("GroupId", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+        Field("MemberId", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+        Field("ShareSessionEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("IsRenewAck", Span(2, FOREVER), NEVER, None, Kind::Fixed(1)),
+        Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+            Field("TopicId", Span(0, FOREVER), NEVER, None, Kind::Fixed(16)),
+            Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+                Field("AcknowledgementBatches", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                    Field("FirstOffset", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
+                    Field("LastOffset", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
+                    Field("AcknowledgeTypes", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(1)))])))])))])))] },
+    Shape { key: 88, name: "StreamsGroupHeartbeat", versions: Span(0, 0), flexible: 0, fields: &[
+        Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
+        Field("MemberId", Span(0, FOREVER), NEVER, None, Kind::String),
+        Field("MemberEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("EndpointInformationEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("InstanceId", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+        Field("RackId", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+        Field("RebalanceTimeoutMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("Topology", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Struct(&[
+            Field("Epoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+            Field("Subtopologies", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                Field("SubtopologyId", Span(0, FOREVER), NEVER, None, Kind::String),
+                Field("SourceTopics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::String)),
+                Field("SourceTopicRegex", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::String)),
+                Field("StateChangelogTopics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                    Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
+                    Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+                    Field("ReplicationFactor", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+                    Field("TopicConfigs", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                        Field("Key", Span(0, FOREVER), NEVER, None, Kind::String),
+                        Field("Value", Span(0, FOREVER), NEVER, None, Kind::String)])))]))),
+                Field("RepartitionSinkTopics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::String)),
+                Field("RepartitionSourceTopics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                    Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
+                    Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+                    Field("ReplicationFactor", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+                    Field("TopicConfigs", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                        Field("Key", Span(0, FOREVER), NEVER, None, Kind::String),
+                        Field("Value", Span(0, FOREVER), NEVER, None, Kind::String)])))]))),
+                Field("CopartitionGroups", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                    Field("SourceTopics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(2))),
+                    Field("SourceTopicRegex", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(2))),
+                    Field("RepartitionSourceTopics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(2)))])))])))])),
+        Field("ActiveTasks", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::Struct(&[
+            Field("SubtopologyId", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))]))),
+        Field("StandbyTasks", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::Struct(&[
+            Field("SubtopologyId", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))]))),
+        Field("WarmupTasks", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::Struct(&[
+            Field("SubtopologyId", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))]))),
+        Field("ProcessId", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+        Field("UserEndpoint", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Struct(&[
+            Field("Host", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("Port", Span(0, FOREVER), NEVER, None, Kind::Fixed(2))])),
+        Field("ClientTags", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::Struct(&[
+            Field("Key", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("Value", Span(0, FOREVER), NEVER, None, Kind::String)]))),
+        Field("TaskOffsets", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::Struct(&[
+            Field("SubtopologyId", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("Partition", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+            Field("Offset", Span(0, FOREVER), NEVER, None, Kind::Fixed(8))]))),
+        Field("TaskEndOffsets", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::Struct(&[
+            Field("SubtopologyId", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("Partition", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+            Field("Offset", Span(0, FOREVER), NEVER, None, Kind::Fixed(8))]))),
+        Field("ShutdownApplication", Span(0, FOREVER), NEVER, None, Kind::Fixed(1))] },
+    Shape { key: 89, name: "StreamsGroupDescribe", versions: Span(0, 0), flexible: 0, fields: &[
+        Field("GroupIds", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::String)),
+        Field("IncludeAuthorizedOperations", Span(0, FOREVER), NEVER, None, Kind::Fixed(1))] },
+    Shape { key: 90, name: "DescribeShareGroupOffsets", versions: Span(0, 1), flexible: 0, fields: &[
+        Field("Groups", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+            Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("Topics", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::Struct(&[
+                Field("TopicName", Span(0, FOREVER), NEVER, None, Kind::String),
+                Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))])))])))] },
+    Shape { key: 91, name: "AlterShareGroupOffsets", versions: Span(0, 0), flexible: 0, fields: &[
+        Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
+        Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+            Field("TopicName", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+                Field("StartOffset", Span(0, FOREVER), NEVER, None, Kind::Fixed(8))])))])))] },
+    Shape { key: 92, name: "DeleteShareGroupOffsets", versions: Span(0, 0), flexible: 0, fields: &[
+        Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
+        Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+            Field("TopicName", Span(0, FOREVER), NEVER, None, Kind::String)])))] },
 ];

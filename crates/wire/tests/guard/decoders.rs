@@ -2,10 +2,16 @@
 //! that makes it much slower to build.
 
 use bytes::{Bytes, BytesMut};
-use kafka_protocol::{
-    messages::{self, ApiKey},
-    protocol::{Decodable, Encodable, Request},
-};
+use kafka_protocol::protocol::{Decodable, Encodable, Message as _, Request, VersionRange};
+
+/// Our own replace those with the same name.
+mod messages {
+    pub(super) use walrus_wire::{
+        kafka_protocol::messages::*,
+        share::{DescribeOffsetsRequest, ShareAcknowledgeRequest, ShareFetchRequest},
+        streams::{DescribeRequest, HeartbeatRequest as StreamsHeartbeatRequest},
+    };
+}
 
 /// Decodes a message of a version. Encodes it again if it gets a buffer.
 type Decode = fn(&mut Bytes, i16, Option<&mut BytesMut>) -> Result<(), String>;
@@ -13,6 +19,7 @@ type Decode = fn(&mut Bytes, i16, Option<&mut BytesMut>) -> Result<(), String>;
 pub(crate) struct Decoders {
     pub(crate) request: Decode,
     pub(crate) response: Decode,
+    pub(crate) versions: VersionRange,
 }
 
 fn decode<M: Decodable + Encodable>(
@@ -26,9 +33,10 @@ fn decode<M: Decodable + Encodable>(
 
 macro_rules! decoders {
     ($($request:ident)+) => {
-        pub(crate) fn of(key: ApiKey) -> Decoders {
-            $(if key as i16 == messages::$request::KEY {
+        pub(crate) fn of(key: i16) -> Decoders {
+            $(if key == messages::$request::KEY {
                 return Decoders {
+                    versions: messages::$request::VERSIONS,
                     request: decode::<messages::$request>,
                     response: decode::<<messages::$request as Request>::Response>,
                 };
@@ -53,5 +61,7 @@ decoders! {
     DescribeQuorumRequest UpdateFeaturesRequest DescribeClusterRequest DescribeProducersRequest
     UnregisterBrokerRequest DescribeTransactionsRequest ListTransactionsRequest
     ConsumerGroupHeartbeatRequest ConsumerGroupDescribeRequest GetTelemetrySubscriptionsRequest
-    PushTelemetryRequest ListConfigResourcesRequest DescribeTopicPartitionsRequest
+    PushTelemetryRequest ListConfigResourcesRequest DescribeTopicPartitionsRequest ShareGroupHeartbeatRequest
+    ShareGroupDescribeRequest ShareFetchRequest ShareAcknowledgeRequest StreamsHeartbeatRequest
+    DescribeRequest DescribeOffsetsRequest AlterShareGroupOffsetsRequest DeleteShareGroupOffsetsRequest
 }

@@ -17,10 +17,7 @@ mod table;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::{Bytes, BytesMut};
-use kafka_protocol::{
-    messages::{ApiKey, FetchRequest},
-    protocol::Encodable as _,
-};
+use kafka_protocol::{messages::FetchRequest, protocol::Encodable as _};
 use peak_alloc::PeakAlloc;
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 use sample::Style;
@@ -46,11 +43,11 @@ fn alone() -> MutexGuard<'static, ()> {
 const DECODER_ENDS: [(i16, i16); 3] = [(8, 9), (9, 9), (22, 5)];
 
 /// Every key and version that both the table and the decoder know.
-fn all() -> Vec<(&'static Shape, ApiKey, i16)> {
+fn all() -> Vec<(&'static Shape, i16, i16)> {
     let mut all = Vec::new();
     for shape in table::SHAPES {
-        let key = ApiKey::try_from(shape.key).expect("every shape has a decoder");
-        let decoded = key.valid_versions();
+        let key = shape.key;
+        let decoded = decoders::of(key).versions;
         let early = DECODER_ENDS.iter().find(|(key, _)| *key == shape.key);
         let last = early.map_or(decoded.max, |(_, last)| *last).min(shape.versions.1);
         for version in shape.versions.0.max(decoded.min)..=last {
@@ -62,7 +59,7 @@ fn all() -> Vec<(&'static Shape, ApiKey, i16)> {
 
 /// Decodes what the guard accepted and returns the decoder's peak of allocated bytes, and what it
 /// left unread; `None` when it refused.
-fn decode(key: ApiKey, version: i16, body: &[u8]) -> (usize, Option<usize>) {
+fn decode(key: i16, version: i16, body: &[u8]) -> (usize, Option<usize>) {
     let mut bytes = Bytes::copy_from_slice(body);
     MEMORY.reset_peak_usage();
     let before = MEMORY.current_usage();
@@ -105,8 +102,8 @@ fn response_lengths_are_checked_against_the_remaining_bytes() {
     let seed = seeds::one();
     let mut rng = StdRng::seed_from_u64(seed);
     for shape in responses::RESPONSES {
-        let key = ApiKey::try_from(shape.key).expect("every shape has a decoder");
-        let decoded = key.valid_versions();
+        let key = shape.key;
+        let decoded = decoders::of(key).versions;
         for version in shape.versions.0.max(decoded.min)..=shape.versions.1.min(decoded.max) {
             for round in 0..60 {
                 let context = format!("{} v{version} round {round}", shape.name);

@@ -76,6 +76,7 @@ impl Simulated {
             member_list: members,
             items,
             rebalances: None,
+            not_ready: None,
         };
         status.group.cause = Some(why::group(&status, self.now()).cause);
         Ok(status)
@@ -117,6 +118,7 @@ impl Simulated {
             stuck_ms: (!runs).then_some(lag_ms),
             growing_ms: (runs && records > 0).then_some(self.now_ms),
             held_by: None,
+            queue: None,
             risk,
             unknown: Vec::new(),
         }

@@ -48,6 +48,11 @@ pub(in crate::ui) fn draw(app: &App, name: &str, canvas: &mut Canvas<'_>) {
     let cause =
         group.group.cause.as_ref().map(|cause| why::cause(canvas.theme, cause, canvas.width()));
     let canvas = &mut lines::above(canvas, "Why", &cause.unwrap_or_default());
+    let queue = group.items.get(app.link).map(|lag| group.queue_lines(lag)).unwrap_or_default();
+    let queue =
+        queue.iter().flat_map(|it| lines::paragraph("", it, canvas.theme.text(), canvas.width()));
+    let queue: Vec<Cell> = queue.collect();
+    let canvas = &mut lines::below(canvas, "Queue", &queue);
     let (width, height) = (canvas.width(), canvas.height());
     let members = (group.member_list.len() + 3).clamp(4, (height / 3).max(4));
     let rows = height.saturating_sub(members);
@@ -101,6 +106,9 @@ fn partition(theme: Theme, lag: &PartitionLag, has_members: bool) -> Vec<Cell> {
     let (level, state) = match lag.state {
         ReadState::Read => (Level::Info, "up to date"),
         _ if lag.held_by.is_some() => (Level::Warn, "held"),
+        ReadState::Behind if lag.queue.as_ref().is_some_and(|it| it.unfinished.held > 0) => {
+            (Level::Info, "at work")
+        }
         ReadState::Behind if has_members && lag.stuck_ms.is_some() => (Level::Warn, "stuck"),
         ReadState::Behind => (Level::Info, "behind"),
         ReadState::Lost => (Level::Error, "lost"),

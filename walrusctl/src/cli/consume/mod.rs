@@ -28,6 +28,18 @@ pub struct Consume {
     /// Partitions without a committed offset start at --from. The group must have no members.
     #[arg(short, long, value_name = "GROUP", value_parser = group)]
     pub group: Option<String>,
+    /// Work as a member of this share group: each record goes to one member
+    ///
+    /// A record is accepted when it is written. The group's configs decide where it starts.
+    #[arg(long, value_name = "GROUP", value_parser = group, conflicts_with_all = ["group", "from", "partitions", "key", "grep", "headers", "condition", "latest", "isolation"])]
+    pub queue: Option<String>,
+    /// Run this shell command for each record of --queue, with the record on its standard input
+    ///
+    /// Exit status 0 accepts the record, 65 rejects it, and any other releases it for another
+    /// attempt. Its lock is renewed meanwhile. The variables RECORD_TOPIC, RECORD_PARTITION,
+    /// RECORD_OFFSET and RECORD_ATTEMPT are set.
+    #[arg(long, value_name = "COMMAND", requires = "queue")]
+    pub exec: Option<String>,
     /// Stop after this number of records
     #[arg(short = 'n', long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub count: Option<u64>,

@@ -53,7 +53,7 @@ pub(in crate::cmd) async fn reset(
     if plan.items.is_empty() {
         return Err(nothing_to_reset(group, !places.is_empty()));
     }
-    carry_out(&kafka, console, plan, consent).await
+    carry_out(&kafka, console, plan, false, consent).await
 }
 
 /// Commits the offsets of one group for another one.
@@ -87,7 +87,7 @@ pub(in crate::cmd) async fn copy(
                 .map(|it| Move::new(&it.topic, it.partition, bounds[&it.partition], it.offset)),
         );
     }
-    carry_out(&kafka, console, plan, consent).await
+    carry_out(&kafka, console, plan, wanted[0].is_of_queue, consent).await
 }
 
 /// The plan as a table.
@@ -112,10 +112,12 @@ fn moves_text(plan: &Reset) -> String {
     table(&head, &plan.items.iter().map(row).collect::<Vec<_>>())
 }
 
+/// With `is_of_queue`, a missing group becomes a share group.
 async fn carry_out(
     kafka: &walrus_kafka_client::Client,
     console: &Console,
     mut plan: Reset,
+    is_of_queue: bool,
     consent: Consent,
 ) -> Result<(), Failure> {
     if consent.dry_run {
@@ -127,7 +129,7 @@ async fn carry_out(
     }
     console.note(moves_text(&plan).trim_end());
     confirm(console, consent.yes, format_args!("{}. Reset it?", plan.summary()))?;
-    commit(kafka, &plan).await?;
+    commit(kafka, &plan, is_of_queue).await?;
     plan.done = true;
     console.show(&plan, |plan| plan.summary() + "\n")
 }
@@ -161,10 +163,21 @@ pub(in crate::cmd) async fn chosen(
     Ok(chosen)
 }
 
-async fn commit(kafka: &walrus_kafka_client::Client, plan: &Reset) -> Result<(), Failure> {
+async fn commit(
+    kafka: &walrus_kafka_client::Client,
+    plan: &Reset,
+    is_of_queue: bool,
+) -> Result<(), Failure> {
     let mut done = Vec::new();
     for (topic, offsets) in plan.commits() {
-        if let Err(why) = kafka.commit_offsets(&plan.group, topic, &offsets).await {
+        let each = offsets.into_iter().map(|(partition, offset)| GroupOffset {
+            topic: topic.to_owned(),
+            partition,
+            offset,
+            metadata: String::new(),
+            is_of_queue,
+        });
+        if let Err(why) = kafka.commit(&plan.group, &each.collect::<Vec<_>>()).await {
             let mut failure = changed_meanwhile(&plan.group, why);
             if !done.is_empty() {
                 failure.message += &format!(" ({} is already reset)", done.join(", "));

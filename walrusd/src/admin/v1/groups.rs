@@ -4,13 +4,15 @@ use axum::{
     extract::{Path, rejection::PathRejection},
     http::Uri,
 };
+use std::sync::Arc;
 use walrus_admin_api::{
     ApiError, Code,
     group::{GROUPS_PAGE_MAX, GroupList, GroupStatus},
+    queue::Redelivery,
 };
 use walrus_operator::lag::{self, NoStatus};
 
-use super::answer::{Answer, Live, Reply, parameter, parameters};
+use super::answer::{Answer, Live, Reply, Sent, parameter, parameters};
 
 pub(super) async fn list(Live(operator): Live, uri: Uri) -> Answer<GroupList> {
     let given = parameters(&uri, &["after", "limit"])?;
@@ -36,4 +38,14 @@ pub(super) async fn one(
         }
     })?;
     Ok(Reply(found))
+}
+
+pub(super) async fn redeliver(
+    Live(operator): Live,
+    name: Result<Path<String>, PathRejection>,
+    Sent(what): Sent<Redelivery>,
+) -> Answer<Redelivery> {
+    let Reply(status) = one(Live(Arc::clone(&operator)), name, Uri::default()).await?;
+    lag::redeliver(&operator, &status, &what).await?;
+    Ok(Reply(what))
 }

@@ -98,6 +98,8 @@ routes! {
     GET "/v1/topics/{topic}/partitions/{partition}/segments" Viewer partitions::chain,
     GET "/v1/groups" Viewer groups::list,
     GET "/v1/groups/{group}" Viewer groups::one,
+    // Records are processed again, as after a reset.
+    POST "/v1/groups/{group}/redeliver" Admin groups::redeliver,
     GET "/v1/transactions" Viewer transactions::list,
     GET "/v1/transactions/{id}" Viewer transactions::one,
     POST "/v1/transactions/{id}/abort" Operator transactions::abort,

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use walrus_types::{PartitionIndex, TopicId, TopicPartition};
 
-use crate::{assignor::Assignor, topics::TopicShape};
+use crate::{assignor::Assignor, topics::TopicShape, topics::partitions};
 
 /// Passes over all topics in which `uniform` looks for partitions to move. One is enough if all
 /// members have the same subscription.
@@ -33,11 +33,6 @@ impl Assignor {
             Self::Range => range(members, readers),
         }
     }
-}
-
-fn partitions(topic: TopicShape) -> impl Iterator<Item = TopicPartition> {
-    (0..topic.partitions)
-        .map(move |index| TopicPartition { topic: topic.id, partition: PartitionIndex(index) })
 }
 
 fn range(members: &[Subscriber<'_>], readers: BTreeMap<TopicShape, Vec<usize>>) -> Targets {

@@ -12,12 +12,10 @@ use crate::{
     effects::Reconciled,
     errors::GroupError,
     in_flight::Context,
+    limits::WAITING_INTERVAL_MS,
     records::{ConsumerValue, Progress},
     requests::{Heartbeat, Identity, Matching, NewOffset},
 };
-
-/// The heartbeat interval of a member that waits for a target or for a partition.
-const WAITING_INTERVAL_MS: u32 = 250;
 
 impl Consumers {
     /// ConsumerGroupHeartbeat.

@@ -28,13 +28,13 @@ pub use self::views::{DescribedConsumer, DescribedConsumers};
 use self::{assignors::Subscriber, member::Consumer};
 use crate::{
     assignor::Assignor,
+    limits::TOPICS_EVERY_MS,
     records::{ConsumerRecord, Record},
     requests::{At, Matching},
     topics::{TopicShape, Topics},
 };
 
-/// Topics and regular expressions are looked up again after these times.
-const TOPICS_EVERY_MS: u64 = 1_000;
+/// Regular expressions are looked up again after this time.
 const PATTERNS_EVERY_MS: u64 = 4_000;
 /// A group with more members gets at most one new target in [`TARGET_EVERY_MS`] (KIP-1263).
 const SMALL_GROUP: usize = 32;

@@ -4,7 +4,7 @@ use walrus_types::{TimestampMs, marker::Producer, planted};
 
 use super::{Group, Phase};
 use crate::{
-    CURSOR_PREFIX,
+    CURSOR_PREFIX, GroupType,
     effects::{Answer, Outcome, Waiter},
     errors::{GroupError, OffsetError},
     in_flight::{Change, Context, PendingAppend},
@@ -13,6 +13,7 @@ use crate::{
     records::{OffsetKey, Record},
     requests::{Commit, Identity, NewOffset},
     subscription::CONSUMER,
+    typed::Typed,
 };
 
 /// The greatest size of a record without its strings.
@@ -97,6 +98,9 @@ impl Group {
         if self.phase == Phase::Dead {
             return Err(GroupError::NotAvailable);
         }
+        if self.kind() == GroupType::Share {
+            return Err(GroupError::OtherType(GroupType::Share));
+        }
         if identity.generation < 0 && self.is_without_members() {
             return Ok(());
         }
@@ -105,11 +109,17 @@ impl Group {
         if is_anonymous {
             return if in_transaction { Ok(()) } else { Err(GroupError::UnknownMember) };
         }
-        if let Some(consumers) = &self.consumers {
+        let of_streams = self
+            .typed
+            .as_ref()
+            .and_then(Typed::as_streams)
+            .map(|it| it.check_commit(identity, offsets));
+        if let Some(checked) =
+            of_streams.or_else(|| Some(self.consumers.as_ref()?.check_commit(identity, offsets)))
+        {
             let is_old = |why| in_transaction && why == GroupError::StaleEpoch;
             // Producers know only the classic error.
-            return consumers
-                .check_commit(identity, offsets)
+            return checked
                 .map_err(|why| if is_old(why) { GroupError::IllegalGeneration } else { why });
         }
         self.check_member(identity.member, identity.instance)?;
@@ -123,7 +133,7 @@ impl Group {
         Ok(())
     }
 
-    fn is_without_members(&self) -> bool {
+    pub(super) fn is_without_members(&self) -> bool {
         self.phase == Phase::Empty && !self.has_consumers()
     }
 
@@ -162,6 +172,9 @@ impl Group {
         let is_consumer = self.protocol_type.as_deref() == Some(CONSUMER);
         let refusal = match self.phase {
             Phase::Dead => Some(GroupError::NotFound),
+            Phase::Empty if self.kind() == GroupType::Share => {
+                Some(GroupError::OtherType(GroupType::Share))
+            }
             Phase::Preparing { .. } | Phase::Completing { .. } | Phase::Stable { .. }
                 if !is_consumer =>
             {
@@ -245,10 +258,11 @@ impl Group {
     }
 
     /// Deletes expired offsets, and the group itself if nothing else is left. Skips groups with
-    /// appends in flight or open transactions until the next call, and the cursors of queues always.
+    /// appends in flight or open transactions until the next call, and queues always.
     pub(crate) fn expire(&mut self, context: &mut Context<'_>) {
         let is_busy = self.in_flight > 0 || self.offsets.pending().next().is_some();
-        if is_busy || self.phase == Phase::Dead || self.id.starts_with(CURSOR_PREFIX) {
+        let is_queue = self.kind() == GroupType::Share || self.id.starts_with(CURSOR_PREFIX);
+        if is_busy || self.phase == Phase::Dead || is_queue {
             return;
         }
         let is_over =
@@ -272,6 +286,7 @@ impl Group {
     /// subscribed any more, it starts with the commit.
     fn is_expired(&self, topic: &str, offset: &CommittedOffset, context: &Context<'_>) -> bool {
         let since = self.consumers.as_ref().map_or(self.since, |consumers| consumers.empty_since);
+        let since = self.typed.as_ref().map_or(since, Typed::empty_since);
         let from = match (&self.protocol_type, self.phase) {
             (None, _) => offset.committed_at,
             (Some(_), Phase::Empty) => since.max(offset.committed_at),
@@ -295,6 +310,10 @@ impl Group {
     pub(crate) fn forget_topics(&mut self, is_gone: IsGone<'_>, context: &mut Context<'_>) {
         if self.phase == Phase::Dead {
             return;
+        }
+        if let Some(Typed::Share(share)) = &mut self.typed {
+            share.forget(|id, name| context.topics.find(name).is_none_or(|it| it.id != id));
+            return self.save_typed(None, None, context);
         }
         let committed = self.offsets.iter();
         let of_gone = committed.filter(|(topic, _, offset)| is_gone(topic, offset.leader_epoch));
@@ -329,6 +348,9 @@ impl Group {
             }
             Change::Consumers { response, members } => {
                 self.saved(response, members, outcome, context);
+            }
+            Change::Typed { response, parts } => {
+                self.saved_typed(response, parts, outcome, context);
             }
             Change::Replaced(replacement) => self.replaced(*replacement, outcome, context),
             Change::Emptied { value } if is_committed => self.persisted = Some(value),

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 
 use super::{Group, Phase};
 use crate::{
+    GroupType,
     consumer::Consumers,
     effects::{Answer, JoinRefusal, Outcome, Waiter},
     errors::GroupError,
@@ -16,12 +17,14 @@ use crate::{
     offsets::Offsets,
     requests::{Heartbeat, Join, Matching},
     subscription::CONSUMER,
+    typed::Typed,
 };
 
 impl Group {
-    /// Whether it has members of the consumer protocol, or classic ones among such.
+    /// Whether it has members to which the coordinator assigns.
     pub(crate) fn has_consumers(&self) -> bool {
         self.consumers.as_ref().is_some_and(|consumers| !consumers.is_empty())
+            || self.typed.as_ref().is_some_and(Typed::has_members)
     }
 
     /// ConsumerGroupHeartbeat.
@@ -46,6 +49,7 @@ impl Group {
         if self.phase == Phase::Dead {
             return Err(GroupError::NotAvailable);
         }
+        self.open_as(GroupType::Consumer, joins, context)?;
         if self.consumers.is_none() {
             if !joins {
                 return Err(GroupError::UnknownMember);

@@ -4,6 +4,7 @@ use walrus_types::UptimeMs;
 
 use super::{Group, PendingMember, Phase};
 use crate::{
+    GroupType,
     effects::{Answer, Joined, JoinedMember, Waiter},
     errors::GroupError,
     in_flight::Context,
@@ -16,6 +17,14 @@ use crate::{
 impl Group {
     /// Handles a JoinGroup whose names, sizes and timeouts the coordinator has checked.
     pub(crate) fn join(&mut self, join: &Join, waiter: Waiter, context: &mut Context<'_>) {
+        if let Err(why) = self.open_as(GroupType::Classic, join.member.is_empty(), context) {
+            let why = if matches!(why, GroupError::OtherType(_)) {
+                GroupError::InconsistentProtocol
+            } else {
+                why
+            };
+            return context.refuse_join(waiter, why, &join.member);
+        }
         if self.join_consumers(join, waiter, context) {
             return;
         }

@@ -159,6 +159,10 @@ impl Group {
 
     /// Ends what is due: sessions, pending member ids and the phase.
     pub(crate) fn tick(&mut self, context: &mut Context<'_>) {
+        if let Some(typed) = &mut self.typed {
+            typed.tick(context.at);
+            return self.save_typed(None, None, context);
+        }
         if let Some(consumers) = &mut self.consumers {
             consumers.tick(context.at);
             return self.save(None, context);

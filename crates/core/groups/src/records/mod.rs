@@ -9,6 +9,7 @@
 //! 0, 1    committed offset of a partition   offset.rs
 //! 2       generation and members of a group group.rs
 //! 3, 5, 8 a group with the consumer protocol consumer.rs
+//! 1000    a share group or a Streams group  typed.rs; not in Kafka
 //! other   ignored
 //! ```
 //!
@@ -18,6 +19,7 @@
 mod consumer;
 mod group;
 mod offset;
+mod typed;
 
 pub use walrus_types::fields::DecodeError;
 use walrus_types::{
@@ -29,6 +31,7 @@ pub use self::{
     consumer::{AssignmentValue, ClassicValue, ConsumerRecord, ConsumerValue, Progress},
     group::{GroupValue, MemberValue},
     offset::OffsetKey,
+    typed::{Part, Role, Seat, Sharer, StoredQueue, Task, Thread, TypedRecord},
 };
 use crate::offsets::CommittedOffset;
 
@@ -40,6 +43,8 @@ pub enum Record {
     Group { group: String, value: Option<GroupValue> },
     /// A part of a group with the consumer protocol.
     Consumer { group: String, record: ConsumerRecord },
+    /// A part of a share group or a Streams group.
+    Typed { group: String, record: TypedRecord },
     /// An offset in a transactional batch of `producer`. Its bytes are those of `Offset`.
     PendingOffset { producer: Producer, key: OffsetKey, value: CommittedOffset },
     /// The end of a transaction. It is a control batch of its own.
@@ -58,6 +63,7 @@ impl Record {
                 (group::encode_key(group), value.as_ref().map(GroupValue::encode))
             }
             Self::Consumer { group, record } => record.encode(group),
+            Self::Typed { group, record } => record.encode(group),
             Self::PendingOffset { key, value, .. } => (key.encode(), Some(value.encode())),
             Self::Marker { .. } => (Vec::new(), None),
         }
@@ -87,6 +93,11 @@ impl Record {
             let group = rest.text()?;
             let value = value.map(GroupValue::decode).transpose()?;
             Self::Group { group, value }
+        } else if kind == typed::KIND {
+            Self::Typed {
+                group: rest.text()?,
+                record: TypedRecord::decode(value.unwrap_or_default())?,
+            }
         } else if consumer::KINDS.contains(&kind) {
             let group = rest.text()?;
             return Ok(ConsumerRecord::decode(kind, &mut rest, value)?

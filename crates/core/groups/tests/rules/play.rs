@@ -409,6 +409,7 @@ impl Play {
             Answer::DeleteGroup(Ok(())) => "ok".to_owned(),
             Answer::Marker(written) => outcome(&written),
             Answer::Heartbeat(reconciled) => self.reconciled(&letter, reconciled),
+            Answer::Streams(_) | Answer::Queues(_) => panic!("no play asks for {answer:?}"),
         };
         self.responses.push(format!("{letter}: {text}"));
     }

@@ -12,7 +12,7 @@ use crate::{
         Severity::{Note, Warning},
         count, lasting,
     },
-    group::{GroupStatus, PartitionLag, ReadState, Rebalances},
+    group::{GroupMember, GroupStatus, PartitionLag, ReadState, Rebalances},
     health::troubles::{self, SOON_MS},
 };
 
@@ -31,8 +31,9 @@ pub fn group(status: &GroupStatus, now: TimestampMs) -> Why {
         status.items.iter().filter(|one| one.lag_records != Some(0)).collect();
     worst.sort_by_key(|one| Reverse((one.held_by.is_some(), is_stuck(one), one.lag_ms)));
     let first = worst.first().copied();
-    let mut cause =
-        obstacle(&object, status, first, now).unwrap_or_else(|| pace(&object, status, now));
+    let mut cause = of_type(&object, status)
+        .or_else(|| obstacle(&object, status, first, now))
+        .unwrap_or_else(|| pace(&object, status, now));
     let loss = match &group.risk {
         _ if group.lost_records > 0 => {
             Some(format!("has deleted {} unread", count(group.lost_records, "record")))
@@ -65,10 +66,55 @@ pub fn group(status: &GroupStatus, now: TimestampMs) -> Why {
         )
     }));
     evidence.extend(worst.iter().take(SHOWN_MAX).map(|one| line(status, one)));
+    let queues =
+        worst.iter().copied().chain(status.items.iter().filter(|it| it.lag_records == Some(0)));
+    evidence.extend(
+        queues.take(SHOWN_MAX).flat_map(|it| status.queue_lines(it).into_iter().take(SHOWN_MAX)),
+    );
     let record = first.and_then(|one| {
         Some(RecordAt { topic: one.topic.clone(), partition: one.partition, offset: one.next()? })
     });
     Why::new(Finding { record, ..cause }, evidence)
+}
+
+/// The troubles that only Streams groups and share groups have.
+fn of_type(object: &Object, status: &GroupStatus) -> Option<Finding> {
+    let has_members = status.group.members > 0;
+    if let Some(why) = &status.not_ready {
+        let (severity, is) =
+            if has_members { (Warning, "is") } else { (Note, "has no members, and was") };
+        return Some(
+            object
+                .says(severity, "group_not_ready", format!("{is} not ready: {why}"))
+                .next("create or correct these topics"),
+        );
+    }
+    let queues = || status.items.iter().filter_map(|lag| Some((lag, lag.queue.as_ref()?)));
+    if let Some(why) = queues().find_map(|(_, it)| it.letters_stalled.as_ref()) {
+        return Some(
+            object
+                .says(Warning, "queue_letters_stalled", format!("cannot write dead letters: {why}"))
+                .next("remove the cause; the records wait until then"),
+        );
+    }
+    let (lag, _) = queues().find(|(lag, it)| {
+        has_members && it.unfinished.is_full && is_stuck(lag) && !has_delivered_all(lag)
+    })?;
+    let what = format!(
+        "gets no new records of {}/{}: the unfinished ones have reached share.partition.max.record.locks",
+        lag.topic, lag.partition
+    );
+    Some(
+        object.says(Warning, "queue_full", what).next(format!(
+            "see who holds them: walrusctl group get {}",
+            in_shell(&status.group.group)
+        )),
+    )
+}
+
+/// Whether the lag of a queue is only records that are held or delayed.
+fn has_delivered_all(lag: &PartitionLag) -> bool {
+    lag.queue.as_ref().is_some_and(|it| it.lag <= it.states().iter().map(|(_, count)| count).sum())
 }
 
 /// What keeps the group from reading.
@@ -79,7 +125,7 @@ fn obstacle(
     now: TimestampMs,
 ) -> Option<Finding> {
     if let Some(Rebalances { count, first_ms, joiner, .. }) =
-        status.rebalances.as_ref().filter(|it| goes_on(it))
+        status.rebalances.as_ref().filter(|it| goes_on(it) && !status.is_share_group())
     {
         let who =
             joiner.as_ref().map(|client| format!(": client {client} keeps leaving and joining"));
@@ -117,7 +163,8 @@ fn obstacle(
                 .next(ObjectKind::Client.named(client).command()),
         );
     }
-    let (stuck_ms, offset) = worst.stuck_ms.zip(worst.next()).filter(|_| is_stuck(worst))?;
+    let (stuck_ms, offset) =
+        worst.stuck_ms.zip(worst.next()).filter(|_| is_stuck(worst) && !is_worked_on(worst))?;
     let PartitionLag { topic, partition, .. } = worst;
     let what =
         format!("is stuck at offset {offset} of {topic}/{partition}, for {}", lasting(stuck_ms));
@@ -131,7 +178,9 @@ fn pace(object: &Object, status: &GroupStatus, now: TimestampMs) -> Finding {
     let (group, items) = (&status.group, &status.items);
     let details = format!("walrusctl group get {}", in_shell(&group.group));
     if is_too_slow(status, now) {
-        let next = if group.members < group.partitions {
+        let next = if status.is_share_group() {
+            "make its members faster, or run more of them".to_owned()
+        } else if group.members < group.partitions {
             format!("make its consumers faster, or run more of them, up to {}", group.partitions)
         } else {
             "make its consumers faster, or add partitions and consumers".to_owned()
@@ -163,7 +212,7 @@ fn pace(object: &Object, status: &GroupStatus, now: TimestampMs) -> Finding {
 
 /// Whether the group commits, and falls behind.
 pub fn is_too_slow(status: &GroupStatus, now: TimestampMs) -> bool {
-    status.items.iter().any(|one| {
+    status.items.iter().filter(|one| !has_delivered_all(one)).any(|one| {
         let delay_ms = delay_ms(one, now);
         // A group that is nearly fast enough gains on some commits.
         let loses = one
@@ -184,6 +233,11 @@ fn delay_ms(lag: &PartitionLag, now: TimestampMs) -> u64 {
 /// A consumer that began at the end of an idle partition has no commit, and is not stuck.
 fn is_stuck(lag: &PartitionLag) -> bool {
     lag.stuck_ms.is_some() && lag.committed.is_some()
+}
+
+/// A lock or a delay ends by itself, however long it is.
+fn is_worked_on(lag: &PartitionLag) -> bool {
+    lag.queue.iter().flat_map(|it| &it.unfinished.ranges).any(|it| it.left_ms > 0)
 }
 
 /// At least three, and the next one is not overdue.
@@ -213,9 +267,7 @@ fn line(status: &GroupStatus, lag: &PartitionLag) -> String {
             .zip(lag.appends_per_s)
             .map(|(reads, appends)| format!("reads {reads:.1}/s of {appends:.1}/s")),
         lag.stuck_ms.map(|ms| format!("no commit for {}", lasting(ms))),
-        member.map(|one| {
-            format!("client {} at {}", one.client_id, one.client_host.trim_start_matches('/'))
-        }),
+        member.map(GroupMember::client),
     ];
     format!(
         "{}/{}: {}",

@@ -137,3 +137,11 @@ fn unreadable(id: SegmentId, why: &dyn fmt::Display) -> FetchFailure {
 fn changed() -> FetchFailure {
     FetchFailure::Storage("the segment was deleted or compacted during the read: try again".into())
 }
+
+/// Whether a batch belongs to one of these transactions.
+pub fn is_aborted(header: &batch::BatchHeader, all: &[Aborted]) -> bool {
+    header.is_transactional()
+        && all.iter().any(|it| {
+            it.producer == header.producer_id && (it.first..it.marker).contains(&header.base_offset)
+        })
+}

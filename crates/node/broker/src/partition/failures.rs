@@ -35,6 +35,8 @@ pub enum Attempt {
     SearchByTime,
     /// Any request for the groups or transactions of a partition of an internal topic.
     Coordinate,
+    /// Any request of the share group whose name has this hash.
+    Queue(u64),
 }
 
 impl fmt::Display for Attempt {
@@ -45,6 +47,7 @@ impl fmt::Display for Attempt {
             Self::ReadCommitted(offset) => {
                 write!(f, "be read at offset {offset} with read_committed")
             }
+            Self::Queue(_) => f.write_str("store the state of a share group"),
             Self::SearchByTime => f.write_str("be searched by timestamp"),
             Self::Coordinate => f.write_str("be loaded by its coordinator"),
         }

@@ -9,7 +9,7 @@ use tracing::{info, warn};
 use walrus_metadata::{Leader, Metadata, Open, Placement};
 use walrus_replication::RollReason;
 
-use crate::{broker::Broker, nodes::is_alone};
+use crate::{broker::Broker, broker::HOLDERS_WAIT_MAX, nodes::is_alone};
 
 /// Interval of the checks whether all are moved.
 const LOOK_AGAIN: Duration = Duration::from_millis(10);
@@ -27,6 +27,10 @@ pub async fn hand_over(broker: &Arc<Broker>, limit: Duration) {
         return;
     }
     let began = Instant::now();
+    if let Some(clients) = broker.clients() {
+        clients.settle_queues(None, HOLDERS_WAIT_MAX.min(limit / 2)).await;
+    }
+    let announced = Instant::now();
     broker.controller.leave();
     let _held = broker.hold_cursors().await;
     let (mut handed, mut turn) = (0, 0);
@@ -34,7 +38,7 @@ pub async fn hand_over(broker: &Arc<Broker>, limit: Duration) {
         let (left, begun) = roll_away(broker, &mut turn);
         handed += begun;
         let left = left + load_unused(broker, began + limit).await;
-        if (left == 0 && began.elapsed() >= LEAVING_HEARD_OF) || began.elapsed() >= limit {
+        if (left == 0 && announced.elapsed() >= LEAVING_HEARD_OF) || began.elapsed() >= limit {
             break left;
         }
         tokio::time::sleep(LOOK_AGAIN).await;

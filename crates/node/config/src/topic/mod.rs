@@ -18,7 +18,10 @@ use walrus_types::{limits, units};
 
 use self::table::Field;
 pub use self::{
-    table::{CLEANUP_POLICY, ENTRIES, Entry, ROLLOVER_LEADER, Role, entry, entry_of_broker},
+    table::{
+        CLEANUP_POLICY, ENTRIES, Entry, ROLLOVER_LEADER, Role, TAKES_LETTERS, entry,
+        entry_of_broker,
+    },
     values::{Values, list},
 };
 
@@ -61,6 +64,8 @@ pub struct TopicConfig {
     pub retention_generations: i64,
     /// `remote.storage.enable`.
     pub is_tiered: bool,
+    /// [`TAKES_LETTERS`].
+    pub takes_letters: bool,
     /// `remote.log.copy.disable`.
     pub copy_disabled: bool,
     /// As `retention_ms`, for the replicas of a tiered topic; -2: no limit of its own.
@@ -290,6 +295,7 @@ impl TopicConfig {
             retention_bytes: config.topics.retention_bytes,
             retention_generations: config.topics.retention_generations,
             is_tiered: false,
+            takes_letters: false,
             copy_disabled: false,
             local_retention_ms: -2,
             local_retention_bytes: -2,

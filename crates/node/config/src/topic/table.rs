@@ -135,6 +135,8 @@ const fn strategy(name: &'static str, field: WordField) -> Entry {
     Entry::new(name, KafkaKind::String, Word(STRATEGIES), role, doc).of_some_versions()
 }
 
+pub const TAKES_LETTERS: &str = "errors.deadletterqueue.group.enable";
+
 /// The config that decides who leads the next segment.
 pub const ROLLOVER_LEADER: &str = "walrus.rollover.leader";
 /// The config that decides how old records are removed.
@@ -205,6 +207,14 @@ pub const ENTRIES: &[Entry] = &[
          read the partition may miss that a key was deleted.",
     )
     .broker("log.cleaner.delete.retention.ms"),
+    Entry::new(
+        TAKES_LETTERS,
+        KafkaKind::Boolean,
+        Boolean,
+        Role::Works(Field::Switch(|c| &mut c.takes_letters)),
+        "Whether share groups may use the topic for their dead letters.",
+    )
+    .of_some_versions(),
     Entry::new(
         "file.delete.delay.ms",
         KafkaKind::Long,

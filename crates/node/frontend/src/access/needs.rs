@@ -43,6 +43,15 @@ const fn group(operation: Operation) -> Needs {
     Needs { group: Some(operation), ..NOTHING }
 }
 
+const fn group_and_topic(of_group: Operation, of_topic: Operation) -> Needs {
+    Needs { topic: Some(of_topic), ..group(of_group) }
+}
+
+/// The resource of a config is a topic, a group, or a node, which counts as the cluster.
+const fn config(operation: Operation) -> Needs {
+    Needs { cluster: Some(operation), ..group_and_topic(operation, operation) }
+}
+
 const fn cluster(operation: Operation) -> Needs {
     Needs { cluster: Some(operation), ..NOTHING }
 }
@@ -57,23 +66,31 @@ pub(crate) const fn needs(api: Api) -> Needs {
         }
         // Creating a missing topic is checked like CreateTopics.
         Api::Metadata => topic(O::Describe),
-        Api::OffsetCommit => Needs { topic: Some(O::Read), ..group(O::Read) },
+        Api::ShareFetch
+        | Api::ShareAcknowledge
+        | Api::AlterShareGroupOffsets
+        | Api::OffsetCommit => group_and_topic(O::Read, O::Read),
         Api::AddPartitionsToTxn => Needs { transactional_id: Some(O::Write), ..topic(O::Write) },
         Api::AddOffsetsToTxn => Needs { transactional_id: Some(O::Write), ..group(O::Read) },
         Api::EndTxn => Needs { transactional_id: Some(O::Write), ..NOTHING },
         Api::TxnOffsetCommit => {
             Needs { transactional_id: Some(O::Write), topic: Some(O::Read), ..group(O::Read) }
         }
-        Api::OffsetFetch => Needs { topic: Some(O::Describe), ..group(O::Describe) },
+        Api::OffsetFetch => group_and_topic(O::Describe, O::Describe),
         Api::FindCoordinator => Needs { transactional_id: Some(O::Describe), ..group(O::Describe) },
         Api::JoinGroup | Api::SyncGroup | Api::Heartbeat | Api::LeaveGroup => group(O::Read),
-        Api::ConsumerGroupHeartbeat => Needs { topic: Some(O::Describe), ..group(O::Read) },
-        Api::ConsumerGroupDescribe => Needs { topic: Some(O::Describe), ..group(O::Describe) },
+        Api::ShareGroupHeartbeat | Api::StreamsGroupHeartbeat | Api::ConsumerGroupHeartbeat => {
+            group_and_topic(O::Read, O::Describe)
+        }
+        Api::ShareGroupDescribe
+        | Api::StreamsGroupDescribe
+        | Api::DescribeShareGroupOffsets
+        | Api::ConsumerGroupDescribe => group_and_topic(O::Describe, O::Describe),
         Api::DescribeGroups => group(O::Describe),
         // Who may describe the cluster sees every group.
         Api::ListGroups => Needs { cluster: Some(O::Describe), either: true, ..group(O::Describe) },
         Api::DeleteGroups => group(O::Delete),
-        Api::OffsetDelete => Needs { topic: Some(O::Read), ..group(O::Delete) },
+        Api::DeleteShareGroupOffsets | Api::OffsetDelete => group_and_topic(O::Delete, O::Read),
         Api::CreateTopics => Needs { cluster: Some(O::Create), either: true, ..topic(O::Create) },
         Api::DeleteTopics => Needs { cluster: Some(O::Delete), either: true, ..topic(O::Delete) },
         Api::DeleteRecords => topic(O::Delete),
@@ -82,17 +99,8 @@ pub(crate) const fn needs(api: Api) -> Needs {
         Api::InitProducerId => {
             Needs { transactional_id: Some(O::Write), ..cluster(O::IdempotentWrite) }
         }
-        // The resource of a config is a topic, a group, or a node, which counts as the cluster.
-        Api::DescribeConfigs => Needs {
-            topic: Some(O::DescribeConfigs),
-            group: Some(O::DescribeConfigs),
-            ..cluster(O::DescribeConfigs)
-        },
-        Api::AlterConfigs | Api::IncrementalAlterConfigs => Needs {
-            topic: Some(O::AlterConfigs),
-            group: Some(O::AlterConfigs),
-            ..cluster(O::AlterConfigs)
-        },
+        Api::DescribeConfigs => config(O::DescribeConfigs),
+        Api::AlterConfigs | Api::IncrementalAlterConfigs => config(O::AlterConfigs),
         Api::ListConfigResources | Api::DescribeClientQuotas => cluster(O::DescribeConfigs),
         Api::AlterClientQuotas => cluster(O::AlterConfigs),
         Api::DescribeAcls

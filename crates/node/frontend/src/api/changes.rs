@@ -50,6 +50,8 @@ fn subjects(body: &Body) -> Option<String> {
             list("group", body.groups_names.iter().map(|name| name.as_str()))
         }
         Body::OffsetDelete(body) => list("group", [body.group_id.as_str()].into_iter()),
+        Body::AlterShareGroupOffsets(body) => list("group", [body.group_id.as_str()].into_iter()),
+        Body::DeleteShareGroupOffsets(body) => list("group", [body.group_id.as_str()].into_iter()),
         Body::AlterConfigs(body) => {
             list("config", body.resources.iter().map(|one| one.resource_name.as_str()))
         }
@@ -91,7 +93,15 @@ fn list<'a>(kind: &str, names: impl Iterator<Item = &'a str>) -> String {
 
 /// The author of the changes that a request makes. The most frequent requests make none.
 pub(super) fn author(client: &Client, api: Api) -> String {
-    let is_routine = matches!(api, Api::Produce | Api::Fetch | Api::OffsetCommit | Api::Heartbeat);
+    let is_routine = matches!(
+        api,
+        Api::Produce
+            | Api::Fetch
+            | Api::OffsetCommit
+            | Api::Heartbeat
+            | Api::ShareFetch
+            | Api::ShareAcknowledge
+    );
     if is_routine { String::new() } else { client.connection.author() }
 }
 

@@ -120,7 +120,9 @@ impl Frontend {
         for name in values.keys() {
             match resource {
                 Resource::Node(_) | Resource::Loggers(_) => drop(node_configs::stored_name(name)?),
-                Resource::Group(_) => drop(walrus_config::group::entry(name)?),
+                Resource::Group(_) => {
+                    drop(walrus_config::group::GroupConfig::default().entry(name)?);
+                }
                 Resource::Topic(_) if walrus_config::topic::entry(name).is_some() => {}
                 Resource::Topic(_) => {
                     return Err(Refusal::invalid(format!("topics have no config {name}")));

@@ -22,6 +22,7 @@ pub(crate) mod produce;
 mod quirks;
 mod quotas;
 pub(crate) mod security;
+pub mod share;
 mod telemetry;
 pub(crate) mod topics;
 pub mod transactions;
@@ -153,6 +154,33 @@ async fn dispatch(
         Body::Heartbeat(body) => groups::heartbeat(frontend, head, body).await,
         Body::ConsumerGroupHeartbeat(body) => {
             groups::consumer_heartbeat(frontend, client, client_id.as_deref(), head, body).await
+        }
+        Body::ShareGroupHeartbeat(body) => {
+            groups::share::heartbeat(frontend, client, client_id.as_deref(), head, body)
+                .boxed()
+                .await
+        }
+        Body::StreamsGroupHeartbeat(body) => {
+            groups::streams::heartbeat(frontend, client, client_id.as_deref(), head, body)
+                .boxed()
+                .await
+        }
+        Body::ShareGroupDescribe(body) => {
+            groups::share::describe(frontend, head, body).boxed().await
+        }
+        Body::StreamsGroupDescribe(body) => {
+            groups::streams::describe(frontend, head, body).boxed().await
+        }
+        Body::ShareFetch(body) => share::fetch(frontend, client, head, body),
+        Body::ShareAcknowledge(body) => share::acknowledge(frontend, client, head, body),
+        Body::DescribeShareGroupOffsets(body) => {
+            share::offsets::describe(frontend, head, body).boxed().await
+        }
+        Body::AlterShareGroupOffsets(body) => {
+            share::offsets::alter(frontend, client, head, body).boxed().await
+        }
+        Body::DeleteShareGroupOffsets(body) => {
+            share::offsets::delete(frontend, client, head, body).boxed().await
         }
         Body::LeaveGroup(body) => groups::leave(frontend, head, body).await,
         Body::SyncGroup(body) => groups::sync(frontend, head, body).await,

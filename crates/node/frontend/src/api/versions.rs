@@ -32,6 +32,8 @@ const FEATURES_SINCE: i16 = 3;
 pub(crate) const KAFKA_FEATURES: &[(&str, i16, Feature)] = &[
     ("transaction.version", 2, Feature::Transactions),
     ("group.version", 1, Feature::ConsumerGroups),
+    ("share.version", 1, Feature::Queues),
+    ("streams.version", 1, Feature::Queues),
 ];
 
 /// Returns the supported versions and stores the client's software name.

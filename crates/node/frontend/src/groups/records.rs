@@ -1,7 +1,10 @@
 //! Converts the records of the group coordinator to batches of the log, and back.
 
 use walrus_broker::partition::Prepared;
-use walrus_groups::records::{DecodeError, Record};
+use walrus_groups::{
+    records::TypedRecord,
+    records::{DecodeError, Record},
+};
 use walrus_types::{
     TimestampMs,
     marker::{self, Producer},
@@ -41,6 +44,19 @@ pub(super) fn decode(
     } else {
         record
     })
+}
+
+/// The number of ranges in the queues among `records`.
+pub(super) fn ranges(records: &[Record]) -> usize {
+    records
+        .iter()
+        .map(|record| match record {
+            Record::Typed { record: TypedRecord::Queue(_, Some(queue)), .. } => {
+                queue.stored.saved.ranges()
+            }
+            _ => 0,
+        })
+        .sum()
 }
 
 #[cfg(test)]

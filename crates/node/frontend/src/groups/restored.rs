@@ -4,8 +4,9 @@
 //! lowered to the cut. And groups lose their members: a member that has read beyond the cut must not
 //! commit its position, and finds the lowered offset when it joins again.
 
-use walrus_groups::records::Record;
+use walrus_groups::{records::Record, records::TypedRecord};
 use walrus_metadata::Metadata;
+use walrus_queues::Stored;
 use walrus_types::{Offset, PartitionIndex, TimestampMs, TopicPartition, planted};
 
 /// The record at `place` as the coordinator loads it; `None` if it does not count.
@@ -29,8 +30,22 @@ pub(super) fn adapt(
             // The offsets of an empty group expire by this time.
             (group.protocol, group.leader, group.since) = (None, None, now);
         }
-        Record::Consumer { .. } => return None,
-        Record::Offset { .. } | Record::Group { .. } | Record::Marker { .. } => {}
+        Record::Typed { record: TypedRecord::Queue(id, Some(queue)), .. } => {
+            let mut saved = queue.stored.saved.clone();
+            saved.cut(
+                metadata.commit_max(place, &queue.topic, id.partition).unwrap_or(Offset(i64::MAX)),
+            );
+            queue.stored = Stored::unclaimed(saved);
+        }
+        Record::Typed { record: TypedRecord::StreamsEpoch { empty_since, .. }, .. } => {
+            *empty_since = now;
+        }
+        Record::Typed { record: TypedRecord::Sharer(..) | TypedRecord::Thread(..), .. }
+        | Record::Consumer { .. } => return None,
+        Record::Offset { .. }
+        | Record::Group { .. }
+        | Record::Marker { .. }
+        | Record::Typed { .. } => {}
     }
     Some(record)
 }

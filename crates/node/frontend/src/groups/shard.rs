@@ -41,6 +41,8 @@ use crate::shards::{
 const SLEEP_MAX: Duration = Duration::from_secs(3_600);
 /// Records per batch when the whole state is written.
 const STATE_RECORDS_PER_BATCH: usize = 1_000;
+/// One record of a queue can have thousands of ranges, so they have a limit of their own.
+const SPENT_RANGES_MAX: usize = 2_000_000;
 
 /// The groups of one partition.
 #[derive(Debug)]
@@ -65,6 +67,8 @@ struct Core {
     receipts: VecDeque<(AppendId, Instant, Vec<Receipt>)>,
     /// The log end at the last attempt to rewrite the state.
     tried_at: Offset,
+    /// The ranges of queues that may still be appended before the next rewrite.
+    ranges_left: usize,
     /// What wakes up [`Shard::run`]; `None` while it is awake.
     rest: Option<WakeUp>,
 }
@@ -119,14 +123,15 @@ impl PendingAnswer {
         let answer = self.answer.await;
         let answer = answer.map_err(|_gone| Unready::NotHere(Unavailable::NotLeader))?;
         match &answer {
-            Answer::Join(_) | Answer::Sync(_) | Answer::Heartbeat(_) => {
+            Answer::Join(_) | Answer::Sync(_) | Answer::Heartbeat(_) | Answer::Streams(_) => {
                 self.shard.partition.check_lease().map_err(Unready::NotHere)?;
             }
             // These are committed in the log, so they are valid even with another leader.
             Answer::Commit(_)
             | Answer::DeleteOffsets(_)
             | Answer::DeleteGroup(_)
-            | Answer::Marker(_) => {}
+            | Answer::Marker(_)
+            | Answer::Queues(_) => {}
         }
         Ok(answer)
     }
@@ -192,6 +197,7 @@ impl Shard {
                 next_waiter: 0,
                 receipts: VecDeque::new(),
                 tried_at: Offset::ZERO,
+                ranges_left: SPENT_RANGES_MAX,
                 rest: None,
             }),
             work: Arc::default(),
@@ -277,6 +283,7 @@ impl Shard {
                 }
                 Effect::Append { id, records } => {
                     appended = true;
+                    core.ranges_left = core.ranges_left.saturating_sub(records::ranges(&records));
                     core.receipts.push_back((id, Instant::now(), self.append(&records)));
                 }
             }
@@ -442,7 +449,8 @@ impl Shard {
         let core = self.core.lock();
         let Some(coordinator) = &core.coordinator else { return false };
         let spent_max = broker.config.groups.spent_records_max;
-        log::is_spent(&self.partition, core.tried_at, coordinator.live_records(), spent_max)
+        core.ranges_left == 0
+            || log::is_spent(&self.partition, core.tried_at, coordinator.live_records(), spent_max)
     }
 
     /// Writes the whole state to a new segment and deletes the older ones. Requests wait meanwhile.
@@ -464,6 +472,7 @@ impl Shard {
             }
             let state: Vec<Record> = coordinator.snapshot().collect();
             core.tried_at = self.partition.marks().log_end;
+            core.ranges_left = SPENT_RANGES_MAX + records::ranges(&state);
             (state, core.tried_at)
         };
         match self.write(broker, &state, from).await {

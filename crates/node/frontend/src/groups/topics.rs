@@ -3,7 +3,6 @@
 use std::{fmt, sync::Arc};
 
 use walrus_broker::settings::SettingsCache;
-use walrus_config::group;
 use walrus_groups::{GroupLimits, TopicShape, Topics};
 
 pub(super) struct CurrentTopics(pub(super) Arc<SettingsCache>);
@@ -16,14 +15,7 @@ impl fmt::Debug for CurrentTopics {
 
 impl Topics for CurrentTopics {
     fn limits(&self, group: &str) -> Option<GroupLimits> {
-        let usual = self.0.now().config.groups.limits();
-        Some(
-            self.0
-                .metadata()
-                .group_configs()
-                .get(group)
-                .map_or(usual, |set| group::limits(usual, set)),
-        )
+        Some(self.0.group(group).limits)
     }
 
     fn find(&self, name: &str) -> Option<TopicShape> {

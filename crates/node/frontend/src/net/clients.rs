@@ -396,12 +396,16 @@ const fn activity_of(api: Api) -> usize {
     match api {
         // A client requests a producer id before it sends records.
         Api::Produce | Api::InitProducerId => 0,
-        Api::Fetch => 1,
+        Api::ShareFetch | Api::Fetch => 1,
         Api::OffsetCommit
         | Api::OffsetFetch
         | Api::JoinGroup
         | Api::Heartbeat
         | Api::LeaveGroup
+        | Api::ConsumerGroupHeartbeat
+        | Api::ShareGroupHeartbeat
+        | Api::ShareAcknowledge
+        | Api::StreamsGroupHeartbeat
         | Api::SyncGroup => 2,
         _ => 3,
     }

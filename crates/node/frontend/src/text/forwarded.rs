@@ -48,6 +48,7 @@ async fn carry_out(
         | NodeRequest::Bucket
         | NodeRequest::Leave(_)
         | NodeRequest::Disk
+        | NodeRequest::Queue
         | NodeRequest::Compacted(_) => {
             let why = "internal error: not a request of the text protocol";
             return (Answer::Failed(why.into()), Bytes::new());
@@ -86,20 +87,10 @@ async fn carry_out(
         NodeRequest::Read { partition, from, bytes_max, .. } => {
             leader_read::read(&frontend.broker, topic, partition, from, bytes_max).await
         }
-        NodeRequest::Lag
-        | NodeRequest::Vitals
-        | NodeRequest::Operator
-        | NodeRequest::Transaction
-        | NodeRequest::TransactionTools
-        | NodeRequest::Bucket
-        | NodeRequest::Leave(_)
-        | NodeRequest::Disk
-        | NodeRequest::Compacted(_) => {
-            unreachable!("rejected above")
-        }
         NodeRequest::State { .. } => {
             Ok((Answer::Done, state::of(frontend, &view).into_bytes().into()))
         }
+        _ => unreachable!("rejected above"),
     };
     done.unwrap_or_else(|why| {
         let answer = match why {

@@ -5,10 +5,15 @@ use std::{fmt::Display, ops::Range, sync::Arc, time::Duration};
 use bytes::Bytes;
 use walrus_broker::{
     Broker,
-    partition::{Attempt, Partition, aborted::aborted_in, remote_read, served::Served},
+    partition::{
+        Attempt, Partition,
+        aborted::{aborted_in, is_aborted},
+        remote_read,
+        served::Served,
+    },
     rpc::{Answer, NodeRequest, RequestError, ask},
 };
-use walrus_replication::Aborted;
+
 use walrus_storage::segment::HeldFor;
 use walrus_types::{
     Offset, PartitionIndex, TopicId, TopicPartition,
@@ -66,11 +71,7 @@ async fn without_aborted(
     }
     let mut kept = Vec::new();
     for (header, bytes) in batches {
-        let includes = |one: &Aborted| {
-            one.producer == header.producer_id
-                && (one.first..one.marker).contains(&header.base_offset)
-        };
-        if header.is_transactional() && aborted.iter().any(includes) {
+        if is_aborted(&header, &aborted) {
             let BatchHeader { base_offset, last_offset_delta, .. } = header;
             let empty = BatchHeader { base_offset, last_offset_delta, ..batch::plain_header(0) };
             kept.extend(batch::build(&empty, &[]));

@@ -14,7 +14,7 @@ use walrus_controller::{
     retention,
 };
 use walrus_frontend::groups;
-use walrus_groups::Described;
+use walrus_groups::{Described, records::StoredQueue};
 use walrus_metadata::{Metadata, Partition as Chain, Segment as Link};
 use walrus_types::{NodeId, Offset, PartitionIndex, TimestampMs, TopicPartition, time::believed};
 
@@ -38,6 +38,8 @@ pub(super) struct GroupOffsets {
     pub(super) places: Positions,
     /// The approximate number of partitions that a limit leaves out.
     pub(super) left_out: u64,
+    pub(super) queues: BTreeMap<TopicPartition, StoredQueue>,
+    pub(super) not_ready: Option<String>,
 }
 
 /// The partitions of a group, by topic and number.
@@ -298,6 +300,8 @@ fn reads(
     for group in groups {
         for (key, place) in &group.places {
             let (Ok(id), Some(at)) = (id_of(&metadata, key), place.offset()) else { continue };
+            // A queue goes on beyond a record that is held.
+            let at = group.queues.get(&id).map_or(at, |it| it.stored.saved.finished());
             if found.get(&id).is_some_and(|found| found.outlook.is_ok()) {
                 let rate = paces.read(&group.name, id, at, now);
                 rates.insert((Arc::clone(&group.name), id), rate);

@@ -19,12 +19,15 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::{FutureExt as _, future::join_all};
 use walrus_admin_api::{
+    ApiError, Code,
     finding::Severity,
     group::{GroupList, GroupStatus, GroupSummary, Missing},
     health::troubles,
+    queue::{OFFSETS_MAX, Redelivery},
 };
-use walrus_frontend::groups;
+use walrus_frontend::{api::share, groups};
 use walrus_types::NodeId;
+use walrus_wire::kafka_protocol::error::ResponseError;
 
 pub(crate) use self::status::all as measured_now;
 pub use self::{
@@ -140,6 +143,42 @@ pub async fn group(operator: &Arc<Operator>, name: &str) -> Result<GroupStatus, 
         Some(node) => requests::group(operator, node, name).await,
     };
     status.map_err(NoStatus::Unavailable)?.ok_or(NoStatus::NoSuchGroup)
+}
+
+/// Has a share group deliver records again.
+pub async fn redeliver(
+    operator: &Operator,
+    status: &GroupStatus,
+    what: &Redelivery,
+) -> Result<(), ApiError> {
+    let (group, Redelivery { topic, partition, offsets, .. }) = (&status.group.group, what);
+    if offsets.len() > OFFSETS_MAX {
+        return Err(ApiError::new(
+            Code::TooLarge,
+            format!("a request has {OFFSETS_MAX} offsets at most"),
+        ));
+    }
+    if !status.is_share_group()
+        || !status
+            .items
+            .iter()
+            .any(|it| (&it.topic, &it.partition) == (topic, partition) && it.committed.is_some())
+    {
+        return Err(ApiError::new(
+            Code::NotFound,
+            format!("{group:?} is not a share group that reads {topic}/{partition}"),
+        )
+        .hint("walrusctl group list"));
+    }
+    Box::pin(share::redeliver(&operator.frontend, group, what)).await.map_err(|why| {
+        let code = match why.code {
+            ResponseError::InvalidRecordState => Code::Refused,
+            ResponseError::RequestTimedOut => Code::Unknown,
+            _ => Code::Unavailable,
+        };
+        ApiError::new(code, format!("{topic}/{partition}: {}", why.message))
+            .hint("walrusctl group get shows the unfinished records")
+    })
 }
 
 /// Measures the groups and looks for their troubles, until the broker stops.

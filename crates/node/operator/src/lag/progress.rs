@@ -64,10 +64,13 @@ impl Place {
     fn observe(&mut self, lag: &mut PartitionLag, now: UptimeMs) {
         let Some(records) = lag.lag_records else { return };
         self.seen_at = now;
-        if self.committed != lag.committed || records == 0 {
+        // A queue goes on beyond a record that is held.
+        let finished = lag.queue.as_ref().map_or(0, |it| it.accepted + it.rejected + it.exhausted);
+        let committed = lag.committed.map(|at| Offset(at.0.saturating_add_unsigned(finished)));
+        if self.committed != committed || records == 0 {
             self.usual_ms = self.waits_since.take().map_or(self.usual_ms, |since| now.since(since));
             self.grows_since = self.grows_since.filter(|_| records > self.lag).or(Some(now));
-            (self.committed, self.lag) = (lag.committed, records);
+            (self.committed, self.lag) = (committed, records);
         }
         if records > 0 {
             let since = *self.waits_since.get_or_insert(now);

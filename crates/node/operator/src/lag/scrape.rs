@@ -44,6 +44,7 @@ fn facts(statuses: &[GroupStatus]) -> LagFacts {
         records: lag.lag_records,
         bytes: lag.lag_bytes,
         age_ms: lag.lag_ms,
+        queue: lag.queue.clone(),
         lost_records: lag.lost_records.unwrap_or(0),
         risk_ms: lag.risk.as_ref().map(|risk| risk.in_ms),
     };

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use futures::future::join_all;
 use walrus_admin_api::{
     group::{self, Deletion, GroupList, GroupMember, GroupStatus, PartitionLag, ReadState, Risk},
     why,
 };
 use walrus_controller::consumer_lag::{self, ConsumerLag, DeletionTime, Rate, State};
-use walrus_frontend::groups::Shard;
+use walrus_frontend::{api::share, groups::Shard};
 use walrus_groups::{Coordinator, Described, DescribedMember};
 use walrus_types::{NodeId, Offset, PartitionIndex, TimestampMs, hash::hash_64};
 
@@ -37,6 +38,12 @@ pub(super) async fn measured(operator: &Arc<Operator>, groups: &[GroupOffsets]) 
     let me = operator.broker.identity.node;
     let mut statuses: Statuses =
         groups.iter().zip(&seen).map(|(group, seen)| status(me, group, seen)).collect();
+    let each: Vec<_> = groups
+        .iter()
+        .zip(&mut statuses)
+        .map(|(group, status)| add_queues(operator, group, status))
+        .collect();
+    join_all(each).await;
     statuses.sort_by(|one, other| one.group.group.cmp(&other.group.group));
     let (uptime, now) = (operator.broker.clock.uptime(), operator.broker.clock.now());
     for status in &mut statuses {
@@ -55,6 +62,33 @@ pub(super) async fn measured(operator: &Arc<Operator>, groups: &[GroupOffsets]) 
         explain(operator, status, &obstacles, now);
     }
     statuses
+}
+
+async fn add_queues(operator: &Operator, group: &GroupOffsets, status: &mut GroupStatus) {
+    if group.queues.is_empty() {
+        return;
+    }
+    for (id, found) in
+        Box::pin(share::statuses(&operator.frontend, &group.name, &group.queues)).await
+    {
+        let key = (&group.queues[&id].topic, id.partition);
+        let Ok(at) = status.items.binary_search_by_key(&key, |it| (&it.topic, it.partition)) else {
+            continue;
+        };
+        let lag = &mut status.items[at];
+        lag.member = None;
+        match found {
+            Ok(queue) => {
+                (lag.lag_records, lag.queue) =
+                    (lag.lag_records.min(Some(queue.lag)), Some(Box::new(queue)));
+            }
+            Err(why) => {
+                status.group.unknown += u64::from(lag.unknown.is_empty());
+                lag.unknown.push(format!("queue: {}", why.message));
+            }
+        }
+    }
+    status.group.lag_records = status.items.iter().filter_map(|it| it.lag_records).sum();
 }
 
 fn explain(operator: &Operator, status: &mut GroupStatus, obstacles: &Obstacles, now: TimestampMs) {
@@ -97,8 +131,24 @@ fn group_of(coordinator: &Coordinator, name: &str, room: &mut usize) -> Option<G
         let committed = Committed { offset: Offset(kept.offset), at: kept.committed_at };
         (topic, partition, committed)
     });
-    let (places, left_out) = places_of(offsets, &described.members, room);
-    Some(GroupOffsets { name: name.into(), described, places, left_out })
+    let all = || coordinator.queues(name).into_iter().flatten();
+    let queues = all().take(*room).map(|(id, it)| (*id, it.clone())).collect();
+    let starts = all().map(|(id, it)| {
+        (
+            &*it.topic,
+            id.partition.0,
+            Committed { offset: it.stored.saved.start(), at: it.stored.saved.at },
+        )
+    });
+    let (places, left_out) = places_of(offsets.chain(starts), &described.members, room);
+    Some(GroupOffsets {
+        name: name.into(),
+        described,
+        places,
+        left_out,
+        queues,
+        not_ready: coordinator.obstacle(name),
+    })
 }
 
 /// The partitions of a group, up to the limit, and the number of further ones. A further partition
@@ -202,6 +252,7 @@ fn status(me: NodeId, group: &GroupOffsets, seen: &[MeasuredLag]) -> GroupStatus
         member_list: members.iter().map(member).collect(),
         items,
         rebalances: None,
+        not_ready: group.not_ready.clone(),
     }
 }
 
@@ -240,6 +291,7 @@ fn partition(
         unknown: Vec::new(),
         growing_ms: None,
         held_by: None,
+        queue: None,
         stuck_ms: None,
     };
     match (found, backlog) {

@@ -11,10 +11,14 @@ use futures::{StreamExt as _, stream};
 use tokio::time::{sleep, timeout};
 use walrus_admin_api::link::LinkGroup;
 use walrus_frontend::{Refusal, groups::Shard};
-use walrus_groups::{Answer, Commit, CommittedOffset, NO_LEADER_EPOCH, NewOffset, State};
+use walrus_groups::{
+    Answer, Commit, CommittedOffset, NO_LEADER_EPOCH, NewOffset, QueueChange, State,
+    records::StoredQueue,
+};
 use walrus_kafka_client::{GroupOffset, ResponseError};
 use walrus_link::groups::{Here, copied};
 use walrus_metadata::{Metadata, Topic, link::Stage};
+use walrus_queues::{Saved, Stored};
 use walrus_types::{Offset, PartitionIndex, TimestampMs, TopicPartition, hash::hash_64};
 
 use super::source::{Contact, Halt, Source};
@@ -42,6 +46,7 @@ struct Group<'a> {
     metadata: Arc<Metadata>,
     shard: Arc<Shard>,
     has_members: bool,
+    is_share_group: bool,
     /// For the topics of the link.
     offsets: BTreeMap<TopicPartition, (Here, CommittedOffset)>,
 }
@@ -56,6 +61,17 @@ fn is_followed(topic: &Topic, link: &str) -> bool {
 fn place(metadata: &Metadata, link: &str, topic: &str, index: i32) -> Option<TopicPartition> {
     let topic = metadata.topic_named(topic).filter(|it| is_followed(it, link))?;
     Some(TopicPartition { topic: topic.id, partition: PartitionIndex(index) })
+}
+
+/// The start of a queue. It counts as copied until a leader claims it.
+fn as_commit(StoredQueue { stored, .. }: &StoredQueue) -> CommittedOffset {
+    CommittedOffset {
+        offset: stored.saved.start().0,
+        leader_epoch: NO_LEADER_EPOCH,
+        metadata: String::new(),
+        committed_at: stored.saved.at,
+        expires_at: NEVER.filter(|_| stored.claim_number().is_none()),
+    }
 }
 
 impl<'a> Group<'a> {
@@ -85,13 +101,19 @@ impl<'a> Group<'a> {
             ))
         };
         let found = shard.ask_now(|it, _, _| {
+            let starts =
+                it.queues(name).into_iter().flatten().filter_map(|(id, queue)| {
+                    known((&queue.topic, id.partition.0, &as_commit(queue)))
+                });
             (
                 it.state(name).is_some_and(|it| it != State::Empty),
-                it.offsets(name).filter_map(known).collect(),
+                it.queues(name).is_ok(),
+                it.offsets(name).filter_map(known).chain(starts).collect(),
             )
         });
-        let (has_members, offsets) = found.await.map_err(|why| Refusal::from(&why))?;
-        Ok(Self { name, source, metadata, shard, has_members, offsets })
+        let (has_members, is_share_group, offsets) =
+            found.await.map_err(|why| Refusal::from(&why))?;
+        Ok(Self { name, source, metadata, shard, has_members, is_share_group, offsets })
     }
 
     fn has_moved(&self) -> bool {
@@ -119,7 +141,7 @@ impl<'a> Group<'a> {
         ends: &Ends,
     ) -> Result<bool, Halt> {
         let (mut offsets, mut seen, mut is_current) = (Vec::new(), Vec::new(), true);
-        for (id, GroupOffset { topic, partition, offset, metadata }) in
+        for (id, GroupOffset { topic, partition, offset, metadata, .. }) in
             theirs.iter().filter(|_| !self.has_moved())
         {
             let cut = self.metadata.partition(*id).and_then(|chain| chain.cut());
@@ -144,6 +166,9 @@ impl<'a> Group<'a> {
         }
         if offsets.is_empty() {
             return Ok(is_current);
+        }
+        if theirs.values().any(|it| it.is_of_queue) {
+            return Ok(self.reset_queues(offsets, seen).await? && is_current);
         }
         let asked = self.shard.ask(|coordinator, waiter, at, out| {
             // A client may have committed here while the source was asked.
@@ -177,6 +202,47 @@ impl<'a> Group<'a> {
         Ok(is_current)
     }
 
+    /// Sets the starts of a share group, unless one differs from what was `seen`.
+    async fn reset_queues(
+        &self,
+        starts: Vec<NewOffset>,
+        seen: Vec<Option<&CommittedOffset>>,
+    ) -> Result<bool, Halt> {
+        let mut is_same = true;
+        let asked = self.shard.ask(|coordinator, waiter, at, out| {
+            let each = starts.into_iter().zip(seen).map(
+                |(NewOffset { topic, partition, offset, .. }, seen)| {
+                    let id = place(&self.metadata, &self.source.name, &topic, partition)?;
+                    let now = coordinator
+                        .queues(self.name)
+                        .ok()
+                        .and_then(|all| all.get(&id))
+                        .map(as_commit);
+                    let saved = Saved::starting(
+                        Offset(offset),
+                        self.metadata.partition(id)?.open().key.epoch,
+                        at.wall,
+                    );
+                    (now.as_ref() == seen)
+                        .then_some((id, StoredQueue { topic, stored: Stored::unclaimed(saved) }))
+                },
+            );
+            let queues: Option<Vec<_>> = each.collect();
+            is_same = queues.is_some();
+            coordinator.change_queues(
+                self.name,
+                QueueChange::Reset(queues.unwrap_or_default()),
+                waiter,
+                at,
+                out,
+            );
+        });
+        match asked.await?.answer().await? {
+            Answer::Queues(Err(why)) => Err(Halt::Other(format!("group {}: {why}", self.name))),
+            _ => Ok(is_same),
+        }
+    }
+
     /// The commits for reversed topics that are ahead of the source's, and whether that is all.
     fn to_send_back(
         &self,
@@ -205,6 +271,7 @@ impl<'a> Group<'a> {
                     partition: id.partition.0,
                     offset,
                     metadata: ours.metadata.clone(),
+                    is_of_queue: self.is_share_group,
                 });
             }
         }
@@ -255,7 +322,7 @@ pub(super) async fn copy_all(
         return Ok(());
     }
     let contact = source.contact(broker).await?;
-    let theirs = contact.client.groups().await?.into_iter().filter(|it| it.kind != "share");
+    let theirs = contact.client.groups().await?.into_iter();
     let mut names: BTreeMap<String, bool> = theirs.map(|it| (it.name, it.has_members)).collect();
     if topics.iter().any(|(_, linked)| linked.is_reversed) {
         for shard in groups.all(broker).await? {

@@ -119,6 +119,7 @@ pub struct PlaceLag {
     pub lost_records: u64,
     /// Milliseconds until retention deletes a record that the group will not have read by then.
     pub risk_ms: Option<u64>,
+    pub queue: Option<Box<walrus_admin_api::queue::QueueStatus>>,
 }
 
 /// The metadata quorum as this node sees it.

@@ -145,6 +145,7 @@ fn place(group: &str, records: Option<u64>, risk_ms: Option<u64>) -> PlaceLag {
         age_ms: records.map(|records| records * 250),
         lost_records: 0,
         risk_ms,
+        queue: None,
     }
 }
 

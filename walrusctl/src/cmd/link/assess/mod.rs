@@ -183,25 +183,12 @@ async fn groups(
     let (mut sets, right) = (Vec::new(), "Describe on groups");
     for group in report.seen("groups", right, source.groups().await).unwrap_or_default() {
         let subject = format!("group {}", group.name);
-        if group.kind == "share" {
-            report.add(
-                Class::Blocks,
-                &subject,
-                "Walrus has no share groups",
-                "leave its topics on Kafka",
-            );
-            continue;
-        }
+
         let offsets = report.seen(&subject, right, source.group_offsets(&group.name).await);
         let topics: BTreeSet<_> = offsets.into_iter().flatten().map(|it| it.topic).collect();
         if topics.is_empty() || topics.iter().any(|it| wanted.matches(it)) {
-            if group.kind == "streams" {
-                report.add(
-                    Class::Blocks,
-                    &subject,
-                    "Walrus lacks the group protocol of Streams",
-                    "set group.protocol=classic",
-                );
+            if group.kind == "share" {
+                report.add(Class::Changes, &subject, "only its start offsets are copied; records that were finished after them come again", "let it finish its records, and repeat its configs with walrusctl config set --group");
             }
             report.groups.push(group.name);
             sets.push(topics);

@@ -20,6 +20,7 @@ use walrus_admin_api::{
     partition::{Chain, PartitionList},
     plan::{Plan, RunRequest, Wanted},
     playbook::{PlaybookList, PlaybookRun, StopRequest},
+    queue::Redelivery,
     raft::RaftStatus,
     schema::{RegistryRequest, RegistryResponse},
     security::{
@@ -104,6 +105,7 @@ fn of_the_cluster() -> Vec<Route> {
             .query(number("limit", (1, 1_000), "groups in the page"))
             .returns::<GroupList>(),
         Route::get("/v1/groups/{group}", "A consumer group with its members and its lag in each partition").returns::<GroupStatus>(),
+        Route::post("/v1/groups/{group}/redeliver", "Has a share group deliver records again: held, delayed or finished ones").takes::<Redelivery>().returns::<Redelivery>(),
         Route::get("/v1/transactions", "Open transactions, in pages, and those that hang in a partition")
             .query(number("all", (0, 1), "1: also transactional ids without an open transaction"))
             .query(text("after", "the `next` of the previous page: a transactional id"))

@@ -143,7 +143,7 @@ pub(crate) fn command(
         ),
         Resource::Group(id) => {
             let set = metadata.group_configs().get(id).cloned().unwrap_or_default();
-            let rules = change::Rules::Group(metadata, id, settings.config.groups.limits());
+            let rules = change::Rules::Group(metadata, id, &settings.config);
             return Ok(Command::SetGroupConfigs(id.to_owned(), plan(&set, rules)?));
         }
         Resource::Loggers(_) => {

@@ -8,13 +8,14 @@ use walrus_config::{
     group,
     topic::{ConfigRefusal, TopicConfig, entry, list},
 };
-use walrus_groups::{GROUP_NAME_BYTES_MAX, GroupLimits};
+use walrus_groups::GROUP_NAME_BYTES_MAX;
 use walrus_metadata::{Feature, Metadata};
 use walrus_types::NodeId;
 use walrus_wire::kafka_protocol::error::ResponseError;
 
 use super::node_configs;
 use crate::{
+    api::topics::check_letters_name,
     api::topics::{check_config, check_together},
     codes::Refusal,
 };
@@ -33,7 +34,7 @@ pub(crate) enum Rules<'a> {
     /// Dynamic configs of one broker or of all.
     Node(&'a Metadata, &'a Config, Option<NodeId>),
     /// Configs of this group, over these defaults.
-    Group(&'a Metadata, &'a str, GroupLimits),
+    Group(&'a Metadata, &'a str, &'a Config),
 }
 
 impl Rules<'_> {
@@ -51,8 +52,11 @@ impl Rules<'_> {
             Self::Group(_, id, _) if !(1..=GROUP_NAME_BYTES_MAX).contains(&id.len()) => {
                 Err(Refusal::invalid(format!("a group ID has 1 to {GROUP_NAME_BYTES_MAX} bytes")))
             }
-            Self::Group(metadata, ..) => {
+            Self::Group(metadata, _, config) => {
                 check_level(metadata, name)?;
+                if name == group::DEAD_LETTER_TOPIC && !value.trim().is_empty() {
+                    check_letters_name(config, value.trim())?;
+                }
                 group::check(name, value)
                     .map_err(|why| Refusal::new(ResponseError::InvalidConfig, why.to_string()))
             }
@@ -79,10 +83,9 @@ impl Rules<'_> {
                     return refuse(format!("{key} {why}"));
                 }
             }
-            Self::Group(.., usual) if !group::fit_together(usual, &after) => {
+            Self::Group(.., config) if !group::fit_together(config.groups.limits(), &after) => {
                 return refuse(
-                    "consumer.heartbeat.interval.ms must be below consumer.session.timeout.ms"
-                        .into(),
+                    "each heartbeat.interval.ms must be below its session.timeout.ms".into(),
                 );
             }
             Self::Node(..) | Self::Group(..) => {}

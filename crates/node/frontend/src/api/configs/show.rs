@@ -109,8 +109,9 @@ pub(crate) fn of_topic(frontend: &Frontend, set: &BTreeMap<String, String>) -> V
 
 /// All configs of a group. `set` are its own.
 pub(super) fn of_group(usual: GroupLimits, set: &BTreeMap<String, String>) -> Vec<ConfigView> {
-    let views = group::ENTRIES.iter().map(|entry| {
-        let value = Some((entry.field)(&mut group::limits(usual, set)).to_string());
+    let mut config = group::GroupConfig::new(usual, set);
+    let views = config.entries().into_iter().map(|entry| {
+        let value = Some(entry.value());
         let source = if set.contains_key(entry.name) { Source::Group } else { Source::Default };
         ConfigView {
             name: entry.name,
@@ -118,8 +119,8 @@ pub(super) fn of_group(usual: GroupLimits, set: &BTreeMap<String, String>) -> Ve
             value,
             read_only: false,
             source,
-            kind: KafkaKind::Int.code(),
-            doc: "For members with group.protocol=consumer, in milliseconds",
+            kind: entry.kind.code(),
+            doc: entry.doc,
         }
     });
     views.collect()

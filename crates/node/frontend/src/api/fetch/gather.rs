@@ -44,14 +44,15 @@ use crate::{
 };
 
 /// Largest response, whatever the client requests (Kafka's broker config `fetch.max.bytes`).
-const ANSWER_BYTES_MAX: usize = 55 << 20;
+pub(crate) const ANSWER_BYTES_MAX: usize = 55 << 20;
 /// Longest wait, whatever the client requests.
-const WAIT_MAX: Duration = Duration::from_secs(300);
+pub(crate) const WAIT_MAX: Duration = Duration::from_secs(300);
 /// Longest wait for the bucket, whatever the client requests (Kafka's `remote.fetch.max.wait.ms`).
-const BUCKET_WAIT_MAX: Duration = Duration::from_millis(500);
+pub(crate) const BUCKET_WAIT_MAX: Duration = Duration::from_millis(500);
 /// Why a partition that has records gives none.
-const SLOW_BUCKET: &str = "its records do not arrive from the bucket";
-const NO_MEMORY: &str = "responses that clients do not read take all the memory for responses";
+pub(crate) const SLOW_BUCKET: &str = "its records do not arrive from the bucket";
+pub(crate) const NO_MEMORY: &str =
+    "responses that clients do not read take all the memory for responses";
 /// The isolation level `read_committed`.
 pub(crate) const READ_COMMITTED: i8 = 1;
 

@@ -17,7 +17,9 @@ use walrus_wire::{
     kafka_protocol::{error::ResponseError, messages::FetchRequest},
 };
 
-pub(super) use self::gather::READ_COMMITTED;
+pub(super) use self::gather::{
+    ANSWER_BYTES_MAX, BUCKET_WAIT_MAX, NO_MEMORY, READ_COMMITTED, SLOW_BUCKET, WAIT_MAX,
+};
 use self::{
     gather::Gathering,
     sessions::{Key, PartitionRequest, SessionError, TopicKey},

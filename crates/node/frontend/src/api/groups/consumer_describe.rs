@@ -16,6 +16,7 @@ use walrus_wire::kafka_protocol::{
     protocol::StrBytes,
 };
 
+use super::coordinator::check_sees;
 use crate::{
     Frontend,
     api::{
@@ -64,7 +65,7 @@ async fn find(
     let unknown = || {
         Refusal::new(
             ResponseError::GroupIdNotFound,
-            "the group does not exist, or is a classic group",
+            "the group does not exist, or has another type",
         )
     };
     let DescribedConsumers { state, epoch, target_epoch, assignor, members } =
@@ -72,13 +73,8 @@ async fn find(
     let metadata = frontend.broker.metadata();
     let members: Vec<Member> = members.into_iter().map(|one| member(&metadata, one)).collect();
     let assignments = members.iter().flat_map(|one| [&one.assignment, &one.target_assignment]);
-    let sees_all = assignments
-        .flat_map(|assignment| &assignment.topic_partitions)
-        .all(|topic| head.access.sees_topic(&topic.topic_name));
-    if !sees_all {
-        let why = "the group reads topics that this client has no right to describe";
-        return Err(Refusal::new(ResponseError::TopicAuthorizationFailed, why));
-    }
+    let topics = assignments.flat_map(|assignment| &assignment.topic_partitions);
+    check_sees(head, topics.map(|it| it.topic_name.as_str()))?;
     Ok(DescribedGroup::default()
         .with_group_state(StrBytes::from_static_str(state.name()))
         .with_group_epoch(epoch)

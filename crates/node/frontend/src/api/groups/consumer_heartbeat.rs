@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use walrus_groups::{Answer, Assignor, Heartbeat, Reconciled};
 use walrus_metadata::Feature;
-use walrus_types::{PartitionIndex, TopicId, TopicPartition, hash::hash_64};
+use walrus_types::{PartitionIndex, TopicId, TopicPartition};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -14,7 +14,10 @@ use walrus_wire::kafka_protocol::{
     },
 };
 
-use super::convert::{by_topic, kept, kept_if, text, unexpected};
+use super::{
+    convert::{by_topic, kept, kept_if, text, unexpected},
+    coordinator::admit,
+};
 use crate::{
     api::Head,
     codes::Refusal,
@@ -35,20 +38,16 @@ pub async fn consumer_heartbeat(
     head: Head,
     request: ConsumerGroupHeartbeatRequest,
 ) -> Reply {
-    let heartbeat = match heartbeat(frontend, &head, &request) {
-        Ok(heartbeat) => Heartbeat {
-            client_id: client_id.unwrap_or_default().to_owned(),
-            client_host: format!("/{}", client.peer.ip().to_canonical()),
-            ..heartbeat
-        },
+    let admitted = async {
+        let heartbeat = heartbeat(frontend, &head, &request)?;
+        let (client_id, client_host) =
+            admit(frontend, client, client_id, (&heartbeat.group, heartbeat.epoch)).await?;
+        Ok(Heartbeat { client_id, client_host, ..heartbeat })
+    };
+    let heartbeat = match admitted.await {
+        Ok(heartbeat) => heartbeat,
         Err(refusal) => return head.ready(&refused(&refusal)),
     };
-    if request.member_epoch == 0 {
-        if let Err(refusal) = frontend.admit(&heartbeat.group).await {
-            return head.ready(&refused(&refusal));
-        }
-        client.connection.tally().joined(hash_64(request.group_id.as_bytes()), 1);
-    }
     let asked = ask(frontend, &head, &heartbeat).await;
     Reply::later(async move {
         head.frames(&match answer(asked).await {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use walrus_groups::{Described, State};
+use walrus_groups::{Described, GroupType, State};
 use walrus_security::ResourceType;
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
@@ -58,7 +58,11 @@ pub(crate) async fn describe(
 
 async fn find(frontend: &Arc<Frontend>, group: &str) -> Result<Option<Described>, Unready> {
     let shard = frontend.groups.shard(&frontend.broker, group).await?;
-    shard.ask_now(|coordinator, _, _| coordinator.describe(group)).await
+    // As in Kafka, the other types have requests of their own.
+    let is_known = |kind| matches!(kind, GroupType::Classic | GroupType::Consumer);
+    shard
+        .ask_now(|it, _, _| it.describe(group).filter(|_| it.kind(group).is_some_and(is_known)))
+        .await
 }
 
 fn words(version: i16, refusal: &Refusal) -> Option<StrBytes> {

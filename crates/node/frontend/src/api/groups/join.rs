@@ -110,7 +110,9 @@ async fn told(asked: PendingAnswer) -> JoinResult {
         | Answer::DeleteOffsets(_)
         | Answer::DeleteGroup(_)
         | Answer::Marker(_)
-        | Answer::Heartbeat(_) => {
+        | Answer::Heartbeat(_)
+        | Answer::Streams(_)
+        | Answer::Queues(_) => {
             let member = String::new();
             Ok(Err(JoinRefusal { error: GroupError::NotAvailable, member }))
         }

@@ -73,7 +73,7 @@ pub(super) fn of_reset(
 }
 
 /// Writes changes of one group that were made.
-pub(super) async fn write(frontend: &Frontend, author: String, mut values: Vec<Value>) {
+pub(crate) async fn write(frontend: &Frontend, author: String, mut values: Vec<Value>) {
     let Some(group) = values.first().map(|first| first.name.clone()) else { return };
     if !frontend.broker.metadata().features().allows(Feature::Journal) {
         return;

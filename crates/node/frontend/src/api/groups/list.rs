@@ -16,11 +16,6 @@ use crate::{
     net::replies::Reply,
 };
 
-/// Kafka's name of the group's type.
-const fn type_of(group: &Listed) -> &'static str {
-    if group.is_consumer_group { "consumer" } else { "classic" }
-}
-
 /// Lists the groups that this node coordinates.
 pub(crate) async fn list(
     frontend: &Arc<Frontend>,
@@ -43,7 +38,7 @@ pub(crate) async fn list(
         let wanted = wanted.filter(|group| head.access.sees_group(&group.group));
         groups.extend(wanted.filter(|group| is_wanted(&request, group)).map(|group| {
             ListedGroup::default()
-                .with_group_type(StrBytes::from_static_str(type_of(&group)))
+                .with_group_type(StrBytes::from_static_str(group.kind.name()))
                 .with_group_id(GroupId(text(group.group)))
                 .with_protocol_type(text(group.protocol_type))
                 .with_group_state(StrBytes::from_static_str(group.state.name()))
@@ -58,7 +53,7 @@ fn is_wanted(request: &ListGroupsRequest, group: &Listed) -> bool {
         filter.is_empty() || filter.iter().any(|wanted| wanted.eq_ignore_ascii_case(name))
     };
     passes(&request.states_filter, group.state.name())
-        && passes(&request.types_filter, type_of(group))
+        && passes(&request.types_filter, group.kind.name())
 }
 
 #[cfg(test)]
@@ -70,7 +65,7 @@ mod tests {
     #[test]
     fn filters_by_state_and_type_are_combined() {
         let group = Listed {
-            is_consumer_group: false,
+            kind: walrus_groups::GroupType::Classic,
             group: "g".into(),
             protocol_type: "consumer".into(),
             state: State::Stable,

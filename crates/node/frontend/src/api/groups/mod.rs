@@ -4,14 +4,17 @@ mod commit;
 mod consumer_describe;
 mod consumer_heartbeat;
 pub(crate) mod convert;
+pub(super) mod coordinator;
 mod delete;
 mod describe;
 mod fetch;
 mod heartbeat;
 mod join;
-mod journal;
+pub(super) mod journal;
 mod leave;
 mod list;
+pub(super) mod share;
+pub(super) mod streams;
 mod sync;
 mod transactional;
 

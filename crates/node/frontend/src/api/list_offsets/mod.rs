@@ -101,6 +101,20 @@ pub(crate) fn begin(frontend: &Arc<Frontend>, head: Head, request: ListOffsetsRe
     })
 }
 
+/// The offset that a timestamp of this request means in a partition that this node leads.
+pub(super) async fn offset_of(
+    frontend: &Arc<Frontend>,
+    (topic, index): (&TopicView, i32),
+    timestamp: i64,
+    isolation: i8,
+) -> Result<Option<Offset>, Refusal> {
+    let asked =
+        ListOffsetsPartition::default().with_partition_index(index).with_timestamp(timestamp);
+    Ok(look_up(frontend, 1, isolation, EpochDeadline::new(), Ok(topic), &asked)
+        .await?
+        .map(|(it, _)| it.offset))
+}
+
 /// An offset with its leader epoch; `None` if no record matches.
 type Listed = Option<(FoundOffset, i32)>;
 

@@ -19,6 +19,6 @@ pub(crate) use self::{
 };
 pub(crate) use self::{
     creation::{create_with_defaults, find_or_create},
-    names::{check as check_name, is_internal},
+    names::{check as check_name, check_letters_name, is_internal},
     plan::{check_config, check_together},
 };

@@ -70,6 +70,23 @@ fn in_metrics(name: &str) -> String {
     name.replace('.', "_")
 }
 
+/// Nodes write dead letters whatever the ACLs say, so a group cannot name any topic.
+pub(crate) fn check_letters_name(
+    config: &walrus_config::Config,
+    name: &str,
+) -> Result<(), Refusal> {
+    let prefix = &config.groups.letters_prefix;
+    if check(name).is_ok() && name.starts_with(prefix) && !name.starts_with("__") {
+        return Ok(());
+    }
+    Err(Refusal::new(
+        ResponseError::InvalidConfig,
+        format!(
+            "a dead letter topic needs a valid name that begins with {prefix:?} (groups.dead-letter-prefix), and not with __"
+        ),
+    ))
+}
+
 #[cfg(test)]
 mod tests {
     use walrus_testing::cluster::TestCluster;

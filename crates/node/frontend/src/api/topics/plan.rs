@@ -267,7 +267,10 @@ pub(crate) fn check_config(
     let is_upgraded = metadata.features().allows(Feature::TopicConfigValues);
     let lacks_schemas = topic_config::validation::is_about_schemas(name)
         && !metadata.features().allows(Feature::Schemas);
-    if topic_config::needs_upgraded_nodes(name, &value) && !is_upgraded || lacks_schemas {
+    if topic_config::needs_upgraded_nodes(name, &value) && !is_upgraded
+        || lacks_schemas
+        || name == topic_config::TAKES_LETTERS && !metadata.features().allows(Feature::Queues)
+    {
         return Err(Refusal::new(
             ResponseError::InvalidConfig,
             format!(

@@ -1,5 +1,7 @@
 //! Metadata quorum, cluster, partitions, consumer groups, and the process.
 
+use walrus_admin_api::queue::QueueStatus;
+
 use super::{Family, Samples, Scrape};
 use crate::metrics::{ClusterFacts, LagFacts, PartitionFacts, PlaceLag, RaftFacts};
 
@@ -121,6 +123,28 @@ pub(super) const GROUPS: &[Family] = &[
     )
     .by(PLACE),
     Family::gauge(
+        "walrus_queue_unfinished_records",
+        "Records of a share group that are held, waiting for another attempt, or archiving",
+        |node, out| queues(node, out, QueueStatus::states),
+    )
+    .by(&["group", "topic", "partition", "state"]),
+    Family::counter(
+        "walrus_queue_records_total",
+        "What has become of the records of a share group, since its start or its reset",
+        |node, out| queues(node, out, QueueStatus::totals),
+    )
+    .by(&["group", "topic", "partition", "outcome"]),
+    Family::gauge(
+        "walrus_queue_held_seconds",
+        "The longest time for which a member has held one of the oldest unfinished records",
+        |node, out| {
+            places_in_seconds(node, out, |it| {
+                it.queue.as_ref()?.unfinished.ranges.iter().map(|it| it.held_ms).max().or(Some(0))
+            });
+        },
+    )
+    .by(PLACE),
+    Family::gauge(
         "walrus_group_retention_risk_seconds",
         "Time until retention deletes a record that a group will not have read by then; missing if \
          it reads all in time",
@@ -182,3 +206,15 @@ pub(super) const PROCESS: &[Family] = &[
         |node, out| out.known(node.process.started),
     ),
 ];
+
+fn queues<const N: usize>(
+    node: &Scrape<'_>,
+    out: &mut Samples<'_>,
+    of: fn(&QueueStatus) -> [(&'static str, u64); N],
+) {
+    for place in node.facts.lags.iter().flat_map(|lags| &lags.places) {
+        for (label, value) in place.queue.as_deref().into_iter().flat_map(of) {
+            out.of(&[&place.group, &place.topic, &place.partition.to_string(), label], value);
+        }
+    }
+}

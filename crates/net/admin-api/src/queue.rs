@@ -1,0 +1,125 @@
+//! The queues of a share group: who holds which records, and what has become of the others.
+
+use serde::{Deserialize, Serialize};
+use walrus_types::{Offset, PartitionIndex};
+
+use crate::{document::Kind, finding::lasting};
+
+/// How the headers of a dead letter begin.
+pub const LETTER_HEADER: &str = "__dlq.errors.";
+/// Of one queue in a status.
+pub const RANGES_MAX: usize = 50;
+/// Of one [`Redelivery`].
+pub const OFFSETS_MAX: usize = 1_000;
+
+/// A share group in one partition. The totals count records since it began there or was reset.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct QueueStatus {
+    pub unfinished: Unfinished,
+    /// Unfinished offsets up to the high watermark.
+    pub lag: u64,
+    pub accepted: u64,
+    pub released: u64,
+    /// Their locks have ended.
+    pub expired: u64,
+    pub rejected: u64,
+    /// They had no attempt left.
+    pub exhausted: u64,
+    pub dead_letters: u64,
+    /// Retention or DeleteRecords took them unfinished.
+    pub lost: u64,
+    /// Why dead letters cannot be written.
+    pub letters_stalled: Option<String>,
+}
+
+/// Records that were delivered and are not finished.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct Unfinished {
+    pub held: u64,
+    /// For their next delivery.
+    pub waiting: u64,
+    /// For their dead letters.
+    pub archiving: u64,
+    /// Whether they have reached `share.partition.max.record.locks`, so that no new record is delivered.
+    pub is_full: bool,
+    /// The first 50.
+    pub ranges: Vec<UnfinishedRange>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct UnfinishedRange {
+    pub first: Offset,
+    pub last: Offset,
+    pub deliveries: u8,
+    /// The member that holds them.
+    pub member: Option<String>,
+    pub held_ms: u64,
+    /// Until the lock or the delay ends.
+    pub left_ms: u64,
+    pub is_archiving: bool,
+}
+
+/// `POST /v1/groups/{group}/redeliver`, and its response. It applies to all offsets or to none.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct Redelivery {
+    pub topic: String,
+    pub partition: PartitionIndex,
+    /// 1000 at most.
+    pub offsets: Vec<Offset>,
+    /// True: finished records start again with all attempts. False: locks and delays end.
+    pub finished: bool,
+}
+
+impl Kind for Redelivery {
+    const KIND: &'static str = "Redelivery";
+}
+
+impl QueueStatus {
+    pub const fn totals(&self) -> [(&'static str, u64); 7] {
+        [
+            ("accepted", self.accepted),
+            ("released", self.released),
+            ("expired", self.expired),
+            ("rejected", self.rejected),
+            ("exhausted", self.exhausted),
+            ("dead_letters", self.dead_letters),
+            ("lost", self.lost),
+        ]
+    }
+
+    pub const fn states(&self) -> [(&'static str, u64); 3] {
+        [
+            ("held", self.unfinished.held),
+            ("waiting", self.unfinished.waiting),
+            ("archiving", self.unfinished.archiving),
+        ]
+    }
+}
+
+impl UnfinishedRange {
+    /// A sentence. `holder` names the member for people.
+    pub fn text(&self, holder: Option<String>) -> String {
+        let Self { first, last, deliveries, .. } = self;
+        let (left, next) = (lasting(self.left_ms), u16::from(*deliveries) + 1);
+        let state = match holder.or_else(|| self.member.clone()) {
+            Some(by) => format!(
+                "attempt {deliveries}, held for {} by {by}; the lock ends in {left}",
+                lasting(self.held_ms)
+            ),
+            None if self.is_archiving => {
+                format!("given up at attempt {deliveries}; the dead letter is not written yet")
+            }
+            None if self.left_ms > 0 => format!("attempt {next} is due in {left}"),
+            None => format!("attempt {next} waits for a member"),
+        };
+        if first == last {
+            format!("offset {first}: {state}")
+        } else {
+            format!("offsets {first} to {last}: {state}")
+        }
+    }
+}
