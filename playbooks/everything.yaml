@@ -202,6 +202,21 @@ rounds:
         orders: {config: {walrus.value.schema.validation: warn}}
       shown-by: records that failed validation
 
+    queues:
+      cluster:
+        settings: {groups.dead-letter-auto-create: true}
+      workloads:
+        workers:
+          consume: orders
+          queue: workers
+          clients: 4
+          client-config:
+            share.record.lock.duration.ms: 2000
+            walrus.share.redelivery.delay.ms: 20
+            errors.deadletterqueue.topic.name: dlq.workers
+            errors.deadletterqueue.copy.record.enable: true
+      shown-by: [commits of workers, redeliveries of workers]
+
     # These two are left out unless their programs are installed: tests/interop/playbooks/libraries.
     Java:
       workloads:

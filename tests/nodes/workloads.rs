@@ -117,6 +117,7 @@ fn produce() -> Produce {
 
 fn consume(group: Option<&str>) -> Consume {
     Consume {
+        queue: None,
         topic: "orders".to_owned(),
         clients: 2,
         group: group.map(str::to_owned),

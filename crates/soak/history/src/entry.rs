@@ -281,6 +281,35 @@ pub enum Entry {
         /// The number of the record in it.
         n: u64,
     },
+    /// Reader `r`, a member of a share group, got a response about offset `o` of partition `p`.
+    Queue {
+        t: u64,
+        /// When the request was sent.
+        asked: u64,
+        r: u64,
+        p: i32,
+        o: i64,
+        what: InQueue,
+    },
+}
+
+/// What a member of a share group learns about an offset.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum InQueue {
+    /// It holds record `seq` of a writer, with this delivery count.
+    Acquired {
+        writer: u64,
+        seq: u64,
+        count: i16,
+    },
+    Released,
+    /// Its ACCEPT or REJECT has succeeded.
+    Finished,
+    /// It is about to send one, so that may take effect.
+    Finishing,
+    /// The start offset of the group.
+    Start,
 }
 
 /// What a producer knows about the result of its transaction.

@@ -54,11 +54,17 @@ pub enum Kind {
     DeliveredTwice,
     /// The text protocol did not return a record, although it reported that there are no more.
     Undelivered,
+    /// A share group got a record whose ACCEPT or REJECT had succeeded.
+    DeliveredAfterAccept,
+    /// A delivery count is not above that of a release which had succeeded.
+    AttemptForgotten,
+    /// The start offset of a share group has passed a record that no member has finished.
+    Unprocessed,
 }
 
 impl Kind {
     /// All of them, the worst first.
-    pub const ALL: [Self; 24] = [
+    pub const ALL: [Self; 27] = [
         Self::Lost,
         Self::Vanished,
         Self::AbortedRead,
@@ -83,6 +89,9 @@ impl Kind {
         Self::CommitLost,
         Self::DeliveredTwice,
         Self::Undelivered,
+        Self::DeliveredAfterAccept,
+        Self::AttemptForgotten,
+        Self::Unprocessed,
     ];
 
     /// The name in JSON.
@@ -118,6 +127,9 @@ impl Kind {
             Self::SharedPartition => "two members of a group read the same partition",
             Self::CommitWentBack => "commits of a group went back",
             Self::CommitLost => "committed offsets were lost",
+            Self::DeliveredAfterAccept => "share groups got finished records again",
+            Self::AttemptForgotten => "delivery counts went back",
+            Self::Unprocessed => "share groups passed over records",
             Self::DeliveredTwice => "the text protocol delivered records twice",
             Self::Undelivered => "the text protocol did not deliver records",
         }
@@ -157,7 +169,12 @@ impl Kind {
             Self::HighWatermarkWentBack | Self::LogStartWentBack | Self::Stale => {
                 "find out which node led the partition at that time, and whether another one did too"
             }
-            Self::SharedPartition | Self::CommitWentBack | Self::CommitLost => {
+            Self::DeliveredAfterAccept
+            | Self::AttemptForgotten
+            | Self::Unprocessed
+            | Self::SharedPartition
+            | Self::CommitWentBack
+            | Self::CommitLost => {
                 "read the log of the group's coordinator at that time; find out whether the coordinator \
                  changed"
             }

@@ -91,6 +91,9 @@ pub struct Seen {
     /// Keys of compacted topics whose newest record was looked for after the run.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub keys: u64,
+    /// Records that members of share groups got.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub acquired: u64,
 }
 
 impl Seen {
@@ -104,7 +107,7 @@ impl Seen {
         }
         add!(lines cut_off writers readers partitions acked refused unknown unknown_read read
             read_back unread pruned lost_as_allowed handovers commits commits_fetched bounds
-            delivered transactions keys);
+            delivered transactions keys acquired);
     }
 }
 

@@ -25,11 +25,12 @@ pub const ABORTED_TRANSACTIONS: &str = "aborted transactions";
 pub const DEATHS: &str = "deaths";
 pub const TOMBSTONES: &str = "tombstones";
 pub const FOLLOWER_READS: &str = "reads from followers";
+pub const REDELIVERIES: &str = "redeliveries";
 pub const LATE_READS: &str = "late reads";
 pub const WITHHELD: &str = "withheld records";
 
 /// Counts of a workload: name and meaning.
-pub const OF_WORKLOAD: [(&str, &str); 10] = [
+pub const OF_WORKLOAD: [(&str, &str); 11] = [
     (ACKNOWLEDGEMENTS, "records that were acknowledged"),
     (READS, "records that were received"),
     (COMMITS, "offsets that were committed"),
@@ -38,6 +39,7 @@ pub const OF_WORKLOAD: [(&str, &str); 10] = [
     (DEATHS, "producers that ended with an open transaction"),
     (TOMBSTONES, "tombstones that were received"),
     (FOLLOWER_READS, "records that came from another replica than the leader"),
+    (REDELIVERIES, "records that a share group got again"),
     (LATE_READS, "records that were received after the `lag`"),
     (WITHHELD, "records that were not sent because the phase is `quiet`"),
 ];

@@ -284,6 +284,9 @@ pub struct Consume {
     /// The consumer group. Without it each consumer reads its own partitions and does not commit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<String>,
+    /// The share group. Then `client_config` has its group configs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub queue: Option<String>,
     /// How often a member of the group is replaced.
     #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::maybe")]
     pub churn: Option<Duration>,

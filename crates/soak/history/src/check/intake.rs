@@ -9,6 +9,7 @@ use super::{
     event::{self, Event, When},
     joined::Joined,
     partitions::{Partitions, below},
+    queues::Queues,
     records::{self, What},
     sort::Sorter,
     sparse::{Input, Sent, Sparse},
@@ -16,7 +17,7 @@ use super::{
     transactions::{Read, Transaction, Transactions},
 };
 use crate::{
-    entry::{Entry, Promise, Span},
+    entry::{Entry, InQueue, Promise, Span},
     verdict::{Kind, Seen},
 };
 
@@ -32,6 +33,7 @@ pub(super) struct Intake {
     pub(super) tally: Tally,
     pub(super) transactions: Transactions,
     pub(super) sparse: Sparse,
+    pub(super) queues: Queues,
 }
 
 impl Intake {
@@ -94,6 +96,7 @@ impl Intake {
             Entry::Sent { t, span, k, tombstone, x } => {
                 self.sent(span, Sent { t, key: k, is_tombstone: tombstone, transaction: x })
             }
+            Entry::Queue { t, asked, r, p, o, what } => self.in_queue(asked..t, r, p, o, what),
             Entry::Consumed { t, r, p, o, x } => self.consumed(t, r, p, o, x),
             Entry::Unanswered { r, .. } => self.queue(r).map(|queue| queue.unanswered += 1),
             Entry::Emptied { r, .. } => self.queue(r).map(|queue| queue.emptied = true),
@@ -111,6 +114,35 @@ impl Intake {
         let (number, writer) = self.clients.declared_writer(span.writer)?;
         let place = Place::new(writer.topic, span.partition);
         Ok(self.sparse.sent(place, number, span, sent)?)
+    }
+
+    fn in_queue(
+        &mut self,
+        during: Range<u64>,
+        r: u64,
+        p: i32,
+        o: i64,
+        what: InQueue,
+    ) -> Result<(), Refusal> {
+        let ((reader, When { place, t, .. }, _), at) = (self.when(during.end, r, p)?, offset(o)?);
+        // A restore may lose any acknowledgement from before it.
+        if self.cuts.after(place, t).end < u64::MAX && what != InQueue::Finishing {
+            return Ok(());
+        }
+        if let InQueue::Acquired { writer, seq, .. } = what {
+            self.seen.acquired += 1;
+            let (span, writer) =
+                (Span { writer, partition: p, seq, count: 1 }, self.clients.writer(writer)?);
+            checked(span, None)?;
+            self.sparse.read(place, writer, span, t, at, reader)?;
+            records::add(&mut self.records, writer, span, What::Read, Some(at), t)?;
+        }
+        Ok(self.queues.add(
+            (self.clients.readers[reader as usize].group, place),
+            at,
+            during,
+            what,
+        )?)
     }
 
     fn consumed(&mut self, t: u64, r: u64, p: i32, o: i64, x: u64) -> Result<(), Refusal> {
@@ -217,6 +249,9 @@ impl Intake {
                 return Ok(());
             }
             let to = offset + span.count;
+            if last {
+                self.queues.in_log(when.place, offset..to);
+            }
             self.joined.read(&mut self.events, when, reader, offset, to)?;
         }
         let writer = self.clients.writer(span.writer)?;

@@ -4,7 +4,8 @@
 //! high watermarks, commits), by writer and number (`records`: lost, duplicate and moved records)
 //! and by offset (`offsets`: two records at one offset). Items that do not fit in memory are sorted
 //! in temporary files. So the memory depends on the number of clients and partitions, not on the
-//! number of records. Only `transactions` and `sparse` keep their records in memory, up to a limit.
+//! number of records. Only `transactions`, `sparse` and `queues` keep their records in memory,
+//! up to a limit.
 
 mod clients;
 mod cuts;
@@ -16,6 +17,7 @@ mod joined;
 mod line;
 mod offsets;
 mod partitions;
+mod queues;
 mod records;
 mod rising;
 mod sort;
@@ -103,6 +105,7 @@ impl Checker {
             tally: Tally::default(),
             transactions: Transactions::default(),
             sparse: Sparse::default(),
+            queues: queues::Queues::default(),
         };
         Self { limits: limits.clone(), intake }
     }
@@ -182,6 +185,7 @@ fn judge(intake: Intake, limits: &Limits) -> io::Result<Verdict> {
         mut tally,
         transactions,
         mut sparse,
+        queues,
     } = intake;
     joined.write_all(&mut events)?;
     let handover_us = u64::try_from(limits.handover.as_micros()).unwrap_or(u64::MAX);
@@ -207,6 +211,7 @@ fn judge(intake: Intake, limits: &Limits) -> io::Result<Verdict> {
     offsets.judge(&clients, &mut tally)?;
     transactions.judge(&clients, &mut tally);
     sparse::Judge::new(&sparse, &clients, &partitions, &transactions).judge(&mut seen, &mut tally);
+    queues.judge(&clients, &mut tally);
     clients.report(&mut tally);
     seen.partitions = u64::try_from(partitions.written()).unwrap_or(u64::MAX);
     Ok(Verdict { seen, anomalies: tally.finish() })

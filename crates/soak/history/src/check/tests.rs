@@ -4,7 +4,7 @@ mod sparse;
 
 use super::*;
 use crate::{
-    entry::{Ending, Promise, Span},
+    entry::{Ending, InQueue, Promise, Span},
     verdict::Kind,
 };
 
@@ -18,6 +18,7 @@ use crate::{
 /// start R 5        stop R            read R W 0+2@5      get R W 0
 /// bounds R 0..7    commit R 5        fetch R 5           fetch R none
 /// foreign R 5      empty R           unanswered R
+/// queue R 5 2      R acquired offset 5 with count 2; or released, finishing, finished, start
 /// restore 5 30     the plan ends at offset 5; the bucket was said to have all up to second 30
 /// ```
 ///
@@ -88,6 +89,20 @@ fn entry(t: u64, words: &[&str]) -> Entry {
                 ("t".to_owned(), words[2].parse::<u64>().unwrap() * 1_000_000);
             Entry::Restored { t, topic, p, start: 0, end: number(1), safe_until }
         }
+        "queue" => {
+            let what = match words[3] {
+                "released" => InQueue::Released,
+                "finishing" => InQueue::Finishing,
+                "finished" => InQueue::Finished,
+                "start" => InQueue::Start,
+                count => InQueue::Acquired {
+                    writer: id('o'),
+                    seq: words[2].parse().unwrap(),
+                    count: count.parse().unwrap(),
+                },
+            };
+            Entry::Queue { t, asked: t - 1_000, r, p, o: number(2), what }
+        }
         "empty" => Entry::Emptied { t, r },
         "unanswered" => Entry::Unanswered { t, r },
         other => panic!("{other}?"),
@@ -115,6 +130,29 @@ fn shows(words: &str, expected: &[(Kind, u64)]) {
     let found: Vec<_> = verdict.anomalies.iter().map(|found| (found.kind, found.count)).collect();
     assert_eq!(found, expected, "{words}\n{verdict:#?}");
     assert_eq!(judged(&entries, &limits()), verdict, "on disk: {words}");
+}
+
+#[test]
+fn a_share_group_forgets_no_answer_and_passes_over_no_record() {
+    use Kind::*;
+    let cases: &[(_, &[_])] = &[
+        ("queue g 0 1, queue g 0 finishing, queue h 0 1, queue g 1 start", &[]),
+        ("queue g 0 1, queue g 0 finished, queue h 0 1", &[(DeliveredAfterAccept, 1)]),
+        ("9: queue g 0 finished, 9: queue h 0 1", &[]),
+        ("queue g 0 released, queue h 0 2", &[]),
+        ("queue g 0 released, queue h 0 1", &[(AttemptForgotten, 1)]),
+        ("queue g 0 1, queue g 1 finishing, queue g 2 start", &[(Unprocessed, 1)]),
+        ("queue g 0 finishing, queue g 1 start, queue h 0 start", &[(CommitWentBack, 1)]),
+        ("queue g 2 1", &[(Vanished, 1)]),
+    ];
+    for (words, expected) in cases {
+        shows(
+            &format!(
+                "ack o 0+2@0, {words}, start z 0, bounds z 0..2, read z o 0+2@0, bounds z 0..2"
+            ),
+            expected,
+        );
+    }
 }
 
 #[test]

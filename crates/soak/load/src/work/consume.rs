@@ -37,6 +37,9 @@ pub(super) enum Polled {
 pub(super) fn run(work: &Arc<Work>, consume: &Consume, number: u32) -> Result<()> {
     let Some(partitions) = work.partitions(&consume.topic)? else { return Ok(()) };
     work.tally.expects(CONSUMERS, partitions);
+    if let Some(group) = &consume.queue {
+        return super::queue::run(work, consume, group);
+    }
     while consume.library.is_some() && !work.ending.has_begun() {
         library::consume(work, consume)?;
     }

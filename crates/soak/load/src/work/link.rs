@@ -84,7 +84,7 @@ impl Link {
     }
 }
 
-fn connector(config: &ClientConfig) -> Result<Option<Connector>> {
+pub(super) fn connector(config: &ClientConfig) -> Result<Option<Connector>> {
     let Some(ca) = config.get("ssl.ca.location") else { return Ok(None) };
     Ok(Some(match config.get("ssl.certificate.location").zip(config.get("ssl.key.location")) {
         None => Connector::trusting(ca.as_ref())?,

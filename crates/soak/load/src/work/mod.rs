@@ -11,6 +11,7 @@
 //! |---|---|
 //! | `produce` | producers with a steady rate |
 //! | `consume`, `member` | consumers with assigned partitions, and members of groups |
+//! | `queue` | members of share groups |
 //! | `transaction`, `copy` | transactions of producers, and of members that copy records |
 //! | `library` | producers and consumers of other client libraries |
 //! | `followers` | counts reads from followers |
@@ -34,6 +35,7 @@ mod link;
 mod member;
 mod pauses;
 mod produce;
+mod queue;
 mod read_back;
 mod reader;
 mod records;

@@ -198,7 +198,7 @@ impl Reader {
 }
 
 /// The age of a record by its timestamp.
-fn age(made: Option<u64>) -> Duration {
+pub(super) fn age(made: Option<u64>) -> Duration {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     made.map_or(Duration::ZERO, |ms| now.saturating_sub(Duration::from_millis(ms)))
 }

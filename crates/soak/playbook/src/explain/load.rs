@@ -41,6 +41,7 @@ pub(super) fn workload(workload: &Workload) -> String {
             let consumers = count(consume.clients, "consumer") + &group.unwrap_or_default();
             let verb = if consume.clients == 1 { "reads" } else { "read" };
             let more = [
+                consume.queue.as_ref().map(|group| format!(" as share group {group}")),
                 consume.lag.map(|lag| format!(", {} behind", span(lag))),
                 consume.reread.map(|every| format!(", from its beginning every {}", span(every))),
                 consume.copy.as_ref().map(|copy| {

@@ -16,7 +16,7 @@ struct Rule {
     wanted: fn(&Does) -> bool,
 }
 
-const RULES: [Rule; 12] = [
+const RULES: [Rule; 13] = [
     Rule {
         what: "every acknowledged record is in the log",
         broken_by: &[Kind::Lost, Kind::Vanished, Kind::Torn],
@@ -45,7 +45,7 @@ const RULES: [Rule; 12] = [
         what: "consumers receive all records in offset order",
         broken_by: &[Kind::Skipped, Kind::Repeated],
         exercised: |seen| seen.read,
-        wanted: |does| matches!(does, Does::Consume(_)),
+        wanted: |does| matches!(does, Does::Consume(load) if load.queue.is_none()),
     },
     Rule {
         what: "high watermark and log start offset never decrease and are never stale",
@@ -88,6 +88,12 @@ const RULES: [Rule; 12] = [
         broken_by: &[Kind::Resurrected],
         exercised: |seen| seen.keys,
         wanted: deletes_keys,
+    },
+    Rule {
+        what: "share groups pass over no record, and forget no acknowledgement",
+        broken_by: &[Kind::DeliveredAfterAccept, Kind::AttemptForgotten, Kind::Unprocessed],
+        exercised: |seen| seen.acquired,
+        wanted: |does| matches!(does, Does::Consume(load) if load.queue.is_some()),
     },
 ];
 

@@ -89,6 +89,12 @@ pub const WORKLOADS: &[Verb] = &[
                 "consumer group of the consumers",
             ),
             Key::new(
+                "queue",
+                Kind::Group,
+                Else("no share group"),
+                "share group whose members accept, release, reject and hold records; `client-config` has its group configs",
+            ),
+            Key::new(
                 "churn",
                 Kind::Duration,
                 Else("the members stay"),

@@ -165,7 +165,11 @@ fn consume(reading: &mut Reading, fields: &Fields<'_>) -> Option<Consume> {
     let of_copies = ["transaction", "aborts", "deaths"].map(|key| (key, "copy-to"));
     needs(reading, fields, &[&of_copies[..], &[("copy-to", "group")]].concat());
     excludes(reading, fields, &[("lag", "group"), ("reread", "group"), ("reread", "lag")]);
+    excludes(reading, fields, &["group", "lag", "reread", "library"].map(|key| (key, "queue")));
+    let queue = fields.value(reading, "queue", values::text);
+    reading.known.groups.extend(queue.clone());
     Some(Consume {
+        queue,
         topic: topic?,
         clients: clients?,
         group,

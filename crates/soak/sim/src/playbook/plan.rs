@@ -142,6 +142,7 @@ fn no_load(does: &Does, topics: &[Topic]) -> Option<&'static str> {
         }
         Does::Produce(Produce { acks: Acks::Idempotent, .. }) => None,
         Does::Produce(_) => Some("simulated producers are idempotent, with acks=all"),
+        Does::Consume(Consume { queue: Some(_), .. }) => Some("share groups are not simulated"),
         Does::Consume(_) => None,
         Does::Text(_) => Some("the text protocol is not simulated"),
         Does::Churn(_) => Some("creating and deleting topics is not simulated"),
