@@ -17,12 +17,11 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 import brokers
+from warming import COMPILING_MAX, compiling_s
 
 HERE = pathlib.Path(__file__).resolve().parent
 #: A rate is steady when two runs in a row have not raised it by this factor.
 STEADY, WARM_RUNS_MAX = 1.05, 200
-#: On few cores a rate also stands still while the JVM compiles. This share of its CPU is little.
-COMPILING_MAX = 0.1
 OLD_MB_PER_S = 100
 #: The topic of a workload stays while this much is free: deleting is work too, which the next run must wait for.
 FREE_BYTES_MIN, DELETION_S = 15 << 30, 5
@@ -81,16 +80,6 @@ def cost(pids: list[int]) -> tuple[float, dict[pathlib.Path, int]]:
             switches[stat] = int(stat.read_text().split()[2])
     # What clock_getcpuclockid(3) returns. /proc has hundredths of a second only.
     return sum(time.clock_gettime((~pid << 3) | 2) for pid in pids), switches
-
-
-def compiling_s(pids: list[int]) -> float:
-    """CPU seconds of the JVMs' compiler threads."""
-    seconds = 0.0
-    for thread in (thread for pid in pids for thread in pathlib.Path(f"/proc/{pid}/task").iterdir()):
-        with contextlib.suppress(OSError):
-            if "Compiler" in (thread / "comm").read_text():
-                seconds += int((thread / "schedstat").read_text().split()[0]) / 1e9
-    return seconds
 
 
 class Clients:
