@@ -130,9 +130,7 @@ fn reads() -> Vec<Known> {
 fn served() -> Vec<Known> {
     let absent: &[(&[&str], &str)] = &[
         (&["38", "39", "40", "41"], "there are no delegation tokens"),
-        (&["76", "77", "78", "79", "90", "91", "92"], "there are no share groups"),
         (&["83", "84", "85", "86", "87"], "what Kafka's nodes ask each other about share groups"),
-        (&["88", "89"], "there are no groups with Streams' own protocol"),
         (&["34"], "a node has one folder"),
         (&["80", "81"], "nodes are taken in and out by walrusctl"),
     ];

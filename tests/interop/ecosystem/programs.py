@@ -42,11 +42,11 @@ def franz_go(bench):
     copies_once(bench, "go", lambda *words: bench.run(program, *words), restarts=bench.kills)
 
 
-def streams(bench):
+def streams(bench, protocol="classic"):
     """Each word's counts have to be 1, 2, 3 and so on up to its number."""
     for topic in ("lines", "counts"):
         bench.make(topic)
-    program = bench.java(made.jars("connect"), "WordCount", bench.bootstrap, bench.folder / "state")
+    program = bench.java(made.jars("connect"), "WordCount", bench.bootstrap, bench.folder / "state", protocol)
     chance, words = random.Random(1), collections.Counter()
     for round in range(7 if bench.kills else 2):
         lines = [" ".join(f"w{chance.randrange(40)}" for _ in range(5)) for _ in range(ROUND)]

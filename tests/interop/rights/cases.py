@@ -236,6 +236,18 @@ def requests(topic_id, batch, transactional):
             "groupId": "gone", "memberId": "nobody", "memberEpoch": 1,
             "subscribedTopicNames": ["thing"]}),
         "ConsumerGroupDescribe": Request("ConsumerGroupDescribe", {"groupIds": ["gone"]}),
+        "ShareGroupHeartbeat": Request("ShareGroupHeartbeat", {
+            "groupId": "gone", "memberId": "nobody", "memberEpoch": 1, "subscribedTopicNames": ["thing"]}),
+        "StreamsGroupHeartbeat": Request("StreamsGroupHeartbeat", {"groupId": "gone", "memberId": "nobody", "memberEpoch": 1}),
+        **{api: Request(api, {"groupIds": ["gone"]}) for api in ("ShareGroupDescribe", "StreamsGroupDescribe")},
+        "ShareFetch": Request("ShareFetch", {**member, "maxRecords": 1, "batchSize": 1, "topics": [
+            {"topicId": topic_id, "partitions": [{"partitionIndex": 99}]}]}),
+        "ShareAcknowledge": Request("ShareAcknowledge", {"groupId": "gone", "memberId": "nobody", "shareSessionEpoch": 1}),
+        "DescribeShareGroupOffsets": Request("DescribeShareGroupOffsets", {"groups": [
+            {"groupId": "gone", "topics": [{"topicName": "gone", "partitions": [0]}]}]}),
+        "AlterShareGroupOffsets": Request("AlterShareGroupOffsets", {"groupId": "thing", "topics": [
+            {"topicName": "thing", "partitions": [PARTITION]}]}),
+        "DeleteShareGroupOffsets": Request("DeleteShareGroupOffsets", {"groupId": "gone", "topics": [{"topicName": "thing"}]}),
         "AlterClientQuotas": Request("AlterClientQuotas", {"validateOnly": True, "entries": [
             {"entity": [{"entityType": "user", "entityName": "absent"}],
              "ops": [{"key": "producer_byte_rate", "remove": True}]}]}),

@@ -16,7 +16,7 @@ DIFFERENCES = [
     Known("Fetch, as a replica", "0 thing .*", "0 thing 29", NEVER_A_REPLICA),
     Known("OffsetForLeaderEpoch", "thing 0", "thing 29", NOT_OF_BROKERS),
     Known("WriteTxnMarkers", "gone 3", "gone 31", NOT_OF_BROKERS),
-    Known("ConsumerGroupHeartbeat", "69", "25",
+    Known("(Consumer|Share|Streams)GroupHeartbeat", "69", "25",
           "a member of an unknown group joins again after this code"),
     Known("Metadata, creates a topic", r"3 gone no-id( may.*)", r"0 gone id 0\1",
           "the topic is created before the answer, not after it"),

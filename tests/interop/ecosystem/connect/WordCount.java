@@ -6,9 +6,12 @@ import org.apache.kafka.streams.KafkaStreams;
 import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.errors.StreamsUncaughtExceptionHandler.StreamThreadExceptionResponse;
 
-/** Counts the words of `lines` into `counts`, exactly once. Arguments: bootstrap, state folder. */
+/**
+ * Counts the words of `lines` into `counts`, exactly once. Arguments: bootstrap, state folder, and perhaps
+ * the group protocol and a port for queries.
+ */
 public class WordCount {
-    public static void main(String[] arguments) {
+    public static void main(String[] arguments) throws InterruptedException {
         var settings = new Properties();
         settings.putAll(Map.of(
                 "application.id", "word-count",
@@ -19,8 +22,11 @@ public class WordCount {
                 "default.value.serde", Serdes.StringSerde.class,
                 // Every count is written, so that a doubled or lost one shows.
                 "statestore.cache.max.bytes", 0,
-                "session.timeout.ms", 6_000,
                 "topic.segment.ms", 2_000));
+        var protocol = arguments.length > 2 ? arguments[2] : "classic";
+        settings.put("group.protocol", protocol);
+        if (protocol.equals("classic")) settings.put("session.timeout.ms", 6_000);
+        if (arguments.length > 3) settings.put("application.server", "localhost:" + arguments[3]);
         var builder = new StreamsBuilder();
         builder.<String, String>stream("lines")
                 .flatMapValues(line -> List.of(line.split(" ")))
@@ -32,5 +38,16 @@ public class WordCount {
         var streams = new KafkaStreams(builder.build(), settings);
         streams.setUncaughtExceptionHandler(error -> StreamThreadExceptionResponse.REPLACE_THREAD);
         streams.start();
+        Runtime.getRuntime().addShutdownHook(new Thread(streams::close));
+        while (arguments.length > 3) {
+            Thread.sleep(500);
+            if (streams.state() != KafkaStreams.State.RUNNING) continue;
+            // At Kafka a query fails while a task moves.
+            if (streams.metadataForAllStreamsClients().stream().mapToInt(it -> it.topicPartitions().size()).sum() < 2) continue;
+            var where = streams.queryMetadataForKey("KSTREAM-AGGREGATE-STATE-STORE-0000000003", "word", Serdes.String().serializer());
+            if (where != null && where.activeHost().port() > 0 && where.standbyHosts().size() == 1) {
+                System.out.println("the key has a host and a standby");
+            }
+        }
     }
 }

@@ -1,0 +1,73 @@
+"""Java's share consumer on three nodes of each, in turn. They are warmed for each row."""
+
+import statistics
+import subprocess
+import time
+
+import cluster
+from bench import Bench
+from cases import HERE, java
+from warming import COMPILING_MAX, compiling_s
+
+ROUNDS, WARM_ROUNDS_MAX = 3, 200
+
+
+def cpu_s(nodes):
+    return sum(time.clock_gettime((~pid << 3) | 2) for pid in nodes.pids)
+
+
+def client(scene):
+    """Returns a function that sends a line to `Speed.java`, and one that reads the next."""
+    process = subprocess.Popen(java(HERE / "Speed.java", flags=("-Xms2g", "-Xmx2g", "-XX:+UseParallelGC")),
+                               stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1)
+    scene.callback(process.kill)
+    results = (float(line[1:]) for line in process.stdout if line[0] == "=")
+    return lambda *words: print(*words, file=process.stdin), lambda: next(results)
+
+
+def run(scene):
+    both = [scene.enter_context(kind(scene.folder / kind.name)) for kind in (cluster.KafkaCluster, cluster.WalrusCluster)]
+    send, read = client(scene)
+
+    def measure(nodes):
+        send("fill", nodes.bootstrap)
+        records, before = read(), cpu_s(nodes)
+        send("drain", nodes.bootstrap)
+        seconds, cpu = read(), cpu_s(nodes) - before
+        send("steady", nodes.bootstrap, 2, 0.99)
+        return records / seconds, cpu / records * 1e6, read()
+
+    def is_warm(nodes):
+        compiled, cpu = compiling_s(nodes.pids), cpu_s(nodes)
+        rate = measure(nodes)[0]
+        share = (compiling_s(nodes.pids) - compiled) / (cpu_s(nodes) - cpu)
+        print(f"    warming {nodes.name}: {rate:,.0f}/s, {share:.0%} compiling", flush=True)
+        return share < COMPILING_MAX
+
+    print("  members, partitions: acknowledged records/s, µs of the brokers for each, p99 in ms; Kafka, then Walrus")
+    for members, partitions in [(members, partitions) for members in (10, 1, 100) for partitions in (6, 1)]:
+        for nodes in both:
+            send("join", nodes.bootstrap, members, partitions)
+            assert any(is_warm(nodes) for _ in range(WARM_ROUNDS_MAX)), f"{nodes.name} does not get warm"
+        rounds = [measure(nodes) for nodes in both * ROUNDS]
+        medians = (map(statistics.median, zip(*rounds[first::2], strict=True)) for first in (0, 1))
+        print(f"  {members}, {partitions}: " + "; ".join("{:,.0f}, {:.2f}, {:.1f}".format(*it) for it in medians), flush=True)
+
+
+def failover(scene):
+    """The longest time from producer to member while the leader is killed."""
+    nodes = scene.enter_context(cluster.WalrusCluster(scene.folder / "walrus"))
+    (send, read), admin = client(scene), Bench(nodes, scene.folder / "bench", kills=True).admin
+    send("join", nodes.bootstrap, 10, 1)
+    for _ in range(5):
+        send("steady", nodes.bootstrap, 6, 1)
+        read()
+        (topic,) = (it for name, it in admin.list_topics().topics.items() if name.startswith("q"))
+        victim = nodes.nodes[topic.partitions[0].leader]
+        role = "leader and controller" if victim.number == nodes.controller() else "leader"
+        send("steady", nodes.bootstrap, 4, 1)
+        time.sleep(1)
+        victim.kill()
+        print(f"  {role}: {read():.0f} ms", flush=True)
+        victim.start().ready()
+        nodes.wait_in_sync(topic.topic, 1)
