@@ -247,9 +247,24 @@ fn coordinators() -> Vec<Known> {
     ]
 }
 
+fn queues() -> Vec<Known> {
+    vec![
+        known(
+            ["share: beat in an unknown group*", "error_code", "69", "25"],
+            "the member joins again; Kafka's code ends a Java application",
+        ),
+        known(["share: *", "*.leader.*", "0", "-1"], "a client may take 0 for a hint at node 0"),
+        known(
+            ["share: accept beyond the end*", "*error_code", "42", "121"],
+            "the request is valid if the member got the record from an earlier leader",
+        ),
+        known(["streams: join*", "status", "[]", "None"], "a refusal does not clear the status"),
+    ]
+}
+
 /// All of them.
 pub(crate) fn all() -> Vec<Known> {
-    [everywhere(), writes(), reads(), served(), topics(), tools(), coordinators()]
+    [everywhere(), writes(), reads(), served(), topics(), tools(), coordinators(), queues()]
         .into_iter()
         .flatten()
         .collect()

@@ -141,7 +141,7 @@ fn kept(field: &str, text: &str) -> String {
         | "leader_directory_id" | "replica_directory_id" | "error_message" | "documentation"
         | "max_timestamp" | "last_timestamp" | "last_fetch_timestamp"
         | "last_caught_up_timestamp" | "log_append_time_ms" | "timestamp" | "port"
-        | "transaction_start_time_ms"
+        | "transaction_start_time_ms" | "id"
         // What it has on its disk.
         | "partition_size" | "total_bytes" | "usable_bytes" | "finalized_features_epoch" => {
             presence(text)

@@ -5,6 +5,7 @@
 mod consumers;
 mod groups;
 mod offsets;
+mod queues;
 mod reads;
 mod tools;
 mod topics;
@@ -89,6 +90,7 @@ pub(crate) fn all() -> Vec<Case> {
         tools::cases(),
         consumers::cases(),
         transactions::cases(),
+        queues::cases(),
     ];
     tables.into_iter().flatten().collect()
 }
