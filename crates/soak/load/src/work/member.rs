@@ -197,11 +197,26 @@ impl Membership {
         Some(places)
     }
 
+    /// Drops positions and uncopied records of these partitions. An eager rebalance concerns all.
+    fn forget(&self, consumer: &BaseConsumer<Self>, named: &TopicPartitionList) {
+        let is_cooperative =
+            matches!(consumer.rebalance_protocol(), RebalanceProtocol::Cooperative);
+        let stays = |p: i32| is_cooperative && named.find_partition(&self.topic, p).is_none();
+        if let Some(mut all) = self.records_to_copy() {
+            all.retain(|(p, _)| stays(*p));
+        }
+        for partition in self.reader.next_offsets().into_keys().filter(|p| !stays(*p)) {
+            self.reader.stops(partition);
+        }
+    }
+
     fn assign(
         &self,
         consumer: &BaseConsumer<Self>,
         given: &mut TopicPartitionList,
     ) -> KafkaResult<()> {
+        // librdkafka may report an assignment without a revocation before it.
+        self.forget(consumer, given);
         let Some(places) = self.places(consumer, given) else {
             return match consumer.rebalance_protocol() {
                 RebalanceProtocol::Cooperative => {
@@ -224,13 +239,10 @@ impl Membership {
     }
 
     fn revoke(&self, consumer: &BaseConsumer<Self>, taken: &TopicPartitionList) -> KafkaResult<()> {
-        match self.records_to_copy() {
-            Some(mut all) => all.retain(|(p, _)| taken.find_partition(&self.topic, *p).is_none()),
-            None => self.commit(consumer),
+        if self.to_copy.is_none() {
+            self.commit(consumer);
         }
-        for element in taken.elements() {
-            self.reader.stops(element.partition());
-        }
+        self.forget(consumer, taken);
         match consumer.rebalance_protocol() {
             RebalanceProtocol::Cooperative => consumer.incremental_unassign(taken),
             RebalanceProtocol::Eager | RebalanceProtocol::None => consumer.unassign(),
@@ -271,6 +283,42 @@ impl ConsumerContext for Membership {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::client::Cluster;
+    use crate::work::{
+        clock::RunClock, ending::Ending, journal::Journal, reader::Kind, tally::Tally,
+    };
+
+    #[test]
+    fn an_assignment_without_a_revocation_drops_what_was_not_copied() -> Result<()> {
+        let (folder, clock) = (tempfile::tempdir()?, RunClock::new(None)?);
+        let (journal, writing) = Journal::appending_to(&folder.path().join("history"), clock)?;
+        let work = Arc::new(Work {
+            name: "w".into(),
+            cluster: Cluster::at(""),
+            clock,
+            ending: Ending::default(),
+            tally: Tally::default(),
+            journal,
+            library: None,
+        });
+        // So it asks no broker for offsets.
+        work.ending.begin();
+        let membership = Membership {
+            topic: "t".into(),
+            reader: Arc::new(Reader::start(&work, "t", Kind::Member("g"))),
+            followers: Followers::new(&work),
+            is_joining: AtomicBool::new(false),
+            to_copy: Some(Mutex::new(vec![(0, 7), (1, 7)])),
+            work,
+        };
+        let consumer: BaseConsumer<_> =
+            ClientConfig::new().set("group.id", "g").create_with_context(membership)?;
+        let mut given = TopicPartitionList::new();
+        given.add_partition("t", 0);
+        consumer.context().assign(&consumer, &mut given)?;
+        assert_eq!(consumer.context().records_to_copy().as_deref(), Some(&vec![]));
+        writing.finish()
+    }
 
     #[test]
     fn members_leave_one_after_the_other() {
