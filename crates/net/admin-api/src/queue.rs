@@ -21,10 +21,10 @@ pub struct QueueStatus {
     pub lag: u64,
     pub accepted: u64,
     pub released: u64,
-    /// Their locks have ended.
+    /// Records whose acquisition lock expired.
     pub expired: u64,
     pub rejected: u64,
-    /// They had no attempt left.
+    /// Records that reached `share.delivery.count.limit`.
     pub exhausted: u64,
     pub dead_letters: u64,
     /// Retention or DeleteRecords took them unfinished.
