@@ -15,10 +15,7 @@ use futures::future::BoxFuture;
 use parking_lot::RwLock;
 use tokio::sync::watch;
 use walrus_config::{Config, dynamic::Settings, topic::TopicConfig};
-use walrus_controller::{
-    placement::LeaderPolicy,
-    placement::{self, Occasion, Previous},
-};
+use walrus_controller::placement::{self, LeaderPolicy, Occasion, Previous};
 use walrus_metadata::{Leader, Metadata, Placement, Topic};
 use walrus_raft::MetadataNode;
 use walrus_replication::{Limits, RollLimits, RollReason};
