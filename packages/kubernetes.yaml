@@ -151,7 +151,7 @@ spec:
                     app.kubernetes.io/instance: walrus
       containers:
         - name: walrusd
-          image: "distributed-walrus-node:0.2.0"
+          image: "distributed-walrus-node:0.4.0"
           imagePullPolicy: IfNotPresent
           args:
             - --config=/etc/walrus/walrusd.yaml
