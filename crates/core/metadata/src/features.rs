@@ -41,7 +41,7 @@ impl FeatureLevel {
     /// The level of releases that send none.
     pub const FIRST: Self = Self(1);
     /// The newest level that this program knows.
-    pub const NEWEST: Self = Self(3);
+    pub const NEWEST: Self = Self(4);
 
     /// Whether a node of this level can read what the feature writes.
     pub fn knows(self, feature: Feature) -> bool {
@@ -157,6 +157,9 @@ pub enum Feature {
     Schemas,
     /// `__consumer_offsets` has the records of share groups and Streams groups.
     Queues,
+    /// Chains have unconfirmed replicas and segments that were given up. Committed offsets and the
+    /// records of transactions say where in the chain they belong.
+    Cuts,
 }
 
 impl Feature {
@@ -193,6 +196,7 @@ impl Feature {
             | Self::Links
             | Self::Schemas
             | Self::Queues => FeatureLevel(3),
+            Self::Cuts => FeatureLevel(4),
         }
     }
 }

@@ -11,6 +11,7 @@ pub mod bucket;
 pub mod cluster;
 pub mod compaction;
 pub mod connection;
+pub mod cut;
 pub mod definition;
 pub mod disk;
 mod document;
