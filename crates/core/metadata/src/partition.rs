@@ -96,7 +96,7 @@ impl Partition {
     }
 
     /// Where the records of clients begin, in a partition that was a mirror.
-    pub fn cut(&self) -> Option<Offset> {
+    pub fn link_cut(&self) -> Option<Offset> {
         Some(self.linked()?.cut.as_ref()?.offset)
     }
 

@@ -138,7 +138,7 @@ impl Mirror {
         let shared_ids = self.cluster.metadata.links().shared_ids;
         leader.set_written_by(
             self.chain()
-                .cut()
+                .link_cut()
                 .map_or(WrittenBy::Link, |cut| WrittenBy::ClientsAfter { cut, shared_ids }),
         );
         leader

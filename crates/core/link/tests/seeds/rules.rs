@@ -152,7 +152,7 @@ fn a_writer_changes_only_at_the_offset_that_the_leader_has_named() {
         );
         mirror.begin_switch(TopicStep::Failover, Stage::FailedOver);
         mirror.cluster.roll("t", end, 1);
-        assert_eq!(mirror.chain().cut(), cut);
+        assert_eq!(mirror.chain().link_cut(), cut);
         assert_eq!(mirror.change(LinkChange::Delete).is_ok(), cut.is_some());
     }
 }

@@ -10,7 +10,7 @@ use super::{append::Partition, outcome::Prepared};
 
 /// Who writes the open segment of `chain`.
 pub(super) fn written_by(metadata: &Metadata, chain: &Chain) -> WrittenBy {
-    match chain.cut() {
+    match chain.link_cut() {
         Some(cut) => WrittenBy::ClientsAfter { cut, shared_ids: metadata.links().shared_ids },
         None if chain.is_mirror() => WrittenBy::Link,
         None => WrittenBy::Clients,

@@ -29,7 +29,7 @@ pub async fn run(operator: Arc<Operator>) {
             .broker
             .metadata()
             .partitions()
-            .all(|(_, chain)| chain.inherited().is_empty() && chain.cut().is_none())
+            .all(|(_, chain)| chain.inherited().is_empty() && chain.link_cut().is_none())
         {
             drop(
                 operator
@@ -65,7 +65,7 @@ fn open(operator: &Operator) -> Vec<(TopicPartition, Producer, i32)> {
         let Some(cut) = metadata
             .partition(id)
             .filter(|it| !it.is_mirror())
-            .and_then(|it| it.inherited().last().map(|one| one.end).max(it.cut()))
+            .and_then(|it| it.inherited().last().map(|one| one.end).max(it.link_cut()))
         else {
             continue;
         };

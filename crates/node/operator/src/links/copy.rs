@@ -270,7 +270,7 @@ async fn is_ours(worker: &Worker, contact: &Contact, end: Offset) -> Result<bool
 pub(super) async fn watch(worker: &Worker) -> Result<(), Halt> {
     let (contact, located) = worker.locate().await?;
     let session = worker.source.session(&contact, located.leader);
-    let cut = worker.chain()?.cut().unwrap_or(Offset::ZERO);
+    let cut = worker.chain()?.link_cut().unwrap_or(Offset::ZERO);
     let (mut end, mut at_once) = (cut, true);
     loop {
         let now = match session

@@ -144,7 +144,7 @@ impl<'a> Group<'a> {
         for (id, GroupOffset { topic, partition, offset, metadata, .. }) in
             theirs.iter().filter(|_| !self.has_moved())
         {
-            let cut = self.metadata.partition(*id).and_then(|chain| chain.cut());
+            let cut = self.metadata.partition(*id).and_then(|chain| chain.link_cut());
             let end = ends.get(id).copied().or(cut);
             is_current &= cut.is_some() || end >= Some(Offset(*offset));
             let (here, known) =
@@ -292,7 +292,7 @@ pub(crate) fn ends_here(operator: &Operator) -> Vec<(TopicPartition, Offset)> {
             (operator.broker.partitions().loaded(*id)?, metadata.partition(*id)?);
         let end =
             if chain.is_mirror() { partition.high_watermark_seen() } else { partition.sent_back() };
-        (chain.cut() <= Some(end)).then_some((*id, end))
+        (chain.link_cut() <= Some(end)).then_some((*id, end))
     };
     operator.links.partitions.lock().keys().filter_map(end).collect()
 }

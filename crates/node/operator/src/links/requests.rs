@@ -244,7 +244,7 @@ impl<'a> Asked<'a> {
             let ends =
                 contact.client.offsets(&ours.name, &indexes, At::End).await.map_err(Halt::from)?;
             for (index, chain) in ours.partitions() {
-                let why = match chain.cut().zip(ends.get(&index.0)) {
+                let why = match chain.link_cut().zip(ends.get(&index.0)) {
                     None => "it was added after the promotion".to_owned(),
                     Some((cut, end)) if cut.0 != *end => {
                         format!("it was promoted at offset {cut}, and the source ends at {end}")

@@ -102,7 +102,7 @@ fn state(
     };
     let (one, is_watched) = (chain.linked(), usual <= LinkState::FailedOver);
     let past_cut =
-        chain.cut().zip(progress.source_end).filter(|_| is_watched && progress.has_foreign);
+        chain.link_cut().zip(progress.source_end).filter(|_| is_watched && progress.has_foreign);
     let (state, why) =
         match (one.and_then(|it| it.stop.as_ref()), progress.problem.0.as_ref().map(|it| &it.0)) {
             (Some(why @ (Stop::Diverged(_) | Stop::MarkerLost(_))), _) => {
@@ -178,7 +178,7 @@ fn figures(
         is_mirror,
         end,
         source_end: progress.source_end,
-        cut: chain.cut(),
+        cut: chain.link_cut(),
         lag,
         lag_ms: progress.complete_at.max(newest).filter(|_| is_behind).map_or(0, age),
         catch_up_ms: progress.behind.and_then(catch_up),
@@ -244,7 +244,7 @@ pub async fn list(operator: &Operator) -> Result<LinkList, ApiError> {
                     let unknown = LinkPartition {
                         partition: index.0,
                         is_mirror: chain.is_mirror(),
-                        cut: chain.cut(),
+                        cut: chain.link_cut(),
                         ..LinkPartition::default()
                     };
                     reported.get(&index.0).copied().cloned().unwrap_or(unknown)
