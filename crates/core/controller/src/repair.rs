@@ -47,7 +47,8 @@ pub struct UnderReplicated<'a> {
     pub bytes: u64,
     /// The nodes that have it.
     pub replicas: &'a [ReplicaId],
-    /// The replicas of the partition's open segment, which are preferred as targets.
+    /// The preferred targets: its unconfirmed members, which have most of it, or else the replicas
+    /// of the partition's open segment.
     pub beside: &'a [ReplicaId],
     /// Whether it belongs to an internal topic.
     pub is_internal: bool,

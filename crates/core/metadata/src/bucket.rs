@@ -166,6 +166,8 @@ pub enum BucketChange {
     },
     /// See [`Partition::inherited_state`](crate::Partition::inherited_state).
     InheritedStates(Vec<(TopicPartition, Vec<u8>)>),
+    /// As [`BucketChange::Adopt`], for the records of the deleted topic with this id and name.
+    Undelete(AdoptedTopic, TopicId, String),
 }
 
 impl BucketChange {
@@ -184,6 +186,7 @@ impl BucketChange {
                 return Feature::Schemas;
             }
             Self::InheritedStates(_) => return Feature::InheritedState,
+            Self::Undelete(..) => return Feature::Cuts,
             Self::Refold(_) => true,
             Self::Adopt(topic) => topic.chains.iter().any(is_folded),
             Self::Restore(all) => all.topics.iter().flat_map(|topic| &topic.chains).any(is_folded),

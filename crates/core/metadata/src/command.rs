@@ -21,7 +21,7 @@ use crate::{
     features::{Feature, FeatureLevel},
     journal::{Author, Value},
     node::{Addresses, Leader, ReplicaId},
-    operation::{BeginOperation, EndOperation, Work},
+    operation::{BeginOperation, EndOperation, Steer, Work},
     partition::Assignment,
     segment::{Coverage, Digest, Reason, SealedAt, SegmentKey},
 };
@@ -234,6 +234,9 @@ impl Command {
     /// the command is not proposed.
     pub fn needs(&self) -> FeatureLevel {
         match self {
+            Self::BeginOperation(BeginOperation {
+                work: Work::Steer(Steer::GiveUp(_)), ..
+            }) => Feature::Cuts.since(),
             Self::BeginOperation(BeginOperation { work: Work::Steer(_), .. }) => {
                 Feature::Steering.since()
             }
@@ -305,7 +308,9 @@ impl Command {
             | Self::SetGroupConfigs(..)
             | Self::Schemas(..)
             | Self::Note(_) => true,
-            Self::Bucket(change) => matches!(**change, BucketChange::Adopt(_)),
+            Self::Bucket(change) => {
+                matches!(**change, BucketChange::Adopt(_) | BucketChange::Undelete(..))
+            }
             Self::Link(_, change) => !change.is_routine(),
             Self::Prune(_) | Self::Assign(_) => !author.name.is_empty(),
             Self::Roll(_)

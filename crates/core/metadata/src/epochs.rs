@@ -77,29 +77,6 @@ impl Partition {
         Some(limit.map_or(newest, |limit| limit.min(newest)))
     }
 
-    /// The offset from which records that a client has read in `epoch` may be lost. `None` if the
-    /// log has all of them.
-    pub fn lost_from(&self, epoch: Epoch) -> Option<Offset> {
-        let seals = self.losses.iter().filter(|(key, _)| epoch <= key.epoch);
-        let restores = self.inherited.iter().map(|one| one.end).filter(|end| {
-            let next = self.segment_at(*end).map(Segment::key);
-            next.is_some_and(|next| next.base == *end && epoch < next.epoch)
-        });
-        // The list of losses ends at the log start offset, and this segment may begin before it.
-        let first = self.chain().next().expect("a chain has an open segment");
-        let is_after_loss = first.reason() == Reason::Unsafe && epoch < first.key().epoch;
-        let earlier = is_after_loss.then_some(self.log_start);
-        let own = seals.map(|(_, loss)| loss.from).chain(restores).chain(earlier).min();
-        let Some(linked) = self.linked() else { return own };
-        // What a mirror has lost was copied again.
-        let own = own.filter(|_| {
-            linked.cut.as_ref().map_or(!linked.is_mirror, |cut| epoch >= cut.epochs.end)
-        });
-        let cuts =
-            linked.cut.iter().chain(&linked.rewound).filter(|cut| cut.epochs.contains(&epoch));
-        cuts.map(|cut| cut.offset).chain(own).min()
-    }
-
     /// Records the leadership after a roll: `before` was the open segment.
     pub(crate) fn note_leadership(&mut self, before: &Open) {
         self.led_since = Some(if self.goes_on(Segment::Open(before), Segment::Open(&self.open)) {

@@ -16,10 +16,12 @@ mod apply;
 mod bucket;
 mod command;
 mod compaction;
+mod cut;
 mod diff;
 mod encoding;
 mod epochs;
 pub mod features;
+mod gap;
 pub mod journal;
 pub mod limits;
 pub mod link;
@@ -49,10 +51,12 @@ pub use command::{
     Register, Roll, SetConfigs, SetNodeState, SetReplicas,
 };
 pub use compaction::{Cleaned, Compact, CompactStep, Replace};
+pub use cut::{Cut, CutCause};
 pub use diff::Difference;
 pub use encoding::DecodeError;
 pub use epochs::ClientEpoch;
 pub use features::{Feature, FeatureLevel, Features};
+pub use gap::{Gap, GiveUp, LostSegment};
 pub use link_change::{LinkChange, NewMirror, PartitionStep, TopicStep};
 pub use listeners::{LISTENERS_CONFIG, listeners_config};
 pub use manifest::{FOLDED, Refold};
@@ -72,7 +76,7 @@ pub use reply::{
 };
 pub use segment::{Coverage, Digest, Loss, Open, Reason, Sealed, SealedAt, Segment, SegmentKey};
 pub use snapshot::SnapshotError;
-pub use topic::Topic;
+pub use topic::{Topic, Undeleted};
 pub use walrus_security as security;
 
 /// Configs of the cluster and its nodes that only Walrus changes.

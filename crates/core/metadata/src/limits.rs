@@ -50,6 +50,9 @@ pub const OPERATIONS_MAX: usize = 256;
 /// The greatest number of partitions that one operation rolls.
 pub const OPERATION_TARGETS_MAX: usize = 10_000;
 
+/// The greatest number of sealed segments that one operation gives up.
+pub const GIVEN_UP_MAX: usize = 1_000;
+
 /// The greatest length of the name of the user who starts an operation.
 pub const ACTOR_BYTES_MAX: usize = 255;
 

@@ -10,6 +10,8 @@ use walrus_types::{
     Epoch, NodeId, Offset, OperationId, PlanId, StorageId, TimestampMs, TopicPartition,
 };
 
+use crate::gap::GiveUp;
+
 /// What an operation does.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Work {
@@ -41,7 +43,7 @@ pub enum Work {
     Steer(Steer),
 }
 
-/// The operations since [`Feature::Steering`](crate::Feature::Steering).
+/// The operations since [`Feature::Steering`](crate::Feature::Steering). Add new ones at the end.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Steer {
     /// Moves the leaderships away from a node, until it is undrained. Its replicas stay.
@@ -63,6 +65,8 @@ pub enum Steer {
         node: NodeId,
         seals: Vec<(Target, Offset)>,
     },
+    /// Ends as soon as it begins. Since [`Feature::Cuts`](crate::Feature::Cuts).
+    GiveUp(GiveUp),
 }
 
 /// Open segments that are sealed at a limited rate.

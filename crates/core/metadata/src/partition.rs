@@ -19,6 +19,7 @@ use walrus_types::{Epoch, NodeId, Offset, TopicId};
 use crate::{
     bucket::Inherited,
     compaction::{Cleaned, Compaction},
+    gap::Gap,
     limits::LOSSES_MAX,
     link::LinkedPartition,
     map::Map,
@@ -42,7 +43,8 @@ pub struct Assignment {
 /// Invariants: bases and epochs rise along the chain; a segment begins at the end of the one before
 /// it; no sealed segment is empty; the log start offset is not below the base of the first segment
 /// and, if that one is sealed, below its end; losses are of sealed segments and not below the log
-/// start offset.
+/// start offset; only local sealed segments have gaps or unconfirmed members, and no unconfirmed
+/// member is a replica.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Partition {
     pub(crate) sealed: Map<SegmentKey, Sealed>,
@@ -50,6 +52,9 @@ pub struct Partition {
     pub(crate) log_start: Offset,
     /// By the segment that was sealed. It is in the chain only if some of its records were found.
     pub(crate) losses: Map<SegmentKey, Loss>,
+    pub(crate) gaps: Map<SegmentKey, Arc<Gap>>,
+    /// See [`Partition::unconfirmed`]. No list is empty.
+    pub(crate) unconfirmed: Map<SegmentKey, Arc<[ReplicaId]>>,
     pub(crate) assignment: Option<Arc<Assignment>>,
     pub(crate) compaction: Option<Arc<Compaction>>,
     pub(crate) inherited: Arc<[Inherited]>,
@@ -68,6 +73,8 @@ impl Partition {
             log_start: open.key.base,
             open,
             losses: Map::default(),
+            gaps: Map::default(),
+            unconfirmed: Map::default(),
             assignment: None,
             compaction: None,
             inherited: Arc::default(),
@@ -135,6 +142,35 @@ impl Partition {
     /// What lossy seals may have lost, from the log start offset on.
     pub fn losses(&self) -> &Map<SegmentKey, Loss> {
         &self.losses
+    }
+
+    /// What operators have given up of the sealed segments that nodes store.
+    pub fn gaps(&self) -> &Map<SegmentKey, Arc<Gap>> {
+        &self.gaps
+    }
+
+    /// The members of a sealed segment that were absent at its forced seal. Each has a start of the
+    /// segment, or all of it (I2). It serves that, fetches the rest, and only then becomes a
+    /// replica, so nothing that counts copies needs to know of it.
+    pub fn unconfirmed(&self, key: SegmentKey) -> &[ReplicaId] {
+        self.unconfirmed.get(&key).map_or(&[], |members| members)
+    }
+
+    /// The sealed segments with unconfirmed members.
+    pub fn all_unconfirmed(&self) -> &Map<SegmentKey, Arc<[ReplicaId]>> {
+        &self.unconfirmed
+    }
+
+    /// Who may have records of a sealed segment: its replicas, then its unconfirmed members.
+    pub fn members(&self, key: SegmentKey) -> Vec<ReplicaId> {
+        let replicas = self.sealed.get(&key).map_or(&[][..], |sealed| &sealed.replicas);
+        [replicas, self.unconfirmed(key)].concat()
+    }
+
+    /// Whether `replica` is one of [`Partition::members`].
+    pub fn is_member(&self, key: SegmentKey, replica: ReplicaId) -> bool {
+        self.sealed.get(&key).is_some_and(|sealed| sealed.replicas.contains(&replica))
+            || self.unconfirmed(key).contains(&replica)
     }
 
     /// The assignment, until the partition has reached its nodes.
@@ -235,6 +271,51 @@ impl Partition {
         stays
     }
 
+    /// Keeps those of `members` that a seal has just left out as unconfirmed ones.
+    pub(crate) fn keep_absent(&mut self, key: SegmentKey, members: &[ReplicaId]) {
+        let Some(sealed) = self.sealed.get(&key) else { return };
+        let absent = members.iter().filter(|member| !sealed.replicas.contains(member));
+        let absent: Vec<ReplicaId> = absent.copied().collect();
+        if !absent.is_empty() {
+            self.unconfirmed.insert(key, absent.into());
+        }
+    }
+
+    pub(crate) fn retain_unconfirmed(
+        &mut self,
+        key: SegmentKey,
+        stays: impl Fn(ReplicaId) -> bool,
+    ) {
+        let Some(mut members) = self.unconfirmed.get(&key).map(|members| members.to_vec()) else {
+            return;
+        };
+        members.retain(|member| stays(*member));
+        if members.is_empty() {
+            self.unconfirmed.remove(&key);
+        } else {
+            self.unconfirmed.insert(key, members.into());
+        }
+    }
+
+    /// Deletes the gaps and unconfirmed members of segments that have left the chain or the nodes.
+    pub(crate) fn forget_outdated(&mut self) {
+        for (key, _) in &self.unconfirmed.clone() {
+            if self.local(*key).is_none() {
+                self.unconfirmed.remove(key);
+            }
+        }
+        for (key, gap) in &self.gaps.clone() {
+            if self.local(*key).is_none_or(|sealed| sealed.end != gap.to) {
+                self.gaps.remove(key);
+            }
+        }
+    }
+
+    /// A sealed segment that nodes store.
+    fn local(&self, key: SegmentKey) -> Option<&Sealed> {
+        self.sealed.get(&key).filter(|sealed| !sealed.replicas.is_empty())
+    }
+
     /// Changes the replicas of a sealed segment, and sets its digest if it has none.
     pub(crate) fn set_replicas(
         &mut self,
@@ -263,6 +344,7 @@ impl Partition {
             dropped += 1;
         }
         self.forget_losses();
+        self.forget_outdated();
         self.check_ends();
         dropped
     }
@@ -349,6 +431,21 @@ impl Partition {
             let of_chain = key.epoch < open.key.epoch && loss.from <= open.key.base;
             if !in_order || !of_chain || loss.from < self.log_start {
                 return Err("a loss does not fit its chain");
+            }
+        }
+        self.verify_sealed_additions()
+    }
+
+    fn verify_sealed_additions(&self) -> Result<(), &'static str> {
+        for (key, gap) in &self.gaps {
+            if !self.local(*key).is_some_and(|sealed| gap.fits(key.base, sealed.end)) {
+                return Err("a gap does not fit its segment");
+            }
+        }
+        for (key, members) in &self.unconfirmed {
+            let sealed = self.local(*key).ok_or("an unconfirmed member has no segment")?;
+            if members.is_empty() || members.iter().any(|member| sealed.replicas.contains(member)) {
+                return Err("an unconfirmed member is a replica");
             }
         }
         Ok(())

@@ -268,7 +268,8 @@ pub enum Coverage {
     /// At least a write quorum. The other replicas copy what they lack.
     Quorum,
     /// Fewer than a write quorum could be reached in time (M4). Only these stay replicas, so repair
-    /// finds a segment with few copies and starts with it.
+    /// finds a segment with few copies and starts with it. The others become
+    /// [unconfirmed members](crate::Partition::unconfirmed).
     Narrow(Vec<ReplicaId>),
     /// Committed records may be missing on every replica that answered: an operator forced the seal
     /// without enough answers (L19), or disks lost records that `walrus.durability` does not

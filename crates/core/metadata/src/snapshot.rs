@@ -23,8 +23,8 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use walrus_quotas::Quotas;
 use walrus_security::{Revoked, Security};
 use walrus_types::{
-    ClusterId, Epoch, NodeId, Offset, OperationId, PartitionIndex, ProducerId, StorageId,
-    TimestampMs, TopicId, TopicPartition, batch,
+    ClusterId, Epoch, NodeId, Offset, OperationId, PartitionIndex, ProducerId, SegmentId,
+    StorageId, TimestampMs, TopicId, TopicPartition, batch,
 };
 
 use crate::{
@@ -32,6 +32,7 @@ use crate::{
     compaction::Compaction,
     encoding::{DecodeError, Versions, whole},
     features::{Feature, FeatureLevel, Features},
+    gap::Gap,
     link::{LinkedPartition, LinkedTopic, Links},
     map::Map,
     metadata::Metadata,
@@ -40,7 +41,7 @@ use crate::{
     partition::{Assignment, Partition},
     schemas::{self, Schemas},
     segment::{Digest, Loss, Open, Reason, Sealed, SegmentKey},
-    topic::Topic,
+    topic::{Topic, Undeleted},
 };
 
 const VERSIONS: Versions = Versions { plain: 4, levelled: 5 };
@@ -71,6 +72,14 @@ type GroupConfigs = Vec<(String, BTreeMap<String, String>)>;
 
 /// Follows [`GroupConfigs`], unless it is empty. The schemas follow it in the same way.
 type LinksImage = (Links, Vec<(TopicId, LinkedTopic)>, Vec<(TopicPartition, LinkedPartition)>);
+
+/// Follows the schemas since feature level 4, unless it is empty.
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+struct CutsImage {
+    unconfirmed: Vec<(SegmentId, Vec<ReplicaId>)>,
+    gaps: Vec<(SegmentId, Gap)>,
+    undeleted: Vec<(TopicId, Undeleted)>,
+}
 
 /// Why a snapshot was refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -180,7 +189,12 @@ impl Metadata {
         let more: Additions = (self.security.revoked().clone(), states.collect());
         let groups: Vec<_> = self.group_configs.iter().collect();
         let links = self.links_image();
-        if self.schemas.revision() > 0 {
+        let cuts = self.cuts_image();
+        if cuts != CutsImage::default() {
+            let schemas = self.schemas.image();
+            let all = (bucket, leaderships, journal, more, groups, links, schemas, cuts);
+            bytes = extended(bytes, &all);
+        } else if self.schemas.revision() > 0 {
             bytes = extended(
                 bytes,
                 &(bucket, leaderships, journal, more, groups, links, self.schemas.image()),
@@ -200,6 +214,37 @@ impl Metadata {
         }
         bytes.extend(batch::crc32c(&bytes).to_le_bytes());
         bytes
+    }
+
+    fn cuts_image(&self) -> CutsImage {
+        let mut image = CutsImage::default();
+        for (id, chain) in self.partitions() {
+            for (key, members) in &chain.unconfirmed {
+                image.unconfirmed.push((key.of(id), members.to_vec()));
+            }
+            for (key, gap) in &chain.gaps {
+                image.gaps.push((key.of(id), Gap::clone(gap)));
+            }
+        }
+        for topic in self.topics() {
+            if let Some(undeleted) = topic.undeleted() {
+                image.undeleted.push((topic.id, undeleted.clone()));
+            }
+        }
+        image
+    }
+
+    fn set_cuts(&mut self, image: CutsImage) -> Option<()> {
+        for (id, members) in image.unconfirmed {
+            self.partition_mut(id.partition)?.unconfirmed.insert(id.into(), members.into());
+        }
+        for (id, gap) in image.gaps {
+            self.partition_mut(id.partition)?.gaps.insert(id.into(), Arc::new(gap));
+        }
+        for (id, undeleted) in image.undeleted {
+            Arc::make_mut(self.topics.get_mut(&id)?).undeleted = Some(Arc::new(undeleted));
+        }
+        Some(())
     }
 
     fn links_image(&self) -> LinksImage {
@@ -255,7 +300,8 @@ impl Metadata {
         let ((revoked, states), rest): (Additions, _) = optional(rest)?;
         let (groups, rest): (GroupConfigs, _) = optional(rest)?;
         let (links, rest) = optional(rest)?;
-        let schemas: schemas::Image = whole(optional(rest)?)?;
+        let (schemas, rest): (schemas::Image, _) = optional(rest)?;
+        let cuts: CutsImage = whole(optional(rest)?)?;
         let (security, quotas, bucket) =
             (Arc::new(security.with_revoked(revoked)), Arc::new(quotas), bucket.map(Arc::new));
         let mut state =
@@ -289,6 +335,7 @@ impl Metadata {
             chain.led_since = Some(since);
         }
         state.set_links(links).ok_or(SnapshotError::Broken("a mirror does not exist"))?;
+        state.set_cuts(cuts).ok_or(SnapshotError::Broken("a cut has no partition"))?;
         state.schemas =
             Arc::new(Schemas::of(schemas).ok_or(SnapshotError::Broken("a version has no schema"))?);
         state.verify().map_err(SnapshotError::Broken)?;
@@ -427,6 +474,7 @@ fn topic_of(
         first_epoch: image.first_epoch,
         configs: Arc::new(image.configs),
         linked: None,
+        undeleted: None,
         partitions,
     })
 }

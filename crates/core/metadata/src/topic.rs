@@ -1,7 +1,8 @@
 //! A topic with its partitions and configs.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
+use serde::{Deserialize, Serialize};
 use walrus_types::{Epoch, PartitionIndex, TopicId};
 
 use crate::{
@@ -23,7 +24,17 @@ pub struct Topic {
     pub first_epoch: Epoch,
     pub(crate) configs: Arc<BTreeMap<String, String>>,
     pub(crate) linked: Option<Arc<LinkedTopic>>,
+    pub(crate) undeleted: Option<Arc<Undeleted>>,
     pub(crate) partitions: Map<PartitionIndex, Arc<Partition>>,
+}
+
+/// The deleted topic that a topic has brought back, so that its readers get their positions back.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Undeleted {
+    pub id: TopicId,
+    pub name: String,
+    /// Its leader epochs. Positions with other epochs belong to other topics of that name.
+    pub epochs: Range<Epoch>,
 }
 
 impl Topic {
@@ -43,6 +54,11 @@ impl Topic {
 
     pub fn linked(&self) -> Option<&LinkedTopic> {
         self.linked.as_deref()
+    }
+
+    /// Set if an undelete has created the topic, at feature level 4 or later.
+    pub fn undeleted(&self) -> Option<&Undeleted> {
+        self.undeleted.as_deref()
     }
 
     /// The link that writes the topic, or is about to.

@@ -141,6 +141,9 @@ impl Mirror {
                 .link_cut()
                 .map_or(WrittenBy::Link, |cut| WrittenBy::ClientsAfter { cut, shared_ids }),
         );
+        if !self.chain().is_mirror() {
+            leader.set_divided_before(self.chain().divided_before());
+        }
         leader
     }
 

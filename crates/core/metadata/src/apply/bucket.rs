@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use walrus_types::{Epoch, PartitionIndex, SegmentId, planted};
+use walrus_types::{Epoch, PartitionIndex, SegmentId, TopicId, planted};
 
 use super::configs::change;
 use crate::{
@@ -16,6 +16,7 @@ use crate::{
     partition::Partition,
     reply::{BucketRefusal, CreateRefusal},
     segment::{Digest, Sealed, SegmentKey},
+    topic::Undeleted,
 };
 
 impl Metadata {
@@ -37,6 +38,7 @@ impl Metadata {
             }
             BucketChange::DropReplicas(segments) => changed.drop_replicas(segments),
             BucketChange::Adopt(topic) => changed.adopt(topic)?,
+            BucketChange::Undelete(topic, id, name) => changed.undelete(topic, *id, name)?,
             BucketChange::Restore(restore) => changed.restore(restore)?,
             BucketChange::Follow(all) => all.iter().try_for_each(|one| changed.follow(one))?,
             BucketChange::Refold(steps) => {
@@ -123,6 +125,8 @@ impl Metadata {
                 && (sealed.folder > 0 || planted::is("replicas-dropped-early"))
             {
                 sealed.replicas = Arc::default();
+                let chain = self.partition_mut(id.partition).expect("it has the segment");
+                chain.forget_outdated();
             }
         }
     }
@@ -152,6 +156,24 @@ impl Metadata {
             partition.adopt(chain, created.epoch);
             partition.check_adopted(folders, *first_epoch)?;
         }
+        Ok(())
+    }
+
+    fn undelete(
+        &mut self,
+        adopted: &AdoptedTopic,
+        id: TopicId,
+        name: &str,
+    ) -> Result<(), BucketRefusal> {
+        // A later topic of that name begins after all epochs of the deleted one.
+        let next_of_name = match self.topic_named(name) {
+            Some(later) => later.first_epoch,
+            None => self.first_epoch(name),
+        };
+        self.adopt(adopted)?;
+        let epochs = adopted.first_epoch..next_of_name;
+        let undeleted = Undeleted { id, name: name.to_owned(), epochs };
+        self.topic_mut(adopted.topic.id).undeleted = Some(Arc::new(undeleted));
         Ok(())
     }
 

@@ -34,6 +34,7 @@ impl Metadata {
                     chain.sealed.remove(input);
                 }
                 chain.sealed.insert(key, sealed);
+                chain.forget_outdated();
                 return Ok(());
             }
         };

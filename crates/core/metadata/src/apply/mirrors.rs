@@ -85,6 +85,7 @@ impl Partition {
                 self.sealed.remove(key);
             }
         }
+        self.forget_outdated();
         let losses = self.losses.iter().filter(|(_, loss)| (start..base).contains(&loss.from));
         self.losses = losses.map(|(key, loss)| (*key, *loss)).collect();
         self.inherited_state.take_if(|_| self.inherited.iter().any(|one| one.end > base));

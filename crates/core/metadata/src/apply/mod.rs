@@ -4,6 +4,7 @@ mod assign;
 mod bucket;
 mod compaction;
 mod configs;
+mod gaps;
 mod journal;
 mod links;
 mod mirrors;

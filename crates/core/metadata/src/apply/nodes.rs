@@ -149,10 +149,23 @@ impl Metadata {
         if (state, drains) != (node.state, node.drains) {
             self.put_node(id, Node { state, drains, ..Node::clone(node) });
         }
+        if state == NodeState::Removed {
+            self.forget_unconfirmed(id);
+        }
         if change == NodeChange::Undrain {
             self.mark(id, LEADERS_DRAINED, false);
         }
         Ok(state)
+    }
+
+    /// An unconfirmed copy never keeps a node in the cluster.
+    fn forget_unconfirmed(&mut self, node: NodeId) {
+        for (id, chain) in self.clone().partitions() {
+            for (key, _) in chain.all_unconfirmed() {
+                let chain = self.partition_mut(id).expect("the clone has it");
+                chain.retain_unconfirmed(*key, |member| member.node != node);
+            }
+        }
     }
 
     /// Adds or removes a config of which only the presence counts.

@@ -23,7 +23,7 @@ impl Metadata {
         &mut self,
         asked: &BeginOperation,
     ) -> Result<OperationId, OperationRefusal> {
-        let BeginOperation { work, plan, actor, reason, segments, at } = asked.clone();
+        let BeginOperation { mut work, plan, actor, reason, segments, at } = asked.clone();
         if let Some((id, _)) = self.operations.iter().find(|(_, known)| known.plan == plan) {
             return Ok(*id);
         }
@@ -46,6 +46,11 @@ impl Metadata {
                 for (id, _) in &self.nodes.clone() {
                     self.mark(*id, CHOSEN_VOTER, chosen.contains(id));
                 }
+            }
+            Work::Steer(Steer::GiveUp(ref mut give_up)) => {
+                self.give_up(give_up)?;
+                give_up.segments = Vec::new();
+                end = Some(End { outcome: Outcome::Done, at });
             }
             Work::Rollover(_)
             | Work::TransferRaft { .. }

@@ -50,8 +50,13 @@ impl Metadata {
         let (leads, stored, stores) =
             (next.leader, Arc::clone(&open.replicas), Arc::clone(&next.replicas));
         let before = self.features.allows(Feature::Leaderships).then(|| open.clone());
+        let keeps_absent = self.features.allows(Feature::Cuts);
         let partition = self.partition_mut(of).expect("it was looked up above");
+        let sealed_key = partition.open.key;
         let stays = partition.roll(roll.sealed, &roll.coverage, next);
+        if keeps_absent {
+            partition.keep_absent(sealed_key, &stored);
+        }
         if let Some(before) = before {
             partition.note_leadership(&before);
         }

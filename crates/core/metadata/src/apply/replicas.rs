@@ -47,8 +47,13 @@ impl Metadata {
         let replicas = last.take().filter(|list| **list == *set.replicas);
         let replicas = replicas.unwrap_or_else(|| shared(partition, set.segment, &set.replicas));
         *last = Some(Arc::clone(&replicas));
+        let target = self.topic(set.partition.topic).map_or(0, |topic| topic.replicas_target);
+        // With all its copies, the segment does not wait for absent members any more.
+        let is_whole = set.replicas.len() >= usize::from(target);
         let partition = self.partition_mut(set.partition).expect("it was looked up above");
         partition.set_replicas(set.segment, replicas, set.digest);
+        partition
+            .retain_unconfirmed(set.segment, |member| !is_whole && !set.replicas.contains(&member));
         Ok(())
     }
 }

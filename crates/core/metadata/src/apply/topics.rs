@@ -51,6 +51,7 @@ impl Metadata {
             first_epoch,
             configs: Arc::new(configs),
             linked: None,
+            undeleted: None,
             partitions: Map::default(),
         };
         self.place_all(&mut topic, &new.partitions, new.at)

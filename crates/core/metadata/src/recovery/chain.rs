@@ -9,6 +9,7 @@ use walrus_types::{Epoch, Offset, TimestampMs, TopicPartition};
 use super::{EPOCH_JUMP, Survivors};
 use crate::{
     bucket::Inherited,
+    map::Map,
     node::{Leader, ReplicaId},
     partition::Partition,
     segment::{Open, Reason, Sealed, SealedAt, Segment, SegmentKey},
@@ -53,6 +54,9 @@ impl Cut<'_> {
         let start = kept.first().map_or(known_end, |(key, _)| key.base.max(log_start));
         let end = kept.last().map_or(known_end, |(_, last)| last.end);
         chain.sealed = kept.iter().cloned().collect();
+        // The survivors with a whole segment are its replicas now, and no other node returns.
+        chain.unconfirmed = Map::default();
+        chain.forget_outdated();
         self.reopen(id, chain, start..end);
         Kept {
             start,

@@ -52,4 +52,7 @@ pub enum OperationRefusal {
     /// The operation needs a change of the node's state that is not possible.
     #[error(transparent)]
     Node(#[from] NodeStateRefusal),
+    /// A segment that was to be given up has changed, or one of its nodes has returned.
+    #[error("the segments or their nodes have changed since the plan was made")]
+    NotLost,
 }

@@ -19,6 +19,8 @@ mod released;
 #[cfg(test)]
 mod rules_assign;
 #[cfg(test)]
+mod rules_cuts;
+#[cfg(test)]
 mod rules_epochs;
 #[cfg(test)]
 mod rules_fences;

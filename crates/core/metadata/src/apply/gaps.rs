@@ -1,0 +1,62 @@
+//! Gives up the records of sealed segments that no running node and no bucket has.
+
+use std::sync::Arc;
+
+use crate::{
+    gap::{GiveUp, LostSegment},
+    limits::GIVEN_UP_MAX,
+    metadata::Metadata,
+    node::{Leader, ReplicaId},
+    partition::Partition,
+    reply::OperationRefusal,
+};
+
+impl Metadata {
+    pub(super) fn give_up(&mut self, give_up: &GiveUp) -> Result<(), OperationRefusal> {
+        if give_up.segments.is_empty() || give_up.segments.len() > GIVEN_UP_MAX {
+            return Err(OperationRefusal::Targets { limit: GIVEN_UP_MAX as u64 });
+        }
+        let chain = self.partition(give_up.partition).ok_or(OperationRefusal::NotLost)?;
+        for lost in &give_up.segments {
+            if !self.is_lost(chain, lost, &give_up.asked) {
+                return Err(OperationRefusal::NotLost);
+            }
+        }
+        let chain = self.partition_mut(give_up.partition).expect("it was looked up above");
+        for lost in &give_up.segments {
+            chain.give_up(lost);
+        }
+        Ok(())
+    }
+
+    /// Whether the segment is still as the plan has found it.
+    fn is_lost(&self, chain: &Partition, lost: &LostSegment, asked: &[Leader]) -> bool {
+        let Some(sealed) = chain.sealed.get(&lost.key) else { return false };
+        let was_asked = |member: ReplicaId| {
+            asked.iter().any(|node| node.node == member.node && self.may_lead(*node))
+        };
+        let is_down = |member: ReplicaId| {
+            self.nodes.get(&member.node).is_none_or(|node| !node.state.serves())
+        };
+        sealed.folder == 0
+            && lost.gap.fits(lost.key.base, sealed.end)
+            && self.may_store(lost.keeper)
+            && was_asked(lost.keeper)
+            && chain
+                .members(lost.key)
+                .into_iter()
+                .all(|member| is_down(member) || was_asked(member))
+    }
+}
+
+impl Partition {
+    fn give_up(&mut self, lost: &LostSegment) {
+        let sealed = self.sealed.get_mut(&lost.key).expect("the caller has seen that it is sealed");
+        let filled_bytes = lost.gap.batches(lost.key.epoch, sealed.max_timestamp).len() as u64;
+        sealed.bytes = lost.kept_bytes.saturating_add(filled_bytes);
+        sealed.replicas = Arc::new([lost.keeper]);
+        sealed.digest = None;
+        self.unconfirmed.remove(&lost.key);
+        self.gaps.insert(lost.key, Arc::new(lost.gap.clone()));
+    }
+}

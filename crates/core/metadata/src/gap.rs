@@ -1,0 +1,83 @@
+//! Gaps: the offsets of a sealed segment whose records an operator has given up.
+//!
+//! The segment keeps its key and its end. One node, the keeper, keeps the records that it has, and
+//! appends batches that take the other offsets. From then on it is an ordinary segment for reads,
+//! repair, compaction and the bucket.
+//!
+//! ```text
+//!  base                 from                              to
+//!   | records that stay  | markers | a batch without records |
+//! ```
+
+use serde::{Deserialize, Serialize};
+use walrus_types::{
+    Epoch, Offset, TimestampMs, TopicPartition, batch,
+    marker::{self, Marker, Producer},
+};
+
+use crate::{
+    node::{Leader, ReplicaId},
+    segment::SegmentKey,
+};
+
+/// The part of a sealed segment that was given up.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Gap {
+    pub from: Offset,
+    /// The end of the segment.
+    pub to: Offset,
+    /// End the transactions that were open at `from`, because their own markers may be lost. There
+    /// are no more of them than offsets.
+    pub markers: Vec<(Producer, Marker)>,
+}
+
+/// Gives up what no running node has of some sealed segments of a partition: all or none of them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GiveUp {
+    pub partition: TopicPartition,
+    /// The nodes that have said what they have. If a further member of a segment is running, the
+    /// command is refused, because that one may have the records.
+    pub asked: Vec<Leader>,
+    /// Emptied when it is applied.
+    pub segments: Vec<LostSegment>,
+}
+
+/// One segment of a [`GiveUp`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LostSegment {
+    pub key: SegmentKey,
+    /// Becomes the only replica. It has the records before the gap.
+    pub keeper: ReplicaId,
+    /// The size of those records.
+    pub kept_bytes: u64,
+    pub gap: Gap,
+}
+
+impl Gap {
+    /// The batches that take the offsets of the gap, in a segment with this epoch and this greatest
+    /// timestamp. Every node computes the same bytes.
+    pub fn batches(&self, epoch: Epoch, timestamp: TimestampMs) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        let mut next = self.from;
+        for (producer, marker) in &self.markers {
+            let mut built = marker::build(*producer, *marker, timestamp);
+            batch::set_place(&mut built, next, epoch);
+            bytes.extend(built);
+            next = next.plus(1);
+        }
+        while next < self.to {
+            let header = batch::filler(next..self.to);
+            let mut built = batch::build(&header, &[]);
+            batch::set_place(&mut built, next, epoch);
+            bytes.extend(built);
+            next = header.end();
+        }
+        bytes
+    }
+
+    /// Whether it fits a segment with these offsets.
+    pub(crate) fn fits(&self, base: Offset, end: Offset) -> bool {
+        let has_room = self.markers.len() as u64 <= self.to.since(self.from);
+        base <= self.from && self.from < self.to && self.to == end && has_room
+    }
+}
