@@ -19,6 +19,7 @@
 //! requests, and reports events in the order in which they happened. `leader/results.rs` has the
 //! results.
 
+mod cut;
 mod mirror;
 mod newcomers;
 mod permits;
@@ -97,6 +98,8 @@ pub struct PartitionLeader {
     bucket: TokenBucket,
     phase: Phase,
     written_by: WrittenBy,
+    /// See `leader/cut.rs`.
+    divided_before: Offset,
     /// Number of parked requests.
     parked: usize,
 }
@@ -133,6 +136,7 @@ impl PartitionLeader {
             bucket: TokenBucket::full(limits.roll.interval_ms, limits.roll.burst, now),
             phase: Phase::Open,
             written_by: WrittenBy::Clients,
+            divided_before: Offset::ZERO,
             parked: 0,
         };
         leader.check();
@@ -205,6 +209,7 @@ impl PartitionLeader {
         acks: Acks,
         now: UptimeMs,
     ) -> Result<Accepted, AppendRefusal> {
+        self.check_cut(batch)?;
         self.check_writer(batch)?;
         if acks == Acks::All {
             self.check_replicas()?;

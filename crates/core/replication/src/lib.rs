@@ -37,8 +37,8 @@ pub use leader::{
 };
 pub use pipeline::{Pipeline, Sent};
 pub use producers::{
-    Aborted, DecodeError, LastMarker, OpenTransaction, ProducerTable, Remembered, SequenceError,
-    Transactions, Verdict,
+    Aborted, DecodeError, DividedTransaction, LastMarker, OpenTransaction, ProducerTable,
+    Remembered, SequenceError, Transactions, Verdict,
 };
 pub use replica::{
     Append, FenceAnswer, FenceEffect, Fences, Flushed, Held, NoAnswer, OnDisk, Position, Refusal,

@@ -17,7 +17,7 @@ mod window;
 use std::collections::BTreeMap;
 
 pub use format::DecodeError;
-pub use transactions::{Aborted, LastMarker, OpenTransaction, Transactions};
+pub use transactions::{Aborted, DividedTransaction, LastMarker, OpenTransaction, Transactions};
 use walrus_types::{
     Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs, batch::BatchHeader,
     limits::PRODUCERS_PER_PARTITION_MAX,

@@ -61,10 +61,6 @@ impl PartitionLeader {
         match self.written_by {
             WrittenBy::Link => return Err(AppendRefusal::Mirror),
             WrittenBy::ClientsAfter { cut, shared_ids } => {
-                // The transactions of the source are aborted first.
-                if !batch.is_control() && self.producers.transactions().last_stable(cut) < cut {
-                    return Err(AppendRefusal::NotReady);
-                }
                 if batch.producer_id.0 < shared_ids && !planted::is("copied-producer-kept") {
                     self.producers.forget_before(batch.producer_id, cut);
                 }

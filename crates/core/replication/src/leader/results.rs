@@ -78,7 +78,7 @@ pub enum AppendRefusal {
     TooManyTransactions,
     #[error("only its link writes to a mirror")]
     Mirror,
-    /// A roll or a failover is about to end. Retriable.
+    /// A roll is about to end, or the transactions at a cut are being ended. Retriable.
     #[error("the partition is not ready")]
     NotReady,
     /// The producer epoch or the sequence number is wrong.

@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use serde::{Deserialize, Serialize};
 use walrus_types::{
     Offset, ProducerEpoch, ProducerId, TimestampMs,
     batch::BatchHeader,
@@ -24,6 +25,16 @@ pub struct OpenTransaction {
     pub epoch: ProducerEpoch,
     /// The greatest timestamp of its first batch.
     pub timestamp: TimestampMs,
+}
+
+/// A transaction that is open at a cut of the log, with what its marker needs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DividedTransaction {
+    pub producer: Producer,
+    /// The offset of its first record.
+    pub first: Offset,
+    /// The least coordinator epoch that the partition accepts from this producer.
+    pub coordinator_epoch: i32,
 }
 
 /// The newest marker of a producer. It fences older producer epochs and coordinator epochs.
@@ -215,6 +226,20 @@ impl Transactions {
     #[must_use]
     pub fn oldest_open(&self) -> Option<Offset> {
         self.open.values().map(|open| open.first).min()
+    }
+
+    /// The open transactions that began before `offset`.
+    #[must_use]
+    pub fn open_before(&self, offset: Offset) -> Vec<DividedTransaction> {
+        let mut found = Vec::new();
+        for (id, open) in self.open.iter().filter(|(_, open)| open.first < offset) {
+            found.push(DividedTransaction {
+                producer: Producer { id: *id, epoch: open.epoch },
+                first: open.first,
+                coordinator_epoch: self.markers.get(id).map_or(0, |last| last.coordinator_epoch),
+            });
+        }
+        found
     }
 
     /// The aborted transactions that begin before `to` and whose marker is at `from` or later.
