@@ -16,6 +16,7 @@ use walrus_types::{
 use crate::{
     connections::{Connection, Host},
     errors::TransactionError,
+    history::{Divided, LogEnd, Logs, Verdict},
     limits::{EVICTED_MAX, ID_BYTES_MAX, IDS_MAX, IN_FLIGHT_MAX},
     record::Record,
     transaction::{NamedPartition, Protocol, State, Transaction},
@@ -81,6 +82,7 @@ struct Entry {
 pub struct Coordinator {
     timeout_ms_max: u32,
     host: Host,
+    logs: Box<dyn Logs>,
     ids: BTreeMap<String, Entry>,
     deadlines: BTreeSet<(UptimeMs, String)>,
     next_append: u64,
@@ -101,6 +103,11 @@ impl Loader {
         };
     }
 
+    /// As [`Loader::replay`], for a record after which the log was cut.
+    pub fn replay_before_cut(&mut self, record: Record) {
+        self.replay(Record { value: record.value.map(Transaction::retired), ..record });
+    }
+
     /// Creates the coordinator after all records were read. It writes the markers of all decided
     /// transactions again. `process` names this run of the node, if records may name connections.
     #[must_use]
@@ -114,6 +121,7 @@ impl Loader {
         let mut coordinator = Coordinator {
             timeout_ms_max,
             host: Host { process, loaded_at: at.now },
+            logs: Box::new(()),
             ids: BTreeMap::new(),
             deadlines: BTreeSet::new(),
             next_append: 0,
@@ -130,6 +138,11 @@ impl Loader {
 }
 
 impl Coordinator {
+    /// Sets where the coordinator learns of cuts.
+    pub fn set_logs(&mut self, logs: Box<dyn Logs>) {
+        self.logs = logs;
+    }
+
     /// InitProducerId: fences earlier producers of the id. `unused` is a producer id that nobody
     /// has, if the last call asked for one.
     ///
@@ -148,7 +161,7 @@ impl Coordinator {
         let max_ms = self.timeout_ms_max;
         let timeout_ms = u32::try_from(timeout_ms).ok().filter(|ms| (1..=max_ms).contains(ms));
         let timeout_ms = timeout_ms.ok_or(TransactionError::InvalidTimeout { max_ms })?;
-        let next = match self.ids.get(id) {
+        let mut next = match self.ids.get(id) {
             Some(entry) => entry.transaction.init(given, timeout_ms, unused)?,
             None => {
                 let producer = unused.ok_or(TransactionError::NeedsProducerId)?;
@@ -159,6 +172,10 @@ impl Coordinator {
         let answer = if next.state.is_open() {
             Err(TransactionError::Concurrent)
         } else {
+            // A repeated request returns an epoch in which the producer may have written already.
+            if self.describe(id).is_none_or(|before| before.producer != next.producer) {
+                next.history.begin_epoch(next.producer);
+            }
             Ok(next.producer)
         };
         self.change(id, next, at, out);
@@ -176,7 +193,8 @@ impl Coordinator {
         at: At,
         out: &mut Vec<Effect>,
     ) -> Result<i64, TransactionError> {
-        let next = self.of_sender(sender)?.add(sender.producer, partitions, at.wall)?;
+        let mut next = self.of_sender(sender)?.add(sender.producer, partitions, at.wall)?;
+        next.history.add(partitions, &*self.logs);
         let serial = next.started_at.0;
         self.change_for(sender, next, at, out);
         Ok(serial)
@@ -210,6 +228,9 @@ impl Coordinator {
         at: At,
         out: &mut Vec<Effect>,
     ) -> Result<Producer, TransactionError> {
+        if ending == Ending::Commit && self.is_cut(sender.transactional_id) {
+            self.abort(sender.transactional_id, at, out);
+        }
         let transaction = self.of_sender(sender)?;
         let next = match protocol {
             Protocol::V1 => transaction.end_v1(sender.producer, ending)?,
@@ -227,6 +248,34 @@ impl Coordinator {
         };
         self.change(id, open.fenced(Some(open.producer)), at, out);
         true
+    }
+
+    /// Aborts the open transactions that may have lost records, and returns their ids.
+    pub fn obey_cuts(&mut self, at: At, out: &mut Vec<Effect>) -> Vec<String> {
+        let ongoing = self.deadlines.iter().map(|(_, id)| id);
+        let cut: Vec<String> = ongoing.filter(|id| self.is_cut(id)).cloned().collect();
+        for id in &cut {
+            self.abort(id, at, out);
+        }
+        cut
+    }
+
+    fn is_cut(&self, id: &str) -> bool {
+        self.describe(id).is_some_and(|transaction| transaction.history.is_cut(&*self.logs))
+    }
+
+    /// The transactional id of a transaction at a cut. Looks at all ids.
+    #[must_use]
+    pub fn id_of(&self, divided: Divided) -> Option<&str> {
+        let mut all = self.list();
+        all.find(|(_, known)| known.verdict(divided, &*self.logs).is_some()).map(|(id, _)| id)
+    }
+
+    /// What is known of the outcome of a transaction at a cut.
+    #[must_use]
+    pub fn verdict(&self, id: &str, divided: Divided) -> Verdict {
+        let known = self.describe(id).and_then(|known| known.verdict(divided, &*self.logs));
+        known.unwrap_or(Verdict::Unknown)
     }
 
     fn admit(&self, id: &str) -> Result<(), TransactionError> {
@@ -328,11 +377,15 @@ impl Coordinator {
         }
     }
 
-    /// Every partition of an [`Effect::WriteMarkers`] has its marker, or was deleted.
-    pub fn markers_written(&mut self, id: &str, at: At, out: &mut Vec<Effect>) {
+    /// Every partition of an [`Effect::WriteMarkers`] has its marker, or was deleted. `ends` has
+    /// those whose leaders have said where.
+    pub fn markers_written(&mut self, id: &str, ends: &[LogEnd], at: At, out: &mut Vec<Effect>) {
         let Some(transaction) = self.describe(id) else { return };
         if let State::Prepare(ending) = transaction.state {
-            self.change(id, transaction.completed(ending), at, out);
+            let mut next = transaction.completed(ending);
+            let partitions = transaction.partitions.len();
+            next.history.end((transaction.producer, ending), partitions, ends, &*self.logs);
+            self.change(id, next, at, out);
         }
     }
 

@@ -16,13 +16,15 @@
 //! share a flush. If an append fails, the caller loads a new coordinator from the log.
 //!
 //! Where to read next: `transaction.rs` has the rules for one id, `coordinator.rs` the interface,
-//! `connections.rs` the rule for delayed requests, `record.rs` the bytes.
+//! `connections.rs` the rule for delayed requests, `history.rs` the rules for
+//! logs that are cut, `record.rs` the bytes.
 
 #![warn(clippy::wildcard_enum_match_arm, clippy::float_arithmetic)]
 
 mod connections;
 mod coordinator;
 mod errors;
+mod history;
 mod limits;
 mod record;
 mod transaction;
@@ -30,6 +32,7 @@ mod transaction;
 pub use connections::{Connection, RecordedConnection};
 pub use coordinator::{AppendId, At, Coordinator, Effect, Loader, Markers, Sender};
 pub use errors::TransactionError;
-pub use limits::{ID_BYTES_MAX, IDS_MAX, IN_FLIGHT_MAX, PARTITIONS_MAX};
+pub use history::{Divided, History, LogEnd, Logs, Verdict};
+pub use limits::{ID_BYTES_MAX, IDS_MAX, IN_FLIGHT_MAX, PARTITIONS_MAX, REMEMBERED_PARTITIONS_MAX};
 pub use record::Record;
 pub use transaction::{NamedPartition, Protocol, State, Transaction};

@@ -14,3 +14,7 @@ pub const PARTITIONS_MAX: usize = 20_000;
 
 /// Appends of one coordinator that are not committed yet. After that requests are refused.
 pub const IN_FLIGHT_MAX: usize = 4_096;
+
+/// Partitions for which a coordinator remembers the outcomes of a transactional id. Each takes about
+/// 35 bytes in every record of the id.
+pub const REMEMBERED_PARTITIONS_MAX: usize = 128;

@@ -7,6 +7,7 @@
 //!        tags of version 1: 0 previous producer id · 1 next producer id · 2 transaction version
 //!                           100 previous epoch, which Kafka keeps only in memory
 //!                           101 i64 process · i64 connection, which Kafka does not have
+//!                           102 postcard of the `History`, which Kafka does not have
 //! ```
 //!
 //! Versions 0 and 1 are read, 1 is written. A record without a value deletes the id. Source:
@@ -22,6 +23,7 @@ use walrus_types::{
 
 use crate::{
     connections::RecordedConnection,
+    history::History,
     transaction::{NamedPartition, Protocol, State, Transaction},
 };
 
@@ -32,6 +34,7 @@ const NEXT_ID: u8 = 1;
 const PROTOCOL: u8 = 2;
 const PREVIOUS_EPOCH: u8 = 100;
 const CONNECTION: u8 = 101;
+const HISTORY: u8 = 102;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Record {
@@ -88,6 +91,8 @@ fn encode_value(value: &Transaction) -> Vec<u8> {
         value
             .connection
             .map(|one| (CONNECTION, [one.process, one.number].map(u64::to_be_bytes).concat())),
+        (value.history != History::default())
+            .then(|| (HISTORY, postcard::to_stdvec(&value.history).expect("plain data"))),
     ];
     out.tags(&tags.into_iter().flatten().collect::<Vec<_>>());
     out.0
@@ -113,6 +118,7 @@ fn decode_value(value: &[u8]) -> Result<Transaction, DecodeError> {
     let (updated_at, started_at) = (TimestampMs(rest.i64()?), TimestampMs(rest.i64()?));
     let (mut previous_id, mut previous_epoch, mut next_id) = (producer.id, None, None);
     let (mut protocol, mut connection) = (Protocol::V1, None);
+    let mut history = History::default();
     rest.each_tag(|tag, mut field| {
         match u8::try_from(tag) {
             Ok(PREVIOUS_ID) => previous_id = ProducerId(field.i64()?),
@@ -122,6 +128,9 @@ fn decode_value(value: &[u8]) -> Result<Transaction, DecodeError> {
             Ok(CONNECTION) => {
                 let [process, number] = [field.fixed()?, field.fixed()?].map(u64::from_be_bytes);
                 connection = Some(RecordedConnection { process, number });
+            }
+            Ok(HISTORY) => {
+                history = postcard::from_bytes(field.rest()).map_err(|_damaged| field.cut())?;
             }
             Ok(_) | Err(_) => {}
         }
@@ -139,5 +148,6 @@ fn decode_value(value: &[u8]) -> Result<Transaction, DecodeError> {
         started_at,
         protocol,
         connection,
+        history,
     })
 }

@@ -10,7 +10,10 @@ use walrus_types::{
     planted,
 };
 
-use crate::{connections::RecordedConnection, errors::TransactionError, limits::PARTITIONS_MAX};
+use crate::{
+    connections::RecordedConnection, errors::TransactionError, history::History,
+    limits::PARTITIONS_MAX,
+};
 
 /// Only markers have this epoch. A producer gets a new id instead.
 const EPOCH_SPENT: ProducerEpoch = ProducerEpoch(i16::MAX);
@@ -96,6 +99,7 @@ pub struct Transaction {
     pub protocol: Protocol,
     /// The connection on which `producer` asked for the last change.
     pub connection: Option<RecordedConnection>,
+    pub history: History,
 }
 
 type Next = Result<Transaction, TransactionError>;
@@ -114,6 +118,7 @@ impl Transaction {
             started_at: TimestampMs::NONE,
             protocol: Protocol::V1,
             connection: None,
+            history: History::default(),
         }
     }
 
@@ -131,7 +136,13 @@ impl Transaction {
         timeout_ms: u32,
         unused: Option<ProducerId>,
     ) -> Next {
+        if self.history.is_retired && !self.state.is_open() {
+            return self.with_new_id(timeout_ms, unused);
+        }
         let is_retry = given.is_some() && given == self.previous;
+        if self.history.is_retired {
+            return Err(TransactionError::Concurrent);
+        }
         if !is_retry && given.is_some_and(|given| given != self.next_producer()) {
             return Err(TransactionError::Fenced);
         }
@@ -144,6 +155,19 @@ impl Transaction {
                 Self { timeout_ms, state: State::Empty, ..self.raised(given) }.usable(unused)
             }
         }
+    }
+
+    /// The id as if it had expired. Partitions may still ask for the outcomes of its history.
+    fn with_new_id(&self, timeout_ms: u32, unused: Option<ProducerId>) -> Next {
+        let new = Self::new(unused.ok_or(TransactionError::NeedsProducerId)?, timeout_ms);
+        Ok(Self { started_at: self.started_at, history: self.history.clone(), ..new })
+    }
+
+    /// The state of an id whose later records may be lost. Its producer cannot commit any more,
+    /// because the coordinator may not know all partitions of its transaction.
+    pub(crate) fn retired(mut self) -> Self {
+        self.history.retire();
+        if self.state == State::Ongoing { self.fenced(None) } else { self }
     }
 
     /// Aborts the open transaction and takes its epoch from the producer.
@@ -174,7 +198,8 @@ impl Transaction {
     pub(crate) fn check_current(&self, given: Producer) -> Result<(), TransactionError> {
         let current = self.next_producer();
         let known = [Some(current), Some(self.producer), self.previous];
-        if !known.into_iter().flatten().any(|known| known.id == given.id) {
+        let is_known = known.into_iter().flatten().any(|known| known.id == given.id);
+        if !is_known || self.history.is_retired {
             return Err(TransactionError::UnknownProducer);
         }
         if given != current || given.epoch == EPOCH_SPENT {
@@ -258,6 +283,7 @@ impl Transaction {
             next_id: None,
             state: State::Complete(ending),
             partitions: BTreeSet::new(),
+            history: self.history.clone(),
             ..*self
         }
     }

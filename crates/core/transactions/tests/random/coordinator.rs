@@ -129,7 +129,7 @@ impl Shard {
     pub(crate) fn send_markers(&mut self, leader_epochs: &[i32], at: At) -> Vec<Message> {
         let mut out = Vec::new();
         for (id, _) in self.marking.extract_if(.., |_, markers| markers.partitions.is_empty()) {
-            self.decider.markers_written(id, at, &mut out);
+            self.decider.markers_written(id, &[], at, &mut out);
         }
         self.carry_out(out);
         let mut sent = Vec::new();

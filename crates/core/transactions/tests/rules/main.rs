@@ -97,7 +97,7 @@ impl Play {
 
     fn event(&mut self, verb: &str, word: &str, out: &mut Vec<Effect>) {
         match verb {
-            "done" => self.coordinator.markers_written("x", self.at(), out),
+            "done" => self.coordinator.markers_written("x", &[], self.at(), out),
             "expire" => assert!(self.coordinator.expire(TimestampMs(self.now), out)),
             "wait" => {
                 self.now += word.parse::<i64>().unwrap();
