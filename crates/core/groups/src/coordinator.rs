@@ -5,6 +5,7 @@
 //! or when the outcome of an append cannot be known, it calls [`Coordinator::resign`] and loads a
 //! new coordinator from the log. And it calls [`Coordinator::tick`] at [`Coordinator::deadline`].
 
+mod cuts;
 mod typed;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,6 +15,8 @@ use walrus_types::{
     marker::{Marker, Producer},
 };
 
+pub use self::cuts::GroupPosition;
+use self::cuts::Review;
 use crate::{
     consumer::DescribedConsumers,
     described::{Described, Listed},
@@ -42,6 +45,7 @@ pub struct Coordinator {
     in_flight: InFlight,
     offsets: usize,
     in_transactions: GroupsInTransactions,
+    review: Option<Review>,
 }
 
 impl Coordinator {
@@ -63,6 +67,7 @@ impl Coordinator {
             in_flight,
             offsets,
             in_transactions,
+            review: None,
         };
         for id in &ids {
             coordinator.with_group(id, at, out, |group, context| group.shrink_if_over(context));
@@ -385,7 +390,7 @@ impl Coordinator {
     }
 
     /// Ends sessions and rebalances whose time has passed, and sends timeout errors for late
-    /// commits.
+    /// commits. Also adapts the groups after [`Coordinator::note_cut`].
     pub fn tick(&mut self, at: At, out: &mut Vec<Effect>) {
         while self.timers.first().is_some_and(|(timer, _)| *timer <= at.now) {
             let Some((_, id)) = self.timers.pop_first() else { break };
@@ -395,13 +400,15 @@ impl Coordinator {
             self.with_group(&id, at, out, Group::tick);
         }
         self.in_flight.time_out_late(&self.limits, at.now, out);
+        self.review_if_due(at, out);
     }
 
     /// When [`Coordinator::tick`] has to be called.
     #[must_use]
     pub fn deadline(&self) -> Option<UptimeMs> {
         let group = self.timers.first().map(|(timer, _)| *timer);
-        group.into_iter().chain(self.in_flight.deadline(&self.limits)).min()
+        let review = self.review.as_ref().map(|review| review.due);
+        group.into_iter().chain(self.in_flight.deadline(&self.limits)).chain(review).min()
     }
 
     /// Deletes offsets and groups after `offsets.retention.minutes`.

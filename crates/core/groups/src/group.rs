@@ -12,14 +12,17 @@
 //!
 //! This file has the state. `group/join.rs` adds members, `group/rebalance.rs` moves between the
 //! phases, `group/replace.rs` replaces a static member that has restarted, `group/sync.rs`
-//! distributes assignments, and `group/commit.rs` handles offsets. A group with the consumer protocol
+//! distributes assignments, and `group/commit.rs` handles offsets. `group/cuts.rs` and
+//! `group/shelf.rs` keep them right when a log is cut, deleted or brought back. A group with the consumer protocol
 //! stays in the phase `Empty`: see `group/consumer.rs`.
 
 mod commit;
 mod consumer;
+mod cuts;
 mod join;
 mod rebalance;
 mod replace;
+mod shelf;
 mod sync;
 mod typed;
 
@@ -33,9 +36,10 @@ use crate::{
     errors::GroupError,
     in_flight::{Change, Context},
     member::Member,
-    offsets::Offsets,
+    offsets::{NamedPartition, Offsets},
     records::{GroupValue, Record},
     requests::Identity,
+    shelf::Shelved,
     subscription::{self, CONSUMER},
     typed::Typed,
 };
@@ -105,6 +109,8 @@ pub(crate) struct Group {
     /// Set for a share group or a Streams group. Then it has neither `members` nor `consumers`.
     pub(crate) typed: Option<Typed>,
     pub(crate) offsets: Offsets,
+    /// Its positions in deleted topics.
+    pub(crate) shelf: BTreeMap<NamedPartition, Shelved>,
     /// The last committed record of the group.
     persisted: Option<GroupValue>,
     /// The number of the group's appends whose outcome is not known.
@@ -131,6 +137,7 @@ impl Group {
             consumers: None,
             typed: None,
             offsets: Offsets::default(),
+            shelf: BTreeMap::new(),
             persisted: None,
             in_flight: 0,
             timer: None,
@@ -174,6 +181,7 @@ impl Group {
         self.phase == Phase::Empty
             && self.pending.is_empty()
             && self.offsets.is_empty()
+            && self.shelf.is_empty()
             && self.persisted.is_none()
             && self.consumers.is_none()
             && self.typed.is_none()
@@ -206,7 +214,8 @@ impl Group {
             .iter()
             .flat_map(Typed::snapshot)
             .map(|record| Record::Typed { group: self.id.clone(), record });
-        offsets.chain(pending).chain(members).chain(consumers).chain(typed)
+        let shelf = self.shelf.keys().map(|named| self.shelf_record(named));
+        offsets.chain(pending).chain(members).chain(consumers).chain(typed).chain(shelf)
     }
 
     /// When [`Group::tick`] has to be called.

@@ -52,6 +52,9 @@ pub(crate) enum Change {
         partitions: Vec<NamedPartition>,
         results: Vec<Result<(), OffsetError>>,
     },
+    /// Positions have followed a cut, a deletion or an undelete already. If the records are not
+    /// committed, the next coordinator finds the same to do.
+    Followed,
     /// The group is deleted.
     Deleted { waiter: Option<Waiter> },
 }
@@ -93,7 +96,9 @@ impl Change {
                 Some((waiter, answer))
             }
             Self::Ended { waiter, .. } => Some((waiter.take()?, Answer::Marker(Err(error)))),
-            Self::Assigned { .. } | Self::Replaced(_) | Self::Emptied { .. } => None,
+            Self::Assigned { .. } | Self::Replaced(_) | Self::Emptied { .. } | Self::Followed => {
+                None
+            }
         }
     }
 
@@ -202,6 +207,7 @@ impl InFlight {
                 Change::Committed { .. }
                 | Change::Ended { .. }
                 | Change::Forgotten { .. }
+                | Change::Followed
                 | Change::Deleted { .. } => false,
             }
         })
@@ -215,6 +221,23 @@ impl InFlight {
         });
         let refused = own.filter_map(|append| append.change.refusal(GroupError::NotAvailable));
         out.extend(refused.map(|(waiter, answer)| Effect::Answer { waiter, answer }));
+    }
+
+    /// The id that the next append gets.
+    pub(crate) const fn next_id(&self) -> AppendId {
+        AppendId(self.next)
+    }
+
+    /// Whether an append from before `id` has no outcome yet.
+    pub(crate) fn has_older_than(&self, id: AppendId) -> bool {
+        self.queue.front().is_some_and(|oldest| oldest.id.0 < id.0)
+    }
+
+    /// Whether an append commits or deletes this offset of the group.
+    pub(crate) fn changes_offset(&self, group: &str, named: &NamedPartition) -> bool {
+        let deletes = |append: &PendingAppend| matches!(&append.change, Change::Forgotten { partitions, .. } if partitions.contains(named));
+        self.partitions_of(group).any(|committed| committed == named)
+            || self.queue.iter().any(|append| append.group == group && deletes(append))
     }
 
     /// The partitions whose offsets the group's appends commit.
@@ -246,6 +269,7 @@ impl InFlight {
             | Change::Replaced(_)
             | Change::Emptied { .. }
             | Change::Forgotten { .. }
+            | Change::Followed
             | Change::Deleted { .. } => &[],
         })
         .map(|(named, _)| named)

@@ -34,6 +34,7 @@ pub mod records;
 mod requests;
 mod roster;
 mod share;
+mod shelf;
 mod streams;
 mod subscription;
 mod topics;
@@ -42,7 +43,7 @@ mod views;
 
 pub use assignor::Assignor;
 pub use consumer::{DescribedConsumer, DescribedConsumers};
-pub use coordinator::Coordinator;
+pub use coordinator::{Coordinator, GroupPosition};
 pub use described::{Described, DescribedMember, GroupType, Listed, State};
 pub use effects::{
     Answer, AppendId, Effect, JoinRefusal, Joined, JoinedMember, Outcome, Reconciled, Synced,
@@ -59,7 +60,8 @@ pub use offsets::{CommittedOffset, IsGone, NO_LEADER_EPOCH};
 pub use protocol::Protocol;
 pub use requests::{At, Commit, Heartbeat, Identity, Join, Leaver, Matching, NewOffset, Sync};
 pub use share::{DescribedSharers, QueueChange};
-pub use topics::{TopicShape, Topics};
+pub use shelf::{Position, Shelved};
+pub use topics::{TopicShape, Topics, UndeletedTopic};
 
 /// The prefix of the groups that store the cursors of the text protocol's queues, one per topic.
 /// Their offsets never expire, because a queue that nobody has read for a week must not start again

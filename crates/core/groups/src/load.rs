@@ -10,9 +10,10 @@ use crate::{
     effects::Effect,
     group::Group,
     limits::GroupLimits,
-    offsets::{GroupsInTransactions, Offsets},
+    offsets::{GroupsInTransactions, NamedPartition, Offsets},
     records::{GroupValue, Record},
     requests::At,
+    shelf::Shelved,
     topics::Topics,
     typed::Typed,
 };
@@ -31,6 +32,7 @@ struct Loaded {
     consumers: Option<Consumers>,
     typed: Option<Typed>,
     offsets: Offsets,
+    shelf: BTreeMap<NamedPartition, Shelved>,
 }
 
 impl Loader {
@@ -63,6 +65,14 @@ impl Loader {
                 (group.value, group.consumers) = (None, None);
                 Typed::replay(&mut group.typed, record);
             }
+            Record::Shelved { key, value } => {
+                let shelf = &mut self.groups.entry(key.group).or_default().shelf;
+                let named = (key.topic, key.partition);
+                match value {
+                    Some(shelved) => shelf.insert(named, shelved),
+                    None => shelf.remove(&named),
+                };
+            }
             Record::PendingOffset { producer, key, value } => {
                 self.in_transactions.entry(producer.id).or_default().insert(key.group.clone());
                 let group = self.groups.entry(key.group).or_default();
@@ -94,6 +104,7 @@ impl Loader {
     ) -> Coordinator {
         let groups = self.groups.into_iter().map(|(id, loaded)| {
             let mut group = Group::restored(&id, loaded.value, loaded.offsets, at.now);
+            group.shelf = loaded.shelf;
             if let Some(mut consumers) = loaded.consumers {
                 consumers.resume(topics.limits(&id).unwrap_or(limits).consumer_session_ms, at.now);
                 group.consumers = Some(Box::new(consumers));

@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde::{Deserialize, Serialize};
 use walrus_types::{
-    ProducerId, TimestampMs,
+    Epoch, Offset, ProducerId, TimestampMs,
     marker::{Ending, Producer},
 };
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CommittedOffset {
     /// The next offset to read.
     pub offset: i64,
@@ -18,6 +19,30 @@ pub struct CommittedOffset {
     pub committed_at: TimestampMs,
     /// Set only if the client sent a retention time.
     pub expires_at: Option<TimestampMs>,
+    /// If the client sent no leader epoch: that of the partition's open segment at the commit.
+    /// Clients never see it.
+    pub committed_in: Option<Epoch>,
+}
+
+impl CommittedOffset {
+    /// An epoch that shows which cuts of the partition came after the commit.
+    #[must_use]
+    pub fn epoch(&self) -> Option<Epoch> {
+        // Clients without an epoch send -1, some of them 0.
+        let sent = Epoch(self.leader_epoch);
+        if sent >= Epoch::FIRST { Some(sent) } else { self.committed_in }
+    }
+
+    /// Goes back to a cut, if the offset lies beyond it. Returns whether it did.
+    pub(crate) fn lower_to(&mut self, cut: Offset) -> bool {
+        let is_beyond = self.offset > cut.0;
+        if is_beyond {
+            self.offset = cut.0;
+            // It was the epoch of a record that is lost.
+            self.leader_epoch = NO_LEADER_EPOCH;
+        }
+        is_beyond
+    }
 }
 
 /// The client did not send a leader epoch.
@@ -100,7 +125,17 @@ impl Offsets {
         })
     }
 
-    fn put(&mut self, (topic, partition): NamedPartition, offset: CommittedOffset) {
+    /// Changes the offsets of open transactions in place.
+    pub(crate) fn pending_mut(
+        &mut self,
+    ) -> impl Iterator<Item = (&NamedPartition, &mut CommittedOffset)> {
+        self.pending
+            .iter_mut()
+            .flat_map(|(named, pending)| pending.iter_mut().map(move |(_, offset)| (named, offset)))
+    }
+
+    /// As [`Offsets::set`], but the offsets of open transactions stay.
+    pub(crate) fn put(&mut self, (topic, partition): NamedPartition, offset: CommittedOffset) {
         if self.topics.entry(topic).or_default().insert(partition, offset).is_none() {
             self.count += 1;
         }

@@ -109,6 +109,12 @@ impl<M: Clone + Default + PartialEq> Roster<M> {
         self.raise_epoch();
     }
 
+    pub(crate) fn remove_all(&mut self, at: At) {
+        for id in self.seats.keys().cloned().collect::<Vec<_>>() {
+            self.remove(&id, at);
+        }
+    }
+
     pub(crate) fn tick(&mut self, at: At) {
         let over = self.deadlines.iter().filter(|(_, until)| **until <= at.now);
         for id in over.map(|(id, _)| id.clone()).collect::<Vec<_>>() {

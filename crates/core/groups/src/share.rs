@@ -159,12 +159,38 @@ impl ShareGroup {
         Ok(None)
     }
 
-    pub(crate) fn forget(&mut self, is_gone: impl Fn(TopicId, &str) -> bool) {
-        self.queues.retain(|id, queue| {
-            let is_gone = is_gone(id.topic, &queue.topic);
-            self.roster.unsaved.extend(is_gone.then_some(Part::Queue(*id)));
-            !is_gone
-        });
+    /// Removes the queues of some topics, and returns them.
+    pub(crate) fn forget(
+        &mut self,
+        is_gone: impl Fn(TopicId, &str) -> bool,
+    ) -> Vec<(TopicPartition, StoredQueue)> {
+        let gone = self.queues.extract_if(.., |id, queue| is_gone(id.topic, &queue.topic));
+        let gone: Vec<_> = gone.collect();
+        self.roster.unsaved.extend(gone.iter().map(|(id, _)| Part::Queue(*id)));
+        gone
+    }
+
+    /// Adds the queue of a topic that was brought back, unless it has a new one already.
+    pub(crate) fn bring_back(&mut self, id: TopicPartition, queue: StoredQueue) {
+        if let Entry::Vacant(place) = self.queues.entry(id) {
+            place.insert(queue);
+            self.roster.unsaved.insert(Part::Queue(id));
+        }
+    }
+
+    /// Forgets what the queues know of offsets that other records get.
+    pub(crate) fn obey_cuts(&mut self, topics: &dyn Topics) {
+        for (id, queue) in &mut self.queues {
+            let saved = &mut queue.stored.saved;
+            let Some(cut) = topics.lost_from(&queue.topic, id.partition.0, saved.epoch) else {
+                continue;
+            };
+            let before = saved.clone();
+            saved.cut(cut);
+            if *saved != before {
+                self.roster.unsaved.insert(Part::Queue(*id));
+            }
+        }
     }
 
     pub(crate) fn record(&self, part: &Part) -> Option<TypedRecord> {

@@ -158,6 +158,12 @@ impl Consumers {
         }
     }
 
+    pub(crate) fn remove_all(&mut self, wall: TimestampMs) {
+        for id in self.members.keys().cloned().collect::<Vec<_>>() {
+            self.remove(&id, wall);
+        }
+    }
+
     /// Changes a member in a way that may move its deadline, but not its partitions.
     fn change<T>(&mut self, id: &str, change: impl FnOnce(&mut Consumer) -> T) -> Option<T> {
         let member = self.members.get_mut(id)?;

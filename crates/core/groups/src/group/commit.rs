@@ -2,14 +2,14 @@
 
 use walrus_types::{TimestampMs, marker::Producer, planted};
 
-use super::{Group, Phase};
+use super::{Group, Phase, cuts::follow_cuts};
 use crate::{
     CURSOR_PREFIX, GroupType,
     effects::{Answer, Outcome, Waiter},
     errors::{GroupError, OffsetError},
     in_flight::{Change, Context, PendingAppend},
     limits::COMMIT_BYTES_MAX,
-    offsets::{CommittedOffset, IsGone, NO_LEADER_EPOCH, NamedPartition},
+    offsets::{CommittedOffset, NamedPartition},
     records::{OffsetKey, Record},
     requests::{Commit, Identity, NewOffset},
     subscription::CONSUMER,
@@ -62,9 +62,17 @@ impl Group {
                     .then(|| self.offsets.get(&topic, partition))
                     .flatten();
                 let offset = known.map_or(offset, |known| known.offset);
-                let offset =
-                    CommittedOffset { offset, leader_epoch, metadata, committed_at, expires_at };
-                offsets.push(((topic, partition), offset));
+                let mut offset = CommittedOffset {
+                    offset,
+                    leader_epoch,
+                    metadata,
+                    committed_at,
+                    expires_at,
+                    committed_in: None,
+                };
+                let named = (topic, partition);
+                follow_cuts(&mut offset, &named, context.topics);
+                offsets.push((named, offset));
             }
         }
         if offsets.is_empty() {
@@ -209,7 +217,7 @@ impl Group {
     }
 
     /// The partitions with offsets that are not committed yet: in flight, or in a transaction.
-    fn upcoming<'a>(
+    pub(super) fn upcoming<'a>(
         &'a self,
         context: &'a Context<'_>,
     ) -> impl Iterator<Item = &'a NamedPartition> {
@@ -217,7 +225,7 @@ impl Group {
         pending.chain(context.in_flight.partitions_of(&self.id))
     }
 
-    fn forget(
+    pub(super) fn forget(
         &mut self,
         partitions: Vec<NamedPartition>,
         waiter: Option<Waiter>,
@@ -251,6 +259,9 @@ impl Group {
         partitions.dedup();
         let gone = |named: NamedPartition| Record::Offset { key: self.key(named), value: None };
         let mut records: Vec<Record> = partitions.into_iter().map(gone).collect();
+        for named in self.shelf.keys() {
+            records.push(Record::Shelved { key: self.key(named.clone()), value: None });
+        }
         records.push(Record::Group { group: self.id.clone(), value: None });
         self.phase = Phase::Dead;
         self.pending.clear();
@@ -260,6 +271,7 @@ impl Group {
     /// Deletes expired offsets, and the group itself if nothing else is left. Skips groups with
     /// appends in flight or open transactions until the next call, and queues always.
     pub(crate) fn expire(&mut self, context: &mut Context<'_>) {
+        self.expire_shelf(context);
         let is_busy = self.in_flight > 0 || self.offsets.pending().next().is_some();
         let is_queue = self.kind() == GroupType::Share || self.id.starts_with(CURSOR_PREFIX);
         if is_busy || self.phase == Phase::Dead || is_queue {
@@ -273,7 +285,7 @@ impl Group {
             .filter(|(topic, _, offset)| is_over(topic, offset))
             .map(named)
             .collect();
-        let nothing_stays = over.len() == self.offsets.len();
+        let nothing_stays = over.len() == self.offsets.len() && self.shelf.is_empty();
         if nothing_stays && self.is_without_members() && self.pending.is_empty() {
             self.delete_all(None, context);
         } else if !over.is_empty() {
@@ -303,27 +315,6 @@ impl Group {
                 let age_ms = u64::try_from(wall.saturating_sub(from.0)).unwrap_or(0);
                 age_ms >= context.limits.offsets_retention_ms
             }
-        }
-    }
-
-    /// Deletes the offsets of deleted topics.
-    pub(crate) fn forget_topics(&mut self, is_gone: IsGone<'_>, context: &mut Context<'_>) {
-        if self.phase == Phase::Dead {
-            return;
-        }
-        if let Some(Typed::Share(share)) = &mut self.typed {
-            share.forget(|id, name| context.topics.find(name).is_none_or(|it| it.id != id));
-            return self.save_typed(None, None, context);
-        }
-        let committed = self.offsets.iter();
-        let of_gone = committed.filter(|(topic, _, offset)| is_gone(topic, offset.leader_epoch));
-        let mut gone: Vec<NamedPartition> = of_gone.map(named).collect();
-        let new = self.upcoming(context);
-        gone.extend(new.filter(|(topic, _)| is_gone(topic, NO_LEADER_EPOCH)).cloned());
-        gone.sort();
-        gone.dedup();
-        if !gone.is_empty() {
-            self.forget(gone, None, Vec::new(), context);
         }
     }
 
@@ -383,6 +374,7 @@ impl Group {
             Change::Emptied { .. }
             | Change::Committed { .. }
             | Change::Forgotten { .. }
+            | Change::Followed
             | Change::Ended { .. } => {}
         }
         false

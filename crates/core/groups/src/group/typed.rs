@@ -19,9 +19,10 @@ impl Group {
         self.typed.as_ref().map_or(other, Typed::kind)
     }
 
-    /// Its offsets and queues.
+    /// Its offsets and queues, also those of deleted topics.
     pub(crate) fn positions(&self) -> usize {
         self.offsets.len()
+            + self.shelf.len()
             + self.typed.as_ref().and_then(Typed::as_share).map_or(0, |it| it.queues.len())
     }
 

@@ -10,6 +10,7 @@
 //! 2       generation and members of a group group.rs
 //! 3, 5, 8 a group with the consumer protocol consumer.rs
 //! 1000    a share group or a Streams group  typed.rs; not in Kafka
+//! 1001    a position in a deleted topic     the key of an offset; postcard(Shelved); not in Kafka
 //! other   ignored
 //! ```
 //!
@@ -33,7 +34,10 @@ pub use self::{
     offset::OffsetKey,
     typed::{Part, Role, Seat, Sharer, StoredQueue, Task, Thread, TypedRecord},
 };
-use crate::offsets::CommittedOffset;
+use crate::{offsets::CommittedOffset, shelf::Shelved};
+
+/// Since feature level 4.
+const SHELVED_KIND: i16 = 1001;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Record {
@@ -45,6 +49,8 @@ pub enum Record {
     Consumer { group: String, record: ConsumerRecord },
     /// A part of a share group or a Streams group.
     Typed { group: String, record: TypedRecord },
+    /// A position in a deleted topic. Without a value it is deleted.
+    Shelved { key: OffsetKey, value: Option<Shelved> },
     /// An offset in a transactional batch of `producer`. Its bytes are those of `Offset`.
     PendingOffset { producer: Producer, key: OffsetKey, value: CommittedOffset },
     /// The end of a transaction. It is a control batch of its own.
@@ -64,6 +70,11 @@ impl Record {
             }
             Self::Consumer { group, record } => record.encode(group),
             Self::Typed { group, record } => record.encode(group),
+            Self::Shelved { key, value } => {
+                let value =
+                    value.as_ref().map(|value| postcard::to_stdvec(value).expect("plain data"));
+                (key.encode_as(SHELVED_KIND), value)
+            }
             Self::PendingOffset { key, value, .. } => (key.encode(), Some(value.encode())),
             Self::Marker { .. } => (Vec::new(), None),
         }
@@ -98,6 +109,12 @@ impl Record {
                 group: rest.text()?,
                 record: TypedRecord::decode(value.unwrap_or_default())?,
             }
+        } else if kind == SHELVED_KIND {
+            let key = OffsetKey::decode(&mut rest)?;
+            let decode = |value| {
+                postcard::from_bytes(value).map_err(|_damaged| Reader::new(value, "value").cut())
+            };
+            Self::Shelved { key, value: value.map(decode).transpose()? }
         } else if consumer::KINDS.contains(&kind) {
             let group = rest.text()?;
             return Ok(ConsumerRecord::decode(kind, &mut rest, value)?

@@ -5,6 +5,7 @@
 //! value  i16 version
 //!        i64 offset · [3+ i32 leader epoch] · string metadata · i64 committed at
 //!        [1 i64 expires at] · [4 tagged fields]
+//!        [i32 epoch of the partition, only if the client sent none; Kafka's readers ignore it]
 //! ```
 //!
 //! A string is an i16 length and UTF-8; in version 4 the length is a varint and one greater. Times
@@ -14,7 +15,7 @@
 use std::ops::RangeInclusive;
 
 use walrus_types::{
-    TimestampMs,
+    Epoch, TimestampMs,
     fields::{DecodeError, Reader, put_text},
 };
 
@@ -36,8 +37,13 @@ pub struct OffsetKey {
 
 impl OffsetKey {
     pub(super) fn encode(&self) -> Vec<u8> {
+        self.encode_as(*KEY_VERSIONS.end())
+    }
+
+    /// The key of a record of this kind.
+    pub(super) fn encode_as(&self, kind: i16) -> Vec<u8> {
         let mut out = Vec::with_capacity(10 + self.group.len() + self.topic.len());
-        out.extend_from_slice(&KEY_VERSIONS.end().to_be_bytes());
+        out.extend_from_slice(&kind.to_be_bytes());
         put_text(&mut out, &self.group);
         put_text(&mut out, &self.topic);
         out.extend_from_slice(&self.partition.to_be_bytes());
@@ -62,6 +68,9 @@ impl CommittedOffset {
         if let Some(TimestampMs(expires_at)) = self.expires_at {
             out.extend_from_slice(&expires_at.to_be_bytes());
         }
+        if let Some(Epoch(committed_in)) = self.committed_in {
+            out.extend_from_slice(&committed_in.to_be_bytes());
+        }
         out
     }
 
@@ -81,6 +90,7 @@ impl CommittedOffset {
         let expires_at = if version == EXPIRES_IN { Some(rest.i64()?) } else { None };
         let expires_at = expires_at.filter(|at| *at >= 0).map(TimestampMs);
         rest.tags()?;
-        Ok(Self { offset, leader_epoch, metadata, committed_at, expires_at })
+        let committed_in = if rest.rest().is_empty() { None } else { Some(Epoch(rest.i32()?)) };
+        Ok(Self { offset, leader_epoch, metadata, committed_at, expires_at, committed_in })
     }
 }

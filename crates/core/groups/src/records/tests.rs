@@ -126,6 +126,7 @@ fn older_and_newer_values_are_read() {
         metadata: "x".into(),
         committed_at: TimestampMs(2),
         expires_at,
+        committed_in: None,
     };
     let fields = |version: u8| [&[0, version][..], &1_i64.to_be_bytes()].concat();
     let old = |version| [&fields(version)[..], b"\0\x01x", &2_i64.to_be_bytes()].concat();
