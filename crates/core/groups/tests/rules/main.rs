@@ -2,6 +2,7 @@
 
 mod admin;
 mod consumers;
+mod cuts;
 mod membership;
 mod moves;
 mod offsets;

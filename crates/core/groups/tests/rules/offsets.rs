@@ -246,6 +246,7 @@ fn the_offset_of_a_queue_never_expires() {
         metadata: String::new(),
         committed_at: TimestampMs(0),
         expires_at: None,
+        committed_in: None,
     };
     for group in ["walrus.get.jobs", "others"] {
         let key = OffsetKey { group: group.into(), topic: "jobs".into(), partition: 0 };
