@@ -13,7 +13,7 @@ use std::{
 
 use futures::future::BoxFuture;
 use parking_lot::RwLock;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use walrus_config::{Config, dynamic::Settings, topic::TopicConfig};
 use walrus_controller::placement::{self, LeaderPolicy, Occasion, Previous};
 use walrus_metadata::{Leader, Metadata, Placement, Topic};
@@ -92,6 +92,12 @@ pub type HeldCursors = Box<dyn Send>;
 pub trait ServesClients: Send + Sync {
     fn topic_deleted(&self, topic: &Topic);
 
+    /// A partition has a new cut, so the coordinators have to check their positions and transactions.
+    fn log_was_cut(&self);
+
+    /// A partition of this broker takes no records until the transactions at a cut are ended.
+    fn transactions_were_divided(&self);
+
     /// Commits the GET cursors that this broker keeps, and blocks them until the result is dropped.
     /// The next owner of a cursor then continues at the right entry.
     fn hold_cursors(self: Arc<Self>) -> BoxFuture<'static, HeldCursors>;
@@ -148,6 +154,8 @@ pub struct Broker {
     partitions: Registry,
     pub(crate) sealed_transactions: SealedTransactions,
     pub(crate) failures: Failures,
+    /// Notified when this broker is an unconfirmed member of a further segment.
+    pub(crate) unconfirmed: Notify,
     topic_configs: RwLock<HashMap<TopicId, Resolved>>,
     drain: watch::Sender<bool>,
     clients: OnceLock<Weak<dyn ServesClients>>,
@@ -214,6 +222,7 @@ impl Broker {
             partitions: Registry::default(),
             sealed_transactions: SealedTransactions::default(),
             failures: Failures::default(),
+            unconfirmed: Notify::new(),
             topic_configs: RwLock::default(),
             drain: watch::Sender::new(false),
         })

@@ -21,6 +21,7 @@ pub mod bucket;
 pub mod clock;
 pub mod compaction;
 mod compaction_stats;
+mod confirm;
 pub mod controller;
 pub mod counters;
 pub mod data_dir;

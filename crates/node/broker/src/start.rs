@@ -6,7 +6,7 @@ use tokio::task::spawn_blocking;
 use tracing::warn;
 
 use crate::{
-    Broker, backup, compaction,
+    Broker, backup, compaction, confirm,
     controller::{apply_metadata, broker_cluster, monitor},
     disks::keeper,
     partition::follower_events::probe,
@@ -19,6 +19,7 @@ pub fn start(broker: &Arc<Broker>, tasks: &Tasks) {
     tasks.spawn("apply metadata", apply_metadata::run(Arc::clone(broker)));
     tasks.spawn("controller", broker_cluster::run(Arc::clone(broker)));
     tasks.spawn("probe followers", probe(Arc::clone(broker)));
+    tasks.spawn("confirm copies", confirm::run(Arc::clone(broker)));
     tasks.spawn("monitor", monitor::run(Arc::clone(broker)));
     tasks.spawn("compaction", compaction::run(Arc::clone(broker)));
     tasks.spawn("scrubber", scrub::run(Arc::clone(broker)));

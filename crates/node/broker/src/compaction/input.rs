@@ -38,10 +38,10 @@ impl Input {
     ) -> Self {
         let segment =
             broker.store.segment_for(key.of(id), Purpose::Copy, Some(Arc::new("the compaction")));
-        Self {
-            source: ReadSource { segment, end: sealed.end, holders: Arc::clone(&sealed.replicas) },
-            from: key.base,
-        }
+        let metadata = broker.metadata();
+        let holders = metadata.partition(id).map(|chain| chain.members(*key)).unwrap_or_default();
+        let source = ReadSource { segment, end: sealed.end, holders: holders.into() };
+        Self { source, from: key.base }
     }
 
     /// The next whole batches; `None` at the end.

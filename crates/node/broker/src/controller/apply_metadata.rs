@@ -44,8 +44,12 @@ pub(crate) async fn run(broker: Arc<Broker>) {
             // The broker is back: its replication stream need not wait for the next retry.
             broker.streams.reconnect(node);
         }
+        let is_cut = differences.iter().any(|difference| has_new_cut(&seen, &now, difference));
         for difference in differences {
             carry(&broker, &seen, &now, difference);
+        }
+        if is_cut && let Some(clients) = broker.clients() {
+            clients.log_was_cut();
         }
         seen = now;
     }
@@ -53,6 +57,13 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 
 const fn is_topic(difference: &Difference) -> bool {
     matches!(difference, Difference::TopicAdded(_) | Difference::TopicRemoved(_))
+}
+
+fn has_new_cut(old: &Metadata, new: &Metadata, difference: &Difference) -> bool {
+    let Difference::Partition(id) = difference else { return false };
+    let cuts = |metadata: &Metadata| metadata.partition(*id).map(|chain| chain.cuts());
+    let known = cuts(old).unwrap_or_default();
+    cuts(new).unwrap_or_default().iter().any(|cut| !known.contains(cut))
 }
 
 /// The store accepts batches of internal topics even on a full disk, so it has to know them.
@@ -73,6 +84,9 @@ fn carry(broker: &Arc<Broker>, old: &Metadata, new: &Metadata, difference: Diffe
             broker.replicas.follow(id, old.partition(id).map(|old| &**old), Some(chain));
             let old = old.partition(id);
             let gone = old.map(|old| gone_since(broker, new, id, old, chain)).unwrap_or_default();
+            if !chain.all_unconfirmed().is_empty() {
+                broker.unconfirmed.notify_one();
+            }
             let led = broker.partitions().loaded(id);
             if let Some(partition) = &led
                 && !chain.is_reopened_since(partition.marks().epoch)
@@ -90,6 +104,11 @@ fn carry(broker: &Arc<Broker>, old: &Metadata, new: &Metadata, difference: Diffe
                     });
                 }
                 None => prune(broker, gone),
+            }
+            if !chain.gaps().is_empty()
+                && let Some(partition) = broker.partitions().loaded(id)
+            {
+                broker.obey_cuts(&partition);
             }
             if old.is_some_and(|old| chain.compaction_run() != old.compaction_run()) {
                 let broker = Arc::clone(broker);
@@ -186,14 +205,11 @@ fn remove_unused_revisions(broker: &Arc<Broker>, id: TopicPartition) {
 /// Segments whose replica moved from this broker to others since `old`.
 fn held_by_others(broker: &Broker, old: &Chain, new: &Chain) -> Vec<SegmentKey> {
     let me = broker.replica_id();
-    let regrouped = new.regrouped_since(old).into_iter().filter(|key| {
-        // After a narrow seal the segment has few replicas: what this broker stores of it may
-        // still be needed.
-        let before = old.sealed().get(key).is_some_and(|sealed| sealed.replicas.contains(&me));
-        let after = new.sealed().get(key).is_some_and(|sealed| sealed.replicas.contains(&me));
-        before && !after
-    });
-    regrouped.collect()
+    let mut regrouped = new.regrouped_since(old);
+    // A segment that was open in `old` has no members there. Below feature level 4 a narrow seal
+    // leaves this broker out, although what it stores of the segment may still be needed.
+    regrouped.retain(|key| old.is_member(*key, me) && !new.is_member(*key, me));
+    regrouped
 }
 
 /// Reacts to brokers that joined, left, were fenced or came back.
@@ -327,10 +343,10 @@ fn kept(metadata: &Metadata, topic: &Topic, chain: &Chain, me: ReplicaId) -> Vec
     };
     let is_kept = |link: &Link<'_>| match link {
         Link::Open(_) => true,
-        Link::Sealed(_, sealed) => {
+        Link::Sealed(key, sealed) => {
             let others = sealed.replicas.iter().filter(stays).count();
             link.is_local()
-                && (others < usize::from(topic.replicas_target) || sealed.replicas.contains(&me))
+                && (others < usize::from(topic.replicas_target) || chain.is_member(*key, me))
         }
     };
     chain.chain().filter(is_kept).map(|link| link.key()).collect()

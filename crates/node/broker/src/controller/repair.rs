@@ -135,7 +135,10 @@ impl Lists {
             segment,
             bytes: sealed.bytes,
             members: sealed.replicas.to_vec(),
-            beside: chain.open().replicas.to_vec(),
+            beside: match chain.unconfirmed(key(segment)) {
+                [] => chain.open().replicas.to_vec(),
+                unconfirmed => unconfirmed.to_vec(),
+            },
             target: usize::from(topic.replicas_target),
             is_internal: topic.name.starts_with("__"),
             assigned: metadata.assigned(chain),

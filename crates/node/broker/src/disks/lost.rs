@@ -87,18 +87,30 @@ pub(super) fn link(metadata: &Metadata, id: SegmentId) -> Option<Link<'_>> {
     metadata.partition(id.partition)?.segment_at(id.base).filter(|link| link.key() == id.into())
 }
 
-/// The partitions, as `topic/0`, of those lost segments that neither another node nor the bucket has.
+/// Those of the `lost` segments that neither another node nor the bucket has.
+pub fn only_here(
+    metadata: &Metadata,
+    me: ReplicaId,
+    lost: impl IntoIterator<Item = SegmentId>,
+) -> Vec<SegmentId> {
+    let is_only = |link: Link<'_>| {
+        !matches!(link, Link::Sealed(_, sealed) if sealed.folder > 0)
+            && others(metadata, link, me).is_empty()
+    };
+    lost.into_iter().filter(|id| link(metadata, *id).is_some_and(is_only)).collect()
+}
+
+/// The partitions, as `topic/0`, of the segments of [`only_here`].
 pub fn only_replicas(
     metadata: &Metadata,
     me: ReplicaId,
     lost: impl IntoIterator<Item = SegmentId>,
 ) -> Vec<String> {
-    let is_only = |link: Link<'_>| {
-        !matches!(link, Link::Sealed(_, sealed) if sealed.folder > 0)
-            && others(metadata, link, me).is_empty()
-    };
-    let only = lost.into_iter().filter(|id| link(metadata, *id).is_some_and(is_only));
-    let named = only
-        .filter_map(|id| Some((&metadata.topic(id.partition.topic)?.name, id.partition.partition)));
-    BTreeSet::from_iter(named).iter().map(|(topic, index)| format!("{topic}/{index}")).collect()
+    let mut named = BTreeSet::new();
+    for id in only_here(metadata, me, lost) {
+        if let Some(topic) = metadata.topic(id.partition.topic) {
+            named.insert((&topic.name, id.partition.partition));
+        }
+    }
+    named.iter().map(|(topic, index)| format!("{topic}/{index}")).collect()
 }

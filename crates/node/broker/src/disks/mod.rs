@@ -30,7 +30,7 @@ use walrus_storage::store::{Member, StoreConfig, Stores};
 
 use self::list::List;
 pub use self::{
-    lost::only_replicas,
+    lost::{only_here, only_replicas},
     open::{device, store_settings},
 };
 use crate::{data_dir::DataDirError, disk};

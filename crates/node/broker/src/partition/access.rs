@@ -53,6 +53,7 @@ impl Broker {
             // A roll may have been applied between the lookup and the load: no partition was there
             // to be updated.
             roll::settle(self, &partition, partition.marks().epoch).await;
+            self.obey_cuts(&partition);
             Ok(partition)
         })
     }

@@ -41,6 +41,8 @@ pub struct Successor {
     /// Its record in the metadata.
     pub record: OpenSegment,
     pub written_by: WrittenBy,
+    /// See [`walrus_metadata::Partition::divided_before`].
+    pub divided_before: Offset,
     pub segment: Arc<Segment>,
     /// Batches past the end of the previous segment, to be written to this one first.
     pub carried: Vec<Bytes>,
@@ -171,10 +173,11 @@ impl Partition {
 
     /// Continues with the next segment.
     fn go_on(self: &Arc<Self>, core: &mut Core, end: Offset, next: Successor, now: UptimeMs) {
-        let Successor { record, written_by, segment, carried } = next;
+        let Successor { record, written_by, divided_before, segment, carried } = next;
         let rolled = core.leader.sealed(end, Some(&record), now);
         let Rolled::Leads { carry } = rolled else { unreachable!("a successor was given") };
         core.leader.set_written_by(written_by);
+        core.leader.set_divided_before(divided_before);
         core.open = segment;
         core.followers = Followers::open(self.me(), &record, carry.end, &self.context);
         core.lease = followers::lease(self.me(), &record);

@@ -37,6 +37,8 @@ pub enum Attempt {
     Coordinate,
     /// Any request of the share group whose name has this hash.
     Queue(u64),
+    /// Any write to a partition in which a cut divides transactions.
+    EndDivided,
 }
 
 impl fmt::Display for Attempt {
@@ -48,6 +50,9 @@ impl fmt::Display for Attempt {
                 write!(f, "be read at offset {offset} with read_committed")
             }
             Self::Queue(_) => f.write_str("store the state of a share group"),
+            Self::EndDivided => {
+                f.write_str("take records, because a cut has left transactions open")
+            }
             Self::SearchByTime => f.write_str("be searched by timestamp"),
             Self::Coordinate => f.write_str("be loaded by its coordinator"),
         }

@@ -18,7 +18,7 @@ use walrus_storage::{
 };
 use walrus_types::{TimestampMs, TopicPartition};
 
-use super::{Attempt, Partition, mirror, read::segment_id, registry::Unavailable, roll};
+use super::{Attempt, Partition, cut, mirror, read::segment_id, registry::Unavailable, roll};
 use crate::{
     broker::{Broker, INTERNAL_TOPICS, TopicView},
     nodes,
@@ -54,6 +54,7 @@ pub async fn load(
         // Other replicas have to report first: the controller seals the segment.
         return Err(Unavailable::Sealing);
     }
+    let log_start = chain.log_start();
     let (open, producers, segment) = if same_epoch {
         let table = broker.replicas.fetch_producers(id, open.key.base).await;
         let table = table.map_err(|why| {
@@ -75,23 +76,23 @@ pub async fn load(
     } else {
         restarted(broker, id, &chain).await?
     };
-    // The roll after a restart may have changed the writer.
+    // The roll after a restart may have changed the writer, or cut the log.
     let metadata = broker.raft.state();
-    let written_by = mirror::written_by(
-        &metadata,
-        if same_epoch { &chain } else { metadata.partition(id).ok_or(Unavailable::Unknown)? },
-    );
+    let chain =
+        if same_epoch { &chain } else { metadata.partition(id).ok_or(Unavailable::Unknown)? };
+    let written_by = mirror::written_by(&metadata, chain);
     let me = broker.replica_id();
     let record = nodes::open_segment(&open);
     let mut leader = PartitionLeader::open(
         me,
         &record,
-        chain.log_start(),
+        log_start,
         producers,
         broker.leader_limits(&topic.config),
         broker.clock.uptime(),
     );
     leader.set_written_by(written_by);
+    leader.set_divided_before(cut::divided_before(&metadata, chain));
     for member in &record.replicas {
         let serves = metadata.node(member.node).is_some_and(|node| node.state.serves());
         leader.set_live(*member, serves);

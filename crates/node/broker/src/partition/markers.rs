@@ -10,7 +10,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use walrus_replication::{Acks, AppendFailure, WrittenBy};
 use walrus_types::{
-    Epoch, ProducerId,
+    Epoch, Offset, ProducerId,
     marker::{self, Marker, Producer},
 };
 
@@ -25,22 +25,31 @@ pub struct MarkerOrigin {
     pub leader_epoch: Epoch,
 }
 
+/// Who wants a marker to be written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MarkerSender {
+    Coordinator(MarkerOrigin),
+    Operator,
+    /// The leader, for the transaction that begins at this offset and that a cut divides.
+    Cut(Offset),
+}
+
 impl Partition {
-    /// Appends a marker; `None` if its transaction has ended here already. An operator's marker has
-    /// no origin.
+    /// Appends a marker; `None` if its transaction has ended here already.
     ///
     /// # Errors
-    /// [`AppendFailure::NotLeader`] if it was sent to an earlier leader.
+    /// [`AppendFailure::NotLeader`] if it was sent to an earlier leader, [`AppendFailure::Busy`]
+    /// while the producer has a transaction that a cut divides.
     pub fn append_marker(
         self: &Arc<Self>,
         producer: Producer,
         marker: Marker,
-        origin: Option<MarkerOrigin>,
+        sender: MarkerSender,
     ) -> Result<Option<Receipt>, AppendFailure> {
         let clock = self.context.clock;
         let batch = Prepared::own(&marker::build(producer, marker, clock.now()));
         let mut core = self.core.lock();
-        let is_due = self.is_due(&core, producer.id, origin)?;
+        let is_due = self.is_due(&core, producer.id, sender)?;
         Ok(is_due.then(|| self.append_locked(&mut core, batch, None, Acks::All, clock.uptime())))
     }
 
@@ -52,20 +61,28 @@ impl Partition {
     pub fn is_marker_due(
         &self,
         producer: ProducerId,
-        origin: Option<MarkerOrigin>,
+        sender: MarkerSender,
     ) -> Result<bool, AppendFailure> {
-        self.is_due(&self.core.lock(), producer, origin)
+        self.is_due(&self.core.lock(), producer, sender)
     }
 
     fn is_due(
         &self,
         core: &Core,
         producer: ProducerId,
-        origin: Option<MarkerOrigin>,
+        sender: MarkerSender,
     ) -> Result<bool, AppendFailure> {
-        let Some(MarkerOrigin { serial, leader_epoch }) = origin else { return Ok(true) };
+        let divided_at = core.leader.divided_at(producer);
+        let MarkerOrigin { serial, leader_epoch } = match sender {
+            MarkerSender::Coordinator(origin) => origin,
+            MarkerSender::Operator => return Ok(true),
+            MarkerSender::Cut(first) => return Ok(divided_at == Some(first)),
+        };
         if leader_epoch < self.loaded_in {
             return Err(AppendFailure::NotLeader);
+        }
+        if divided_at.is_some() {
+            return Err(AppendFailure::Busy);
         }
         // A partition becomes a mirror only when it has no open transaction.
         Ok(core.leader.written_by() != WrittenBy::Link

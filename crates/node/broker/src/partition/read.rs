@@ -54,7 +54,7 @@ pub struct ReadSource {
     pub segment: Held,
     /// The end of the segment or the high watermark, whichever is lower.
     pub end: Offset,
-    /// The replicas of a sealed segment.
+    /// The members of a sealed segment.
     pub holders: Arc<[ReplicaId]>,
 }
 
@@ -90,10 +90,7 @@ pub fn locate(
     })?;
     let id = segment_id(partition, link);
     let end = link.end().unwrap_or(marks.high_watermark).min(marks.high_watermark);
-    let holders = match link {
-        Link::Open(_) => Arc::default(),
-        Link::Sealed(_, sealed) => Arc::clone(&sealed.replicas),
-    };
+    let holders = chain.members(link.key()).into();
     let segment = store.segment_for(id, Purpose::Read, Some(Arc::clone(whose)));
     Ok(Some(ReadSource { segment, end, holders }))
 }

@@ -100,7 +100,11 @@ pub async fn read_until(
             Ok(chunk) => return Ok(Some(chunk)),
             Err(failure) => failure,
         },
-        Err(failure) => failure,
+        // The copy on this disk is damaged or gone, and another one may be whole.
+        Err(failure) => match read(broker, place, from, bytes_max).await {
+            Ok(chunk) => return Ok(Some(chunk)),
+            Err(_none_has_it) => failure,
+        },
     };
     let (metadata, id, bucket) = (broker.metadata(), place.segment.id(), &broker.bucket);
     let Some(chain) = metadata.partition(id.partition) else { return Err(failure) };

@@ -222,12 +222,17 @@ pub async fn settle(broker: &Arc<Broker>, partition: &Arc<Partition>, expected: 
         };
         let segment = broker.store.segment(open.key.of(id));
         let written_by = mirror::written_by(&metadata, chain);
-        Some(Successor { record: nodes::open_segment(open), written_by, segment, carried })
+        let divided_before = super::cut::divided_before(&metadata, chain);
+        let record = nodes::open_segment(open);
+        Some(Successor { record, written_by, divided_before, segment, carried })
     } else {
         broker.partitions().remove(partition);
         None
     };
     let behind = partition.sealed(end, next, broker.clock.uptime());
+    if mine {
+        broker.obey_cuts(partition);
+    }
     if let Some(SealOutcome { sealed, end, producers, parked }) = behind {
         if let Some(parked) = parked {
             broker.metrics.roll_parked(parked);

@@ -110,10 +110,10 @@ pub(super) enum NotStored {
 }
 
 /// An open replica: its decider checks each batch.
-struct OpenReplica<'a> {
-    replicas: &'a Replicas,
-    replica: &'a Arc<Replica>,
-    to: Offset,
+pub(super) struct OpenReplica<'a> {
+    pub(super) replicas: &'a Replicas,
+    pub(super) replica: &'a Arc<Replica>,
+    pub(super) to: Offset,
 }
 
 impl CopyTarget for OpenReplica<'_> {
@@ -165,20 +165,23 @@ impl Replicas {
         Ok(CopyReply { held })
     }
 
-    /// Copies the missing part of a sealed segment from any other replica.
+    /// Copies the missing part of a sealed segment from any other member.
     pub(super) async fn pull(self: &Arc<Self>, replica: &Arc<Replica>) -> Result<(), PeerError> {
         let (id, metadata) = (replica.id(), self.state());
         let chain = metadata.partition(id.partition).map(|chain| &**chain);
         let SegmentState::Sealed(sealed) = segment_state(chain, id) else {
             return Err(PeerError::failed("the segment is not sealed"));
         };
-        let mut others: Vec<_> = sealed.replicas.iter().collect();
+        let gap = chain.and_then(|chain| chain.gaps().get(&id.into()));
+        if let Some(gap) = gap.filter(|gap| replica.marks().end >= gap.from) {
+            return self.fill_gap(replica, gap, sealed).await;
+        }
+        let mut others = chain.map(|chain| chain.members(id.into())).unwrap_or_default();
         others.retain(|member| member.node != self.me.node);
         // The former leader usually has all of it.
         others.sort_by_key(|member| member.node != sealed.leader);
         let mut failed = "no other broker has a replica".to_owned();
-        for other in others {
-            let source = ReplicaId { node: other.node, storage: other.storage };
+        for source in others {
             let Some(at) = peer_address(&metadata, source) else { continue };
             match self.copy_until_durable(replica, (source, at), sealed.end).await {
                 Ok(()) => return Ok(()),
@@ -254,10 +257,8 @@ impl Replicas {
         let mut last = None;
         for item in batch::batches(bytes) {
             let (header, batch) = item.map_err(CopyError::of_source)?;
-            // Compaction leaves fewer records in a batch than it has offsets.
-            let check =
-                if target.segment().id().revision == 0 { batch::check } else { batch::check_crc };
-            check(batch).map_err(CopyError::of_source)?;
+            // A batch has fewer records than offsets after a compaction, in a mirror and in a gap.
+            batch::check_crc(batch).map_err(CopyError::of_source)?;
             if header.end() > to {
                 let end = header.end();
                 return Err(CopyError::Source(format!("a batch ends at {end}, past {to}")));

@@ -49,17 +49,16 @@ impl Replicas {
             if new.sealed().get(&key).is_some_and(|sealed| self.holds(sealed)) {
                 self.repairs.is_member(segment);
             }
-            if self.opened(segment).is_none()
-                && let Some(sealed) = new.sealed().get(&key)
-                && self.holds(sealed)
-            {
+            if self.opened(segment).is_none() && new.is_member(key, self.me) {
                 let own = leader == self.me.node;
                 // If this broker had the only replica, nobody has more records.
-                if !own || sealed.replicas.len() > 1 {
-                    self.jobs.spawn(Arc::clone(self).finish_later(segment, own));
+                if !own || new.members(key).len() > 1 {
+                    let is_led_here = own && new.unconfirmed(key).is_empty();
+                    self.jobs.spawn(Arc::clone(self).finish_later(segment, is_led_here));
                 }
             }
         }
+        self.follow_gaps(id, old, new);
     }
 
     /// Applies the changes between the check at the start and `first`, from which on the caller
@@ -151,7 +150,7 @@ impl Replicas {
             // The topic was deleted.
             SegmentState::Unknown if chain.is_none() => self.forget(replica),
             SegmentState::Open(_) | SegmentState::Unknown => {}
-            SegmentState::Sealed(sealed) if self.holds(sealed) => {
+            SegmentState::Sealed(sealed) if self.is_member_in(chain.as_deref(), id) => {
                 let key = SegmentKey::from(id);
                 let is_lossy =
                     chain.as_ref().is_some_and(|chain| chain.losses().get(&key).is_some());
@@ -358,8 +357,11 @@ impl Replicas {
     /// Completes the sealed segments that this disk shares with others.
     pub(super) async fn finish_all_sealed(self: Arc<Self>) {
         for (partition, chain) in self.state().partitions() {
-            let shared = chain.sealed().iter().filter(|(_, sealed)| {
-                self.holds(sealed) && (sealed.replicas.len() > 1 || sealed.leader != self.me.node)
+            let shared = chain.sealed().iter().filter(|(key, sealed)| {
+                let is_own_work = *sealed.replicas == [self.me]
+                    && sealed.leader == self.me.node
+                    && chain.gaps().get(key).is_none();
+                !is_own_work && chain.is_member(**key, self.me)
             });
             let held: Vec<_> = shared.map(|(key, _)| key.of(partition)).collect();
             tokio::task::consume_budget().await;

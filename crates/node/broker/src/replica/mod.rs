@@ -4,6 +4,8 @@
 //!  peer/server ── append.rs ──> segment.rs ──> Segment (store) ──> flush ──> answer to the leader
 //!                 fence.rs  ──> fences, durable behind all accepted appends ──> reports
 //!  metadata    ── end.rs    ──> truncate, copy, finish: a sealed segment
+//!                 gap.rs    ──> batches for the offsets that an operator has given up
+//!             unconfirmed.rs ─> copies from before a forced seal, until they count
 //!  other brokers ─ read.rs  ──> batches and producer state for other replicas
 //!                 copy.rs   ──> missing records from other replicas
 //!  controller  ── repair.rs ──> copies of sealed segments, to become a replica
@@ -26,6 +28,7 @@ mod consumers;
 mod copy;
 mod end;
 mod fence;
+mod gap;
 mod jobs;
 pub mod messages;
 mod open;
@@ -35,6 +38,7 @@ mod revision;
 mod scrub;
 mod segment;
 pub(crate) mod table;
+mod unconfirmed;
 
 use std::{
     collections::BTreeMap,
@@ -45,6 +49,7 @@ use std::{
 
 pub use consumers::Follower;
 pub use copy::{Linked, Pace, Sources};
+pub use gap::Remains;
 pub use open::OpenError;
 use parking_lot::{Mutex, RwLock};
 pub use revision::Piece;
@@ -140,6 +145,7 @@ impl Replicas {
             opened_with: Mutex::default(),
         });
         *replicas.opened_with.lock() = Some(replicas.state());
+        replicas.remove_given_up();
         replicas.jobs.spawn(Arc::clone(&replicas).finish_all_sealed());
         replicas
     }

@@ -193,10 +193,10 @@ impl Replicas {
                 }
                 Ok((writer, record))
             }
-            SegmentState::Sealed(sealed) if self.holds(sealed) => {
+            SegmentState::Sealed(sealed) if self.is_member_in(chain.as_deref(), id) => {
                 // The writer no longer matters: a sealed segment accepts no appends.
                 let writer = Writer { node: sealed.leader, broker_epoch: BrokerEpoch(0) };
-                let replicas = sealed.replicas.to_vec();
+                let replicas = chain.iter().flat_map(|chain| chain.members(id.into())).collect();
                 let (epoch, base) = (id.epoch, id.base);
                 Ok((writer, OpenSegment { epoch, base, replicas, write_quorum: 1 }))
             }
@@ -209,6 +209,15 @@ impl Replicas {
     /// Whether this disk has a replica of a sealed segment.
     pub(super) fn holds(&self, sealed: &Sealed) -> bool {
         sealed.replicas.contains(&self.me)
+    }
+
+    /// Whether this disk has a replica of a sealed segment, or an unconfirmed copy.
+    pub(super) fn is_member(&self, id: SegmentId) -> bool {
+        self.is_member_in(self.chain(id.partition).as_deref(), id)
+    }
+
+    pub(super) fn is_member_in(&self, chain: Option<&Chain>, id: SegmentId) -> bool {
+        chain.is_some_and(|chain| chain.is_member(id.into(), self.me))
     }
 
     /// Builds the replica from disk. May block, unless the disk has nothing of it.

@@ -163,9 +163,9 @@ impl Replicas {
         let mut copies = self.repairs.0.lock();
         // The caller may have decided by older metadata.
         match self.sealed_record(id) {
-            Ok(sealed) => {
+            Ok(_sealed) => {
                 let is_promised = copies.making.contains_key(&id) || copies.reported.contains(&id);
-                if is_promised || self.holds(&sealed) {
+                if is_promised || self.is_member(id) {
                     debug!(segment = %id, "keeping a segment copy that is needed again");
                     return None;
                 }
@@ -193,7 +193,9 @@ impl Replicas {
                 "this broker is a replica already and completes it itself",
             ));
         }
-        if !is_closed {
+        if !is_closed && self.is_member(id) {
+            self.wait_until_finished(id).await?;
+        } else if !is_closed {
             self.fill(&segment, &sealed, order).await?;
         }
         let (read, turn) = (Arc::clone(&segment), self.jobs.turn().await);

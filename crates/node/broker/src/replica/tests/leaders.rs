@@ -63,6 +63,7 @@ async fn a_broker_that_cannot_copy_uncommitted_batches_to_the_next_segment_fence
         }
         let next = Successor {
             written_by: walrus_replication::WrittenBy::Clients,
+            divided_before: walrus_types::Offset::ZERO,
             record: open(2, &[2]),
             segment,
             carried: vec![batch],
