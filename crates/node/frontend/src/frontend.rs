@@ -11,7 +11,7 @@ use std::{
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use tokio::{
-    sync::{OwnedSemaphorePermit, Semaphore},
+    sync::{Notify, OwnedSemaphorePermit, Semaphore},
     time::Instant,
 };
 use tracing::warn;
@@ -53,7 +53,7 @@ use crate::{
     share::Shares,
     text::Queues,
     throttle::{Throttle, Usage},
-    transactions::Transactions,
+    transactions::{self, Transactions},
     unsupported_requests::UnsupportedRequests,
     validation::Validator,
 };
@@ -87,6 +87,8 @@ pub struct Frontend {
     pub groups: Groups,
     /// The transactional ids that this node coordinates.
     pub transactions: Transactions,
+    /// Notified when a partition of this node waits for the markers of transactions at a cut.
+    pub(crate) divided: Notify,
     /// Applies the rules (ACLs).
     pub authorizer: Authorizer,
     /// What clients have used of their quotas.
@@ -152,6 +154,7 @@ impl Frontend {
             sessions: Sessions::default(),
             groups: Groups::default(),
             transactions: Transactions::default(),
+            divided: Notify::new(),
             authorizer: Authorizer::new(&broker.config, Arc::clone(&audit)),
             usage: Usage::new(broker.clock),
             audit,
@@ -194,6 +197,7 @@ impl Frontend {
         tasks.spawn("transactions", async move {
             this.transactions.run(&this.broker, &this.groups).await;
         });
+        tasks.spawn("transactions at cuts", transactions::divided::run(Arc::clone(self)));
         tasks.spawn("GET cursors", Queues::run(Arc::clone(self)));
     }
 
@@ -494,6 +498,15 @@ impl ServesClients for Frontend {
         self.deleted_topics.note(&topic.name, self.broker.clock.uptime());
         self.queues.forget_topic(topic.id);
         self.groups.forget_topic(&topic.name);
+    }
+
+    fn log_was_cut(&self) {
+        self.groups.note_cut();
+        self.transactions.obey_cuts();
+    }
+
+    fn transactions_were_divided(&self) {
+        self.divided.notify_one();
     }
 
     fn has_queues(&self, id: TopicPartition) -> bool {

@@ -59,8 +59,9 @@ impl Coordinates for Shard {
             };
             let log::Read { records, took_ms } = log::read(broker, partition, &mut replay).await?;
             let shard = Self::begin(broker, partition, loader);
-            // Remove offsets of topics that were deleted before these groups were loaded.
+            // No client may get a position from before a deletion or a cut that these groups missed.
             shard.forget_unknown(broker);
+            shard.tick();
             info!(partition = %partition.id(), records, took_ms, "group coordinator loaded");
             Ok(shard)
         })
@@ -81,6 +82,14 @@ impl Groups {
     pub fn forget_topic(&self, name: &str) {
         for shard in self.loaded() {
             shard.forget_topic(name);
+        }
+    }
+
+    /// Adapts the groups after a cut or an undelete. Shards that are not loaded do that when they
+    /// are loaded.
+    pub fn note_cut(&self) {
+        for shard in self.loaded() {
+            shard.note_cut();
         }
     }
 

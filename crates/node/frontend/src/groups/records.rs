@@ -69,8 +69,14 @@ mod tests {
         let offset = i64::from(partition);
         let metadata = "y".repeat(words);
         let (leader_epoch, committed_at) = (-1, TimestampMs(7));
-        let value =
-            CommittedOffset { offset, leader_epoch, metadata, committed_at, expires_at: None };
+        let value = CommittedOffset {
+            offset,
+            leader_epoch,
+            metadata,
+            committed_at,
+            expires_at: None,
+            committed_in: None,
+        };
         let key = OffsetKey { group: "g".into(), topic: "t".into(), partition };
         Record::Offset { key, value: (partition % 2 == 0).then_some(value) }
     }

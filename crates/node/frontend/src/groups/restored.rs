@@ -45,6 +45,7 @@ pub(super) fn adapt(
         Record::Offset { .. }
         | Record::Group { .. }
         | Record::Marker { .. }
+        | Record::Shelved { .. }
         | Record::Typed { .. } => {}
     }
     Some(record)

@@ -348,11 +348,21 @@ impl Shard {
             let is_gone = |topic: &str, leader_epoch| {
                 metadata.topic_named(topic).is_none_or(|topic| {
                     // The epochs of a topic start after those of an earlier one of the same name.
-                    // Clients without an epoch send -1, some of them 0.
                     (Epoch::FIRST..topic.first_epoch).contains(&Epoch(leader_epoch))
                 })
             };
             coordinator.forget_topics(&is_gone, at, out);
+            // Such a topic may be back already.
+            coordinator.note_cut(at.now);
+        });
+    }
+
+    /// Has [`Shard::run`] adapt the groups to the cuts of their partitions.
+    pub(super) fn note_cut(&self) {
+        self.now(|core, at, _| {
+            if let Some(coordinator) = &mut core.coordinator {
+                coordinator.note_cut(at.now);
+            }
         });
     }
 
@@ -433,7 +443,7 @@ impl Shard {
         settled.is_some()
     }
 
-    fn tick(&self) {
+    pub(super) fn tick(&self) {
         self.now(|core, at, out| {
             core.rest = None;
             if let Some(coordinator) = &mut core.coordinator

@@ -8,17 +8,18 @@ use tokio::time::{Instant, sleep};
 use tracing::warn;
 use walrus_broker::{
     Broker,
-    partition::{AppendFailure, MarkerOrigin, registry::Unavailable},
+    partition::{AppendFailure, MarkerOrigin, MarkerSender, Partition, registry::Unavailable},
 };
 use walrus_groups::{Answer, Effect, GroupError};
+use walrus_metadata::Feature;
 use walrus_replication::SequenceError;
-use walrus_transactions::Markers;
+use walrus_transactions::{LogEnd, Markers};
 use walrus_types::{
     NodeId, PartitionIndex, TopicPartition,
     marker::{Marker, Producer},
 };
 
-use super::messages::{self, MarkerOrder, Message, Unwritten};
+use super::messages::{self, MarkerOrder, Message, Unwritten, Written};
 use crate::{
     groups::{self, Groups},
     shards::{LOAD_PATIENCE, Unready},
@@ -60,14 +61,14 @@ impl MarkerFailure {
     }
 }
 
-/// Sends markers until every partition has one or is deleted. Returns false if `may_send` ends it:
-/// the next coordinator must be the only sender.
+/// Sends markers until every partition has one or is deleted, and returns where they are. `None` if
+/// `may_send` ends it: the next coordinator must be the only sender.
 pub(super) async fn write_all(
     (broker, groups): (&Arc<Broker>, &Groups),
     markers: &Markers,
     coordinator_epoch: i32,
     may_send: impl Fn() -> bool,
-) -> bool {
+) -> Option<Vec<LogEnd>> {
     let Markers { transactional_id, producer, serial, ending, partitions } = markers;
     let metadata = broker.metadata();
     let by_id = partitions.iter().filter_map(|(topic, index)| {
@@ -79,17 +80,22 @@ pub(super) async fn write_all(
     let mut left: Vec<TopicPartition> = by_id.collect();
     drop(metadata);
     let (mut pause, mut warn_at) = (PAUSE_MIN, Some(Instant::now() + WARN_AFTER));
+    let mut ends = Vec::new();
     loop {
         let orders = by_leader(broker, &left, *serial);
         if !may_send() {
-            return false;
+            return None;
         }
         let marker = Marker { ending: *ending, coordinator_epoch };
         let sent = orders.into_iter().map(|(node, partitions)| {
             send(broker, groups, node, MarkerOrder { producer: *producer, marker, partitions })
         });
-        let unwritten: Unwritten = join_all(sent).await.into_iter().flatten().collect();
-        let Some((partition, why)) = unwritten.first() else { return true };
+        let mut unwritten = Unwritten::new();
+        for written in join_all(sent).await {
+            unwritten.extend(written.unwritten);
+            ends.extend(written.ends);
+        }
+        let Some((partition, why)) = unwritten.first() else { return Some(ends) };
         if warn_at.take_if(|at| *at <= Instant::now()).is_some() {
             warn!(
                 transactional_id, %partition, why, partitions = unwritten.len(),
@@ -119,18 +125,20 @@ fn by_leader(
     orders
 }
 
-async fn send(
-    broker: &Arc<Broker>,
-    groups: &Groups,
-    node: NodeId,
-    order: MarkerOrder,
-) -> Unwritten {
+async fn send(broker: &Arc<Broker>, groups: &Groups, node: NodeId, order: MarkerOrder) -> Written {
     if node == broker.identity.node {
         return carry_out(broker, groups, &order).await;
     }
     let all: Vec<TopicPartition> = order.partitions.iter().map(|(id, _)| *id).collect();
-    let reply = messages::ask(broker, node, &Message::Markers(order)).await;
-    reply.unwrap_or_else(|why| all.into_iter().map(|id| (id, why.to_string())).collect())
+    let without_ends = |unwritten| Written { unwritten, ends: Vec::new() };
+    let reply = if broker.metadata().features().allows(Feature::Cuts) {
+        messages::ask(broker, node, &Message::MarkersWithEnds(order)).await
+    } else {
+        messages::ask(broker, node, &Message::Markers(order)).await.map(without_ends)
+    };
+    reply.unwrap_or_else(|why| {
+        without_ends(all.into_iter().map(|id| (id, why.to_string())).collect())
+    })
 }
 
 /// Writes the markers of partitions that this node leads. They share one flush.
@@ -138,16 +146,24 @@ pub(super) async fn carry_out(
     broker: &Arc<Broker>,
     groups: &Groups,
     order: &MarkerOrder,
-) -> Unwritten {
-    let each = order.partitions.iter().map(|(id, origin)| async move {
-        let written = write_here(broker, groups, *id, order.producer, order.marker, Some(*origin));
-        let failure = written.await.err().filter(|failure| !failure.is_superseded())?;
-        Some((*id, failure.to_string()))
+) -> Written {
+    let each = order.partitions.iter().map(|(id, origin)| {
+        let sender = MarkerSender::Coordinator(*origin);
+        write_here(broker, groups, *id, order.producer, order.marker, sender)
     });
-    join_all(each).await.into_iter().flatten().collect()
+    let mut written = Written::default();
+    for ((id, _), outcome) in order.partitions.iter().zip(join_all(each).await) {
+        match outcome {
+            Ok(end) => written.ends.extend(end),
+            Err(failure) if failure.is_superseded() => {}
+            Err(failure) => written.unwritten.push((*id, failure.to_string())),
+        }
+    }
+    written
 }
 
-/// Writes one marker, and waits until it is committed. An operator's marker has no origin.
+/// Writes one marker, and waits until it is committed. Returns the end of the log after that, or
+/// `None` if the marker was not due.
 ///
 /// # Errors
 /// [`MarkerFailure`].
@@ -157,29 +173,53 @@ pub async fn write_here(
     id: TopicPartition,
     producer: Producer,
     marker: Marker,
-    origin: Option<MarkerOrigin>,
-) -> Result<(), MarkerFailure> {
+    sender: MarkerSender,
+) -> Result<Option<LogEnd>, MarkerFailure> {
     let topic = broker.topic_by_id(id.topic).ok_or(Unavailable::Unknown)?;
     let partition = broker.partition(&topic, id.partition.0).await?;
     let deadline = Instant::now() + COMMIT_MAX;
-    if *topic.topic.name != *groups::TOPIC {
-        if let Some(receipt) = partition.append_marker(producer, marker, origin)? {
-            receipt.wait(deadline).await?;
-        }
-        return Ok(());
-    }
-    // The group coordinator is the only writer of its partition, and has to see the marker.
-    let shard = groups.shard_of(Arc::clone(&partition), LOAD_PATIENCE).await?;
+    let is_written = if *topic.topic.name == *groups::TOPIC {
+        write_for_groups(groups, &partition, (producer, marker), sender, deadline).await?
+    } else if let Some(receipt) = partition.append_marker(producer, marker, sender)? {
+        receipt.wait(deadline).await?;
+        true
+    } else {
+        false
+    };
+    // Not the log end: uncommitted offsets may be used again without a cut.
+    let marks = partition.marks();
+    Ok(is_written.then_some(LogEnd {
+        partition: id,
+        offset: marks.high_watermark,
+        epoch: marks.epoch,
+    }))
+}
+
+/// The group coordinator is the only writer of its partition, and has to see the marker. Returns
+/// whether the marker was due.
+async fn write_for_groups(
+    groups: &Groups,
+    partition: &Arc<Partition>,
+    (producer, marker): (Producer, Marker),
+    sender: MarkerSender,
+    deadline: Instant,
+) -> Result<bool, MarkerFailure> {
+    let shard = groups.shard_of(Arc::clone(partition), LOAD_PATIENCE).await?;
+    let mut is_due = false;
     let asked = shard.ask(|coordinator, waiter, at, out| {
-        let answer = match partition.is_marker_due(producer.id, origin) {
-            Ok(true) => return coordinator.end_transaction(producer, marker, waiter, at, out),
+        let answer = match partition.is_marker_due(producer.id, sender) {
+            Ok(true) => {
+                is_due = true;
+                return coordinator.end_transaction(producer, marker, waiter, at, out);
+            }
             Ok(false) => Ok(()),
             Err(_) => Err(GroupError::NotCoordinator),
         };
         out.push(Effect::Answer { waiter, answer: Answer::Marker(answer) });
     });
-    match tokio::time::timeout_at(deadline, asked.await?.answer()).await {
-        Ok(Ok(Answer::Marker(answer))) => Ok(answer?),
+    let answer = asked.await?.answer();
+    match tokio::time::timeout_at(deadline, answer).await {
+        Ok(Ok(Answer::Marker(answer))) => Ok(answer.map(|()| is_due)?),
         Ok(Err(why)) => Err(why.into()),
         Ok(Ok(_)) | Err(_) => Err(GroupError::TimedOut.into()),
     }

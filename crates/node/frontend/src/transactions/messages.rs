@@ -9,11 +9,13 @@ use walrus_broker::{
     partition::MarkerOrigin,
     rpc::{self, NodeRequest, RequestError},
 };
-use walrus_transactions::{NamedPartition, TransactionError};
+use walrus_transactions::{LogEnd, NamedPartition, TransactionError};
 use walrus_types::{
     NodeId, TopicPartition,
     marker::{Marker, Producer},
 };
+
+use super::verdicts::Inquiry;
 
 /// A node that takes longer is asked again, or its successor is.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
@@ -24,6 +26,11 @@ pub(super) enum Message {
     Confirm(Question),
     /// From a coordinator. The reply is [`Unwritten`].
     Markers(MarkerOrder),
+    /// The same since feature level 4. The reply is [`Written`].
+    MarkersWithEnds(MarkerOrder),
+    /// From a node that has found transactions at a cut. The reply is `Verdicts`. Since feature
+    /// level 4.
+    Verdicts(Inquiry),
 }
 
 /// Asks whether partitions belong to the open transaction of a producer.
@@ -52,6 +59,14 @@ pub(super) struct MarkerOrder {
 
 /// The partitions whose marker has to be sent again, each with the reason.
 pub(super) type Unwritten = Vec<(TopicPartition, String)>;
+
+/// The result of a [`MarkerOrder`].
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Written {
+    pub(super) unwritten: Unwritten,
+    /// Of the partitions that have got the marker.
+    pub(super) ends: Vec<LogEnd>,
+}
 
 pub(super) fn encode(message: &impl Serialize) -> Bytes {
     postcard::to_stdvec(message).expect("a message has only plain data").into()

@@ -8,11 +8,15 @@
 //! ```
 //!
 //! The requests of clients are in `api/transactions/`, those between nodes in `messages.rs`.
+//! After a cut of a log, `divided.rs` ends its open transactions with the help of `verdicts.rs`.
 
 mod confirm;
+pub(crate) mod divided;
+mod logs;
 mod markers;
 mod messages;
 mod shard;
+pub mod verdicts;
 
 use std::{sync::Arc, time::Duration};
 
@@ -74,6 +78,14 @@ impl Transactions {
         }
     }
 
+    /// Aborts the open transactions that a cut may have taken records from. Shards that are not
+    /// loaded do that when they are loaded.
+    pub fn obey_cuts(&self) {
+        for shard in self.loaded() {
+            shard.obey_cuts();
+        }
+    }
+
     /// Serves a request of another node.
     pub async fn answer(
         &self,
@@ -87,8 +99,16 @@ impl Transactions {
                 Err(why) => (Answer::NotHere(why.to_string()), Bytes::new()),
             },
             Ok(Message::Markers(order)) => {
+                let written = markers::carry_out(broker, groups, &order).await;
+                (Answer::Done, messages::encode(&written.unwritten))
+            }
+            Ok(Message::MarkersWithEnds(order)) => {
                 (Answer::Done, messages::encode(&markers::carry_out(broker, groups, &order).await))
             }
+            Ok(Message::Verdicts(inquiry)) => match self.verdicts_here(broker, &inquiry).await {
+                Ok(reply) => (Answer::Done, messages::encode(&reply)),
+                Err(why) => (Answer::NotHere(why.to_string()), Bytes::new()),
+            },
             Err(why) => (Answer::Failed(format!("malformed: {why}")), Bytes::new()),
         }
     }

@@ -17,16 +17,17 @@ use walrus_broker::{
     Broker, Identity, TRANSACTIONS_TOPIC,
     clock::Clock,
     partition::{AppendFailure, Partition, Receipt, registry::Unavailable},
+    settings::SettingsCache,
 };
 use walrus_config::Config;
 use walrus_metadata::Feature;
 use walrus_replication::{Acks, RollReason, Stored};
 use walrus_transactions::{
-    AppendId, At, Coordinator, Effect, IDS_MAX, Loader, Markers, Record, TransactionError,
+    AppendId, At, Coordinator, Effect, History, IDS_MAX, Loader, Markers, Record, TransactionError,
 };
 use walrus_types::{Offset, TimestampMs};
 
-use super::markers;
+use super::{logs::CurrentLogs, markers};
 use crate::{
     groups::Groups,
     shards::{
@@ -46,6 +47,7 @@ const SLEEP_MAX: Duration = Duration::from_secs(3_600);
 pub struct Shard {
     partition: Arc<Partition>,
     clock: Clock,
+    settings: Arc<SettingsCache>,
     /// The coordinator epoch in markers: the leader epoch when the partition was loaded.
     epoch: i32,
     core: Mutex<Core>,
@@ -91,8 +93,16 @@ impl Coordinates for Shard {
     ) -> BoxFuture<'a, Result<Arc<Self>, LoadError>> {
         Box::pin(async move {
             let mut loader = Loader::default();
+            let metadata = broker.metadata();
+            let cut = metadata.partition(partition.id()).map(|chain| chain.divided_before());
             let mut replay = |stored: log::Stored<'_>| {
-                Record::decode(stored.key, stored.value).map(|record| loader.replay(record))
+                let record = Record::decode(stored.key, stored.value)?;
+                if Some(stored.header.base_offset) < cut {
+                    loader.replay_before_cut(record);
+                } else {
+                    loader.replay(record);
+                }
+                Ok(())
             };
             let log::Read { records, took_ms } = log::read(broker, partition, &mut replay).await?;
             if records > 0 {
@@ -120,15 +130,17 @@ impl Shard {
         let Identity { storage, broker_epoch, .. } = broker.identity;
         let process = storage.0.as_u64_pair().1.wrapping_add(broker_epoch.0);
         let may = broker.metadata().features().allows(Feature::ProducerConnections);
-        let coordinator = loader.finish(
+        let mut coordinator = loader.finish(
             broker.config.transactions.timeout_ms_max,
             may.then_some(process),
             at(clock),
             &mut out,
         );
+        coordinator.set_logs(Box::new(CurrentLogs(Arc::clone(&broker.settings))));
         let shard = Arc::new(Self {
             partition: Arc::clone(partition),
             clock,
+            settings: Arc::clone(&broker.settings),
             epoch: partition.marks().epoch.0,
             core: Mutex::new(Core {
                 coordinator: Some(coordinator),
@@ -143,6 +155,7 @@ impl Shard {
         });
         partition.watch_closing(&shard.work);
         shard.carry_out(&mut shard.core.lock(), out);
+        shard.obey_cuts();
         shard
     }
 
@@ -199,6 +212,12 @@ impl Shard {
         self.now(|coordinator, _, out| coordinator.expire(quiet_since, out)).unwrap_or(true)
     }
 
+    pub(super) fn obey_cuts(&self) {
+        for transactional_id in self.now(Coordinator::obey_cuts).unwrap_or_default() {
+            info!(transactional_id, "a transaction is aborted: one of its partitions was cut");
+        }
+    }
+
     /// Processes one event; `None` if the shard has resigned.
     fn now<T>(&self, event: impl FnOnce(&mut Coordinator, At, &mut Vec<Effect>) -> T) -> Option<T> {
         let (mut core, mut out) = (self.core.lock(), Vec::new());
@@ -228,7 +247,14 @@ impl Shard {
     }
 
     fn append(&self, records: impl Iterator<Item = Record>) -> Vec<Receipt> {
-        let batches = log::batches(records.map(|record| record.encode()), None, self.clock.now());
+        let has_history = self.settings.metadata().features().allows(Feature::Cuts);
+        let encode = |mut record: Record| {
+            if !has_history && let Some(transaction) = &mut record.value {
+                transaction.history = History::default();
+            }
+            record.encode()
+        };
+        let batches = log::batches(records.map(encode), None, self.clock.now());
         let append = |batch| self.partition.append(batch, Acks::All, self.clock.uptime());
         batches.into_iter().map(append).collect()
     }
@@ -307,9 +333,10 @@ impl Shard {
     }
 
     async fn complete(&self, with: (&Arc<Broker>, &Groups), markers: Markers) {
-        if markers::write_all(with, &markers, self.epoch, || !self.has_resigned()).await {
+        let written = markers::write_all(with, &markers, self.epoch, || !self.has_resigned());
+        if let Some(ends) = written.await {
             self.now(|coordinator, at, out| {
-                coordinator.markers_written(&markers.transactional_id, at, out);
+                coordinator.markers_written(&markers.transactional_id, &ends, at, out);
             });
             self.completed.notify_waiters();
         }

@@ -294,6 +294,7 @@ mod tests {
             metadata: "words".into(),
             committed_at: TimestampMs(1),
             expires_at: None,
+            committed_in: None,
         };
         for version in 1..MANY_SINCE {
             let found =

@@ -174,7 +174,7 @@ impl Log {
         let segment = self.store.segment_for(segment_id(self.id, link), Purpose::Lookup, None);
         let end = link.end().unwrap_or(self.end).min(self.end);
         (
-            ReadSource { segment, end, holders: link.replicas().into() },
+            ReadSource { segment, end, holders: self.chain.members(link.key()).into() },
             self.start.max(link.key().base),
         )
     }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use tracing::warn;
 use walrus_broker::TRANSACTIONS_TOPIC;
+use walrus_broker::partition::MarkerSender;
 use walrus_types::{
     PartitionIndex, TopicPartition,
     marker::{Ending, Marker, Producer},
@@ -79,7 +80,15 @@ async fn write(
     let id = TopicPartition { topic: view.id(), partition: PartitionIndex(index) };
     let ending = Ending::of(asked.transaction_result);
     let marker = Marker { ending, coordinator_epoch: asked.coordinator_epoch };
-    let written = write_here(&frontend.broker, &frontend.groups, id, producer, marker, None).await;
+    let written = write_here(
+        &frontend.broker,
+        &frontend.groups,
+        id,
+        producer,
+        marker,
+        MarkerSender::Operator,
+    )
+    .await;
     written.map_err(|why| Refusal::from(&why))?;
     warn!(topic, partition = index, producer = %producer.id, ?ending, "an operator has ended a transaction in a partition");
     Ok(())

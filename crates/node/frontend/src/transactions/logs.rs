@@ -1,0 +1,34 @@
+//! The chains of the metadata, for transaction coordinators.
+
+use std::{fmt, sync::Arc};
+
+use walrus_broker::settings::SettingsCache;
+use walrus_transactions::{Logs, NamedPartition};
+use walrus_types::{Epoch, Offset, PartitionIndex, TopicPartition};
+
+pub(super) struct CurrentLogs(pub(super) Arc<SettingsCache>);
+
+impl fmt::Debug for CurrentLogs {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("CurrentLogs").finish_non_exhaustive()
+    }
+}
+
+impl Logs for CurrentLogs {
+    fn find(&self, (name, index): &NamedPartition) -> Option<(TopicPartition, Epoch)> {
+        let metadata = self.0.metadata();
+        let topic = metadata.topic_named(name)?;
+        let partition = PartitionIndex(*index);
+        let epoch = topic.partition(partition)?.open().key.epoch;
+        Some((TopicPartition { topic: topic.id, partition }, epoch))
+    }
+
+    fn lost_from(&self, partition: TopicPartition, epoch: Epoch) -> Option<Offset> {
+        self.0.metadata().partition(partition)?.lost_from(epoch)
+    }
+
+    fn has_lost_records_since(&self, partition: TopicPartition, epoch: Epoch) -> bool {
+        let metadata = self.0.metadata();
+        metadata.partition(partition).is_some_and(|chain| chain.has_lost_records_since(epoch))
+    }
+}
