@@ -20,9 +20,7 @@ use walrus_frontend::{
     net::{listener, local_endpoint::ListenerId},
 };
 use walrus_metadata::NodeState;
-use walrus_operator::{
-    Operator, State, bucket::inherited, metrics_source::MetricsSource, transactions,
-};
+use walrus_operator::{Operator, State, metrics_source::MetricsSource, transactions};
 
 use crate::{
     admin::{AdminServer, Health},
@@ -74,7 +72,6 @@ impl Running {
         operator.frontend.start_tasks(&tasks);
         walrus_operator::background::start(&operator);
         tasks.spawn("hanging transactions", transactions::run(Arc::clone(&operator)));
-        tasks.spawn("inherited transactions", inherited::run(Arc::clone(&operator)));
         // Not one of the stoppable tasks: appends that wait for a new segment while the node drains
         // need it.
         let rolls = scheduled.rolls.spawn(Arc::clone(&operator.broker));

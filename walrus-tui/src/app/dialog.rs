@@ -345,6 +345,7 @@ mod tests {
 
     fn plan(wanted: Wanted) -> Box<Plan> {
         Box::new(Plan {
+            cuts: Vec::new(),
             id: PlanId::of(7),
             subject: wanted.subject(),
             danger: wanted.danger(),

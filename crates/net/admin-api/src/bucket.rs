@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use walrus_types::{NodeId, Offset, PartitionIndex, TimestampMs};
 
-use crate::{ApiError, document::Kind};
+use crate::{ApiError, cut::PlannedCut, document::Kind};
 
 /// Topics in the view of one node, at most.
 pub const EXPOSED_MAX: usize = 100;
@@ -218,6 +218,9 @@ pub struct BucketTask {
     /// Of a planned skip: the new log start offset.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub skip_to: Option<Offset>,
+    /// Of a restore, a fork, an undelete or a skip: the cuts that affect transactions or readers.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cuts: Vec<PlannedCut>,
     /// Set if it has failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<ApiError>,

@@ -1,6 +1,8 @@
 //! What a plan says about each place where it cuts a log: the records that are given up, and the
 //! transactions, groups and queues that are affected.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 use walrus_types::{Offset, PartitionIndex};
 
@@ -65,6 +67,13 @@ pub struct CutReader {
     pub group: String,
     /// The committed offset, or the start offset of the queue, before the cut is made.
     pub position: Offset,
+}
+
+/// The sentences about all `cuts`. What several of them could not check is said once.
+pub fn sentences(cuts: &[PlannedCut]) -> Vec<String> {
+    let mut seen = BTreeSet::new();
+    let all = cuts.iter().flat_map(PlannedCut::sentences);
+    all.filter(|sentence| seen.insert(sentence.clone())).collect()
 }
 
 impl PlannedCut {

@@ -116,6 +116,9 @@ pub struct DiskChanged {
     /// What the node does, or in a dry run would do.
     pub effect: String,
     pub dry_run: bool,
+    /// Where it cuts logs, if records are given up.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cuts: Vec<crate::cut::PlannedCut>,
 }
 
 impl Kind for DiskList {

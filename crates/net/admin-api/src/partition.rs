@@ -81,6 +81,10 @@ pub struct Segment {
     /// The bucket has the segment. Then it may have no replica.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub in_bucket: bool,
+    /// Nodes that were absent at its forced seal. They serve what they have, and become `members`
+    /// when their copies are complete.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unconfirmed: Vec<NodeId>,
 }
 
 /// Records that may be lost because a segment was sealed by force.
@@ -117,6 +121,18 @@ pub struct Chain {
     /// Records that may be lost because segments were sealed by force.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub losses: Vec<Loss>,
+    /// Offsets whose records an operator has given up. Consumers pass them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub gaps: Vec<Gap>,
+}
+
+/// Offsets of a sealed segment whose records were given up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct Gap {
+    pub from: Offset,
+    /// The offset at which the records continue.
+    pub to: Offset,
 }
 
 impl Kind for Chain {

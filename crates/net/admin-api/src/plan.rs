@@ -6,7 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use walrus_types::{NodeId, PartitionIndex, PlanId, TimestampMs};
 
-use crate::{document::Kind, error::ApiError};
+use crate::{cut::PlannedCut, document::Kind, error::ApiError};
 
 /// How long a plan can be run after it was made. Running it checks it again.
 pub const PLAN_LIVES_MS: u64 = 300_000;
@@ -43,6 +43,9 @@ pub enum Wanted {
     UnsafeSeal { topic: String, partition: PartitionIndex },
     /// The same for all segments that wait for a lost node.
     UnsafeSealWithout { node: NodeId },
+    /// Give up the records of a partition's sealed segments that no running node and no bucket has.
+    /// Consumers pass their offsets.
+    GiveUpSegments { topic: String, partition: PartitionIndex },
     /// Move the partition leaders away from a node, until it is undrained. Nothing is copied.
     DrainLeaders { node: NodeId },
     /// Move this many bytes of a node's oldest segments to other nodes.
@@ -101,6 +104,7 @@ impl Wanted {
             Self::TransferRaft { .. } => "transfer_raft",
             Self::UnsafeSeal { .. } => "unsafe_seal",
             Self::UnsafeSealWithout { .. } => "unsafe_seal_without",
+            Self::GiveUpSegments { .. } => "give_up_segments",
             Self::DrainLeaders { .. } => "drain_leaders",
             Self::Relieve { .. } => "relieve",
             Self::MoveLeader { .. } => "move_leader",
@@ -120,7 +124,8 @@ impl Wanted {
             Self::Drain { .. }
             | Self::Remove { .. }
             | Self::UnsafeSeal { .. }
-            | Self::UnsafeSealWithout { .. } => Danger::Severe,
+            | Self::UnsafeSealWithout { .. }
+            | Self::GiveUpSegments { .. } => Danger::Severe,
         }
     }
 
@@ -135,7 +140,9 @@ impl Wanted {
             | Self::DrainLeaders { node }
             | Self::Relieve { node, .. } => node.to_string(),
             Self::TransferRaft { to } => to.to_string(),
-            Self::UnsafeSeal { topic, partition } | Self::MoveLeader { topic, partition, .. } => {
+            Self::UnsafeSeal { topic, partition }
+            | Self::GiveUpSegments { topic, partition }
+            | Self::MoveLeader { topic, partition, .. } => {
                 format!("{topic}/{partition}")
             }
             Self::SetVoters { nodes } if nodes.is_empty() => "automatic".to_owned(),
@@ -165,6 +172,7 @@ impl Wanted {
             Self::UnsafeSealWithout { node } => {
                 format!("walrusctl segment unsafe-seal --node {}", node.0)
             }
+            Self::GiveUpSegments { .. } => format!("walrusctl segment give-up {}", self.subject()),
             Self::DrainLeaders { node } => {
                 format!("walrusctl node drain {} --leaders-only", node.0)
             }
@@ -235,6 +243,9 @@ pub struct Plan {
     pub refusals: Vec<ApiError>,
     /// The effects in numbers.
     pub impact: Impact,
+    /// Where it cuts logs, for 1,000 partitions at most.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cuts: Vec<PlannedCut>,
     /// The `walrusctl` command that runs the same change.
     pub command: String,
 }

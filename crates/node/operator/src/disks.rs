@@ -8,7 +8,7 @@ use tokio::task::spawn_blocking;
 use tracing::info;
 use walrus_admin_api::{
     ApiError, Code,
-    disk::{DiskChanged, DiskList, DiskRequest, DiskState, NodeDisks},
+    disk::{DiskChange, DiskChanged, DiskList, DiskRequest, DiskState, NodeDisks},
     event::Severity,
     health::{Finding, reported},
     snapshot::NodeStats,
@@ -19,6 +19,7 @@ use walrus_metadata::{Feature, NodeState};
 use crate::{
     Operator,
     ask::{self, Question},
+    cuts,
     node_stats::others::PATIENCE,
     operations::refusal::broken_off,
 };
@@ -59,7 +60,10 @@ pub async fn list(operator: &Arc<Operator>) -> DiskList {
 
 /// # Errors
 /// The node refuses, or does not respond.
-pub async fn change(operator: &Operator, request: DiskRequest) -> Result<DiskChanged, ApiError> {
+pub async fn change(
+    operator: &Arc<Operator>,
+    request: DiskRequest,
+) -> Result<DiskChanged, ApiError> {
     let (node, metadata) = (request.node, operator.broker.metadata());
     if metadata.node(node).is_none_or(|it| it.state == NodeState::Removed) {
         return Err(ApiError::new(Code::NotFound, format!("{node} is not in the cluster"))
@@ -67,7 +71,7 @@ pub async fn change(operator: &Operator, request: DiskRequest) -> Result<DiskCha
     }
     // Below the feature level this node refuses, and the other may not know the request.
     if node == operator.broker.identity.node || !metadata.features().allows(Feature::Disks) {
-        return change_here(&operator.broker, request).await;
+        return change_here(operator, request).await;
     }
     let asked = ask::node(operator, node, NodeRequest::Disk, request, CHANGE_MAX).await;
     asked.map_err(|why| {
@@ -77,12 +81,18 @@ pub async fn change(operator: &Operator, request: DiskRequest) -> Result<DiskCha
 }
 
 /// Serves [`change`] of another node.
-pub async fn answer(operator: &Operator, request: &[u8]) -> Bytes {
+pub async fn answer(operator: &Arc<Operator>, request: &[u8]) -> Bytes {
     let Ok(request) = serde_json::from_slice(request) else { return Bytes::new() };
-    serde_json::to_vec(&change_here(&operator.broker, request).await).expect("plain data").into()
+    serde_json::to_vec(&change_here(operator, request).await).expect("plain data").into()
 }
 
-async fn change_here(broker: &Arc<Broker>, request: DiskRequest) -> Result<DiskChanged, ApiError> {
+async fn change_here(
+    operator: &Arc<Operator>,
+    request: DiskRequest,
+) -> Result<DiskChanged, ApiError> {
+    let broker = &operator.broker;
+    let gives_up = request.change == DiskChange::Remove && request.accept_data_loss;
+    let cuts = if gives_up { cuts::disks::planned(operator).await } else { Vec::new() };
     let (of, dry_run) = (Arc::clone(broker), request.dry_run);
     let changed =
         spawn_blocking(move || of.disks.change(&request, &of.metadata(), of.replica_id()));
@@ -91,7 +101,7 @@ async fn change_here(broker: &Arc<Broker>, request: DiskRequest) -> Result<DiskC
         info!(effect, "an operator has changed a disk");
         node_events::add_own(broker, Severity::Info, effect.clone());
     }
-    Ok(DiskChanged { effect, dry_run })
+    Ok(DiskChanged { effect, dry_run, cuts })
 }
 
 /// What health says of this node's disks.

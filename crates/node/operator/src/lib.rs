@@ -10,6 +10,7 @@
 //!  node_stats ──── traffic, disks and clients of each node
 //!  events ──────── what has changed
 //!  operations ──── plans, drains and rollovers
+//!  cuts ────────── what a cut of a log affects; gives up lost segments
 //!  definition ──── settings, and all else that operators have configured
 //!  edits ───────── changes of that, with plans that know the data
 //!  impact ──────── what stops without some nodes
@@ -25,6 +26,7 @@ pub mod ask;
 pub mod background;
 pub mod bucket;
 pub mod certificates;
+pub mod cuts;
 pub mod definition;
 pub mod disks;
 pub mod edits;

@@ -294,6 +294,7 @@ impl Simulated {
                 reason: log.reason.to_owned(),
                 digest: None,
                 in_bucket: false,
+                unconfirmed: Vec::new(),
             });
         }
         if log.sealed.len() > SEGMENTS_MAX {
@@ -409,6 +410,7 @@ impl Simulated {
             reason: partition.reason,
             digest: None,
             in_bucket: false,
+            unconfirmed: Vec::new(),
         };
         let skipped = (log.sealed.len() + 1).saturating_sub(links);
         let items = log.sealed.iter().cloned().chain(std::iter::once(open)).skip(skipped);
@@ -422,6 +424,7 @@ impl Simulated {
             replicas_target: 3,
             items: items.collect(),
             losses: Vec::new(),
+            gaps: Vec::new(),
         })
     }
 

@@ -75,6 +75,7 @@ impl Simulated {
         let id = PlanId::of(0x9c1f_0000_0000 + self.operators.next_plan);
         let at = self.now();
         let plan = Plan {
+            cuts: Vec::new(),
             id,
             subject: wanted.subject(),
             danger: wanted.danger(),
@@ -297,6 +298,7 @@ impl Simulated {
             }
             Wanted::UnsafeSeal { .. }
             | Wanted::UnsafeSealWithout { .. }
+            | Wanted::GiveUpSegments { .. }
             | Wanted::DrainLeaders { .. }
             | Wanted::Relieve { .. }
             | Wanted::MoveLeader { .. }

@@ -86,6 +86,7 @@ const fn role_for(wanted: &Wanted) -> Role {
         Wanted::Remove { .. }
         | Wanted::UnsafeSeal { .. }
         | Wanted::UnsafeSealWithout { .. }
+        | Wanted::GiveUpSegments { .. }
         | Wanted::SetVoters { .. } => Role::Admin,
         Wanted::Drain { .. }
         | Wanted::Undrain { .. }

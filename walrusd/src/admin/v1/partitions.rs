@@ -175,12 +175,17 @@ pub(super) async fn chain(
         replicas_target: topic.replicas_target,
         items: newest(&chain, before, limit)
             .into_iter()
-            .map(|segment| link(segment, end))
+            .map(|segment| link(&chain, segment, end))
             .collect(),
         losses: chain
             .losses()
             .iter()
             .map(|(key, loss)| Loss { epoch: key.epoch, from: loss.from, seen: loss.seen })
+            .collect(),
+        gaps: chain
+            .gaps()
+            .iter()
+            .map(|(_, gap)| partition::Gap { from: gap.from, to: gap.to })
             .collect(),
     }))
 }
@@ -194,7 +199,11 @@ fn newest(chain: &Partition, before: Option<i32>, limit: usize) -> Vec<Segment<'
 
 /// A segment for the response. `open` is what the leader reports; it is ignored if the partition
 /// was rolled since.
-fn link(segment: Segment<'_>, open: Option<node_stats::others::Open>) -> partition::Segment {
+fn link(
+    chain: &Partition,
+    segment: Segment<'_>,
+    open: Option<node_stats::others::Open>,
+) -> partition::Segment {
     let key = segment.key();
     let (bytes, max_timestamp, digest) = match segment {
         Segment::Sealed(_, sealed) => (
@@ -213,6 +222,7 @@ fn link(segment: Segment<'_>, open: Option<node_stats::others::Open>) -> partiti
         max_timestamp_ms: (max_timestamp != TimestampMs::NONE).then_some(max_timestamp),
         leader: segment.leader(),
         members: segment.replicas().iter().map(|member| member.node).collect(),
+        unconfirmed: chain.unconfirmed(key).iter().map(|member| member.node).collect(),
         reason: segment.reason().to_string(),
         digest,
         in_bucket: matches!(segment, Segment::Sealed(_, sealed) if sealed.folder > 0),

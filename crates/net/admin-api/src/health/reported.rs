@@ -78,7 +78,7 @@ pub fn records_on_lost_disk(id: NodeId, partitions: &[String]) -> Option<Finding
         listed(partitions.iter().cloned(), "")
     );
     let next = "bring the disk back with walrusctl disk add; if it is lost for good: walrusctl disk remove \
-                --accept-data-loss, then delete the records up to the gap";
+                --accept-data-loss. Consumers then pass the gap, from feature level 4 on";
     (!partitions.is_empty()).then(|| critical("records_on_lost_disk", id, what).next(next))
 }
 

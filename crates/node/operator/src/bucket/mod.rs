@@ -10,12 +10,10 @@
 //! | `restore.rs`, `fork.rs`, `verify.rs` | the tasks that use these two |
 //! | `sample.rs`, `skip.rs` | find objects that cannot be read, and let consumers go past them |
 //! | `replace.rs` | moves to another bucket, or to none |
-//! | `inherited.rs` | aborts the transactions that were open where a partition was cut |
 
 mod adopt;
 pub mod check;
 mod fork;
-pub mod inherited;
 mod reader;
 mod replace;
 mod restore;

@@ -141,7 +141,8 @@ async fn send(
     let (partition, end) = (&write.partition, base.plus(records.into()));
 
     committed(partition, end, COPIED_WITHIN).await.map_err(|why| Refusal::from(&why))?;
-    let cut = operator.broker.metadata().partition(partition.id()).and_then(|chain| chain.link_cut());
+    let cut =
+        operator.broker.metadata().partition(partition.id()).and_then(|chain| chain.link_cut());
     // Compaction may have rewritten a batch that is sent again. The producer state outlasts that.
     let header = &write.batch.header;
     let known = partition.with_leader(|it| it.producers().check(header));

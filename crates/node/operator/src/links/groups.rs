@@ -71,6 +71,7 @@ fn as_commit(StoredQueue { stored, .. }: &StoredQueue) -> CommittedOffset {
         metadata: String::new(),
         committed_at: stored.saved.at,
         expires_at: NEVER.filter(|_| stored.claim_number().is_none()),
+        committed_in: None,
     }
 }
 

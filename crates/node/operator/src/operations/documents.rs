@@ -66,6 +66,9 @@ pub fn named(metadata: &Metadata, work: &Work) -> (&'static str, String) {
         Work::Steer(Steer::UnsafeSealWithout { node, .. }) => {
             ("unsafe_seal_without", node.to_string())
         }
+        Work::Steer(Steer::GiveUp(give_up)) => {
+            ("give_up_segments", place(metadata, give_up.partition))
+        }
         Work::Steer(Steer::DrainLeaders(node)) => ("drain_leaders", node.to_string()),
         Work::Steer(Steer::Relieve { node, .. }) => ("relieve", node.to_string()),
         Work::Steer(Steer::MoveLeader { partition, .. }) => {

@@ -204,9 +204,10 @@ fn not_needed(facts: Facts<'_>, id: NodeId, node: &Node) -> Vec<ApiError> {
     if sole > 0 && !node.state.serves() {
         let what = format!("{id} is fenced and has the only replica of {sole} segments");
         let error = ApiError::new(Code::LastCopy, what);
-        found.push(
-            error.hint(format!("start walrusd on {id} again, so that other nodes can copy them")),
-        );
+        found.push(error.hint(format!(
+            "start walrusd on {id} again, so that other nodes can copy them; if it is lost for \
+                 good, give their records up with walrusctl segment unsafe-seal and segment give-up"
+        )));
     }
     if !holding.is_free() {
         let alone = if sole > 0 { format!(", and {sole} have none") } else { String::new() };

@@ -1,6 +1,7 @@
 //! Plans a change: its effects, warnings, reasons against it, and the work that carries it out.
 //! Pure.
 
+mod give_up;
 mod steer;
 
 use std::collections::BTreeMap;
@@ -13,7 +14,7 @@ use walrus_admin_api::{
 };
 use walrus_controller::seal::UnsafePlan;
 use walrus_metadata::{
-    Feature, Metadata, NodeState, OperationRefusal, Rollover, Steer, Target, Topic, Work,
+    Feature, GiveUp, Metadata, NodeState, OperationRefusal, Rollover, Steer, Target, Topic, Work,
     limits::OPERATION_TARGETS_MAX,
 };
 use walrus_raft::{QuorumMember, RaftId};
@@ -40,6 +41,8 @@ pub(crate) struct Known<'a> {
     pub movable_bytes: u64,
     /// Why a node that is to lead a partition cannot.
     pub obstacle: Option<&'a str>,
+    /// What no running node has of a partition whose segments are to be given up.
+    pub lost: Option<&'a Result<GiveUp, ApiError>>,
 }
 
 /// A plan without its id and times.
@@ -88,6 +91,10 @@ pub(crate) fn judge(known: Known<'_>, wanted: &Wanted) -> Result<Judged, ApiErro
         Wanted::TransferRaft { to } => transfer(known.facts, *to)?,
         Wanted::UnsafeSeal { topic, partition } => unsafe_seal(known, topic, *partition)?,
         Wanted::UnsafeSealWithout { node } => steer::unsafe_seal_without(known, *node),
+        Wanted::GiveUpSegments { .. } => {
+            let lost = known.lost.expect("the caller has asked the nodes");
+            give_up::give_up(known.facts.metadata, lost)
+        }
         Wanted::DrainLeaders { node } => steer::drain_leaders(known, *node)?,
         Wanted::Relieve { node, bytes } => steer::relieve(known, *node, *bytes)?,
         Wanted::MoveLeader { topic, partition, to } => {
@@ -98,11 +105,7 @@ pub(crate) fn judge(known: Known<'_>, wanted: &Wanted) -> Result<Judged, ApiErro
     if matches!(judged.work, Some(Work::Steer(_)))
         && !known.facts.metadata.features().allows(Feature::Steering)
     {
-        let error = ApiError::new(
-            Code::OlderNodes,
-            format!("this needs feature level {}", Feature::Steering.since()),
-        );
-        judged.refusals.push(error.hint("finish the upgrade first: walrusctl cluster features"));
+        judged.refusals.push(not_finalised(Feature::Steering));
     }
     let voters = match wanted {
         Wanted::SetVoters { nodes } if !nodes.is_empty() => nodes.len(),
@@ -110,6 +113,12 @@ pub(crate) fn judge(known: Known<'_>, wanted: &Wanted) -> Result<Judged, ApiErro
     };
     (judged.impact.voters, judged.impact.quorum) = quorum(voters);
     Ok(beside(known.facts.metadata, judged))
+}
+
+pub(super) fn not_finalised(feature: Feature) -> ApiError {
+    let what = format!("this needs feature level {}", feature.since());
+    ApiError::new(Code::OlderNodes, what)
+        .hint("finish the upgrade first: walrusctl cluster features")
 }
 
 /// Adds a reason against the plan if a running operation conflicts with it.
@@ -372,7 +381,9 @@ fn unsafe_seal(known: Known<'_>, topic: &str, index: PartitionIndex) -> Result<J
     if metadata.is_led(chain) {
         let what = format!("{place} has a live leader: {}", open.leader.node);
         let error = ApiError::new(Code::NotBlocked, what);
-        let hint = format!("no records have to be given up: walrusctl segment chain {place}");
+        let hint = format!(
+            "its open segment is not lost; if a sealed one is: walrusctl segment give-up {place}"
+        );
         judged.refusals.push(error.hint(hint));
         return Ok(judged);
     }

@@ -48,6 +48,7 @@ mod tests {
     fn kept(id: u64, expires_at: i64) -> Kept {
         let wanted = Wanted::Undrain { node: NodeId(1) };
         let plan = Plan {
+            cuts: Vec::new(),
             id: PlanId::of(id),
             subject: wanted.subject(),
             command: wanted.command(),

@@ -43,6 +43,7 @@ pub fn broken_off(why: &tokio::task::JoinError) -> ApiError {
 /// An operation that was not started or ended.
 pub fn not_begun(refused: &OperationRefusal) -> ApiError {
     let (code, hint) = match refused {
+        OperationRefusal::NotLost => (Code::Changed, "make a new plan with --dry-run".to_owned()),
         OperationRefusal::Unknown { .. } => (Code::NotFound, "walrusctl op list".to_owned()),
         OperationRefusal::Ended { id } => (Code::Ended, format!("walrusctl op get {id}")),
         OperationRefusal::Busy { id } => {

@@ -14,11 +14,14 @@ use walrus_admin_api::{
     plan::{Danger, PLAN_LIVES_MS, Plan, RunRequest, Wanted},
 };
 use walrus_broker::rpc::{self, NodeRequest, RequestError};
-use walrus_metadata::{BeginOperation, Command, EndOperation, Outcome, Reply, Work};
-use walrus_types::{NodeId, OperationId, PlanId, TimestampMs};
+use walrus_metadata::{
+    BeginOperation, Command, EndOperation, Feature, Metadata, Outcome, Reply, Work,
+};
+use walrus_types::{NodeId, OperationId, PlanId, TimestampMs, TopicPartition};
 
 use crate::{
     Operator,
+    cuts::{self, Sketch, lost::Lost},
     node_stats::others,
     operations::{
         Look, drive, plan,
@@ -109,8 +112,11 @@ fn expired(id: PlanId) -> ApiError {
     ApiError::new(Code::Expired, what).hint("make a new plan with --dry-run")
 }
 
-/// Plans a change from the current state.
-async fn judge(operator: &Arc<Operator>, wanted: &Wanted) -> Result<(Look, Judged), ApiError> {
+/// Plans a change from the current state. Also returns the gaps that it makes.
+async fn judge(
+    operator: &Arc<Operator>,
+    wanted: &Wanted,
+) -> Result<(Look, Judged, Vec<Sketch>), ApiError> {
     let clients = match wanted {
         Wanted::Drain { node }
         | Wanted::Undrain { node }
@@ -128,9 +134,30 @@ async fn judge(operator: &Arc<Operator>, wanted: &Wanted) -> Result<(Look, Judge
         obstacle = operator.broker.place_led_by(id, *to).err().map(|why| why.to_string());
     }
     let (blocked, obstacle) = (&operator.broker.controller.unsafe_plans(), obstacle.as_deref());
-    let known = Known { facts: look.facts(), clients, blocked, movable_bytes, obstacle };
+    let mut gaps = Vec::new();
+    let mut lost = None;
+    if let Wanted::GiveUpSegments { topic, partition } = wanted {
+        let id = plan::partition_of(&look.metadata, topic, *partition)?;
+        lost = Some(find_lost(operator, &look.metadata, id).await.map(|found| {
+            gaps = found.sketches;
+            found.give_up
+        }));
+    }
+    let lost = lost.as_ref();
+    let known = Known { facts: look.facts(), clients, blocked, movable_bytes, obstacle, lost };
     let judged = plan::judge(known, wanted)?;
-    Ok((look, judged))
+    Ok((look, judged, gaps))
+}
+
+async fn find_lost(
+    operator: &Arc<Operator>,
+    metadata: &Metadata,
+    id: TopicPartition,
+) -> Result<Lost, ApiError> {
+    if !metadata.features().allows(Feature::Cuts) {
+        return Err(plan::not_finalised(Feature::Cuts));
+    }
+    cuts::lost::find(operator, metadata, id, |_any| true).await
 }
 
 async fn clients_of(operator: &Arc<Operator>, node: NodeId) -> Option<u64> {
@@ -144,7 +171,13 @@ async fn clients_of(operator: &Arc<Operator>, node: NodeId) -> Option<u64> {
 }
 
 async fn make(operator: &Arc<Operator>, wanted: Wanted) -> Result<Plan, ApiError> {
-    let (look, judged) = judge(operator, &wanted).await?;
+    let (look, mut judged, mut sketches) = judge(operator, &wanted).await?;
+    if let Some(work) = &judged.work {
+        sketches.extend(cuts::seals::sketches(operator, &look.metadata, work).await);
+    }
+    let cuts = cuts::describe(operator, &sketches).await;
+    // Not warnings: a plan cannot be run after a warning has changed, and positions change all the time.
+    judged.effects.extend(walrus_admin_api::cut::sentences(&cuts));
     let (id, now) = (PlanId::of(rand::random()), operator.broker.clock.now());
     let Judged { changes, effects, warnings, refusals, impact, work, segments } = judged;
     let plan = Plan {
@@ -162,6 +195,7 @@ async fn make(operator: &Arc<Operator>, wanted: Wanted) -> Result<Plan, ApiError
         warnings,
         refusals,
         impact,
+        cuts,
     };
     let kept = Kept { plan: plan.clone(), work, segments };
     operator.operations.plans.lock().keep(kept, now);
@@ -214,7 +248,7 @@ fn confirmed(plan: &Plan, given: Option<&str>) -> Result<(), ApiError> {
 /// The work of a plan, if a plan made now would have the same work and no new warning.
 async fn still_so(operator: &Arc<Operator>, kept: Kept) -> Result<(Work, u64), ApiError> {
     let Kept { plan, work, segments } = kept;
-    let (_look, judged) = judge(operator, &plan.wanted).await?;
+    let (_look, judged, _gaps) = judge(operator, &plan.wanted).await?;
     if let Some(first) = judged.refusals.first() {
         return Err(first.clone());
     }

@@ -6,7 +6,7 @@
 pub mod held;
 mod requests;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use serde::de::DeserializeOwned;
@@ -18,7 +18,8 @@ use walrus_admin_api::{
     transaction::{HangingTransaction, TransactionList, TransactionStatus},
 };
 use walrus_broker::{TRANSACTIONS_TOPIC, rpc::NodeRequest};
-use walrus_metadata::NodeState;
+use walrus_frontend::transactions::verdicts::coordinators;
+use walrus_metadata::{Metadata, NodeState};
 use walrus_transactions::State;
 use walrus_types::{NodeId, Offset, TimestampMs, TopicPartition, marker::Ending};
 
@@ -55,7 +56,8 @@ async fn look(operator: &Arc<Operator>) {
         return;
     }
     let request = Request::Open(suspects.iter().map(|(_, open)| open.producer.id.0).collect());
-    let answers = join_all(coordinators(operator).into_iter().map(|(node, partitions)| {
+    let metadata = operator.broker.metadata();
+    let answers = join_all(coordinators(&metadata).into_iter().map(|(node, partitions)| {
         let request = request.clone();
         async move { (ask::<requests::Open>(operator, node, request).await, partitions) }
     }));
@@ -68,6 +70,12 @@ async fn look(operator: &Arc<Operator>) {
     // A transaction that has ended meanwhile got its marker before its coordinator forgot it.
     held::look(operator);
     for (partition, open) in operator.held.judge(&suspects, &known) {
+        // The operator has accepted that loss, so nobody has to be asked.
+        if have_lost_records(&metadata)
+            && requests::abort_hanging(operator, partition, open.first).await.is_ok()
+        {
+            continue;
+        }
         warn!(
             %partition, producer = %open.producer.id, first_offset = %open.first,
             "a transaction hangs: no coordinator will end it, and read_committed consumers wait; \
@@ -76,15 +84,11 @@ async fn look(operator: &Arc<Operator>) {
     }
 }
 
-/// The nodes that lead partitions of `__transaction_state`, each with these partitions.
-fn coordinators(operator: &Operator) -> BTreeMap<NodeId, Vec<i32>> {
-    let mut nodes = BTreeMap::<_, Vec<_>>::new();
-    if let Some(topic) = operator.broker.metadata().topic_named(TRANSACTIONS_TOPIC) {
-        for (index, chain) in topic.partitions() {
-            nodes.entry(chain.open().leader.node).or_default().push(index.0);
-        }
-    }
-    nodes
+/// Whether a coordinator may have forgotten transactions, because its log was cut.
+fn have_lost_records(metadata: &Metadata) -> bool {
+    let chains =
+        metadata.topic_named(TRANSACTIONS_TOPIC).into_iter().flat_map(|topic| topic.partitions());
+    chains.map(|(_, chain)| chain.cuts()).any(|cuts| !cuts.is_empty())
 }
 
 /// A page of the transactional ids of the cluster: `all`, or those with an open transaction.

@@ -12,6 +12,7 @@ use walrus_admin_api::{
         TransactionStatus,
     },
 };
+use walrus_broker::partition::MarkerSender;
 use walrus_frontend::transactions::write_here;
 use walrus_transactions::{State, Transaction};
 use walrus_types::{
@@ -169,7 +170,7 @@ async fn open(operator: &Arc<Operator>, producers: &BTreeSet<i64>) -> Result<Ope
     Ok(open)
 }
 
-async fn abort_hanging(
+pub(super) async fn abort_hanging(
     operator: &Arc<Operator>,
     partition: TopicPartition,
     first: Offset,
@@ -189,10 +190,10 @@ async fn abort_hanging(
         partition,
         open.producer,
         marker,
-        None,
+        MarkerSender::Operator,
     );
     written.await.map_err(unavailable)?;
-    warn!(%partition, producer = %open.producer.id, "an operator has aborted a hanging transaction");
+    warn!(%partition, producer = %open.producer.id, "a hanging transaction was aborted");
     held::look(operator);
     Ok(shown)
 }

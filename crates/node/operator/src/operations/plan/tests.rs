@@ -12,7 +12,17 @@ fn judged(world: &World, wanted: &Wanted) -> Result<Judged, ApiError> {
         members: &world.members,
         leader: world.leader,
     };
-    judge(Known { facts, clients: Some(7), blocked: &[], movable_bytes: 0, obstacle: None }, wanted)
+    judge(
+        Known {
+            facts,
+            clients: Some(7),
+            blocked: &[],
+            movable_bytes: 0,
+            obstacle: None,
+            lost: None,
+        },
+        wanted,
+    )
 }
 
 fn place(topic: &str, partition: Option<i32>) -> TopicOrPartition {
@@ -152,6 +162,7 @@ fn what_is_given_up_is_told_before_a_segment_is_sealed_without_votes() {
         blocked: std::slice::from_ref(&plan),
         movable_bytes: 0,
         obstacle: None,
+        lost: None,
     };
     let plan = judge(known, &wanted).unwrap();
     assert!(plan.warnings[0].contains("7 records from offset 5 on are lost"), "{plan:?}");

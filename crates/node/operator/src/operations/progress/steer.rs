@@ -43,6 +43,7 @@ pub(super) fn progress(
             let names: Vec<String> = voters.iter().map(NodeId::to_string).collect();
             (differs.into(), format!("the voters are {}", names.join(", ")), Next::Wait)
         }
+        Steer::GiveUp(_) => (0, "the records are given up".to_owned(), Next::Wait),
         Steer::UnsafeSealWithout { seals, .. } => {
             let mut left = seals.clone();
             left.retain(|(it, _)| {

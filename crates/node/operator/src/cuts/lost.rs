@@ -1,0 +1,196 @@
+//! Finds the sealed segments of a partition that no running node and no bucket has whole, and
+//! decides what takes the place of their lost records.
+
+use std::{sync::Arc, time::Duration};
+
+use futures::future::join_all;
+use walrus_admin_api::{ApiError, Code};
+use walrus_broker::replica::Remains;
+use walrus_frontend::transactions::verdicts::Purpose;
+use walrus_metadata::{
+    Gap, GiveUp, Leader, LostSegment, Metadata, Partition as Chain, ReplicaId, SegmentKey,
+    limits::GIVEN_UP_MAX,
+};
+use walrus_replication::DividedTransaction;
+use walrus_transactions::Verdict;
+use walrus_types::{
+    TopicPartition,
+    marker::{Ending, Marker, Producer},
+};
+
+use super::{Sketch, open_at};
+use crate::{
+    Operator,
+    ask::{self, Question},
+};
+
+/// How long a node may take to look at the segments of a partition.
+const LOOK_MAX: Duration = Duration::from_secs(5);
+
+/// What can be given up in a partition.
+#[derive(Debug)]
+pub(crate) struct Lost {
+    /// It has no segments if nothing is lost.
+    pub(crate) give_up: GiveUp,
+    pub(crate) sketches: Vec<Sketch>,
+}
+
+/// What one running node has of the segments that it was asked about.
+struct Answer {
+    leader: Leader,
+    replica: ReplicaId,
+    remains: Vec<Remains>,
+}
+
+/// Looks at the sealed segments for which `may_be_lost` holds.
+///
+/// # Errors
+/// A running node does not say what it has, or the transactions at a gap cannot be decided. Nothing
+/// is given up on a guess.
+pub(crate) async fn find(
+    operator: &Arc<Operator>,
+    metadata: &Metadata,
+    id: TopicPartition,
+    may_be_lost: impl Fn(SegmentKey) -> bool + Send,
+) -> Result<Lost, ApiError> {
+    let gone = || ApiError::new(Code::NotFound, "the partition was deleted");
+    let topic = metadata.topic(id.topic).ok_or_else(gone)?;
+    let chain = topic.partition(id.partition).ok_or_else(gone)?;
+    let only_on_nodes = chain.sealed().iter().filter(|(_, sealed)| sealed.folder == 0);
+    let keys: Vec<SegmentKey> =
+        only_on_nodes.map(|(key, _)| *key).filter(|key| may_be_lost(*key)).collect();
+    let answers = ask_all(operator, metadata, id, &keys).await?;
+    let asked = answers.iter().map(|answer| answer.leader).collect();
+    let mut lost = Lost {
+        give_up: GiveUp { partition: id, asked, segments: Vec::new() },
+        sketches: Vec::new(),
+    };
+    for (at, key) in keys.into_iter().enumerate() {
+        let Some(mut segment) = longest_start(chain, key, &answers, at)? else { continue };
+        let Gap { from, to, .. } = segment.gap;
+        let follows_gap =
+            lost.give_up.segments.last().is_some_and(|before| before.gap.to == key.base);
+        let open = open_at(operator, segment.keeper.node, (key.of(id), from), follows_gap).await;
+        let open = open.map_err(undecided)?;
+        segment.gap.markers = markers(operator, id, &open, to.since(from)).await?;
+        let topic = topic.name.to_string();
+        lost.sketches.push(Sketch { id, topic, from, to: Some(to), open: Ok(open) });
+        lost.give_up.segments.push(segment);
+        if lost.give_up.segments.len() == GIVEN_UP_MAX {
+            break;
+        }
+    }
+    Ok(lost)
+}
+
+/// Also nodes that are not members may have a start of a segment, from a copy that did not end.
+async fn ask_all(
+    operator: &Arc<Operator>,
+    metadata: &Metadata,
+    id: TopicPartition,
+    keys: &[SegmentKey],
+) -> Result<Vec<Answer>, ApiError> {
+    let question = Question::Remains(keys.iter().map(|key| key.of(id)).collect());
+    let running: Vec<_> = metadata.nodes().iter().filter(|(_, node)| node.state.serves()).collect();
+    let asked: Vec<_> =
+        running.iter().map(|(node, _)| ask::any(operator, **node, &question, LOOK_MAX)).collect();
+    let mut answers = Vec::new();
+    for ((node, known), remains) in running.iter().zip(join_all(asked).await) {
+        let remains: Vec<Remains> = remains.map_err(|why| {
+            let what = format!("{node} has not said which records it has: {why}");
+            ApiError::new(Code::Unavailable, what).hint("try again in a few seconds")
+        })?;
+        answers.push(Answer {
+            leader: Leader { node: **node, broker_epoch: known.broker_epoch },
+            replica: ReplicaId { node: **node, storage: known.storage },
+            remains,
+        });
+    }
+    Ok(answers)
+}
+
+/// The segment with a gap after the most that a node has; `None` if it is not lost. `at` is its
+/// place in each answer.
+fn longest_start(
+    chain: &Chain,
+    key: SegmentKey,
+    answers: &[Answer],
+    at: usize,
+) -> Result<Option<LostSegment>, ApiError> {
+    let Some(sealed) = chain.sealed().get(&key) else { return Ok(None) };
+    let mut starts = Vec::new();
+    let mut obstacle = None;
+    for answer in answers {
+        let node = answer.replica.node;
+        let is_member = chain.is_member(key, answer.replica);
+        match answer.remains.get(at) {
+            Some(Remains::Start { end, .. }) if *end >= sealed.end => return Ok(None),
+            // This member is about to fill the gap that the segment has.
+            Some(Remains::Start { end, .. })
+                if is_member && chain.gaps().get(&key).is_some_and(|gap| *end >= gap.from) =>
+            {
+                return Ok(None);
+            }
+            Some(Remains::Start { end, bytes }) => {
+                let leads = node == chain.open().leader.node;
+                starts.push((*end, is_member, leads, answer.replica, *bytes));
+            }
+            Some(Remains::OnFailedDisk) => {
+                let what =
+                    format!("offsets from {} on may be on a failed disk of {node}", key.base);
+                obstacle = Some(ApiError::new(Code::Refused, what).hint(
+                    "bring it back with walrusctl disk add, or give it up with walrusctl disk remove \
+                     --accept-data-loss",
+                ));
+            }
+            // That is damage, which the scrubber heals or reports.
+            Some(Remains::Unreadable(_)) | None if is_member => return Ok(None),
+            Some(Remains::Unreadable(_)) | None => {}
+        }
+    }
+    if let Some(obstacle) = obstacle {
+        return Err(obstacle);
+    }
+    let Some((from, _, _, keeper, kept_bytes)) = starts.into_iter().max() else { return Ok(None) };
+    let gap = Gap { from, to: sealed.end, markers: Vec::new() };
+    Ok(Some(LostSegment { key, keeper, kept_bytes, gap }))
+}
+
+/// The markers for a gap with this many offsets. An ongoing transaction gets none: its coordinator
+/// aborts it, and that marker is still to come.
+async fn markers(
+    operator: &Operator,
+    id: TopicPartition,
+    open: &[DividedTransaction],
+    offsets: u64,
+) -> Result<Vec<(Producer, Marker)>, ApiError> {
+    if open.is_empty() {
+        return Ok(Vec::new());
+    }
+    let asked: Vec<_> = open.iter().map(|transaction| (id, *transaction)).collect();
+    let purpose = Purpose::Plan([].into());
+    let verdicts = operator.frontend.transactions.verdicts(&operator.broker, &asked, purpose).await;
+    let verdicts = verdicts.map_err(undecided)?;
+    let metadata = operator.broker.metadata();
+    let mut markers = Vec::new();
+    for transaction in open {
+        let ending = match verdicts.of(&metadata, id, transaction).1 {
+            Verdict::Decided(ending) => ending,
+            Verdict::Unknown => Ending::Abort,
+            Verdict::Ongoing => continue,
+        };
+        let marker = Marker { ending, coordinator_epoch: transaction.coordinator_epoch };
+        markers.push((transaction.producer, marker));
+    }
+    // Without a marker, records read as committed. So the aborts come first if the room is short.
+    markers.sort_by_key(|(_, marker)| marker.ending == Ending::Commit);
+    markers.truncate(usize::try_from(offsets).unwrap_or(usize::MAX));
+    Ok(markers)
+}
+
+fn undecided(why: String) -> ApiError {
+    let what = format!("the transactions that are open at the lost records cannot be ended: {why}");
+    ApiError::new(Code::Unavailable, what).hint(
+        "first fix what walrusctl cluster health says about __transaction_state and the bucket",
+    )
+}

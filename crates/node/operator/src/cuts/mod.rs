@@ -1,0 +1,178 @@
+//! What a cut of a log affects, for the plan of every command that makes one.
+//!
+//! | file | job |
+//! |---|---|
+//! | `mod.rs` | asks the coordinators about [`Sketch`]es, and makes the documents for a plan |
+//! | `readers.rs` | the positions of groups and queues |
+//! | `seals.rs` | the cuts of unsafe seals |
+//! | `lost.rs` | finds the sealed segments that no running node has, to give them up |
+//! | `disks.rs` | the cuts of a disk that is given up |
+//!
+//! Nothing here adapts a transaction or a position. Leaders and coordinators do that when they see
+//! the cut in the chain: `docs/internals/cuts.md`.
+
+pub mod disks;
+pub(crate) mod lost;
+pub mod readers;
+pub(crate) mod seals;
+
+use std::sync::Arc;
+
+use walrus_admin_api::cut::{CutOutcome, CutReader, CutTransaction, PlannedCut};
+use walrus_frontend::transactions::verdicts::{Purpose, Verdicts};
+use walrus_groups::Position;
+use walrus_metadata::Feature;
+use walrus_replication::DividedTransaction;
+use walrus_transactions::Verdict;
+use walrus_types::{NodeId, Offset, SegmentId, TopicPartition, marker::Ending};
+
+use self::readers::{Read, Readers};
+use crate::{
+    Operator,
+    ask::{self, ANSWER_MAX, Question},
+};
+
+/// The cuts of one plan whose effects are looked up. A plan has to be made within seconds.
+pub(crate) const DESCRIBED_MAX: usize = 1_000;
+
+/// A cut that is planned, as its partition sees it.
+#[derive(Debug, Clone)]
+pub struct Sketch {
+    pub id: TopicPartition,
+    pub topic: String,
+    /// See [`PlannedCut::from`].
+    pub from: Offset,
+    /// See [`PlannedCut::to`].
+    pub to: Option<Offset>,
+    /// The transactions that are open at `from`, or why they are not known.
+    pub open: Result<Vec<DividedTransaction>, String>,
+}
+
+impl Sketch {
+    /// The document for a plan. `verdict` returns the transactional id and the outcome.
+    pub fn planned(
+        &self,
+        verdict: impl Fn(&DividedTransaction) -> (Option<String>, Verdict),
+        readers: &Readers,
+    ) -> PlannedCut {
+        let mut cut = PlannedCut {
+            topic: self.topic.clone(),
+            partition: self.id.partition,
+            from: self.from,
+            to: self.to,
+            unchecked: readers.unchecked.clone(),
+            ..PlannedCut::default()
+        };
+        for open in self.open.iter().flatten() {
+            let (transactional_id, verdict) = verdict(open);
+            cut.transactions.push(CutTransaction {
+                producer_id: open.producer.id.0,
+                transactional_id,
+                first_offset: Some(open.first),
+                outcome: outcome(verdict),
+            });
+        }
+        if let Err(why) = &self.open {
+            cut.unchecked.push(format!(
+                "The transactions that are open at offset {} of {}/{} are not listed, and one whose \
+                 outcome is not known may be partly visible: {why}.",
+                self.from, self.topic, self.id.partition
+            ));
+        }
+        self.add_readers(&mut cut, readers);
+        cut
+    }
+
+    fn add_readers(&self, cut: &mut PlannedCut, readers: &Readers) {
+        for found in &readers.positions {
+            let position = found.position.start();
+            // Beyond a gap nothing changes.
+            let is_past = self.to.is_some_and(|to| position >= to);
+            if found.topic != self.topic || found.partition != self.id.partition.0 || is_past {
+                continue;
+            }
+            let reader = CutReader { group: found.group.clone(), position };
+            match found.position {
+                Position::Offset(_) => cut.groups.push(reader),
+                Position::Queue(_) => cut.queues.push(reader),
+            }
+        }
+    }
+}
+
+const fn outcome(verdict: Verdict) -> CutOutcome {
+    match verdict {
+        Verdict::Decided(Ending::Commit) => CutOutcome::Commit,
+        Verdict::Decided(Ending::Abort) | Verdict::Ongoing => CutOutcome::Abort,
+        Verdict::Unknown => CutOutcome::Unknown,
+    }
+}
+
+/// Asks the coordinators of this cluster what the cuts would affect.
+pub(crate) async fn describe(operator: &Arc<Operator>, sketches: &[Sketch]) -> Vec<PlannedCut> {
+    if sketches.is_empty() {
+        return Vec::new();
+    }
+    let topics = sketches.iter().map(|sketch| sketch.topic.clone()).collect();
+    let (verdicts, readers) =
+        tokio::join!(verdicts(operator, sketches), readers::all(operator, Read::Topics(topics)));
+    let metadata = operator.broker.metadata();
+    let none = Verdicts::default();
+    let known = verdicts.as_ref().unwrap_or(&none);
+    let mut cuts = Vec::new();
+    for sketch in sketches {
+        let verdict = |open: &DividedTransaction| {
+            let (id, verdict) = known.of(&metadata, sketch.id, open);
+            (id.map(str::to_owned), verdict)
+        };
+        let mut cut = sketch.planned(verdict, &readers);
+        add_ongoing(&mut cut, sketch.id, known);
+        if let Err(why) = &verdicts {
+            cut.unchecked
+                .push(format!("The outcomes of transactions are looked up after the cut: {why}."));
+        }
+        cuts.push(cut);
+    }
+    cuts
+}
+
+async fn verdicts(operator: &Operator, sketches: &[Sketch]) -> Result<Verdicts, String> {
+    if !operator.broker.metadata().features().allows(Feature::Cuts) {
+        return Ok(Verdicts::default());
+    }
+    let mut open = Vec::new();
+    for sketch in sketches {
+        open.extend(sketch.open.iter().flatten().map(|transaction| (sketch.id, *transaction)));
+    }
+    let purpose = Purpose::Plan(sketches.iter().map(|sketch| sketch.id).collect());
+    operator.frontend.transactions.verdicts(&operator.broker, &open, purpose).await
+}
+
+/// Adds the transactions that are aborted although the partition has no record of them left.
+fn add_ongoing(cut: &mut PlannedCut, id: TopicPartition, verdicts: &Verdicts) {
+    for (_, transactional_id, producer) in verdicts.ongoing.iter().filter(|(of, ..)| *of == id) {
+        let is_listed = |listed: &CutTransaction| {
+            listed.producer_id == producer.0 && listed.outcome == CutOutcome::Abort
+        };
+        if cut.to.is_none() && !cut.transactions.iter().any(is_listed) {
+            cut.transactions.push(CutTransaction {
+                producer_id: producer.0,
+                transactional_id: Some(transactional_id.clone()),
+                first_offset: None,
+                outcome: CutOutcome::Abort,
+            });
+        }
+    }
+}
+
+/// The transactions that are open at an offset of a segment, from a node that has it up to there.
+async fn open_at(
+    operator: &Arc<Operator>,
+    node: NodeId,
+    (segment, offset): (SegmentId, Offset),
+    follows_gap: bool,
+) -> Result<Vec<DividedTransaction>, String> {
+    let question = Question::OpenAt { segment, offset, follows_gap };
+    let answer = ask::any(operator, node, &question, ANSWER_MAX).await;
+    answer.unwrap_or_else(|why| Err(why.to_string())).map_err(|why| format!("{node}: {why}"))
+}
