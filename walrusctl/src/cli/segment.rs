@@ -95,6 +95,31 @@ Examples:
         #[command(flatten)]
         follow: Follow,
     },
+    /// Give up the sealed segments of a partition that are permanently lost (loses their records)
+    ///
+    /// Consumers stop at a sealed segment that no running node and no bucket has, and a new leader
+    /// may take no writes. This command gives up the offsets that are missing. Consumers pass them,
+    /// and all records before and after them stay. If one of the missing nodes can still be started,
+    /// start it instead: then nothing is lost. The plan is shown first, with the transactions and
+    /// groups that are affected.
+    #[command(after_help = "\
+Examples:
+  walrusctl segment give-up orders/0 --dry-run
+  walrusctl segment give-up orders/0 --confirm=orders/0")]
+    GiveUp {
+        /// Partition, like orders/0
+        #[arg(value_name = "TOPIC/PARTITION")]
+        partition: Place,
+        /// Repeat the partition to skip the confirmation prompt
+        #[arg(long, value_name = "TOPIC/PARTITION")]
+        confirm: Option<String>,
+        /// Dry run, plan and reason.
+        #[command(flatten)]
+        order: Order,
+        /// Whether to wait for the end.
+        #[command(flatten)]
+        follow: Follow,
+    },
 }
 
 /// A topic, or one partition of it.

@@ -34,6 +34,9 @@ pub(super) async fn run(client: &Client, console: &Console, verb: Disk) -> Resul
     let OneDisk { node, path, consent } = disk;
     let mut request = DiskRequest { node, path, change, accept_data_loss, dry_run: true };
     let plan: DiskChanged = client.send(ROUTE, &request).await?;
+    for sentence in walrus_admin_api::cut::sentences(&plan.cuts) {
+        console.note(sentence);
+    }
     if consent.dry_run {
         return console.show(&plan, |plan| format!("plan: {}\n", printable(&plan.effect)));
     }

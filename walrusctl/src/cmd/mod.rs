@@ -166,6 +166,11 @@ async fn of_segment(verb: Segment, client: &Client, console: &Console) -> Result
             let (topic, partition) = one(partition, "segment move-leader")?;
             Asked::new(Wanted::MoveLeader { topic, partition, to }, how)
         }
+        Segment::GiveUp { ref partition, confirm, order, follow } => {
+            let (topic, partition) = one(partition, "segment give-up")?;
+            let wanted = Wanted::GiveUpSegments { topic, partition };
+            Asked { wanted, agreed: Agreed::Name(confirm), order, follow }
+        }
         Segment::UnsafeSeal { ref partition, node, confirm, order, follow } => {
             let wanted =
                 match partition.as_ref().map(|it| one(it, "segment unsafe-seal")).transpose()? {

@@ -112,6 +112,7 @@ fn words(wanted: &Wanted) -> &'static str {
         Wanted::TransferRaft { .. } => "transfer the metadata leader to",
         Wanted::UnsafeSeal { .. } => "unsafe-seal",
         Wanted::UnsafeSealWithout { .. } => "unsafe-seal without",
+        Wanted::GiveUpSegments { .. } => "give up the lost segments of",
         Wanted::DrainLeaders { .. } => "drain the leaders of",
         Wanted::Relieve { .. } => "relieve",
         Wanted::MoveLeader { .. } => "move the leader of",

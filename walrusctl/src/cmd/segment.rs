@@ -82,6 +82,7 @@ fn chain_text(chain: &Chain) -> String {
                         .members
                         .iter()
                         .map(ToString::to_string)
+                        .chain(segment.unconfirmed.iter().map(|node| format!("({node})")))
                         .chain(segment.in_bucket.then(|| "bucket".into())),
                 ),
                 segment.reason.clone(),
@@ -101,6 +102,16 @@ fn chain_text(chain: &Chain) -> String {
                 "records from offset {from} on may be lost: epoch {epoch} was sealed without them\n"
             )
         };
+    }
+    for gap in &chain.gaps {
+        text += &format!(
+            "offsets {} to {} were given up: consumers pass them\n",
+            gap.from,
+            gap.to.plus(-1)
+        );
+    }
+    if chain.items.iter().any(|segment| !segment.unconfirmed.is_empty()) {
+        text += "a node in brackets was absent at the seal, and counts when its copy is complete\n";
     }
     text
 }
