@@ -12,6 +12,7 @@ mod console_tasks;
 mod consumer_protocol;
 mod control_plane;
 mod crash;
+mod cuts;
 mod data_plane;
 mod deleted_records;
 mod fault_table;

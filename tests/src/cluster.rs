@@ -347,12 +347,24 @@ impl Cluster {
     /// # Errors
     /// When it does not succeed.
     pub fn ctl(&self, words: &[&str]) -> Result<()> {
+        self.ctl_output(words).map(drop)
+    }
+
+    /// As [`Cluster::ctl`], and returns the document that it shows.
+    ///
+    /// # Errors
+    /// When it does not succeed.
+    pub fn ctl_json(&self, words: &[&str]) -> Result<serde_json::Value> {
+        Ok(serde_json::from_slice(&self.ctl_output(&[&["-o", "json"], words].concat())?)?)
+    }
+
+    fn ctl_output(&self, words: &[&str]) -> Result<Vec<u8>> {
         let node = self.nodes.iter().find(|node| node.is_running()).context("no node runs")?;
         let mut command = std::process::Command::new(crate::program("walrusctl")?);
         command.arg("--endpoint").arg(node.admin_address().to_string());
         let done = command.args(words).output()?;
         ensure!(done.status.success(), "walrusctl {words:?}: {done:?}");
-        Ok(())
+        Ok(done.stdout)
     }
 
     /// Waits until all nodes vote, or as many of them as should.

@@ -1,0 +1,56 @@
+//! Topics that take their records from the bucket.
+
+use anyhow::{Result, ensure};
+use walrus_tests::{folder, load::until};
+
+use super::{
+    TOPIC, Writer, add_bucket, affected, commit, expect_committed, expect_keys, roll_into_bucket,
+    start,
+};
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn a_transaction_that_is_open_at_a_fork_does_not_join_the_next_one() -> Result<()> {
+    let folder = folder()?;
+    let cluster = start(folder.path(), 1, 1, "")?;
+    add_bucket(&cluster, folder.path())?;
+    let writer = Writer::transactional(&cluster, "writer")?;
+    writer.begin(TOPIC, "aborted")?;
+    roll_into_bucket(&cluster)?;
+    let plan = cluster.ctl_json(&["topic", "fork", TOPIC, "copy", "--plan"])?;
+    ensure!(affected(&plan) == ["null unknown"], "{plan}");
+    cluster.ctl(&["topic", "fork", TOPIC, "copy", "--yes"])?;
+    writer.abort()?;
+    writer.begin("copy", "committed")?;
+    writer.commit()?;
+    expect_keys(&cluster, "copy", &["committed"])
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn a_topic_that_is_brought_back_has_the_positions_of_its_readers() -> Result<()> {
+    let folder = folder()?;
+    let mut cluster = start(folder.path(), 1, 1, "")?;
+    add_bucket(&cluster, folder.path())?;
+    let writer = Writer::plain(&cluster)?;
+    for key in ["first", "second"] {
+        writer.write(TOPIC, key)?;
+    }
+    drop(writer);
+    roll_into_bucket(&cluster)?;
+    commit(&cluster, "behind", 1)?;
+    commit(&cluster, "ahead", 9)?;
+    until("a snapshot with the topic", || {
+        let plan = cluster.ctl_json(&["topic", "fork", TOPIC, "copy", "--at", "0s", "--plan"]);
+        plan.is_ok_and(|plan| plan["plan"]["topics"][0]["partitions"][0]["end"] == 2)
+    })?;
+    cluster.ctl(&["topic", "delete", TOPIC, "--confirm=t"])?;
+    cluster.node_mut(1).kill()?;
+    cluster.node_mut(1).restart()?;
+
+    let plan = cluster.ctl_json(&["topic", "undelete", TOPIC, "--as", "back", "--plan"])?;
+    ensure!(affected(&plan) == ["ahead 9", "behind 1"], "{plan}");
+    cluster.ctl(&["topic", "undelete", TOPIC, "--as", "back", "--yes"])?;
+    expect_committed(&cluster, "behind", "back", 1)?;
+    expect_committed(&cluster, "ahead", "back", 2)
+}
