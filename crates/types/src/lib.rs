@@ -5,6 +5,7 @@
 //! [`chance`] is their seeded random generator, [`time`] formats timestamps and recognises
 //! impossible ones, [`hash`] the hash of digests.
 
+mod acl_name;
 pub mod batch;
 pub mod chance;
 pub mod fields;
@@ -18,6 +19,7 @@ pub mod size;
 pub mod time;
 pub mod units;
 
+pub use acl_name::AclName;
 pub use ids::{
     BrokerEpoch, ClusterId, NodeId, OperationId, ParseIdError, PartitionIndex, PlanId, ReplicaId,
     RevisedEpoch, SegmentId, StorageId, TopicId, TopicPartition,

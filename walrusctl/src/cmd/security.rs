@@ -281,11 +281,7 @@ fn listed(rules: &[Rule]) -> String {
         ("HOST", Flush::Left),
     ];
     let row = |rule: &Rule| {
-        let star = if rule.pattern == "prefixed" { "*" } else { "" };
-        let resource = match rule.resource.as_str() {
-            "cluster" => rule.resource.clone(),
-            resource => format!("{resource}:{}{star}", rule.name),
-        };
+        let resource = acl::shown_resource(rule);
         let Rule { permission, principal, operation, host, .. } = rule.clone();
         vec![permission, principal, operation, resource, host]
     };

@@ -279,6 +279,19 @@ impl Reading<'_> {
             pattern: self.word::<PatternType>(pattern).unwrap_or_else(|| "literal".into()),
             host: self.text(host).unwrap_or_else(|| "*".into()),
         };
+        if pattern.is_none()
+            && let Some(prefix) = given.name.strip_suffix('*')
+            && !prefix.is_empty()
+        {
+            // Commands read this star as a prefix, and Kafka reads it as part of the name.
+            let expected = format!(
+                "a `pattern`, because the star can mean two things: write `name: {prefix:?}, \
+                 pattern: prefixed` for all names that begin so, or add `pattern: literal` for \
+                 the one name that ends in a star"
+            );
+            self.refuse(name?, expected);
+            return None;
+        }
         self.checked(node, "an ACL", rule(given))
     }
 
@@ -447,6 +460,28 @@ mod tests {
         ] {
             let said = read(text.as_bytes()).unwrap_err();
             assert!(said.starts_with(place) && said.contains(cause), "{said}");
+        }
+    }
+
+    #[test]
+    fn a_name_that_ends_in_a_star_needs_a_pattern_and_an_export_has_it() {
+        for (fields, is_accepted) in [
+            ("resource: topic, name: 'pay*'", false),
+            ("resource: group, name: '**'", false),
+            ("resource: topic, name: '*'", true),
+            ("resource: topic, name: pay, pattern: prefixed", true),
+            ("resource: group, name: 'pay*', pattern: literal", true),
+        ] {
+            let text =
+                format!("acls: [{{permission: deny, principal: bob, operation: read, {fields}}}]");
+            match read(text.as_bytes()) {
+                Ok(wanted) => {
+                    assert!(is_accepted, "{fields}");
+                    let exported = crate::definition::write::yaml(&wanted.definition);
+                    assert_eq!(read(exported.as_bytes()).unwrap().definition, wanted.definition);
+                }
+                Err(said) => assert!(!is_accepted && said.contains("pattern: prefixed"), "{said}"),
+            }
         }
     }
 }

@@ -3,6 +3,7 @@
 use std::{fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize};
+use walrus_types::AclName;
 
 /// The name or host of a rule that applies to all of them.
 pub const WILDCARD: &str = "*";
@@ -185,8 +186,11 @@ impl Rule {
 impl fmt::Display for Rule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { resource, name, pattern, principal, host, operation, permission } = self;
-        let star = if *pattern == PatternType::Prefixed { WILDCARD } else { "" };
-        write!(f, "{permission} {principal} to {operation} {resource} {name}{star}")?;
+        let name = match pattern {
+            PatternType::Literal => AclName::Literal(name),
+            PatternType::Prefixed => AclName::Prefix(name),
+        };
+        write!(f, "{permission} {principal} to {operation} {resource} {name}")?;
         if host == WILDCARD { Ok(()) } else { write!(f, " from {host}") }
     }
 }

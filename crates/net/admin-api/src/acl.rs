@@ -1,5 +1,7 @@
 //! ACLs as operators type them: `alice read,write topic:orders*`.
 
+use walrus_types::AclName;
+
 use crate::{ApiError, Code, security::Rule};
 
 /// A name without a type is a user.
@@ -20,11 +22,24 @@ pub fn resource(given: &str) -> Result<(String, String, &'static str), ApiError>
             ApiError::new(Code::BadRequest, format!("{given:?} is not a resource"))
                 .hint("use topic:NAME, group:NAME, transactional-id:NAME, subject:NAME or cluster")
         })?;
-    let (name, pattern) = match name.strip_suffix('*') {
-        Some("") | None => (name, "literal"),
-        Some(prefix) => (prefix, "prefixed"),
+    let (name, pattern) = match AclName::parse(name) {
+        AclName::Literal(name) => (name, "literal"),
+        AclName::Prefix(prefix) => (prefix, "prefixed"),
     };
     Ok((kind.to_lowercase(), name.to_owned(), pattern))
+}
+
+/// The resource of a rule, in the form that [`resource`] reads.
+pub fn shown_resource(rule: &Rule) -> String {
+    let name = if rule.pattern == "prefixed" {
+        AclName::Prefix(&rule.name)
+    } else {
+        AclName::Literal(&rule.name)
+    };
+    if rule.resource == "cluster" && name == AclName::Literal("kafka-cluster") {
+        return rule.resource.clone();
+    }
+    format!("{}:{name}", rule.resource)
 }
 
 /// A rule for each operation and resource.
@@ -104,6 +119,23 @@ mod tests {
             let read = resource(given).ok();
             let read = read.as_ref().map(|(kind, name, pattern)| (&**kind, &**name, *pattern));
             assert_eq!(read, expected, "{given}");
+        }
+    }
+
+    #[test]
+    fn a_list_never_prints_two_different_resources_alike() {
+        for typed in [
+            "topic:pay",
+            "topic:pay*",
+            "topic:\"pay*\"",
+            "topic:\"pay*\"*",
+            "topic:*",
+            "cluster",
+            "cluster:*",
+            "cluster:kafka-cluster*",
+        ] {
+            let rule = rules("deny", "bob", "read", &[typed], "*").unwrap().remove(0);
+            assert_eq!(shown_resource(&rule), typed);
         }
     }
 }

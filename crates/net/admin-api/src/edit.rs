@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use walrus_types::{NodeId, Offset, PartitionIndex};
 
 use crate::{
-    ApiError,
+    ApiError, acl,
     definition::{QuotaEntity, TopicDefinition, UserDefinition},
     document::Kind,
     in_shell,
@@ -178,12 +178,7 @@ impl Edit {
                     (_, true) => "remove --deny",
                     (_, false) => "remove",
                 };
-                let resource = format!(
-                    "{}:{}{}",
-                    rule.resource,
-                    rule.name,
-                    if rule.pattern == "prefixed" { "*" } else { "" }
-                );
+                let resource = acl::shown_resource(rule);
                 let host = (rule.host != "*").then(|| format!("--host={}", in_shell(&rule.host)));
                 vec![format!(
                     "acl {verb} {name} {} {} {}",

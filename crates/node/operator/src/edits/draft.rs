@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use walrus_admin_api::{
-    ApiError, Code,
+    ApiError, Code, acl,
     definition::{QuotaEntity, TopicDefinition, UserDefinition},
     edit::{Edit, EditPlan, LogStart, Values},
     plan::Danger,
@@ -346,6 +346,10 @@ impl Draft {
         let rule = access::rule(rule.clone())?;
         if self.after.security().rules().contains(&rule) == adds {
             return Ok(Vec::new());
+        }
+        // This is no refusal, because Kafka accepts such rules and an export must apply again.
+        if adds && let Err(why) = acl::check_matches(&access::shown_rule(&rule)) {
+            self.plan.effects.push(format!("ACL {rule}: {}", why.message));
         }
         let line = format!("{} ACL: {rule}", if adds { "add" } else { "remove" });
         let change = if adds { Change::AddRule(rule) } else { Change::RemoveRule(rule) };
