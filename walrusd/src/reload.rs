@@ -55,6 +55,9 @@ impl Reloader {
                 return;
             }
         };
+        for warning in &read.warnings {
+            warn!("SIGHUP: {warning}");
+        }
         let Changes { now, after_restart } = self.current.lock().apply(&read);
         set_log_filter(&self.config);
         if now.is_empty() && after_restart.is_empty() {

@@ -1,7 +1,7 @@
 //! Reads numbers, durations and sizes as people write them, for every flag and file. Each function
 //! returns `None` for an invalid text: the caller knows the bounds, and what to say.
 
-use std::time::Duration;
+use std::{fmt, time::Duration};
 
 use chrono::DateTime;
 
@@ -22,8 +22,7 @@ pub fn millis(given: &str) -> Option<u64> {
     }
     let mut sum = 0_u64;
     loop {
-        let (number, after) = split(rest, |one| one.is_ascii_digit() || one == '.');
-        let (unit, after) = split(after.trim_start(), char::is_alphabetic);
+        let (number, unit, after) = first_term(rest);
         let unit_ms: u32 = match unit.to_ascii_lowercase().as_str() {
             "ms" | "millisecond" | "milliseconds" => 1,
             "s" | "sec" | "second" | "seconds" => 1_000,
@@ -45,6 +44,46 @@ pub fn millis(given: &str) -> Option<u64> {
             return Some(sum);
         }
     }
+}
+
+/// A number with the unit `M`. [`millis`] reads minutes, but the writer may have meant months.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MinutesOrMonths {
+    number: String,
+}
+
+impl MinutesOrMonths {
+    /// Finds the first such number in a valid duration.
+    pub fn find(given: &str) -> Option<Self> {
+        millis(given)?;
+        let mut rest = given.trim();
+        while !rest.is_empty() {
+            let (number, unit, after) = first_term(rest);
+            if unit == "M" {
+                return Some(Self { number: number.to_owned() });
+            }
+            rest = after.trim_start();
+        }
+        None
+    }
+}
+
+impl fmt::Display for MinutesOrMonths {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let number = &self.number;
+        let days = number.parse::<f64>().unwrap_or_default() * 30.0;
+        write!(
+            f,
+            "{number}M can mean minutes or months; write {number}m for minutes, or {days:.0}d for months"
+        )
+    }
+}
+
+/// The first number of a duration, its unit, and the text after them.
+fn first_term(text: &str) -> (&str, &str, &str) {
+    let (number, after) = split(text, |one| one.is_ascii_digit() || one == '.');
+    let (unit, after) = split(after.trim_start(), char::is_alphabetic);
+    (number, unit, after)
 }
 
 /// As [`millis`].

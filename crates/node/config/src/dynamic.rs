@@ -10,7 +10,7 @@ use walrus_admin_api::definition::SettingValue;
 use walrus_metadata::{Metadata, NodeState, SETTINGS_CONFIG, limits::CONFIG_KEY_BYTES_MAX};
 use walrus_types::NodeId;
 
-use crate::{Config, Source, live::Layer, topic::TopicConfig};
+use crate::{Config, Source, live::Layer, retention, topic::TopicConfig};
 
 /// Whether nodes may differ in a setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -116,6 +116,9 @@ pub fn settable(name: &str, is_for_one_node: bool) -> Result<&'static str, Inval
 /// # Errors
 /// Names the valid values.
 pub fn read(key: &str, name: &str, value: &str) -> Result<String, Invalid> {
+    if let Some(ambiguity) = retention::ambiguity(key, value) {
+        return Err(Invalid::Value(format!("{name} needs a clear unit: {ambiguity}")));
+    }
     let mut config = Config::default();
     match config.put(|one| one.key == key, Source::Cluster, value) {
         Some(Ok(())) => Ok(config.text_of(key)),

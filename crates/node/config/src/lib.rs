@@ -40,6 +40,7 @@ mod problem;
 mod recover_command;
 mod registry;
 mod repair;
+mod retention;
 mod scrub;
 mod security;
 mod setting;

@@ -19,7 +19,7 @@ use super::{
     setting::{Conflict, Section, Setting},
     yaml,
 };
-use crate::RegistryConfig;
+use crate::{RegistryConfig, retention};
 
 /// The configuration of a node. Constant after loading, except for [`Config::live`].
 #[derive(Debug, Clone, Default)]
@@ -346,6 +346,10 @@ impl Config {
         drop(setting);
         Some(match put {
             Ok(()) => {
+                // A node must still start with the settings that it had before an upgrade.
+                if let Some(ambiguity) = retention::ambiguity(key, given) {
+                    self.warnings.push(format!("{source}: {key} is read as minutes: {ambiguity}"));
+                }
                 self.sources.insert(key, source);
                 Ok(())
             }

@@ -24,6 +24,7 @@ pub use self::{
     },
     values::{Values, list},
 };
+use crate::retention;
 
 /// Who sets the timestamps of a batch (`message.timestamp.type`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -155,7 +156,8 @@ pub fn check(name: &str, value: &str) -> Result<String, ConfigRefusal> {
 }
 
 /// A value as people type it, in Kafka's form: `7d` for a config in milliseconds, `1GiB` for one in
-/// bytes, words in any letter case. Anything else stays as it is.
+/// bytes, words in any letter case. Anything else stays as it is, and so does an ambiguous
+/// retention, which [`check`] then rejects.
 pub fn plain(name: &str, value: &str) -> String {
     let value = value.trim();
     let known = match entry(name).map(|entry| entry.values) {
@@ -163,6 +165,7 @@ pub fn plain(name: &str, value: &str) -> String {
             words.iter().find(|it| it.eq_ignore_ascii_case(value)).map(ToString::to_string)
         }
         Some(Values::Words(_)) => Some(value.to_ascii_lowercase()),
+        _ if retention::ambiguity(name, value).is_some() => None,
         _ if name.ends_with("bytes") => units::bytes(value).map(|bytes| bytes.to_string()),
         _ if name.ends_with("ms") => units::millis(value).map(|ms| ms.to_string()),
         _ => None,
@@ -183,7 +186,10 @@ impl Entry {
     /// [`ConfigRefusal`].
     pub fn check(&self, value: &str) -> Result<String, ConfigRefusal> {
         let Some(read) = self.values.read(value) else {
-            let expected = self.values.expected();
+            let expected = match retention::ambiguity(self.name, value) {
+                Some(ambiguity) => format!("a clear unit: {ambiguity}"),
+                None => self.values.expected(),
+            };
             return Err(ConfigRefusal::Invalid { name: self.name, value: value.into(), expected });
         };
         if read.len() > CONFIG_VALUE_BYTES_MAX {
