@@ -118,7 +118,8 @@ impl Queue {
     }
 
     /// Returns whether the response must have nothing else. Records that have failed often come in
-    /// halves, and alone at their last attempt, so that one bad record takes no others with it.
+    /// halves. Whatever the limit is, a record comes alone at its last attempt, so that one bad
+    /// record takes no others with it.
     fn deliver(
         &mut self,
         read: &Read,
@@ -130,7 +131,8 @@ impl Queue {
         let limit = now.rules.deliveries_max;
         for at in self.within(span) {
             let run = &self.runs[at];
-            let is_suspect = run.count >= limit.div_ceil(2).max(2);
+            let is_last_attempt = run.count >= limit.saturating_sub(1);
+            let is_suspect = is_last_attempt || run.count >= limit.div_ceil(2).max(2);
             if demand.records == 0 {
                 break;
             }
@@ -138,12 +140,12 @@ impl Queue {
             if !is_free || is_suspect && demand.has_some {
                 continue;
             }
-            let most = if !is_suspect {
-                run.records()
-            } else if run.count + 1 == limit {
+            let most = if is_last_attempt {
                 1
-            } else {
+            } else if is_suspect {
                 run.records().div_ceil(2)
+            } else {
+                run.records()
             };
             let end = read.end_of(
                 run.offsets.start,

@@ -2,7 +2,9 @@
 
 #![expect(clippy::unwrap_used, reason = "in a test a panic is the answer")]
 
-use walrus_queues::{Demand, Now, Queue, Read, Refused, Reset, Rules, Saved, Verdict, Verdicts};
+use walrus_queues::{
+    Delivery, Demand, Now, Queue, Read, Refused, Reset, Rules, Saved, Verdict, Verdicts,
+};
 use walrus_types::{Epoch, Offset, TimestampMs, UptimeMs};
 
 /// Each step is a line like `a takes 7 > 0..7#1`: who does what, and the result if it is not plain success.
@@ -100,6 +102,41 @@ fn the_delay_doubles_and_outlives_the_leader() {
 fn records_that_keep_failing_come_in_halves_and_then_alone() {
     play(&Rules { deliveries_max: 4, ..Rules::default() }, "a takes 8 > 0..8#1, a releases 0..8, a takes 8 > 0..8#2, a releases 0..8, a asks 8 > 0..4#3,
          a releases 0..4, a asks 8 > 0..1#4, a releases 0..1, a asks 8 > 1..2#4");
+}
+
+#[test]
+fn a_record_that_crashes_its_worker_takes_no_other_with_it_whatever_the_limit_is() {
+    let poison = Offset(7);
+    let log = Offset(0)..Offset(100);
+    let read = Read { offsets: log.clone(), batches: vec![log.clone()] };
+    for deliveries_max in 1..=10 {
+        let rules = Rules { deliveries_max, ..Rules::default() };
+        let mut now = Now {
+            uptime: UptimeMs(0),
+            wall: TimestampMs(0),
+            rules: &rules,
+            readable: log.clone(),
+            epoch: Epoch(1),
+        };
+        let mut queue = Queue::load(&Saved::default(), &now);
+        while !queue.wanted(&now).is_empty() {
+            let mut demand =
+                Demand { member: "a".into(), records: 500, is_strict: false, has_some: false };
+            let given = queue.acquire(&read, &mut demand, 0, &now);
+            if !given.iter().any(|delivery| delivery.offsets.contains(&poison)) {
+                let mut verdicts = Verdicts::default();
+                for Delivery { offsets, .. } in given {
+                    let last = Offset(offsets.end.0 - 1);
+                    verdicts.push(offsets.start, last, &[Verdict::Accept as i8]).unwrap();
+                }
+                queue.acknowledge(&demand.member, &verdicts, &now).unwrap();
+            }
+            now.uptime.0 += u64::from(rules.lock_ms);
+            queue.tick(&now);
+        }
+        let totals = queue.save(&now).totals;
+        assert_eq!((totals.accepted, totals.exhausted), (99, 1), "{deliveries_max} attempts");
+    }
 }
 
 #[test]
