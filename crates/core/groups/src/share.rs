@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
 
 use walrus_queues::{Fenced, Saved, Stored};
-use walrus_types::{Epoch, TopicId, TopicPartition};
+use walrus_types::{Epoch, Offset, TimestampMs, TopicId, TopicPartition};
 
 use crate::{
-    GroupError, Heartbeat, Reconciled, State, TopicShape, Topics,
+    GroupError, Heartbeat, Reconciled, State, TopicShape,
     in_flight::Context,
     limits::WAITING_INTERVAL_MS,
     records::{Part, Seat, Sharer, StoredQueue, TypedRecord},
@@ -56,9 +56,11 @@ pub struct DescribedSharers {
 }
 
 impl ShareGroup {
+    /// `room` is how many more queues the coordinator can store.
     pub(crate) fn heartbeat(
         &mut self,
         request: &Heartbeat,
+        room: usize,
         context: &Context<'_>,
     ) -> Result<Reconciled, GroupError> {
         let (id, timing) = (&request.member, context.limits.share);
@@ -71,7 +73,7 @@ impl ShareGroup {
         }
         self.roster.put(id, &seat);
         if self.roster.looks_again(context.at.now) {
-            self.refresh(context.topics);
+            self.refresh(room, context);
         }
         seat.own.assigned = self.targets.get(id).cloned().unwrap_or_default();
         seat.advance_to(self.roster.epoch);
@@ -89,18 +91,22 @@ impl ShareGroup {
         })
     }
 
-    fn refresh(&mut self, topics: &dyn Topics) {
+    fn refresh(&mut self, room: usize, context: &Context<'_>) {
         let names: BTreeSet<&String> =
             self.roster.seats.values().flat_map(|it| &it.own.topics).collect();
-        let found =
-            names.into_iter().filter_map(|name| Some((name.clone(), topics.find(name)?))).collect();
+        let found = names
+            .into_iter()
+            .filter_map(|name| Some((name.clone(), context.topics.find(name)?)))
+            .collect();
         if self.roster.epoch == self.roster.target_epoch {
             if found == self.topics {
                 return;
             }
             self.roster.raise_epoch();
         }
-        (self.topics, self.roster.target_epoch) = (found, self.roster.epoch);
+        self.start_added_partitions(&found, room, context.at.wall);
+        self.topics = found;
+        self.roster.target_epoch = self.roster.epoch;
         self.targets.clear();
         for (name, topic) in &self.topics {
             let readers = self.roster.seats.iter().filter(|(_, it)| it.own.topics.contains(name));
@@ -110,6 +116,45 @@ impl ShareGroup {
                 self.targets.entry(id.clone()).or_default().extend(share);
             }
         }
+    }
+
+    /// Gives a queue to each partition that was added to a topic which the group reads. All its
+    /// records are newer than the group's start in that topic, so `share.auto.offset.reset` must
+    /// not skip any. This happens before a member is assigned the partition and can fetch from it.
+    fn start_added_partitions(
+        &mut self,
+        topics: &BTreeMap<String, TopicShape>,
+        room: usize,
+        now: TimestampMs,
+    ) {
+        let mut added = Vec::new();
+        for (name, topic) in topics {
+            if let Some(known) = self.known_partitions(*topic) {
+                added.extend(partitions(*topic).skip(known).map(|id| (id, name)));
+            }
+        }
+        for (id, name) in added.into_iter().take(room) {
+            let stored = Stored::unclaimed(Saved::starting(Offset::ZERO, Epoch(0), now));
+            self.queues.insert(id, StoredQueue { topic: name.clone(), stored });
+            self.roster.unsaved.insert(Part::Queue(id));
+        }
+    }
+
+    /// How many partitions the topic had when the group last saw it, or `None` if the group has not
+    /// begun to read it. The number is not stored, so a new coordinator has to infer it from the
+    /// queues and the assignments.
+    fn known_partitions(&self, topic: TopicShape) -> Option<usize> {
+        let last_queue = partitions(topic).filter(|id| self.queues.contains_key(id)).last()?;
+        let mut known = last_queue.partition.0 + 1;
+        if let Some(seen) = self.topics.values().find(|seen| seen.id == topic.id) {
+            known = known.max(seen.partitions);
+        }
+        for seat in self.roster.seats.values() {
+            for id in seat.own.assigned.range(last_queue..).take_while(|id| id.topic == topic.id) {
+                known = known.max(id.partition.0 + 1);
+            }
+        }
+        usize::try_from(known).ok()
     }
 
     /// `room` is how many more queues the coordinator can store.

@@ -98,7 +98,7 @@ impl GroupConfig {
             entry(DEAD_LETTER_TOPIC, KafkaKind::String, maybe(&mut queues.letters, "the name of a topic"),
                 "Gets a dead letter for each record that is rejected or has no attempt left"),
             entry("share.auto.offset.reset", KafkaKind::String, parsed(&mut queues.reset, "latest, earliest, or like by_duration:PT1H"),
-                "Where the group starts in a partition"),
+                "Where the group starts in a topic that it has not read yet"),
             entry("share.delivery.count.limit", Int, whole(&mut queues.deliveries_max, 1..=100),
                 "The attempts of a record"),
             beat("share.heartbeat.interval.ms", &mut limits.share.heartbeat_ms),

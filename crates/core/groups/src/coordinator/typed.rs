@@ -33,10 +33,11 @@ impl Coordinator {
         if let Err(why) = self.admit_heartbeat(request, checked, at) {
             return out.push(Effect::Answer { waiter, answer: Answer::Heartbeat(Err(why)) });
         }
+        let room = OFFSETS_MAX.saturating_sub(self.offsets);
         self.with_group(&request.group, at, out, |group, context| {
             let done = group
                 .open_as(GroupType::Share, joins, context)
-                .and_then(|()| typed::share(&mut group.typed).heartbeat(request, context));
+                .and_then(|()| typed::share(&mut group.typed).heartbeat(request, room, context));
             group.save_typed(
                 Some(&request.member),
                 Some((waiter, Answer::Heartbeat(done))),

@@ -5,7 +5,7 @@ use walrus_groups::{
     records::{Record, StoredQueue},
 };
 use walrus_queues::{Saved, Stored};
-use walrus_types::TopicPartition;
+use walrus_types::{PartitionIndex, TopicPartition};
 use walrus_wire::streams::{Endpoint, HeartbeatRequest};
 
 use crate::shard::{Shard, join};
@@ -88,6 +88,61 @@ fn only_the_first_claim_of_a_queue_needs_its_start() {
     share(shard, 1, 0, "t1").unwrap();
     let got = [&bare, &claim(), &bare].map(|it| change(shard, it).unwrap().is_some());
     assert_eq!(got, [false, true, true]);
+}
+
+/// Lets member 1 join and fetch from partition 0 only.
+fn begin_to_read(shard: &mut Shard, topic: &str) {
+    let id = share(shard, 1, 0, topic).unwrap().pop_first().unwrap();
+    let saved = Saved::default();
+    let epoch = saved.epoch;
+    let claim =
+        QueueChange::Claim { id, topic: topic.into(), number: 7, epoch, first: Some(saved) };
+    change(shard, &claim).unwrap();
+}
+
+/// The partitions that have a queue, each with its start.
+fn starts(shard: &Shard) -> Vec<(i32, i64)> {
+    let mut starts = Vec::new();
+    for (id, queue) in shard.coordinator.queues("g").unwrap() {
+        let PartitionIndex(partition) = id.partition;
+        starts.push((partition, queue.stored.saved.start().0));
+    }
+    starts
+}
+
+#[test]
+fn a_partition_that_is_added_to_a_topic_which_the_group_reads_starts_at_its_first_record() {
+    for (leaves, fails_over) in [(false, false), (true, false), (false, true), (true, true)] {
+        let shard = &mut Shard::new();
+        begin_to_read(shard, "t1");
+        if leaves {
+            share(shard, 1, -1, "t1").unwrap();
+        }
+        if fails_over {
+            shard.fail_over(false);
+        }
+        // The first letter is the id of the topic, so this is the same one with three partitions.
+        share(shard, 1, 0, "t3").unwrap();
+        shard.fail_over(false);
+        assert_eq!(starts(shard), [(0, 0), (1, 0), (2, 0)], "{leaves} {fails_over}");
+    }
+}
+
+#[test]
+fn a_partition_that_existed_when_the_group_began_gets_its_start_at_the_first_fetch() {
+    for (leaves, fails_over) in [(false, false), (true, false), (false, true)] {
+        let shard = &mut Shard::new();
+        begin_to_read(shard, "t3");
+        if leaves {
+            share(shard, 1, -1, "t3").unwrap();
+        }
+        if fails_over {
+            shard.fail_over(false);
+        }
+        share(shard, 2, 0, "t3").unwrap();
+        share(shard, 3, 0, "u3").unwrap();
+        assert_eq!(starts(shard), [(0, 0)], "{leaves} {fails_over}");
+    }
 }
 
 #[test]
