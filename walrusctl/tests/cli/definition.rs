@@ -127,3 +127,39 @@ fn the_command_in_the_journal_takes_a_change_back() -> Result<()> {
     }
     Ok(())
 }
+
+#[test]
+fn a_literal_star_is_pointed_out_listed_apart_from_a_prefix_and_can_be_removed() -> Result<()> {
+    let world = World::with("")?;
+    let node = &world.node;
+    let file = "acls: [{permission: deny, principal: bob, operation: read, resource: topic, \
+                name: 'pay*', pattern: literal}]";
+    let plan = say(node, "apply -f - --dry-run", file)?.text()?;
+    ensure!(plan.contains("topic \"pay*\": the rule can match nothing"), "{plan}");
+    say(node, "apply -f - --yes", file)?.text()?;
+    done(node, "acl deny bob read topic:pay*")?;
+    let list = done(node, "acl list")?;
+    ensure!(list.contains("topic:\"pay*\"") && list.contains("topic:pay*"), "{list}");
+    expect(node, "acl remove --deny bob read topic:\"pay*\"", 0, "1 rule removed")?;
+    expect(node, "acl list", 0, "topic:pay*")
+}
+
+#[test]
+fn no_command_takes_a_retention_that_may_be_months() -> Result<()> {
+    let world = World::with("")?;
+    let node = &world.node;
+    done(node, "topic create old")?;
+    let before = done(node, "export")?;
+    for (line, file) in [
+        ("apply -f - --yes", "topics: {new: {config: {retention.ms: 6M}}}"),
+        ("apply -f - --yes", "settings: {log.retention.ms: 6M}"),
+        ("topic create new --set retention.ms=6M", ""),
+        ("topic alter old --set retention.ms=6M --yes", ""),
+        ("config set topics.retention-ms=6M --yes", ""),
+    ] {
+        let message = say(node, line, file)?.text().err().context(line)?.to_string();
+        ensure!(message.contains("6m for minutes, or 180d for months"), "{line}: {message}");
+    }
+    assert_eq!(done(node, "export")?, before);
+    Ok(())
+}
