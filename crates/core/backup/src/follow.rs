@@ -44,8 +44,9 @@ pub fn changes(
         let chains = topic.partitions().iter().map(|(partition, chain)| {
             let id = TopicPartition { topic: topic.id, partition: *partition };
             let plan = holdings.plan(source, id, chain);
-            // Otherwise its oldest segment is still being uploaded.
-            (plan.log_start == chain.log_start()).then(|| (id, plan.chain(None, ADOPTION)))
+            // Otherwise its oldest segment, or a part of a compaction, is still being uploaded.
+            let is_whole = plan.log_start == chain.log_start() && !plan.may_lack_keys;
+            is_whole.then(|| (id, plan.chain(None, ADOPTION)))
         });
         let Some(known) = own.topic(topic.id) else {
             let chains: Option<Vec<_>> = chains.map(|one| Some(one?.1)).collect();

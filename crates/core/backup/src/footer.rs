@@ -11,6 +11,8 @@ use walrus_types::batch::crc32c;
 
 /// The bytes after the value.
 pub const FIXED_BYTES: usize = 12;
+/// No checksum covers the length, so a greater one counts as damage and is never downloaded.
+const VALUE_BYTES_MAX: usize = 256 << 20;
 const MAGIC: [u8; 4] = *b"WLB\x01";
 
 /// Why an object cannot be used.
@@ -32,7 +34,11 @@ pub fn encode(value: &impl Serialize) -> Vec<u8> {
 pub fn length(end: &[u8]) -> Result<usize, Damage> {
     match end.last_chunk::<FIXED_BYTES>() {
         Some([a, b, c, d, _, _, _, _, magic @ ..]) if *magic == MAGIC => {
-            Ok(u32::from_le_bytes([*a, *b, *c, *d]) as usize + FIXED_BYTES)
+            let value_bytes = u32::from_le_bytes([*a, *b, *c, *d]) as usize;
+            if value_bytes > VALUE_BYTES_MAX {
+                return Err(Damage("the length of its index is damaged"));
+            }
+            Ok(value_bytes + FIXED_BYTES)
         }
         _ => Err(Damage("its end is damaged, or of a later version of Walrus")),
     }
@@ -53,6 +59,14 @@ pub fn decode<T: DeserializeOwned>(end: &[u8]) -> Result<T, Damage> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_damaged_length_never_asks_for_a_huge_download() {
+        let mut footer = encode(&7_u64);
+        let highest_byte = footer.len() - FIXED_BYTES + 3;
+        footer[highest_byte] ^= 0x20;
+        assert_eq!(length(&footer), Err(Damage("the length of its index is damaged")));
+    }
 
     #[test]
     fn a_footer_is_read_whole_or_not_at_all() {

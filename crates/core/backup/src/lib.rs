@@ -13,6 +13,7 @@ pub mod manifest;
 pub mod names;
 pub mod object;
 pub mod restore;
+mod revisions;
 pub mod sweep;
 pub mod tail;
 pub mod upload;

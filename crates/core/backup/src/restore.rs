@@ -2,8 +2,13 @@
 //!
 //! The chain begins with the segments of a snapshot, goes on with objects that were uploaded after
 //! it, and ends with what the tails have of the next segment. It ends before the first gap.
+//! `revisions.rs` has the rules for compacted segments.
 
-use std::collections::BTreeMap;
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 use walrus_metadata::{
     AdoptedChain, Archived, Inherited, Metadata, Partition as Chain, SegmentKey,
@@ -14,6 +19,7 @@ use walrus_types::{ClusterId, Epoch, Offset, TopicPartition, planted};
 use crate::{
     manifest::Manifests,
     names::{Object, ObjectName},
+    revisions::{Preference, Revisions, compacted_against, revision_at},
     tail::Piece,
 };
 
@@ -27,6 +33,10 @@ pub struct Holdings {
     pub described: BTreeMap<ObjectName, Archived>,
     /// The pieces of each partition, with the number of their tail.
     pub pieces: BTreeMap<TopicPartition, Vec<(usize, Piece)>>,
+    /// Objects that were listed and cannot be read. They only show which offsets have existed.
+    pub damaged: BTreeSet<ObjectName>,
+    /// The same for tails, by their numbers.
+    pub damaged_pieces: Vec<(usize, Piece)>,
 }
 
 /// What a partition gets back.
@@ -34,13 +44,17 @@ pub struct Holdings {
 pub struct Plan {
     pub id: TopicPartition,
     pub log_start: Offset,
-    pub sealed: Vec<(ObjectName, Archived)>,
+    pub sealed: Vec<Archived>,
+    /// The last segment of `sealed`, which a manifest may list. Its footer has the producer state.
+    pub last: Option<Object>,
     /// The pieces of one more segment, in order. They may overlap.
     pub tail: Vec<(usize, Piece)>,
     /// The offset after the last record.
     pub end: Offset,
     /// The greatest end and epoch of which the bucket has a trace.
     pub seen: (Offset, Epoch),
+    /// Whether compaction may have removed records in favour of later ones that the plan lacks.
+    pub may_lack_keys: bool,
     inherited: Vec<Inherited>,
 }
 
@@ -55,45 +69,137 @@ impl Holdings {
         let chain = &self.around_gaps(snapshot, id, chain);
         let lacks =
             |(key, _): &(&SegmentKey, _)| self.recorded(snapshot, id, chain, **key).is_none();
-        let from = chain.sealed().iter().find(lacks).map_or(chain.open().key, |(key, _)| *key).base;
+        let gap = chain.sealed().iter().find(lacks).map_or(chain.open().key, |(key, _)| *key).base;
+        let needs_older = compacted_against(chain).is_some_and(|against| gap < against);
+        let may_be_taken = |name: &ObjectName| {
+            let base = name.segment.base;
+            base >= gap || needs_older || name.segment.revision > revision_at(chain, base)
+        };
         let is_unknown = |name: &ObjectName| {
             !name.is_manifest()
-                && Object::of(snapshot, name.segment).is_none_or(|it| it.name != *name)
+                && !self.damaged.contains(name)
+                && Object::of(snapshot, name.segment).is_none_or(|known| known.name != *name)
         };
-        let later = self.objects.range(first_name(snapshot, id, from)..).map(|(name, _)| *name);
-        later.take_while(|name| is_of(name, snapshot, id)).filter(is_unknown).collect()
+        let first = chain.sealed().first().map_or(chain.open().key, |(key, _)| *key);
+        let later = self.objects.range(first_name(snapshot, id, first.base)..);
+        let own = later.map(|(name, _)| *name).take_while(|name| is_of(name, snapshot, id));
+        own.filter(may_be_taken).filter(is_unknown).collect()
     }
 
     pub fn plan(&self, snapshot: &Metadata, id: TopicPartition, chain: &Chain) -> Plan {
+        self.plan_along(snapshot, id, chain, chain)
+    }
+
+    /// Whether a compacted segment of the snapshot is missing. An earlier snapshot may then show
+    /// which older revisions belong together: see [`Holdings::plan_along`].
+    pub fn lacks_compacted(&self, snapshot: &Metadata, id: TopicPartition, chain: &Chain) -> bool {
+        let mut compacted = chain.sealed().iter().filter(|(key, _)| key.revision > 0);
+        compacted.any(|(key, _)| {
+            let found = self.candidates(snapshot, id, chain, chain, key.base);
+            !found.iter().any(|one| one.key == *key)
+        })
+    }
+
+    /// Plans with the revisions of `known`, which is `chain` or an earlier state of it.
+    pub fn plan_along(
+        &self,
+        snapshot: &Metadata,
+        id: TopicPartition,
+        chain: &Chain,
+        known: &Chain,
+    ) -> Plan {
         let chain = &self.around_gaps(snapshot, id, chain);
-        let next = |at: Offset, after: Option<Epoch>| self.next(snapshot, id, chain, at, after);
+        let mut best = self.walk(snapshot, id, chain, known, Preference::Known);
+        for preference in [Preference::Oldest, Preference::Newest] {
+            if best.missing(chain).is_empty() {
+                break;
+            }
+            let other = self.walk(snapshot, id, chain, known, preference);
+            if other.is_better_than(&best) {
+                best = other;
+            }
+        }
+        best
+    }
+
+    /// Takes one segment after the other, and then the tail.
+    fn walk(
+        &self,
+        snapshot: &Metadata,
+        id: TopicPartition,
+        chain: &Chain,
+        known: &Chain,
+        preference: Preference,
+    ) -> Plan {
+        let candidates = |at: Offset| self.candidates(snapshot, id, chain, known, at);
         // Without its oldest segments the log begins later.
         let mut bases = chain.chain().map(|link| link.key().base);
-        let start = bases.find(|base| next(*base, None).is_some());
+        let start = bases.find(|base| !candidates(*base).is_empty());
         let start = start.unwrap_or(chain.open().key.base);
-        let (mut sealed, mut end, mut epoch) = (Vec::new(), start, None);
-        while let Some((name, one)) = next(end, epoch) {
-            (end, epoch) = (one.end, Some(one.key.epoch));
-            sealed.push((name, one));
+        let mut revisions = Revisions::new(known, preference);
+        let mut sealed = Vec::new();
+        let mut end = start;
+        let mut epoch = None;
+        loop {
+            let mut found = candidates(end);
+            found.retain(|one| Some(one.key.epoch) > epoch && revisions.allows(one.key));
+            let Some(next) = found.into_iter().min_by_key(|one| revisions.rank(one.key)) else {
+                break;
+            };
+            revisions.take(next.key);
+            end = next.end;
+            epoch = Some(next.key.epoch);
+            sealed.push(next);
         }
-        let pieces = self.pieces.get(&id).map_or(&[][..], Vec::as_slice);
-        let counts = |(_, it): &&(usize, Piece)| !is_given_up(chain, it.segment.into(), it.to);
-        let mut tail = tail(&pieces.iter().filter(counts).copied().collect::<Vec<_>>(), end, epoch);
+        let mut pieces = self.pieces.get(&id).cloned().unwrap_or_default();
+        pieces.retain(|(_, piece)| !is_given_up(chain, piece.segment.into(), piece.to));
+        pieces.retain(|piece| !self.damaged_pieces.contains(piece));
+        let mut tail = tail(&pieces, end, epoch);
         let log_start = chain.log_start().max(start);
         end = tail.last().map_or(end, |(_, last)| last.to).max(log_start);
-        sealed.retain(|(_, one)| one.end > log_start);
+        sealed.retain(|one| one.end > log_start);
+        sealed.shrink_to_fit();
         if end == log_start {
             tail.clear();
         }
-        let later = self.described.range(first_name(snapshot, id, start)..);
-        let later = later.take_while(|(name, _)| is_of(name, snapshot, id));
-        let seen = later
-            .map(|(_, one)| (one.end, one.key.epoch))
-            .chain(pieces.iter().map(|(_, piece)| (piece.to, piece.segment.epoch)))
-            .fold((chain.open().key.base.max(end), chain.open().key.epoch), |max, one| {
-                (max.0.max(one.0), max.1.max(one.1))
-            });
-        Plan { id, log_start, sealed, tail, end, seen, inherited: chain.inherited().to_vec() }
+        let seen = self.seen(snapshot, id, chain, start..end);
+        let last = sealed.last().and_then(|one| object_of(snapshot, id, chain, one));
+        let last = last.and_then(|entry| self.manifests.with_listed(entry).last());
+        let may_lack_keys = sealed.iter().any(|one| one.key.revision > 0) && {
+            // Nothing says how far a run has read that is newer than the snapshot.
+            let is_newer = |one: &Archived| one.key.revision > revision_at(chain, one.key.base);
+            let against = compacted_against(chain).filter(|_| !sealed.iter().any(is_newer));
+            end < against.unwrap_or(seen.0)
+        };
+        let inherited = chain.inherited().to_vec();
+        Plan { id, log_start, sealed, last, tail, end, seen, may_lack_keys, inherited }
+    }
+
+    /// The greatest end and epoch of which the bucket has a trace.
+    fn seen(
+        &self,
+        snapshot: &Metadata,
+        id: TopicPartition,
+        chain: &Chain,
+        taken: Range<Offset>,
+    ) -> (Offset, Epoch) {
+        let mut end = chain.open().key.base.max(taken.end);
+        let mut epoch = chain.open().key.epoch;
+        let later = self.described.range(first_name(snapshot, id, taken.start)..);
+        for (_, one) in later.take_while(|(name, _)| is_of(name, snapshot, id)) {
+            end = end.max(one.end);
+            epoch = epoch.max(one.key.epoch);
+        }
+        // Without its footer, an object only shows that its first offset has existed.
+        for name in self.damaged.iter().filter(|name| is_of(name, snapshot, id)) {
+            end = end.max(name.segment.base.plus(1));
+            epoch = epoch.max(name.segment.epoch);
+        }
+        for (_, piece) in self.pieces.get(&id).into_iter().flatten() {
+            end = end.max(piece.to);
+            epoch = epoch.max(piece.segment.epoch);
+        }
+        (end, epoch)
     }
 
     /// The chain, with each entry unfolded of which an object is missing.
@@ -118,42 +224,56 @@ impl Holdings {
         id: TopicPartition,
         chain: &Chain,
         key: SegmentKey,
-    ) -> Option<(ObjectName, Archived)> {
+    ) -> Option<Archived> {
         let sealed = chain.sealed().get(&key)?;
         let object = Object::in_chain(snapshot, id, chain, key, sealed)?;
         let is_there = |Object { name, bytes, .. }| {
-            self.objects.get(&name).is_some_and(|size| *size > bytes || name.is_manifest())
+            !self.damaged.contains(&name)
+                && self.objects.get(&name).is_some_and(|size| *size > bytes || name.is_manifest())
         };
-        self.manifests
-            .with_listed(object)
-            .all(is_there)
-            .then_some((object.name, sealed.archived(key)?))
+        self.manifests.with_listed(object).all(is_there).then_some(sealed.archived(key)?)
     }
 
-    /// The segment that begins at `at`: that of the snapshot, or else the newest revision.
-    fn next(
+    /// The entries that begin at `at` and can be read. Those of the snapshot come first.
+    fn candidates(
         &self,
         snapshot: &Metadata,
         id: TopicPartition,
         chain: &Chain,
+        known: &Chain,
         at: Offset,
-        after: Option<Epoch>,
-    ) -> Option<(ObjectName, Archived)> {
-        let known = chain.segment_at(at).map(|link| link.key()).filter(|key| key.base == at);
-        let follows = |(_, one): &(ObjectName, Archived)| Some(one.key.epoch) > after;
-        known.and_then(|key| self.recorded(snapshot, id, chain, key)).filter(follows).or_else(
-            || {
-                let folder = snapshot.bucket()?.own_number();
-                let later = self.described.range(first_name(snapshot, id, at)..);
-                later
-                    .take_while(|(name, _)| is_of(name, snapshot, id) && name.segment.base == at)
-                    .map(|(name, one)| (*name, Archived { folder, ..*one }))
-                    .filter(follows)
-                    .filter(|(_, one)| !is_given_up(chain, one.key, one.end))
-                    .max_by_key(|(_, one)| (Some(one.key) == known, one.key.revision))
-            },
-        )
+    ) -> Vec<Archived> {
+        let key_in = |chain: &Chain| {
+            chain.segment_at(at).map(|link| link.key()).filter(|key| key.base == at)
+        };
+        let current = key_in(chain);
+        let mut others = Vec::new();
+        if let Some(key) = key_in(known).filter(|key| Some(*key) != current) {
+            others.extend(self.recorded(snapshot, id, known, key));
+        }
+        let folder = snapshot.bucket().map_or(0, |bucket| bucket.own_number());
+        for (name, one) in self.described.range(first_name(snapshot, id, at)..) {
+            if !is_of(name, snapshot, id) || name.segment.base != at {
+                break;
+            }
+            if !self.damaged.contains(name) {
+                others.push(Archived { folder, ..*one });
+            }
+        }
+        others.retain(|one| !is_given_up(chain, one.key, one.end));
+        others.sort_by_key(|one| (Some(one.key) != current, Reverse(one.key.epoch)));
+        let recorded = current.and_then(|key| self.recorded(snapshot, id, chain, key));
+        recorded.into_iter().chain(others).collect()
     }
+}
+
+fn object_of(
+    snapshot: &Metadata,
+    id: TopicPartition,
+    chain: &Chain,
+    entry: &Archived,
+) -> Option<Object> {
+    Object::in_chain(snapshot, id, chain, entry.key, &entry.sealed())
 }
 
 /// Whether a lossy seal, a recovery or a link has given some of these offsets to other records.
@@ -207,11 +327,29 @@ impl Adoption {
 }
 
 impl Plan {
+    /// The objects of `sealed`. `chain` is that of the snapshot.
+    pub fn objects(&self, snapshot: &Metadata, chain: &Chain) -> impl Iterator<Item = Object> {
+        self.sealed.iter().filter_map(move |entry| object_of(snapshot, self.id, chain, entry))
+    }
+
+    /// The offsets that are known to have existed and do not come back.
+    pub fn missing(&self, chain: &Chain) -> Vec<Range<Offset>> {
+        let mut missing = vec![chain.log_start()..self.log_start, self.end..self.seen.0];
+        missing.retain(|offsets| !offsets.is_empty());
+        missing
+    }
+
+    /// Whether it has more offsets, or as many and all their keys.
+    pub fn is_better_than(&self, other: &Self) -> bool {
+        let worth = |plan: &Self| (plan.end.since(plan.log_start), !plan.may_lack_keys);
+        worth(self) > worth(other)
+    }
+
     /// The chain for the metadata. `tail` is the segment that was made of the pieces.
     pub fn chain(&self, tail: Option<Archived>, how: Adoption) -> AdoptedChain {
         assert_eq!(tail.is_some(), !self.tail.is_empty(), "{}: the pieces make a segment", self.id);
         let named_end = tail.map_or(self.end, |tail| tail.key.base);
-        let sealed: Vec<_> = self.sealed.iter().map(|(_, one)| *one).chain(tail).collect();
+        let sealed: Vec<_> = self.sealed.iter().copied().chain(tail).collect();
         let earlier = self.inherited.iter().map(|one| Inherited {
             end: one.end.min(self.end),
             named_end: one.named_end.min(named_end),

@@ -190,6 +190,16 @@ fn a_restore_ends_before_a_missing_segment_and_does_without_any_manifest() {
 }
 
 #[test]
+fn the_producer_state_after_a_manifest_is_that_of_its_last_segment() {
+    let mut world = World::new(20);
+    let names: Vec<_> = world.segments.keys().copied().collect();
+    world.segments.remove(&names[17]);
+    let plan = world.plan();
+    assert_eq!(plan.sealed.last().unwrap().reason.depth(), 1);
+    assert_eq!(plan.last.unwrap().name, names[16]);
+}
+
+#[test]
 fn a_restore_takes_nothing_that_a_recovery_has_given_up() {
     let mut world = World::new(40);
     let survivor = world.metadata.clone();
