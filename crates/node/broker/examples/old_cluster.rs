@@ -1,7 +1,8 @@
 //! Generates an old cluster without records, for `tests/bench/growth`.
 //!
 //! - `old_cluster bucket DIR PARTITIONS SEGMENTS_OF_EACH` makes a bucket with tiered topics. The
-//!   folders of all partitions are links to one, whose segments are sparse files.
+//!   folders of all partitions are links to one, whose segments are sparse files. Only the last
+//!   one is real, because a restore reads its footer.
 //! - `old_cluster node RAFT_META PARTITIONS SEGMENTS_OF_EACH` adds local segments without files to
 //!   the metadata of a stopped cluster of one.
 
@@ -15,17 +16,20 @@ use std::{
 };
 
 use walrus_backup::{
+    footer,
     manifest::Manifest,
     names::{Area, Object},
+    object::{Footer, Summary},
 };
 use walrus_metadata::{
     AdoptedChain, AdoptedTopic, Archived, BucketChange, Command, Coverage, Leader, Metadata,
     NewTopic, Placement, Reason, Refold, ReplicaId, Reply, Roll, SealedAt, SegmentKey,
 };
 use walrus_raft::{Identity, Stored};
+use walrus_replication::ProducerTable;
 use walrus_storage::disk::{Backend, RealDisk, UntouchedDisk};
 use walrus_testing::metadata::{CLUSTER, NOW, apply, cluster, upgrade};
-use walrus_types::{Epoch, NodeId, Offset, PartitionIndex, TopicId, TopicPartition};
+use walrus_types::{Epoch, NodeId, Offset, PartitionIndex, TopicId, TopicPartition, batch};
 
 const BYTES: u64 = 1 << 30;
 const OF_TOPIC: usize = 10;
@@ -65,8 +69,8 @@ fn partitions_of(topic: TopicId) -> impl Iterator<Item = TopicPartition> {
         .map(move |index| TopicPartition { topic, partition: PartitionIndex(index) })
 }
 
-fn tiered(topic: NewTopic, segments: i32) -> AdoptedTopic {
-    let segment = |number| Archived {
+fn segment(number: i32) -> Archived {
+    Archived {
         key: SegmentKey::original(base(number), Epoch(number + 1)),
         end: base(number + 1),
         bytes: BYTES,
@@ -75,9 +79,27 @@ fn tiered(topic: NewTopic, segments: i32) -> AdoptedTopic {
         reason: Reason::Bytes,
         digest: 7.into(),
         folder: 1,
-    };
-    let (sealed, open) =
-        ((0..segments).map(segment).collect(), (base(segments), Epoch(segments + 1)));
+    }
+}
+
+/// A segment of one batch without records, and its object.
+fn real_segment(number: i32) -> (Archived, Vec<u8>) {
+    let sparse = segment(number);
+    let header = batch::filler(sparse.key.base..sparse.end);
+    let batch = batch::build(&batch::BatchHeader { epoch: sparse.key.epoch, ..header }, &[]);
+    let mut summary = Summary::new(sparse.key.of(TopicPartition::default()));
+    summary.add(&batch).unwrap();
+    let segment = Archived { bytes: summary.bytes(), digest: summary.digest(), ..sparse };
+    let index = summary.index_of(&segment).unwrap();
+    let state = ProducerTable::starting_at(segment.end).encode();
+    let footer = footer::encode(&Footer { topic: String::new(), segment, index, state });
+    (segment, [batch, footer].concat())
+}
+
+fn tiered(topic: NewTopic, segments: i32) -> AdoptedTopic {
+    let mut sealed: Vec<_> = (0..segments - 1).map(segment).collect();
+    sealed.push(real_segment(segments - 1).0);
+    let open = (base(segments), Epoch(segments + 1));
     let chain = AdoptedChain { log_start: Offset::ZERO, sealed, open, inherited: vec![] };
     AdoptedTopic { topic, first_epoch: Epoch::FIRST, chains: vec![chain; OF_TOPIC] }
 }
@@ -115,7 +137,12 @@ fn bucket(dir: &Path, topics: usize, segments: i32) {
         symlink(&model, area.join(id.to_string())).unwrap();
         change(&mut metadata, BucketChange::Adopt(adopted));
         for (_, Object { name, .. }) in Object::all(&metadata).take_while(|_| number == 0) {
-            fs::File::create(dir.join(name.to_string())).unwrap().set_len(BYTES + 1).unwrap();
+            let path = dir.join(name.to_string());
+            if name.segment.base == base(segments - 1) {
+                fs::write(path, real_segment(segments - 1).1).unwrap();
+            } else {
+                fs::File::create(path).unwrap().set_len(BYTES + 1).unwrap();
+            }
         }
         for manifest in fold(&mut metadata, id).into_iter().take_while(|_| number == 0) {
             fs::write(dir.join(manifest.name.to_string()), manifest.bytes).unwrap();

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use futures::{FutureExt as _, StreamExt as _, stream};
 use walrus_backup::{
     footer::Damage,
-    names::{Object, ObjectName},
+    names::ObjectName,
     object::{self, Summary},
     restore::{Adoption, Plan},
     tail::Piece,
@@ -25,7 +25,7 @@ use walrus_broker::{
         placed,
         writer::ObjectWriter,
     },
-    bucket::{self, BucketFailure},
+    bucket::BucketFailure,
 };
 use walrus_bucket::Part;
 use walrus_metadata::{AdoptedTopic, Archived, BucketChange, Feature, Reason, Topic};
@@ -33,8 +33,8 @@ use walrus_replication::ProducerTable;
 use walrus_types::{Offset, SegmentId, TopicId, TopicPartition, batch, time::believed};
 
 use super::{
-    reader::{each, for_all, usable},
-    survey::{Planned, Survey},
+    reader::{for_all, usable},
+    survey::{Planned, Survey, Unusable},
 };
 use crate::bucket::tasks::Task;
 
@@ -42,32 +42,72 @@ use crate::bucket::tasks::Task;
 const DOWNLOADS_MAX: usize = 4;
 
 /// Plans, stores the tails, and returns the topics, each under the id and the name that `rename`
-/// gives it. `folder` is the number of this cluster's folder. A partition ends before a damaged piece.
+/// gives it. `folder` is the number of this cluster's folder. A partition ends before an object that
+/// is damaged or has vanished since it was listed.
+///
+/// The survey is dropped here, so that its memory is free for the change of the metadata.
 pub(super) async fn adopt(
     broker: &Broker,
     task: &Task,
-    survey: &mut Survey,
+    mut survey: Survey,
     (how, folder): (Adoption, u8),
     rename: impl Fn(&Topic) -> (TopicId, String) + Sync,
 ) -> Result<Vec<AdoptedTopic>, BucketFailure> {
+    // This ends, because each further round has fewer objects to plan with.
     loop {
         let planned = survey.planned();
         task.set_plan(survey.shown());
-        let adopter = Adopter::download(broker, task, survey, &planned).await?;
-        let damaged = adopter.damaged(task, &planned).await?;
-        if damaged.is_empty() {
-            return adopter.topics(task, &planned, how, folder, rename).await;
+        let adopter = Adopter::download(broker, task, &survey, &planned).await?;
+        let mut unusable = adopter.damaged(task, &planned).await?;
+        if unusable.is_empty() {
+            let mut tails = BTreeMap::new();
+            for (id, stored) in adopter.store_tails(task, &planned, folder, &rename).await? {
+                match stored {
+                    Ok(tail) => {
+                        tails.insert(id, tail);
+                    }
+                    Err(part) => unusable.push((id, part)),
+                }
+            }
+            if unusable.is_empty() {
+                survey.publish();
+                return topics(broker, &planned, &tails, how, &rename);
+            }
         }
-        survey.discard(&damaged).await?;
+        survey.discard(unusable).await?;
     }
 }
+
+fn topics(
+    broker: &Broker,
+    planned: &[Planned<'_>],
+    tails: &BTreeMap<TopicPartition, Archived>,
+    how: Adoption,
+    rename: impl Fn(&Topic) -> (TopicId, String),
+) -> Result<Vec<AdoptedTopic>, BucketFailure> {
+    let nodes = broker.nodes();
+    let mut adopted = Vec::new();
+    for (topic, plans) in planned {
+        let new = placed::topic((broker, &nodes), topic, rename(topic))?;
+        let chains = plans.iter().map(|plan| plan.chain(tails.get(&plan.id).copied(), how));
+        adopted.push(AdoptedTopic {
+            topic: new,
+            first_epoch: topic.first_epoch,
+            chains: chains.collect(),
+        });
+    }
+    Ok(adopted)
+}
+
+/// The segment that was made of a partition's pieces, or what has prevented that.
+type Stored = Result<Archived, Unusable>;
 
 /// The tails that plans need, in a file without a name.
 struct Adopter<'a> {
     broker: &'a Broker,
     survey: &'a Survey,
     file: Arc<File>,
-    /// Where each tail begins in the file.
+    /// Where each tail begins in the file. Those that have vanished are missing.
     positions: BTreeMap<usize, u64>,
 }
 
@@ -102,55 +142,54 @@ impl<'a> Adopter<'a> {
         let mut downloads = stream::iter(numbers).map(get).buffered(DOWNLOADS_MAX).boxed();
         let (mut positions, mut end) = (BTreeMap::new(), 0);
         while let Some((number, read)) = downloads.next().await {
-            let (bytes, file) = (read?, Arc::clone(&file));
+            task.advance();
+            let Some(bytes) = usable(task, read.map_err(BucketFailure::from))? else { continue };
+            let file = Arc::clone(&file);
             positions.insert(number, end);
             end += bytes.len() as u64;
             blocking(move || (&*file).write_all(&bytes)).await?;
-            task.advance();
         }
         Ok(Self { broker, survey, file, positions })
     }
 
-    async fn topics(
+    async fn store_tails(
         &self,
         task: &Task,
         planned: &[Planned<'_>],
-        how: Adoption,
         folder: u8,
-        rename: impl Fn(&Topic) -> (TopicId, String) + Sync,
-    ) -> Result<Vec<AdoptedTopic>, BucketFailure> {
-        let mut chains = Vec::new();
+        rename: &(impl Fn(&Topic) -> (TopicId, String) + Sync),
+    ) -> Result<Vec<(TopicPartition, Stored)>, BucketFailure> {
+        let mut with_tail = Vec::new();
         for (topic, plans) in planned {
-            let rename = &rename;
-            chains.extend(plans.iter().map(|plan| {
-                let tail = self.tail(plan, rename(topic), folder);
-                tail.map(move |tail| Ok(plan.chain(tail?, how))).boxed()
-            }));
+            for plan in plans {
+                with_tail.extend(plan.tail.first().map(|(_, first)| (*topic, *plan, *first)));
+            }
         }
-        let mut chains = each(task, "storing the newest records", chains).await?.into_iter();
-        let nodes = self.broker.nodes();
-        let adopted = |(topic, plans): &Planned<'_>| {
-            let new = placed::topic((self.broker, &nodes), topic, rename(topic))?;
-            let chains = chains.by_ref().take(plans.len()).collect();
-            Ok(AdoptedTopic { topic: new, first_epoch: topic.first_epoch, chains })
-        };
-        planned.iter().map(adopted).collect()
+        task.step("storing the newest records", with_tail.len());
+        let stored = for_all(with_tail, |(topic, plan, first)| {
+            Box::pin(async move {
+                let stored = self.tail(plan, first, rename(topic), folder).await?;
+                task.advance();
+                Ok((plan.id, stored))
+            })
+        });
+        stored.await
     }
 
     /// Uploads the pieces of a plan as a segment of `topic`.
     async fn tail(
         &self,
         plan: &Plan,
+        Piece { segment: id, leader, .. }: Piece,
         (topic, topic_name): (TopicId, String),
         folder: u8,
-    ) -> Result<Option<Archived>, BucketFailure> {
-        let Some((_, Piece { segment: id, leader, .. })) = plan.tail.first().copied() else {
-            return Ok(None);
-        };
-        let mut table = match plan.sealed.last() {
-            Some((name, last)) => {
-                self.producers(Object { name: *name, end: last.end, bytes: last.bytes }).await?
-            }
+    ) -> Result<Stored, BucketFailure> {
+        let reader = &self.survey.reader;
+        let mut table = match plan.last {
+            Some(last) => match usable(&reader.task, reader.producers(last).await)? {
+                Some(table) => table,
+                None => return Ok(Err(Unusable::Segment(last.name))),
+            },
             None => ProducerTable::starting_at(id.base),
         };
         table.begin_segment(id.base);
@@ -173,15 +212,7 @@ impl<'a> Adopter<'a> {
         let max_timestamp = believed(summary.max_timestamp(), self.broker.clock.now());
         let archived = Archived { key, end, bytes, max_timestamp, leader, reason, digest, folder };
         writer.complete(archived, topic_name, table.encode()).await?;
-        Ok(Some(archived))
-    }
-
-    /// The producer state at the end of a segment.
-    async fn producers(&self, object: Object) -> Result<ProducerTable, BucketFailure> {
-        let footer = bucket::footer(&self.survey.reader.bucket, object).await?;
-        ProducerTable::decode(&footer.state).map_err(|_why| {
-            BucketFailure::of(&object.name)(Damage("its producer state is invalid"))
-        })
+        Ok(Ok(archived))
     }
 
     /// The batches of a piece from offset `from` on.
@@ -204,19 +235,25 @@ impl<'a> Adopter<'a> {
             .slice(whole.map_err(BucketFailure::of(&self.survey.tails[number].name))?))
     }
 
-    /// The planned pieces whose batches are damaged.
+    /// The planned pieces whose batches are damaged, or whose tail has vanished.
     async fn damaged(
         &self,
         task: &Task,
         planned: &[Planned<'_>],
-    ) -> Result<Vec<(usize, Piece)>, BucketFailure> {
-        let pieces = planned.iter().flat_map(|(_, plans)| plans).flat_map(|plan| &plan.tail);
-        let checks = pieces.map(|(number, piece)| {
-            let read = self.read(*number, piece, piece.from);
-            read.map(move |read| Ok(usable(task, read)?.is_none().then_some((*number, *piece))))
-                .boxed()
+    ) -> Result<Vec<(TopicPartition, Unusable)>, BucketFailure> {
+        let plans = planned.iter().flat_map(|(_, plans)| plans);
+        let pieces: Vec<_> = plans.flat_map(|plan| &plan.tail).copied().collect();
+        task.step("checking tails", pieces.len());
+        let checks = for_all(pieces, |(number, piece)| {
+            Box::pin(async move {
+                let is_intact = self.positions.contains_key(&number)
+                    && usable(task, self.read(number, &piece, piece.from).await)?.is_some();
+                task.advance();
+                Ok((!is_intact)
+                    .then_some((piece.segment.partition, Unusable::Piece(number, piece))))
+            })
         });
-        Ok(each(task, "checking tails", checks.collect()).await?.into_iter().flatten().collect())
+        Ok(checks.await?.into_iter().flatten().collect())
     }
 }
 

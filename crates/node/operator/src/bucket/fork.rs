@@ -69,15 +69,15 @@ pub(super) async fn run(broker: &Arc<Broker>, task: &Task, wanted: Wanted) -> Re
     })?;
     let is_source = |topic: &Topic| *topic.name == *source;
     let terms = Terms { at, ..Terms::default() };
-    let mut survey = Survey::take(task, &bucket, snapshot, terms, is_source).await?;
+    let survey = Survey::take(task, &bucket, snapshot, terms, is_source).await?;
     if only_plan {
-        task.set_plan(survey.shown());
+        survey.publish();
         return Ok(());
     }
     // A new id also for an undelete: nodes may still be removing the files of the old one.
     let new = (TopicId(uuid::Uuid::new_v4()), name);
     let how = (Adoption { restore: 0, jumps: 0 }, known.own_number());
-    for topic in adopt(broker, task, &mut survey, how, |_| new.clone()).await? {
+    for topic in adopt(broker, task, survey, how, |_| new.clone()).await? {
         record(broker, &bucket, BucketChange::Adopt(topic)).await?;
     }
     record_states(broker, task, |topic| topic == new.0).await;

@@ -14,6 +14,7 @@ use walrus_backup::{
 use walrus_broker::bucket::{self, BucketFailure};
 use walrus_bucket::{Bucket, BucketError, Listed, Part};
 use walrus_metadata::{Metadata, Partition as Chain};
+use walrus_replication::ProducerTable;
 use walrus_types::TopicPartition;
 
 use super::tasks::Task;
@@ -107,6 +108,17 @@ impl Reader {
             }
         }
         Ok(all)
+    }
+
+    /// The producer state at the end of a segment.
+    pub(super) async fn producers(&self, object: Object) -> Result<ProducerTable, BucketFailure> {
+        let footer = bucket::footer(&self.bucket, object).await?;
+        match ProducerTable::decode(&footer.state) {
+            Ok(table) if table.end() == object.end => Ok(table),
+            Ok(_) | Err(_) => {
+                Err(BucketFailure::of(&object.name)(Damage("its producer state is invalid")))
+            }
+        }
     }
 
     /// Reads the objects whole, and returns those that are damaged or missing. Each one is a part of

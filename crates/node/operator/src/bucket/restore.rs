@@ -88,7 +88,7 @@ pub(super) async fn run(
     let terms = Terms { at: wanted.at, verified: wanted.verify, without_tails: wanted.read_only };
     let survey = Survey::take(task, &bucket, snapshot, terms, is_wanted).await?;
     if wanted.only_plan {
-        task.set_plan(survey.shown());
+        survey.publish();
         return Ok(());
     }
     if wanted.read_only {
@@ -219,7 +219,7 @@ async fn last_sign_of_life(
 async fn carry_out(
     operator: &Operator,
     task: &Task,
-    mut survey: Survey,
+    survey: Survey,
     hold_ms: u64,
 ) -> Result<(), BucketFailure> {
     let (me, snapshot) = (operator.broker.identity.cluster, Arc::clone(&survey.snapshot));
@@ -245,8 +245,7 @@ async fn carry_out(
         restore.ok_or_else(|| BucketFailure::local("the cluster was restored 255 times"))?;
     let how = Adoption { restore, jumps };
     let same = |topic: &Topic| (topic.id, topic.name.to_string());
-    let topics =
-        adopt(&operator.broker, task, &mut survey, (how, bucket.own_number()), same).await?;
+    let topics = adopt(&operator.broker, task, survey, (how, bucket.own_number()), same).await?;
     task.step("changing the metadata", 0);
     revoke(operator, snapshot.security()).await?;
     configure_groups(operator, &snapshot).await?;
@@ -262,6 +261,8 @@ async fn carry_out(
         next_producer: ProducerId(next_producer),
         epoch_floor: how.epoch_after(snapshot.epoch_after_all()),
     };
+    // The new metadata needs as much memory again.
+    drop(snapshot);
     propose(&operator.broker, BucketChange::Restore(Box::new(restore))).await
 }
 
@@ -269,7 +270,7 @@ async fn carry_out(
 async fn serve(
     operator: &Operator,
     task: &Task,
-    mut survey: Survey,
+    survey: Survey,
     read_only: ReadOnly,
 ) -> Result<(), BucketFailure> {
     let mut folders = survey.snapshot.bucket().ok_or(BucketFailure::NoBucket)?.folders.clone();
@@ -277,12 +278,14 @@ async fn serve(
     let (url, read_only) = (survey.reader.bucket.url().to_string(), Some(read_only));
     let bucket = walrus_metadata::Bucket { url, folders, hold_until: None, read_only };
     let (how, same) = ((follow::ADOPTION, 0), |topic: &Topic| (topic.id, topic.name.to_string()));
-    let mut topics = adopt(&operator.broker, task, &mut survey, how, same).await?;
+    let snapshot = Arc::clone(&survey.snapshot);
+    let mut topics = adopt(&operator.broker, task, survey, how, same).await?;
     for adopted in &mut topics {
         placed::for_reading(&mut adopted.topic);
     }
     task.step("changing the metadata", 0);
-    copy_schemas(operator, &survey.snapshot, 0).await?;
+    copy_schemas(operator, &snapshot, 0).await?;
+    drop(snapshot);
     let own = operator.broker.metadata();
     let restore = Restore {
         bucket,

@@ -6,12 +6,13 @@ use std::{
 };
 
 use futures::FutureExt as _;
+use tokio::sync::Semaphore;
 use walrus_admin_api::{
     Code,
     bucket::{RestorePlan, RestoredPartition, RestoredTopic},
 };
 use walrus_backup::{
-    names::{Area, Object, ObjectName},
+    names::{Area, ObjectName},
     object::Footer,
     restore::{Holdings, Plan},
     tail::Piece,
@@ -20,12 +21,18 @@ use walrus_broker::{
     backup::contents,
     bucket::{BucketFailure, read_end},
 };
-use walrus_bucket::{Bucket, Listed};
+use walrus_bucket::{Bucket, BucketError, Listed};
 use walrus_metadata::{Archived, Metadata, Partition as Chain, Topic};
 use walrus_types::{ClusterId, TimestampMs, TopicPartition, time::Utc};
 
 use super::reader::{Reader, each, for_all, usable};
 use crate::bucket::tasks::{Failed, Task};
+
+/// The segments of all partitions that are listed at the same time, at about a kilobyte each. A
+/// partition that has more is listed alone.
+const LISTED_SEGMENTS_MAX: u32 = 32_768;
+/// The snapshots that are searched for older revisions of a missing compacted segment.
+const EARLIER_SNAPSHOTS_MAX: usize = 8;
 
 /// The newest intact snapshot up to the time `at` for which `fits` holds, with its time.
 pub(super) async fn newest_snapshot(
@@ -70,7 +77,9 @@ pub async fn rehearse(
                 "walrusctl bucket status",
             )
         })?;
-    Ok(Survey::take(task, bucket, snapshot, Terms::default(), |_| true).await?.shown())
+    let survey = Survey::take(task, bucket, snapshot, Terms::default(), |_| true).await?;
+    survey.note_missing();
+    Ok(survey.shown())
 }
 
 /// Which objects a plan may use.
@@ -99,8 +108,26 @@ pub(super) struct Survey {
     topics: Vec<Arc<Topic>>,
     /// Each with the number of its tail.
     pieces: BTreeMap<TopicPartition, Vec<(usize, Piece)>>,
-    /// Each with the time at which its last object was written.
-    plans: BTreeMap<TopicPartition, (Plan, Option<TimestampMs>)>,
+    /// What was listed and has turned out to be damaged or gone.
+    unusable: BTreeMap<TopicPartition, Vec<Unusable>>,
+    plans: BTreeMap<TopicPartition, Surveyed>,
+    listed_segments: Semaphore,
+}
+
+/// A part of a plan that cannot be read.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Unusable {
+    /// With the number of its tail.
+    Piece(usize, Piece),
+    Segment(ObjectName),
+}
+
+struct Surveyed {
+    plan: Plan,
+    /// When its last object was written.
+    written: Option<TimestampMs>,
+    /// Whether an earlier snapshot may lead to a better plan.
+    wants_earlier: bool,
 }
 
 /// A topic with the plans of its partitions.
@@ -136,22 +163,33 @@ impl Survey {
             }
         }
         let ids = topics.iter().flat_map(|topic| partitions_of(topic)).collect();
-        let (reader, plans) = (Reader::new(task, bucket), BTreeMap::new());
-        let mut survey =
-            Self { reader, snapshot, tails, snapshot_ms, terms, topics, pieces, plans };
+        let mut survey = Self {
+            reader: Reader::new(task, bucket),
+            snapshot,
+            tails,
+            snapshot_ms,
+            terms,
+            topics,
+            pieces,
+            unusable: BTreeMap::new(),
+            plans: BTreeMap::new(),
+            listed_segments: Semaphore::new(LISTED_SEGMENTS_MAX as usize),
+        };
         survey.plan_all(ids).await?;
         Ok(survey)
     }
 
-    /// Plans the partitions of these pieces again, without them.
+    /// Plans these partitions again, without what cannot be read.
     pub(super) async fn discard(
         &mut self,
-        damaged: &[(usize, Piece)],
+        unusable: Vec<(TopicPartition, Unusable)>,
     ) -> Result<(), BucketFailure> {
-        for pieces in self.pieces.values_mut() {
-            pieces.retain(|piece| !damaged.contains(piece));
+        let mut ids = BTreeSet::new();
+        for (id, part) in unusable {
+            self.unusable.entry(id).or_default().push(part);
+            ids.insert(id);
         }
-        self.plan_all(damaged.iter().map(|(_, piece)| piece.segment.partition).collect()).await
+        self.plan_all(ids).await
     }
 
     fn chain(&self, id: TopicPartition) -> &Chain {
@@ -165,76 +203,193 @@ impl Survey {
             "listing segments"
         };
         self.reader.task.step(step, ids.iter().map(|id| self.chain(*id).segments()).sum());
-        let plans = for_all(Vec::from_iter(ids), |id| self.plan(id).boxed()).await?;
-        self.plans.extend(plans.into_iter().map(|one| (one.0.id, one)));
+        let plans = for_all(Vec::from_iter(ids), |id| self.plan(id, self.chain(id)).boxed());
+        let mut short = Vec::new();
+        for surveyed in plans.await? {
+            if surveyed.wants_earlier {
+                short.push(surveyed.plan.id);
+            }
+            self.plans.insert(surveyed.plan.id, surveyed);
+        }
+        self.plan_with_earlier_snapshots(short).await
+    }
+
+    /// A snapshot may name a compacted segment that never reached the bucket. An earlier one knows
+    /// the segments that it has replaced.
+    async fn plan_with_earlier_snapshots(
+        &mut self,
+        mut short: Vec<TopicPartition>,
+    ) -> Result<(), BucketFailure> {
+        if short.is_empty() {
+            return Ok(());
+        }
+        let bucket = self.reader.bucket.clone();
+        let cluster = self.snapshot.cluster().unwrap_or_default();
+        let mut snapshots = contents::snapshots(&bucket, cluster).await?;
+        snapshots
+            .retain(|one| one.name < Area::Snapshots.numbered(cluster, self.snapshot.applied()));
+        for one in snapshots.iter().rev().take(EARLIER_SNAPSHOTS_MAX) {
+            let read = contents::snapshot(&bucket, &one.name).await;
+            let Some(earlier) = usable(&self.reader.task, read)? else { continue };
+            for id in &short {
+                let Some(known) = earlier.partition(*id) else { continue };
+                let other = self.plan(*id, known).await?;
+                if other.plan.is_better_than(&self.plans[id].plan) {
+                    self.plans.insert(*id, other);
+                }
+            }
+            short.retain(|id| self.plans[id].wants_earlier);
+            if short.is_empty() {
+                break;
+            }
+        }
         Ok(())
     }
 
-    async fn plan(&self, id: TopicPartition) -> Result<(Plan, Option<TimestampMs>), BucketFailure> {
-        let (snapshot, chain) = (&*self.snapshot, self.chain(id));
+    /// `known` is the chain of the snapshot, or of an earlier one.
+    async fn plan(&self, id: TopicPartition, known: &Chain) -> Result<Surveyed, BucketFailure> {
+        let snapshot = &*self.snapshot;
+        let chain = self.chain(id);
+        let segments = u32::try_from(chain.segments()).unwrap_or(u32::MAX);
+        let _room = self.listed_segments.acquire_many(segments.min(LISTED_SEGMENTS_MAX)).await;
+        let (mut holdings, listed) = self.list(id).await?;
+        let mut intact = BTreeSet::new();
+        // Without a damaged segment the plan may take others, which are then read too.
+        let plan = loop {
+            // The footers of its segments also replace a manifest that cannot be read.
+            let mut unknown = holdings.unknown(snapshot, id, chain);
+            unknown.retain(|name| !holdings.described.contains_key(name));
+            let footers =
+                for_all(unknown.clone(), |name| self.describe(name, &listed[&name]).boxed());
+            for (name, footer) in unknown.into_iter().zip(footers.await?) {
+                if let Some(segment) = footer {
+                    holdings.described.insert(name, segment);
+                } else {
+                    holdings.damaged.insert(name);
+                }
+            }
+            let plan = holdings.plan_along(snapshot, id, chain, known);
+            let damaged = self.damaged_in(&plan, &holdings, &mut intact).await?;
+            if damaged.is_empty() {
+                break plan;
+            }
+            holdings.damaged.extend(damaged);
+        };
+        self.reader.task.advance_by(chain.segments().saturating_sub(intact.len()));
+        let written = plan.last.and_then(|last| listed.get(&last.name)).map(|last| last.at);
+        let is_short = plan.log_start > chain.log_start() || plan.end < chain.open().key.base;
+        let wants_earlier = is_short && holdings.lacks_compacted(snapshot, id, chain);
+        Ok(Surveyed { plan, written, wants_earlier })
+    }
+
+    /// What the bucket has of a partition, without the footers.
+    async fn list(
+        &self,
+        id: TopicPartition,
+    ) -> Result<(Holdings, BTreeMap<ObjectName, Listed>), BucketFailure> {
+        let snapshot = &*self.snapshot;
+        let chain = self.chain(id);
         let (mut listed, manifests) = self.reader.partition(snapshot, id, chain).await?;
-        // An object that the snapshot records may have been written again later.
         listed.retain(|name, one| {
-            self.terms.is_in_time(one) || name.is_manifest() || name.is_recorded_in(snapshot)
+            // An object that the snapshot records may have been written again later. A compacted
+            // segment of the snapshot has only records that the bucket had before.
+            let is_compacted = name.segment.revision > 0 && chain.contains(name.segment.into());
+            self.terms.is_in_time(one)
+                || name.is_manifest()
+                || name.is_recorded_in(snapshot)
+                || is_compacted
         });
         let mut holdings = Holdings {
             objects: listed.iter().map(|(name, one)| (*name, one.bytes)).collect(),
             manifests,
-            described: BTreeMap::new(),
             pieces: [(id, self.pieces.get(&id).cloned().unwrap_or_default())].into(),
+            ..Holdings::default()
         };
-        // The footers of its segments also replace a manifest that cannot be read.
-        let unknown = holdings.unknown(snapshot, id, chain);
-        let described = for_all(unknown, |name| self.describe(name, &listed[&name]).boxed());
-        holdings.described = described.await?.into_iter().flatten().collect();
-        let read =
-            if self.terms.verified { self.discard_damaged(id, &mut holdings).await? } else { 0 };
-        self.reader.task.advance_by(chain.segments().saturating_sub(read));
-        let mut plan = holdings.plan(snapshot, id, chain);
-        plan.sealed.shrink_to_fit();
-        let written = plan.sealed.last().map(|(name, _)| listed[name].at);
-        Ok((plan, written))
+        for unusable in self.unusable.get(&id).into_iter().flatten() {
+            match *unusable {
+                Unusable::Piece(number, piece) => holdings.damaged_pieces.push((number, piece)),
+                Unusable::Segment(name) => {
+                    holdings.damaged.insert(name);
+                }
+            }
+        }
+        Ok((holdings, listed))
     }
 
     async fn describe(
         &self,
         name: ObjectName,
         object: &Listed,
-    ) -> Result<Option<(ObjectName, Archived)>, BucketFailure> {
+    ) -> Result<Option<Archived>, BucketFailure> {
         let end = read_end(&self.reader.bucket, &object.name, object.bytes).await;
         let footer =
             end.and_then(|end| Footer::decode(name, &end).map_err(BucketFailure::of(&name)));
-        usable(&self.reader.task, footer.map(|footer| (name, footer.segment)))
+        usable(&self.reader.task, footer.map(|footer| footer.segment))
     }
 
-    /// Without a damaged segment the plan may take others, which are then read too. Returns how many
-    /// were read.
-    async fn discard_damaged(
+    /// The segments of a plan that cannot be used. `intact` has those that were read whole.
+    async fn damaged_in(
         &self,
-        id: TopicPartition,
-        holdings: &mut Holdings,
-    ) -> Result<usize, BucketFailure> {
-        let mut read = BTreeSet::new();
-        loop {
+        plan: &Plan,
+        holdings: &Holdings,
+        intact: &mut BTreeSet<ObjectName>,
+    ) -> Result<Vec<ObjectName>, BucketFailure> {
+        if self.terms.verified {
             let mut unread = Vec::new();
-            for (name, Archived { end, bytes, .. }) in
-                holdings.plan(&self.snapshot, id, self.chain(id)).sealed
-            {
-                let all = holdings.manifests.with_listed(Object { name, end, bytes });
-                unread.extend(all.filter(|it| !it.name.is_manifest() && read.insert(it.name)));
+            for entry in plan.objects(&self.snapshot, self.chain(plan.id)) {
+                let listed = holdings.manifests.with_listed(entry);
+                unread.extend(
+                    listed.filter(|one| !one.name.is_manifest() && intact.insert(one.name)),
+                );
             }
-            if unread.is_empty() {
-                return Ok(read.len());
+            let damaged = self.reader.damaged(unread).await?;
+            if !damaged.is_empty() {
+                return Ok(damaged);
             }
-            for name in self.reader.damaged(unread).await? {
-                holdings.objects.remove(&name);
-                holdings.described.remove(&name);
+        }
+        // The partition takes no writes without the producer state of its last segment.
+        let Some(last) = plan.last else { return Ok(Vec::new()) };
+        let read = self.reader.producers(last).await;
+        // An archived or forbidden object is not lost, and health names it after the restore.
+        let is_refused = matches!(read, Err(BucketFailure::Store(BucketError::Refused { .. })));
+        if is_refused || usable(&self.reader.task, read)?.is_some() {
+            return Ok(Vec::new());
+        }
+        Ok(vec![last.name])
+    }
+
+    /// Makes the plan that of the task.
+    pub(super) fn publish(&self) {
+        self.reader.task.set_plan(self.shown());
+        self.note_missing();
+    }
+
+    /// Names the offsets that do not come back.
+    fn note_missing(&self) {
+        for (topic, plans) in self.planned() {
+            for plan in plans {
+                let place = format!("{}/{}", topic.name, plan.id.partition);
+                for offsets in plan.missing(self.chain(plan.id)) {
+                    self.reader.task.note(format!(
+                        "Offsets {} to {} of {place} do not come back: the bucket lacks an intact \
+                         object for offset {0}.",
+                        offsets.start,
+                        offsets.end.plus(-1)
+                    ));
+                }
+                if plan.may_lack_keys {
+                    self.reader.task.note(format!(
+                        "{place} is compacted: a key that was written again from offset {} on may \
+                         have no value at all.",
+                        plan.end
+                    ));
+                }
             }
         }
     }
 
     pub(super) fn planned(&self) -> Vec<Planned<'_>> {
-        let plans = |topic| partitions_of(topic).map(|id| &self.plans[&id].0).collect();
+        let plans = |topic| partitions_of(topic).map(|id| &self.plans[&id].plan).collect();
         self.topics.iter().map(|topic| (&**topic, plans(topic))).collect()
     }
 
@@ -247,11 +402,11 @@ impl Survey {
                 start: plan.log_start,
                 end: plan.end,
                 missing: plan.log_start.since(was) + plan.seen.0.since(plan.end),
-                until_ms: of_tail.or(self.plans[&plan.id].1),
+                until_ms: of_tail.or(self.plans[&plan.id].written),
             }
         };
         let bytes = |plan: &Plan| {
-            let sealed = plan.sealed.iter().map(|(_, one)| one.bytes);
+            let sealed = plan.sealed.iter().map(|one| one.bytes);
             sealed.chain(plan.tail.iter().map(|(_, piece)| piece.bytes)).sum::<u64>()
         };
         let of_topic = |(topic, plans): Planned<'_>| RestoredTopic {
