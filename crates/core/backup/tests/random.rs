@@ -6,9 +6,14 @@
 //! valid, and their epochs are above all that the source has used. A read-only cluster follows the
 //! snapshots: it gets what they record, and its offsets and epochs never go back.
 //!
+//! `random/compacted.rs` has the rules for compacted partitions and lost objects.
+//!
 //! `WALRUS_SIM_SECONDS` is how long to try seeds (2), `WALRUS_SIM_SEED` runs only one seed.
 
 #![expect(clippy::unwrap_used, reason = "in a test a panic is the answer")]
+
+#[path = "random/compacted.rs"]
+mod compacted;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -256,7 +261,9 @@ fn restored(snapshot: &Metadata, plans: &[Plan]) -> Metadata {
         assert_eq!(change(&mut new, part), Reply::BucketChanged(Ok(())));
         assert_eq!(Metadata::decode(&new.encode()).as_ref(), Ok(&new));
     }
-    let names: Vec<_> = plans.iter().flat_map(|plan| &plan.sealed).map(|(name, _)| *name).collect();
+    let objects =
+        plans.iter().map(|plan| plan.objects(snapshot, snapshot.partition(plan.id).unwrap()));
+    let names: Vec<_> = objects.flatten().map(|object| object.name).collect();
     assert!(Object::all(&new).map(|(_, object)| object.name).eq(names));
     new
 }
@@ -299,6 +306,7 @@ fn every_planted_bug_is_caught() {
         ("snapshots-not-read", 200),
         ("unrecorded-upload-swept", 500),
         ("epoch-not-raised", 20),
+        ("revisions-mixed", 200),
     ];
     walrus_types::planted::assert_each_is_caught(&planted, "one_planted_bug_is_caught");
 }
@@ -307,5 +315,8 @@ fn every_planted_bug_is_caught() {
 #[test]
 #[ignore = "run by every_planted_bug_is_caught, with a bug"]
 fn one_planted_bug_is_caught() {
-    seeds::catch(walrus_types::planted::bug_and_seeds(), run);
+    seeds::catch(walrus_types::planted::bug_and_seeds(), |seed| {
+        compacted::run(seed);
+        run(seed)
+    });
 }
