@@ -216,6 +216,13 @@ impl Store {
         std::mem::take(&mut *self.shared().damaged.lock()).into_iter().collect()
     }
 
+    /// The segments that were sealed without a digest since the last call, with their sizes. A
+    /// [check](Segment::check) computes it, and [`Segment::rewrite_index`] stores it.
+    #[must_use]
+    pub fn take_without_digest(&self) -> Vec<(SegmentId, u64)> {
+        std::mem::take(&mut *self.shared().without_digest.lock())
+    }
+
     /// Whether appends are refused because only the disk's reserve is left.
     #[must_use]
     pub fn disk_full(&self) -> bool {

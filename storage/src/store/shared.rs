@@ -39,6 +39,9 @@ use crate::{
 /// Damage in further segments is noted when it is found again.
 const DAMAGED_MAX: usize = 1024;
 
+/// Further segments without a digest get one from their next periodic check.
+const WITHOUT_DIGEST_MAX: usize = 65_536;
+
 /// The shared state of a store.
 pub(crate) struct Shared {
     pub(crate) disk: Arc<dyn Disk>,
@@ -72,6 +75,8 @@ pub(crate) struct Shared {
     pub(super) retained: Retained,
     /// Segments in which a read or the recovery has found damage; [`DAMAGED_MAX`] at most.
     pub(super) damaged: Mutex<BTreeSet<SegmentId>>,
+    /// Sealed segments whose index was written without a digest, with their sizes.
+    pub(super) without_digest: Mutex<Vec<(SegmentId, u64)>>,
     /// The segments in use. A segment removes itself when its last handle is dropped.
     segments: Mutex<HashMap<SegmentId, Weak<Segment>>>,
 }
@@ -117,6 +122,7 @@ impl Shared {
             deletions: Deletions::default(),
             retained: Retained::default(),
             damaged: Mutex::default(),
+            without_digest: Mutex::default(),
             segments: Mutex::default(),
         }
     }
@@ -176,6 +182,13 @@ impl Shared {
         let mut damaged = self.damaged.lock();
         if damaged.len() < DAMAGED_MAX {
             damaged.insert(id);
+        }
+    }
+
+    pub(crate) fn note_without_digest(&self, id: SegmentId, bytes: u64) {
+        let mut without_digest = self.without_digest.lock();
+        if without_digest.len() < WITHOUT_DIGEST_MAX {
+            without_digest.push((id, bytes));
         }
     }
 

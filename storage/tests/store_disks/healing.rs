@@ -5,6 +5,7 @@ use std::{
     fs,
     path::{Path, PathBuf},
     sync::Arc,
+    time::{Duration, Instant},
 };
 
 use walrus_storage::{
@@ -12,7 +13,7 @@ use walrus_storage::{
     segment::{Checked, DamagedPart, Segment},
     store::{DirectWrites, Store},
 };
-use walrus_types::Offset;
+use walrus_types::{Offset, hash::hash_128};
 
 use crate::store_support::*;
 
@@ -71,6 +72,75 @@ fn every_kind_of_damage_is_found_with_its_offsets_and_healed() {
         }
         assert_eq!(check(&segment).digest, Some(segment.load().unwrap().digest.unwrap()), "{what}");
         assert!(read_all(&segment, Offset(0), 1000) == log, "{what}");
+    }
+}
+
+#[test]
+fn a_segment_that_has_rested_keeps_its_running_digest() {
+    let dir = tempfile::tempdir().unwrap();
+    let id = id(0, 0, 1);
+    let disk = Arc::new(RealDisk::new(Backend::Blocking));
+    let (store, mut driver, _) = Store::open_inline(disk, dir.path(), config()).unwrap();
+    let segment = store.segment(id);
+    let batches = [0, 3].map(|base| batch_of(id, base, 3, 200, 0));
+    for batch in &batches {
+        segment.append(batch.clone(), Box::new(|_durable| {})).unwrap();
+        while driver.step_wal() {}
+        driver.flush().unwrap();
+        driver.sweep().unwrap();
+        driver.sweep().unwrap();
+        assert_eq!(segment.memory_bytes(), size_of::<Segment>(), "it rests");
+    }
+    segment.seal(Offset(6)).unwrap();
+    drop(segment);
+    driver.close(store).unwrap();
+    let digest = open(dir.path()).segment(id).load().unwrap().digest;
+    assert_eq!(digest, Some(hash_128(&batches.concat())));
+}
+
+#[test]
+fn a_segment_that_was_open_during_a_restart_is_listed_for_a_digest_and_keeps_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let id = id(0, 0, 1);
+    let store = open(dir.path());
+    let log = fill(&store.segment(id), 50).concat();
+    store.close().unwrap();
+
+    let store = open(dir.path());
+    let segment = store.segment(id);
+    segment.seal(Offset(150)).unwrap();
+    let began = Instant::now();
+    while store.take_without_digest() != [(id, log.len() as u64)] {
+        assert!(began.elapsed() < Duration::from_secs(10), "it is not listed");
+        std::thread::sleep(Duration::from_millis(2));
+    }
+    segment.rewrite_index(check(&segment).digest.unwrap()).unwrap();
+    drop(segment);
+    store.close().unwrap();
+    assert_eq!(open(dir.path()).segment(id).load().unwrap().digest, Some(hash_128(&log)));
+}
+
+#[test]
+fn an_index_that_is_damaged_or_missing_is_written_again() {
+    let dir = tempfile::tempdir().unwrap();
+    let id = id(0, 0, 1);
+    let store = open(dir.path());
+    let log = fill(&store.segment(id), 50).concat();
+    store.segment(id).seal(Offset(150)).unwrap();
+    store.close().unwrap();
+    let path = log_path(dir.path(), id).with_extension("index");
+    let intact = fs::read(&path).unwrap();
+    let damages: [fn(&Path); 2] =
+        [|path| fs::write(path, "damaged").unwrap(), |path| fs::remove_file(path).unwrap()];
+    for damage in damages {
+        let store = open(dir.path());
+        let segment = store.segment(id);
+        segment.load().unwrap();
+        damage(&path);
+        segment.rewrite_index(hash_128(&log)).unwrap();
+        drop(segment);
+        store.close().unwrap();
+        assert_eq!(fs::read(&path).unwrap(), intact);
     }
 }
 

@@ -12,6 +12,7 @@ use super::{
     path::{self, FileKind},
     scan::{Judged, Log, judge},
     sizes::{in_file, in_memory},
+    state::IndexFile,
     state_file,
 };
 use crate::disk::{ALIGN_BYTES, AlignedBuffer, DiskFile, OpenMode};
@@ -148,6 +149,36 @@ impl Segment {
         // The open file may be one that was deleted by hand.
         self.shared.files.forget(self.id);
         written.map(|()| end).map_err(|source| self.io_error(source))
+    }
+
+    /// Has the index file of a sealed segment written again in the background, with the `digest`
+    /// that a [`Check`] has found. Does nothing for an open segment. Blocks on the disk.
+    ///
+    /// # Errors
+    /// [`ReadError::Io`] or [`ReadError::Pruned`].
+    pub fn rewrite_index(self: &Arc<Self>, digest: u128) -> Result<(), ReadError> {
+        self.load()?;
+        // The writer must not be between taking an index and reporting that it is written.
+        let _not_writing = self.shared.writing.lock();
+        let mut state = self.state.lock();
+        if state.pruned {
+            return Err(ReadError::Pruned(self.id));
+        }
+        let Some(known) = state.known.as_mut().filter(|known| known.sealed) else { return Ok(()) };
+        known.digest = Some(digest);
+        let work = self.work(&mut state);
+        work.index_file = IndexFile::Stale;
+        work.footer_written = false;
+        // A seal that is still on its way to the WAL has the footer written when it arrives.
+        work.seal_durable |= work.cuts_pending == 0;
+        self.mark_dirty(state);
+        Ok(())
+    }
+
+    /// Adds the segment to [`Store::take_damaged`](crate::store::Store::take_damaged), for damage
+    /// that only its user can see.
+    pub fn report_damage(&self) {
+        self.shared.note_damage(self.id);
     }
 
     /// The condition of the index file and of the state file. Blocks on the disk.

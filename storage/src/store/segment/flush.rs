@@ -183,6 +183,9 @@ impl Segment {
             {
                 known.digest = Some(digest.hasher.finish());
             }
+            if let Some(known) = known.filter(|known| known.digest.is_none()) {
+                self.shared.note_without_digest(self.id, known.end.position);
+            }
         }
     }
 
@@ -251,6 +254,7 @@ impl Segment {
         let evicted = work.evict(u64::MAX);
         let worth = work.index.is_whole() && work.index.unstored(end).len() >= INDEX_ENTRIES_WORTH;
         if !worth {
+            state.resting_digest = work.digest.take().filter(|_| end > 0).map(Box::new);
             state.work = None;
         }
         drop(state);

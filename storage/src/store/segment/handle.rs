@@ -53,7 +53,8 @@ pub struct Extent {
     pub max_timestamp: TimestampMs,
     /// Whether the segment is sealed.
     pub sealed: bool,
-    /// XXH3-128 of the log of a sealed segment, if this process wrote all of it.
+    /// XXH3-128 of the log of a sealed segment. One that was open during a restart, or was
+    /// truncated, has none until [`Segment::rewrite_index`].
     pub digest: Option<u128>,
 }
 
@@ -257,7 +258,10 @@ impl Segment {
     pub(super) fn work<'a>(&self, state: &'a mut MutexGuard<'_, State>) -> &'a mut Work {
         if state.work.is_none() {
             let position = state.known.map_or(0, |known| known.end.position);
-            let work = Work::at_rest(position, self.shared.config.index_interval_bytes);
+            let mut work = Work::at_rest(position, self.shared.config.index_interval_bytes);
+            if let Some(digest) = state.resting_digest.take() {
+                work.digest = Some(*digest);
+            }
             state.work = Some(Box::new(work));
             self.shared.progress.loaded(self.id);
         }

@@ -38,7 +38,7 @@ pub(crate) struct Footer {
     pub(crate) end: Offset,
     pub(crate) bytes: u64,
     pub(crate) max_timestamp: TimestampMs,
-    /// XXH3-128 of the log, if one process wrote all of it.
+    /// XXH3-128 of the log, if one process wrote all of it or a check has computed it.
     pub(crate) digest: Option<u128>,
 }
 

@@ -53,6 +53,7 @@ impl TailBatch {
 }
 
 /// The digest of the log from its first byte to `position`.
+#[derive(Debug)]
 pub(crate) struct Digest {
     pub(crate) hasher: Hasher,
     pub(crate) position: u64,
@@ -238,6 +239,8 @@ pub(crate) struct State {
     /// `None` until the segment was loaded from disk.
     pub(crate) known: Option<Known>,
     pub(crate) work: Option<Box<Work>>,
+    /// The running digest of an open segment while it has no `work`.
+    pub(crate) resting_digest: Option<Box<Digest>>,
     /// The segment was pruned.
     pub(crate) pruned: bool,
     /// The writer's list has a handle of this segment.
