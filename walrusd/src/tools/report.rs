@@ -242,7 +242,7 @@ impl Report {
                     .filter(|(_, is)| *is == SideFile::Damaged)
                 {
                     let what = format!("{name}: its {file} file is damaged");
-                    let next = "nothing: the node reads the log instead";
+                    let next = "start the node with --scrub: it writes the file again";
                     self.findings.push(Finding { damage: false, what, next });
                 }
             } else if segment.end().is_err() {

@@ -34,4 +34,19 @@ pub struct DamagedSegment {
     pub to: Offset,
     /// Why it is not healed.
     pub why: String,
+    #[serde(default)]
+    pub kind: DamageKind,
+}
+
+/// What is damaged of a segment.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum DamageKind {
+    #[default]
+    Records,
+    /// Its producer state, which another node or the bucket may still have.
+    ProducerState,
+    /// Its producer state, which has no other copy and was replaced by an empty one.
+    ProducerStateLost,
 }

@@ -17,7 +17,7 @@ use crate::{
     gc::RetentionPause,
     node::{Node, NodeState},
     partition::FailingPartition,
-    scrub::DamagedSegment,
+    scrub::{DamageKind, DamagedSegment},
     transaction::HangingTransaction,
 };
 
@@ -141,7 +141,9 @@ fn of_check(node: &Node, check: &NodeCheck) -> Vec<Finding> {
     found.extend(answer.certificate_problem.as_ref().map(|why| unfit(id, why)));
     found.extend(answer.slow_flush_us.map(|us| slow_disk(id, us)));
     found.extend(hanging(id, &answer.hanging));
-    found.extend(damaged(id, &answer.damaged));
+    for kind in [DamageKind::Records, DamageKind::ProducerState, DamageKind::ProducerStateLost] {
+        found.extend(damaged(id, &answer.damaged, kind));
+    }
     found.extend(failing(id, &answer.failing));
     found.extend(answer.compaction_problem.as_ref().map(|what| no_compaction(id, what)));
     found.extend(answer.erasure_problem.as_ref().map(|why| no_erasure(id, why)));
@@ -243,20 +245,42 @@ fn hanging(id: NodeId, all: &[HangingTransaction]) -> Option<Finding> {
 }
 
 /// Damage that the scrubber could not heal.
-fn damaged(id: NodeId, all: &[DamagedSegment]) -> Option<Finding> {
-    let DamagedSegment { topic, partition, from, to, why } = all.first()?;
+fn damaged(id: NodeId, all: &[DamagedSegment], kind: DamageKind) -> Option<Finding> {
+    let all: Vec<_> = all.iter().filter(|segment| segment.kind == kind).collect();
+    let DamagedSegment { topic, partition, from, to, why, .. } = all.first()?;
     let more = if all.len() > 1 {
         format!(" (and {} more segments)", all.len() - 1)
     } else {
         String::new()
     };
-    let what = format!(
-        "offsets {from} to {} of {topic}/{partition}{more} are damaged on the disk of {id} and \
-         cannot be healed: {why}",
-        to.plus(-1)
-    );
-    let next = "start the other replicas: the node heals the segment as soon as one answers";
-    Some(critical("segment_damaged", id, what).next(next))
+    let state = format!("the producer state at offset {to} of {topic}/{partition}{more}");
+    Some(match kind {
+        DamageKind::Records => {
+            let what = format!(
+                "offsets {from} to {} of {topic}/{partition}{more} are damaged on the disk of {id} \
+                 and cannot be healed: {why}",
+                to.plus(-1)
+            );
+            let next =
+                "start the other replicas: the node heals the segment as soon as one answers";
+            critical("segment_damaged", id, what).next(next)
+        }
+        DamageKind::ProducerState => {
+            let what = format!("{state} is damaged on the disk of {id} and not healed yet: {why}");
+            let next = "start the other replicas, or let the node reach the bucket: it heals the \
+                        state as soon as one of them answers";
+            warning("producer_state_damaged", id, what).next(next)
+        }
+        DamageKind::ProducerStateLost => {
+            let what = format!(
+                "{state} was lost on the disk of {id}: {why}; all records and transactions are \
+                 intact, but a batch from before that offset is stored twice if it is sent again"
+            );
+            let next = "check the disk (smartctl, dmesg); the partition goes on, and this finding \
+                        ends after an hour or with a restart of the node";
+            warning("producer_state_lost", id, what).next(next)
+        }
+    })
 }
 
 /// Requests that clients repeat in vain.

@@ -53,7 +53,7 @@ pub use gap::Remains;
 pub use open::OpenError;
 use parking_lot::{Mutex, RwLock};
 pub use revision::Piece;
-pub use scrub::Scrubbed;
+pub use scrub::{HealedState, Scrubbed, StateOrigin};
 use tokio::sync::{Mutex as AsyncMutex, watch};
 use walrus_metadata::{Metadata, Partition as Chain};
 use walrus_replication::{Fences, ProducerTable, ReplicaId, ReplicaSegment, Writer};

@@ -1,13 +1,17 @@
 //! Checks one sealed segment on this disk, and replaces its damaged batches by those of another
-//! replica or of the bucket. Intact batches are not copied.
+//! replica or of the bucket. Intact batches are not copied. An index that is damaged or lacks the
+//! digest is written again, and `scrub/state.rs` does that for the producer state.
+
+mod state;
 
 use std::{fmt, ops::Range, sync::Arc};
 
 use bytes::Bytes;
+pub use state::{HealedState, StateOrigin};
 use walrus_backup::names::Object;
 use walrus_metadata::{Digest, ReplicaId, Sealed};
 use walrus_storage::segment::{
-    Boundary, CHUNK_BYTES_MAX, DamagedPart, Extent, Purpose, ReadError, Segment,
+    Boundary, CHUNK_BYTES_MAX, DamagedPart, Extent, Purpose, ReadError, Segment, SideFile,
 };
 use walrus_types::{Offset, SegmentId, batch, hash::Hasher};
 
@@ -232,10 +236,24 @@ async fn check(
         pace.passed(segment, usize::try_from(bytes).unwrap_or(0).min(4 * CHUNK_BYTES_MAX)).await;
     }
     let checked = check.finish();
-    if checked.digest.zip(digest).is_some_and(|(found, known)| Digest::from(found) != known) {
+    let Some(found) = checked.digest else { return Ok(Some(checked.damaged)) };
+    if digest.is_some_and(|known| Digest::from(found) != known) {
         return Ok(Some(vec![whole(segment.id(), extent)]));
     }
-    Ok(Some(checked.damaged))
+    on_disk(segment, move |segment| heal_index(segment, found)).await?;
+    Ok(Some(Vec::new()))
+}
+
+/// Writes the index of an intact log again, unless it is intact too and has this digest.
+fn heal_index(segment: &Arc<Segment>, digest: u128) -> Result<(), ReadError> {
+    let index = segment.side_files().map_or(SideFile::Damaged, |(index, _)| index);
+    if index == SideFile::Damaged {
+        tracing::warn!(segment = %segment.id(), "the index of a segment is damaged; writing it again");
+    }
+    if index != SideFile::Intact || segment.load()?.digest != Some(digest) {
+        segment.rewrite_index(digest)?;
+    }
+    Ok(())
 }
 
 async fn on_disk<T: Send + 'static>(

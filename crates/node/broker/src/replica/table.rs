@@ -74,7 +74,12 @@ impl Replicas {
                 Ok(_) => PeerError::failed("the producer state lacks the aborted transactions"),
                 Err(why) => why,
             };
-            self.table_from_bucket(id, end).await?.filter(suits).ok_or(why)
+            let why = match self.table_from_bucket(id, end).await {
+                Ok(Some(table)) if suits(&table) => return Ok(table),
+                Ok(_) => why,
+                Err(why) => why,
+            };
+            self.table_without_compacted_state(id, end).await?.filter(suits).ok_or(why)
         })
     }
 
@@ -116,6 +121,10 @@ impl Replicas {
 
     /// The producer state for a new segment, if it is available without the disk.
     pub(super) fn table_before(&self, id: SegmentId) -> Option<ProducerTable> {
+        // The replica would add the batches that it copies, and save the result.
+        if !has_producers(id) {
+            return None;
+        }
         self.table_in_memory(id.partition, id.base).or_else(|| {
             let chain = self.chain(id.partition)?;
             is_first(&chain, id.base).then(|| ProducerTable::starting_at(id.base))
@@ -168,6 +177,13 @@ impl Replicas {
             if let Some(table) = read_state(&segment, sealed.end) {
                 break table;
             }
+            // Until its file is sealed, a segment of the leader has no state yet.
+            if key.revision > 0 || segment.is_sealed().unwrap_or(false) {
+                segment.report_damage();
+            }
+            if !has_producers(segment.id()) {
+                return None;
+            }
             next = key.base;
             unread.push((segment, sealed.end));
         };
@@ -190,6 +206,9 @@ impl Replicas {
         let (replicas, fed) = (Arc::clone(self), Arc::clone(replica));
         let turn = self.jobs.turn().await;
         let built = blocking(move || {
+            if !has_producers(fed.id()) {
+                return read_state(fed.segment(), end);
+            }
             let mut table = replicas.producers_at(id, base)?;
             feed(&mut table, fed.segment(), end, end).ok()?;
             (table.end() == end).then_some(table)
@@ -314,6 +333,12 @@ impl Replicas {
     }
 }
 
+/// Whether the batches of a segment give its producer state. Compaction removes the producers and
+/// the markers, so a transaction that was open before such a segment would never end.
+const fn has_producers(id: SegmentId) -> bool {
+    id.revision == 0
+}
+
 /// Whether the partition has no segment before `base`.
 fn is_first(chain: &Chain, base: Offset) -> bool {
     let first = chain.sealed().first().map_or(chain.open().key, |(key, _)| *key);
@@ -326,16 +351,16 @@ fn before(chain: &Chain, end: Offset) -> Option<(SegmentKey, &Sealed)> {
 }
 
 /// The saved producer state, if it matches the end of the segment.
-fn read_state(segment: &Segment, end: Offset) -> Option<ProducerTable> {
+pub(super) fn read_state(segment: &Segment, end: Offset) -> Option<ProducerTable> {
     let state = segment.read_state().ok()??;
     match ProducerTable::decode(&state) {
         Ok(table) if table.end() == end => Some(table),
         Ok(_) => {
-            warn!(segment = %segment.id(), "producer state file does not match the segment; rebuilding it");
+            warn!(segment = %segment.id(), "producer state file does not match the segment; it is healed");
             None
         }
         Err(why) => {
-            warn!(segment = %segment.id(), %why, "cannot read a producer state file; rebuilding it");
+            warn!(segment = %segment.id(), %why, "cannot read a producer state file; it is healed");
             None
         }
     }

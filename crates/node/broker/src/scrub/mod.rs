@@ -1,9 +1,11 @@
 //! The scrubber: reads the sealed segments of this broker again, and heals damaged ones from other
 //! replicas. Segments in which a read has found damage come first.
 //!
-//! `due.rs` decides when, `replica/scrub.rs` checks and heals one segment.
+//! `due.rs` decides when, `replica/scrub.rs` checks and heals one segment, and `states.rs`
+//! reports on its producer state.
 
 mod due;
+mod states;
 
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -13,9 +15,13 @@ use std::{
 
 use tokio::time::{Instant, sleep};
 use tracing::{debug, error, warn};
-use walrus_admin_api::{event::Severity, scrub::DamagedSegment};
+use walrus_admin_api::{
+    event::Severity,
+    scrub::{DamageKind, DamagedSegment},
+};
 use walrus_types::{SegmentId, TimestampMs};
 
+use self::states::States;
 use crate::{
     Broker, node_events,
     replica::{Pace, Scrubbed},
@@ -40,6 +46,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         searched: (broker.clock.now(), Instant::now()),
         suspects: BTreeSet::new(),
         retry: (Instant::now(), RETRY.0),
+        states: States::default(),
     };
     if settings.at_start {
         scrubber.search(|_| true);
@@ -59,6 +66,7 @@ struct Scrubber<'a> {
     suspects: BTreeSet<SegmentId>,
     /// The last attempt to heal known damage, and the pause after it.
     retry: (Instant, Duration),
+    states: States,
 }
 
 impl Scrubber<'_> {
@@ -70,6 +78,7 @@ impl Scrubber<'_> {
             let period_ms = config.scrub.period_ms;
             let search_every = Duration::from_millis(period_ms / 100).min(SEARCH_EVERY_MAX);
             self.heal_suspects().await;
+            self.add_without_digest();
             if let Some((id, bytes)) = self.due.pop_front() {
                 if !self.scrub(id).await && self.suspects.len() < SUSPECTS_MAX {
                     self.suspects.insert(id);
@@ -99,8 +108,21 @@ impl Scrubber<'_> {
         self.broker.scrubs.count(|view| view.due_bytes = due_bytes);
     }
 
+    /// A segment that was open during a restart, or was truncated, gets its digest from a check.
+    fn add_without_digest(&mut self) {
+        for store in self.broker.store.each() {
+            for (id, bytes) in store.take_without_digest() {
+                self.due.push_back((id, bytes));
+                self.broker.scrubs.count(|view| view.due_bytes += bytes);
+            }
+        }
+    }
+
     async fn heal_suspects(&mut self) {
-        let known = self.broker.scrubs.damaged_ids();
+        // Their next check ends the finding.
+        self.suspects.extend(self.states.take_expired());
+        let mut known = self.broker.scrubs.damaged_ids();
+        known.retain(|id| !self.states.is_lost(*id));
         let found = self
             .broker
             .store
@@ -126,6 +148,8 @@ impl Scrubber<'_> {
     async fn scrub(&mut self, id: SegmentId) -> bool {
         let (broker, partition) = (self.broker, id.partition.partition);
         let read = |bytes| broker.scrubs.count(|view| view.checked_bytes += bytes);
+        // The state comes first, because a leader may be waiting for it.
+        let state_damage = self.states.heal(broker, id).await;
         let scrubbed = broker.replicas.scrub(id, &mut self.pace, &read).await;
         let topic = broker.metadata().topic(id.partition.topic).map(|one| one.name.to_string());
         let (topic, node) = (topic.unwrap_or_default(), broker.identity.node);
@@ -136,9 +160,9 @@ impl Scrubber<'_> {
                 broker.scrubs.set(id, None);
                 return true;
             }
-            Scrubbed::Intact => drop(broker.scrubs.set(id, None)),
+            Scrubbed::Intact => drop(broker.scrubs.set(id, state_damage)),
             Scrubbed::Healed { offsets, source } => {
-                broker.scrubs.set(id, None);
+                broker.scrubs.set(id, state_damage);
                 broker.scrubs.count(|view| view.healed += 1);
                 let (from, last) = (offsets.start, offsets.end.plus(-1));
                 let what = format!(
@@ -155,7 +179,10 @@ impl Scrubber<'_> {
                      and cannot be healed now: {why}",
                     to.plus(-1)
                 );
-                if !broker.scrubs.set(id, Some(DamagedSegment { topic, partition, from, to, why }))
+                let kind = DamageKind::Records;
+                if !broker
+                    .scrubs
+                    .set(id, Some(DamagedSegment { topic, partition, from, to, why, kind }))
                 {
                     error!(segment = %id, "{what}; will retry");
                     node_events::add_own(broker, Severity::Error, what);
