@@ -2,6 +2,7 @@
 
 mod losses;
 mod manifests;
+mod restores;
 
 use std::{
     fs,

@@ -5,4 +5,5 @@ mod ends;
 mod fences;
 mod leaders;
 mod repairs;
+mod states;
 mod world;
