@@ -122,9 +122,9 @@ fn released_nodes_are_refused(world: &mut World, folder: &Path) -> Result<()> {
     let logged = node.log().len();
     node.becomes(Some(world.released.clone()));
     node.spawn()?;
-    ensure!(!node.ended()?.success(), "the released version opened a folder of level 3");
+    ensure!(!node.ended()?.success(), "the released version opened a folder of level 4");
     let why = node.log().split_off(logged);
-    ensure!(why.contains("has format 3") && why.contains("\n  next: "), "{why}");
+    ensure!(why.contains("has format 4") && why.contains("\n  next: "), "{why}");
     node.becomes(None);
     node.restart()?;
 
@@ -133,9 +133,9 @@ fn released_nodes_are_refused(world: &mut World, folder: &Path) -> Result<()> {
     let addresses = Addresses::free(1)?.remove(0);
     let mut late = Node::new(4, &folder.join("n4"), addresses, settings);
     late.spawn()?;
-    ensure!(!late.ended()?.success(), "a released node joined a cluster of level 3");
+    ensure!(!late.ended()?.success(), "a released node joined a cluster of level 4");
     let why = late.log();
-    ensure!(why.contains("feature level 3") && why.contains("start n4 with"), "{why}");
+    ensure!(why.contains("feature level 4") && why.contains("start n4 with"), "{why}");
     whole(&world.cluster, TOPIC, NODES)?;
     Ok(())
 }

@@ -19,7 +19,8 @@ fn a_replica_that_was_absent_at_a_seal_serves_its_records_and_counts_again() -> 
     let mut cluster = start(folder.path(), 3, 2, "repair: { mib-per-second: 1 }")?;
     let writer = Writer::plain(&cluster)?;
     // So much that the repair cannot end before the second failure.
-    let keys: Vec<String> = (0..40).map(|number| format!("{number:0>500000}")).collect();
+    let keys: Vec<String> =
+        (0..40).map(|number| number.to_string() + &"x".repeat(500_000)).collect();
     for key in &keys {
         writer.write(TOPIC, key)?;
     }

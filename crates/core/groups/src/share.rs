@@ -12,7 +12,7 @@ use crate::{
     limits::WAITING_INTERVAL_MS,
     records::{Part, Seat, Sharer, StoredQueue, TypedRecord},
     roster::Roster,
-    topics::partitions,
+    topics::{Topics, partitions},
 };
 
 #[derive(Debug, Default)]

@@ -169,7 +169,7 @@ impl World {
 }
 
 fn run(seed: u64) -> Reached {
-    let mut chance = Chance::new(seed);
+    let mut chance = Chance::seeded(seed);
     let mut world = World::new(if chance.one_in(2) { Protocol::V1 } else { Protocol::V2 });
     let mut reached = Reached::default();
     for _ in 0..200 {

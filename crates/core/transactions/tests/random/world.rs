@@ -8,7 +8,7 @@ use walrus_history::{
     verdict::Anomaly,
 };
 use walrus_testing::seeds::Reached;
-use walrus_transactions::{At, Protocol, Record, State, Transaction, TransactionError};
+use walrus_transactions::{At, History, Protocol, Record, State, Transaction, TransactionError};
 use walrus_types::{
     Offset, ProducerEpoch, ProducerId, TimestampMs, UptimeMs, chance::Chance, marker::Producer,
 };
@@ -54,6 +54,7 @@ impl World {
             started_at: TimestampMs::NONE,
             protocol: Protocol::V1,
             connection: None,
+            history: History::default(),
         };
         let log = vec![Record { transactional_id: IDS[0].to_owned(), value: Some(nearly_spent) }];
         let (network, clients, attempts, told, reached) = Default::default();
