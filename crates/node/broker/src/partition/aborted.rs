@@ -114,7 +114,9 @@ async fn rebuilt(
     let mut table = before.map_err(|why| unreadable(id, &why))?;
     table.begin_segment(id.base);
     let segment = broker.store.segment_for(id, Purpose::Read, None);
-    let source = ReadSource { segment, end: sealed.end, holders: Arc::clone(&sealed.replicas) };
+    let holders = broker.metadata().partition(id.partition).map(|chain| chain.members(id.into()));
+    let source =
+        ReadSource { segment, end: sealed.end, holders: holders.ok_or_else(changed)?.into() };
     while table.end() < sealed.end {
         let chunk = read_anywhere(broker, &source, table.end(), CHUNK_BYTES_MAX).await?;
         for batch in chunk.bytes.iter().flat_map(|piece| batch::batches(piece)) {

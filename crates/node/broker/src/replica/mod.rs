@@ -54,6 +54,7 @@ pub use open::OpenError;
 use parking_lot::{Mutex, RwLock};
 pub use revision::Piece;
 pub use scrub::{HealedState, Scrubbed, StateOrigin};
+pub use table::{feed, read_state};
 use tokio::sync::{Mutex as AsyncMutex, watch};
 use walrus_metadata::{Metadata, Partition as Chain};
 use walrus_replication::{Fences, ProducerTable, ReplicaId, ReplicaSegment, Writer};

@@ -79,8 +79,29 @@ impl Replicas {
                 Ok(_) => why,
                 Err(why) => why,
             };
-            self.table_without_compacted_state(id, end).await?.filter(suits).ok_or(why)
+            if let Some(table) = self.table_without_compacted_state(id, end).await?.filter(suits) {
+                return Ok(table);
+            }
+            self.table_from_batches(id, end).await.filter(suits).ok_or(why)
         })
+    }
+
+    /// Adds the batches of the segment that ends at `end` to the state before it, which another node
+    /// has. That is all that is left when this node has the only copy of the segment, and was
+    /// absent at its seal.
+    async fn table_from_batches(
+        self: &Arc<Self>,
+        id: TopicPartition,
+        end: Offset,
+    ) -> Option<ProducerTable> {
+        let chain = self.chain(id)?;
+        let (key, _) = before(&chain, end)?;
+        if !chain.is_member(key, self.me) {
+            return None;
+        }
+        let earlier = self.fetch_producers(id, key.base).await.ok()?;
+        let replicas = Arc::clone(self);
+        blocking(move || replicas.table_on_disk(id, &chain, end, Some(earlier))).await.ok()?
     }
 
     /// The state at the end of the newest segment before `base` that the bucket has, with the
@@ -171,7 +192,7 @@ impl Replicas {
             }
             let segment = self.store.segment(segment);
             // The file need not be sealed: the end is decided, and everything below it is valid.
-            if !self.holds(sealed) || segment.end().ok()? < sealed.end {
+            if !chain.is_member(key, self.me) || segment.end().ok()? < sealed.end {
                 return None;
             }
             if let Some(table) = read_state(&segment, sealed.end) {
@@ -221,9 +242,12 @@ impl Replicas {
         match self.ask_for_table(id, end).await {
             Ok(table) => Some(table),
             Err(why) => {
-                // A broker that needs it asks one that has it.
-                debug!(segment = %replica.id(), %why, "sealed a segment without its producer state; it is fetched when needed");
-                None
+                let table = self.table_from_batches(id, end).await;
+                if table.is_none() {
+                    // A broker that needs it asks one that has it.
+                    debug!(segment = %replica.id(), %why, "sealed a segment without its producer state; it is fetched when needed");
+                }
+                table
             }
         }
     }
@@ -288,7 +312,7 @@ impl Replicas {
         found.ok_or_else(|| PeerError::not_ready("not on this broker"))
     }
 
-    /// Asks the replicas of the segment that ends at `end`.
+    /// Asks the members of the segment that ends at `end`.
     async fn ask_for_table(
         self: &Arc<Self>,
         id: TopicPartition,
@@ -297,16 +321,15 @@ impl Replicas {
         let metadata = self.state();
         let unknown = || PeerError::failed("unknown topic or partition");
         let chain = metadata.partition(id).ok_or_else(unknown)?;
-        let Some((key, sealed)) = before(chain, end) else {
+        let Some((key, _)) = before(chain, end) else {
             return Err(PeerError::Failed(format!("no sealed segment ends at {end}")));
         };
         let segment = key.of(id);
         let mut failed = "no other broker has a replica".to_owned();
-        for holder in sealed.replicas.iter().filter(|holder| holder.node != self.me.node) {
-            let member = ReplicaId { node: holder.node, storage: holder.storage };
+        for member in chain.members(key).into_iter().filter(|member| member.node != self.me.node) {
             match self.ask_member_for_table(&metadata, segment, member, end).await {
                 Ok(table) => return Ok(table),
-                Err(why) => failed = format!("{}: {why}", holder.node),
+                Err(why) => failed = format!("{}: {why}", member.node),
             }
         }
         Err(PeerError::NotReady(failed))
@@ -351,7 +374,7 @@ fn before(chain: &Chain, end: Offset) -> Option<(SegmentKey, &Sealed)> {
 }
 
 /// The saved producer state, if it matches the end of the segment.
-pub(super) fn read_state(segment: &Segment, end: Offset) -> Option<ProducerTable> {
+pub fn read_state(segment: &Segment, end: Offset) -> Option<ProducerTable> {
     let state = segment.read_state().ok()??;
     match ProducerTable::decode(&state) {
         Ok(table) if table.end() == end => Some(table),
@@ -370,7 +393,7 @@ pub(super) fn read_state(segment: &Segment, end: Offset) -> Option<ProducerTable
 ///
 /// # Errors
 /// The disk cannot be read.
-pub(crate) fn feed(
+pub fn feed(
     table: &mut ProducerTable,
     segment: &Segment,
     end: Offset,
