@@ -87,6 +87,22 @@ fn a_damaged_tail_ends_its_partition_and_the_plan_names_the_offsets() -> Result<
 
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
+fn a_damaged_claim_and_an_empty_snapshot_fail_no_restore() -> Result<()> {
+    let mut world = World::new(1, NO_TAILS)?;
+    world.ctl("topic create t -p 1")?.text()?;
+    world.seal_with("t", "a")?;
+    world.until_planned("t", 1)?;
+    world.lose_all(NO_TAILS)?;
+    fs::write(&world.objects("claims")[0], "damaged")?;
+    let newest = world.objects("meta").pop().context("a snapshot")?;
+    fs::write(newest.with_file_name("09999999999999999999"), "")?;
+    world.restore("")?;
+    assert_eq!(world.ctl("consume t")?.text()?, "a\n");
+    Ok(())
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn the_original_replaces_a_compacted_segment_that_the_bucket_has_lost() -> Result<()> {
     let world = compacted()?;
     fs::remove_file(&revisions(&world)[0])?;

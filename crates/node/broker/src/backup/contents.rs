@@ -30,6 +30,9 @@ pub async fn snapshots(bucket: &Bucket, folder: ClusterId) -> Result<Vec<Listed>
 /// The store has failed, or the snapshot is damaged or of a later version.
 pub async fn snapshot(bucket: &Bucket, name: &str) -> Result<Metadata, BucketFailure> {
     let bytes = bucket.get(name, Part::Whole).await?;
+    if bytes.len() <= size_of::<u32>() {
+        return Err(BucketFailure::of(&name)(Damage("it is too short for a checksum")));
+    }
     let decoded = spawn_blocking(move || Metadata::decode(&bytes)).await;
     decoded.map_err(BucketFailure::local)?.map_err(|why| match why {
         SnapshotError::Crc { .. } => BucketFailure::of(&name)(Damage("its checksum is wrong")),

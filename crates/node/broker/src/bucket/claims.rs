@@ -5,7 +5,7 @@ use walrus_backup::{
     footer::Damage,
     names::{Area, last_part},
 };
-use walrus_bucket::{Bucket, Part};
+use walrus_bucket::{Bucket, Listed, Part};
 use walrus_types::{ClusterId, TimestampMs};
 
 use super::BucketFailure;
@@ -27,11 +27,19 @@ fn owner_in(name: &str, bytes: &[u8]) -> Result<ClusterId, BucketFailure> {
 /// # Errors
 /// It cannot be read.
 pub async fn highest(bucket: &Bucket, folder: ClusterId) -> Result<Option<Claim>, BucketFailure> {
-    let all = bucket.list(&Area::Claims.of(folder)).await?;
-    let numbered = all.iter().filter_map(|one| Some((last_part(&one.name).parse().ok()?, one)));
-    let Some((number, last)) = numbered.max_by_key(|(number, _)| *number) else { return Ok(None) };
+    let Some((number, last)) = last_object(bucket, folder).await? else { return Ok(None) };
     let owner = owner_in(&last.name, &bucket.get(&last.name, Part::Whole).await?)?;
     Ok(Some(Claim { number, owner, at: last.at }))
+}
+
+async fn last_object(
+    bucket: &Bucket,
+    folder: ClusterId,
+) -> Result<Option<(u64, Listed)>, BucketFailure> {
+    let all = bucket.list(&Area::Claims.of(folder)).await?;
+    let numbered =
+        all.into_iter().filter_map(|one| Some((last_part(&one.name).parse().ok()?, one)));
+    Ok(numbered.max_by_key(|(number, _)| *number))
 }
 
 /// The claim of `me`, if it still counts.
@@ -55,10 +63,15 @@ pub async fn check(
 /// # Errors
 /// Another cluster was quicker, or the store failed.
 pub async fn take(bucket: &Bucket, folder: ClusterId, me: ClusterId) -> Result<u64, BucketFailure> {
-    let number = match highest(bucket, folder).await? {
-        Some(claim) if claim.owner == me => return Ok(claim.number),
-        Some(claim) => claim.number.saturating_add(1),
-        None => 1,
+    let number = match highest(bucket, folder).await {
+        Ok(Some(claim)) if claim.owner == me => return Ok(claim.number),
+        Ok(Some(claim)) => claim.number.saturating_add(1),
+        Ok(None) => 1,
+        // Whoever has made that claim, a higher one replaces it.
+        Err(BucketFailure::Damaged { .. }) => {
+            last_object(bucket, folder).await?.map_or(1, |(number, _)| number.saturating_add(1))
+        }
+        Err(why) => return Err(why),
     };
     create(bucket, folder, me, number).await
 }
