@@ -223,7 +223,9 @@ pub(super) async fn carry_out(
 
 fn task_text(task: &BucketTask, done: &str) -> String {
     let mut text = task.plan.as_ref().map(plan_text).unwrap_or_default();
-    for line in task.notes.iter().map(String::as_str).chain([done]).filter(|it| !it.is_empty()) {
+    let effects = walrus_admin_api::cut::sentences(&task.cuts);
+    let lines = task.notes.iter().chain(&effects).map(String::as_str).chain([done]);
+    for line in lines.filter(|line| !line.is_empty()) {
         text += &printable(line);
         text.push('\n');
     }

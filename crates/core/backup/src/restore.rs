@@ -327,6 +327,13 @@ impl Adoption {
 }
 
 impl Plan {
+    /// The size of its batches.
+    pub fn bytes(&self) -> u64 {
+        let sealed: u64 = self.sealed.iter().map(|one| one.bytes).sum();
+        let tail: u64 = self.tail.iter().map(|(_, piece)| piece.bytes).sum();
+        sealed + tail
+    }
+
     /// The objects of `sealed`. `chain` is that of the snapshot.
     pub fn objects(&self, snapshot: &Metadata, chain: &Chain) -> impl Iterator<Item = Object> {
         self.sealed.iter().filter_map(move |entry| object_of(snapshot, self.id, chain, entry))

@@ -31,6 +31,19 @@ impl Position {
         }
     }
 
+    /// Whether it says anything about the offsets from `cut` on.
+    #[must_use]
+    pub fn reaches_beyond(&self, cut: Offset) -> bool {
+        match self {
+            Self::Offset(committed) => committed.offset > cut.0,
+            Self::Queue(saved) => {
+                let mut lowered = saved.clone();
+                lowered.cut(cut);
+                lowered != *saved
+            }
+        }
+    }
+
     /// An epoch of the topic that it belongs to, if one is known.
     #[must_use]
     pub fn epoch(&self) -> Option<Epoch> {

@@ -77,6 +77,11 @@ pub fn sentences(cuts: &[PlannedCut]) -> Vec<String> {
 }
 
 impl PlannedCut {
+    /// Whether a plan has anything to say about it beside its offsets.
+    pub const fn affects_somebody(&self) -> bool {
+        self.transactions.len() + self.groups.len() + self.queues.len() + self.unchecked.len() > 0
+    }
+
     /// What happens to the transactions, groups and queues, one sentence each.
     pub fn sentences(&self) -> Vec<String> {
         let place = format!("{}/{}", printable(&self.topic), self.partition);

@@ -1,13 +1,14 @@
 //! The group coordinator: runs the decisions of `walrus-groups`.
 //!
 //! [`Shard`] is one partition of `__consumer_offsets` with the state of its groups, `records.rs`
-//! encodes its records, and `restored.rs` adapts those from before a restore. The requests of
-//! clients are in `api/groups/`.
+//! encodes its records, and `restored.rs` adapts those from before a restore. `replayed.rs`
+//! reads them for a plan. The requests of clients are in `api/groups/`.
 //!
 //! When most of a partition's log is outdated, the whole state is written to a new segment and the
 //! older segments are deleted (L7).
 
 mod records;
+mod replayed;
 mod restored;
 mod shard;
 mod topics;
@@ -21,7 +22,10 @@ use walrus_broker::{Broker, GROUPS_TOPIC, partition::Partition};
 use walrus_config::Config;
 use walrus_groups::Loader;
 
-pub use self::shard::{PendingAnswer, Shard};
+pub use self::{
+    replayed::Replayed,
+    shard::{PendingAnswer, Shard},
+};
 pub use crate::shards::Unready;
 use crate::shards::{Coordinates, LoadError, Shards, log};
 

@@ -29,6 +29,12 @@ impl Logs for CurrentLogs {
 
     fn has_lost_records_since(&self, partition: TopicPartition, epoch: Epoch) -> bool {
         let metadata = self.0.metadata();
-        metadata.partition(partition).is_some_and(|chain| chain.has_lost_records_since(epoch))
+        if let Some(chain) = metadata.partition(partition) {
+            return chain.has_lost_records_since(epoch);
+        }
+        // As in Kafka, a transaction may commit without a deleted topic. But if that topic is back,
+        // it lacks the records that were not in the bucket.
+        let mut undeleted = metadata.topics().filter_map(|topic| topic.undeleted());
+        undeleted.any(|old| old.id == partition.topic)
     }
 }

@@ -77,7 +77,9 @@ pub(super) fn as_coordinators_know(
     if !metadata.features().allows(Feature::Cuts) {
         return None;
     }
-    let topic = metadata.topic(id.topic)?;
+    let divided = |partition| Divided { partition, producer: open.producer, first: open.first };
+    // The plan of an undelete asks about the deleted topic itself.
+    let Some(topic) = metadata.topic(id.topic) else { return Some(divided(id)) };
     let mut cuts = topic.partition(id.partition)?.cuts();
     cuts.retain(|cut| open.first < cut.divides);
     let count = |cause: CutCause| cuts.iter().filter(|cut| cut.cause == cause).count();
@@ -86,8 +88,7 @@ pub(super) fn as_coordinators_know(
         (0, 1) => topic.undeleted()?.id,
         _ => return None,
     };
-    let partition = TopicPartition { topic: written_to, ..id };
-    Some(Divided { partition, producer: open.producer, first: open.first })
+    Some(divided(TopicPartition { topic: written_to, ..id }))
 }
 
 impl Shards<Shard> {

@@ -27,12 +27,13 @@ use walrus_broker::{
     },
     bucket::BucketFailure,
 };
-use walrus_bucket::Part;
+use walrus_bucket::{BucketError, Part};
 use walrus_metadata::{AdoptedTopic, Archived, BucketChange, Feature, Reason, Topic};
 use walrus_replication::ProducerTable;
 use walrus_types::{Offset, SegmentId, TopicId, TopicPartition, batch, time::believed};
 
 use super::{
+    effects::{self, Copy},
     reader::{for_all, usable},
     survey::{Planned, Survey, Unusable},
 };
@@ -40,6 +41,19 @@ use crate::bucket::tasks::Task;
 
 /// Tails that are downloaded at the same time.
 const DOWNLOADS_MAX: usize = 4;
+
+/// Makes the plan that of the task, with all that it affects, and changes nothing.
+pub(super) async fn only_plan(
+    broker: &Broker,
+    task: &Task,
+    survey: &Survey,
+    copy: &Copy,
+) -> Result<(), BucketFailure> {
+    let tails = Adopter::download(broker, task, survey, &survey.planned()).await?;
+    survey.publish();
+    task.set_cuts(effects::cuts(survey, &tails, copy).await);
+    Ok(())
+}
 
 /// Plans, stores the tails, and returns the topics, each under the id and the name that `rename`
 /// gives it. `folder` is the number of this cluster's folder. A partition ends before an object that
@@ -49,7 +63,7 @@ const DOWNLOADS_MAX: usize = 4;
 pub(super) async fn adopt(
     broker: &Broker,
     task: &Task,
-    mut survey: Survey,
+    (mut survey, copy): (Survey, &Copy),
     (how, folder): (Adoption, u8),
     rename: impl Fn(&Topic) -> (TopicId, String) + Sync,
 ) -> Result<Vec<AdoptedTopic>, BucketFailure> {
@@ -71,6 +85,7 @@ pub(super) async fn adopt(
             }
             if unusable.is_empty() {
                 survey.publish();
+                task.set_cuts(effects::cuts(&survey, &adopter, copy).await);
                 return topics(broker, &planned, &tails, how, &rename);
             }
         }
@@ -103,7 +118,7 @@ fn topics(
 type Stored = Result<Archived, Unusable>;
 
 /// The tails that plans need, in a file without a name.
-struct Adopter<'a> {
+pub(super) struct Adopter<'a> {
     broker: &'a Broker,
     survey: &'a Survey,
     file: Arc<File>,
@@ -215,6 +230,20 @@ impl<'a> Adopter<'a> {
         Ok(Ok(archived))
     }
 
+    /// Calls `add` with the batches of a plan's tail, in order.
+    pub(super) async fn read_all(
+        &self,
+        plan: &Plan,
+        mut add: impl FnMut(&[u8]) -> Result<(), BucketFailure> + Send,
+    ) -> Result<(), BucketFailure> {
+        let mut from = None;
+        for (number, piece) in &plan.tail {
+            add(&self.read(*number, piece, from.unwrap_or(piece.segment.base)).await?)?;
+            from = Some(piece.to);
+        }
+        Ok(())
+    }
+
     /// The batches of a piece from offset `from` on.
     async fn read(
         &self,
@@ -222,7 +251,9 @@ impl<'a> Adopter<'a> {
         piece: &Piece,
         from: Offset,
     ) -> Result<Bytes, BucketFailure> {
-        let (file, position) = (Arc::clone(&self.file), self.positions[&number] + piece.position);
+        let vanished = || BucketError::NotFound(self.survey.tails[number].name.clone());
+        let position = self.positions.get(&number).ok_or_else(vanished)? + piece.position;
+        let file = Arc::clone(&self.file);
         let mut bytes = vec![0; usize::try_from(piece.bytes).map_err(BucketFailure::local)?];
         let bytes =
             blocking(move || file.read_exact_at(&mut bytes, position).map(|()| bytes)).await?;

@@ -13,14 +13,19 @@ use walrus_broker::{
     },
     bucket::{BucketFailure, claims},
 };
-use walrus_metadata::{BucketChange, Metadata, Topic};
+use walrus_metadata::{BucketChange, Feature, Metadata, Topic};
 use walrus_types::{TimestampMs, TopicId};
 
 use super::{
-    adopt::{adopt, record_states},
+    adopt::{self, adopt, record_states},
+    effects::Copy,
     survey::{Survey, Terms, newest_snapshot},
 };
-use crate::bucket::tasks::{Failed, Task};
+use crate::{
+    Operator,
+    bucket::tasks::{Failed, Task},
+    cuts::readers::{self, Read},
+};
 
 /// See `TaskRequest::Fork`.
 pub(super) struct Wanted {
@@ -31,7 +36,12 @@ pub(super) struct Wanted {
     pub(super) only_plan: bool,
 }
 
-pub(super) async fn run(broker: &Arc<Broker>, task: &Task, wanted: Wanted) -> Result<(), Failed> {
+pub(super) async fn run(
+    operator: &Arc<Operator>,
+    task: &Task,
+    wanted: Wanted,
+) -> Result<(), Failed> {
+    let broker = &operator.broker;
     let Wanted { source, name, deleted, at, only_plan } = wanted;
     let (bucket, me, current) =
         (broker.bucket.store()?, broker.identity.cluster, broker.metadata());
@@ -70,15 +80,35 @@ pub(super) async fn run(broker: &Arc<Broker>, task: &Task, wanted: Wanted) -> Re
     let is_source = |topic: &Topic| *topic.name == *source;
     let terms = Terms { at, ..Terms::default() };
     let survey = Survey::take(task, &bucket, snapshot, terms, is_source).await?;
+    let keeps_positions = deleted && current.features().allows(Feature::Cuts);
+    let old_id = survey.snapshot.topic_named(&source).map(|topic| topic.id);
+    if deleted && !keeps_positions {
+        task.note(
+            "Groups and queues get their positions back only after a finished upgrade: see \
+             walrusctl cluster features.",
+        );
+    }
+    let copy = if keeps_positions {
+        let mut readers = readers::all(operator, Read::Deleted(source.clone())).await;
+        readers.rename(&source, &name);
+        Copy::Undelete { name: name.clone(), readers, operator: Arc::clone(operator) }
+    } else {
+        Copy::Fork { name: name.clone() }
+    };
     if only_plan {
-        survey.publish();
-        return Ok(());
+        return Ok(adopt::only_plan(broker, task, &survey, &copy).await?);
     }
     // A new id also for an undelete: nodes may still be removing the files of the old one.
     let new = (TopicId(uuid::Uuid::new_v4()), name);
     let how = (Adoption { restore: 0, jumps: 0 }, known.own_number());
-    for topic in adopt(broker, task, survey, how, |_| new.clone()).await? {
-        record(broker, &bucket, BucketChange::Adopt(topic)).await?;
+    for topic in adopt(broker, task, (survey, &copy), how, |_| new.clone()).await? {
+        let change = match old_id {
+            Some(old_id) if keeps_positions => {
+                BucketChange::Undelete(topic, old_id, source.clone())
+            }
+            _ => BucketChange::Adopt(topic),
+        };
+        record(broker, &bucket, change).await?;
     }
     record_states(broker, task, |topic| topic == new.0).await;
     tracing::info!(source, topic = new.1, "an operator created a topic from the bucket");

@@ -7,12 +7,14 @@
 //! | `check.rs` | tries a bucket from every node, and adds it |
 //! | `reader.rs` | the requests of such work, a few partitions at a time |
 //! | `survey.rs`, `adopt.rs` | plan what comes back, and turn a plan into topics |
+//! | `effects.rs` | the transactions, groups and queues that such a plan affects |
 //! | `restore.rs`, `fork.rs`, `verify.rs` | the tasks that use these two |
 //! | `sample.rs`, `skip.rs` | find objects that cannot be read, and let consumers go past them |
 //! | `replace.rs` | moves to another bucket, or to none |
 
 mod adopt;
 pub mod check;
+mod effects;
 mod fork;
 mod reader;
 mod replace;

@@ -28,8 +28,9 @@ use walrus_metadata::{
 use walrus_types::{ClusterId, Epoch, ProducerId, TimestampMs, time::Span};
 
 use super::{
-    adopt::{adopt, record_states},
+    adopt::{adopt, only_plan, record_states},
     check,
+    effects::Copy,
     survey::{Survey, Terms, newest_snapshot},
 };
 use crate::{
@@ -88,8 +89,7 @@ pub(super) async fn run(
     let terms = Terms { at: wanted.at, verified: wanted.verify, without_tails: wanted.read_only };
     let survey = Survey::take(task, &bucket, snapshot, terms, is_wanted).await?;
     if wanted.only_plan {
-        survey.publish();
-        return Ok(());
+        return Ok(only_plan(&operator.broker, task, &survey, &Copy::Restore).await?);
     }
     if wanted.read_only {
         let read_only = ReadOnly { source, follows: wanted.at.is_none() };
@@ -179,7 +179,7 @@ async fn source(bucket: &Bucket, named: Option<&str>) -> Result<ClusterId, Faile
     let mut folders = Vec::new();
     for folder in bucket.folders().await?.iter().filter_map(|name| ClusterId::parse(name)) {
         if !contents::snapshots(bucket, folder).await?.is_empty() {
-            folders.push((folder, claims::highest(bucket, folder).await?.map(|claim| claim.owner)));
+            folders.push((folder, owner_of(bucket, folder).await?));
         }
     }
     let all: Vec<_> = folders.iter().map(|(folder, _)| folder.to_string()).collect();
@@ -201,13 +201,23 @@ async fn source(bucket: &Bucket, named: Option<&str>) -> Result<ClusterId, Faile
     })
 }
 
+/// The cluster with the highest claim of a folder. A damaged claim stops its owner too, so it need
+/// not stop a restore.
+async fn owner_of(bucket: &Bucket, folder: ClusterId) -> Result<Option<ClusterId>, BucketFailure> {
+    match claims::highest(bucket, folder).await {
+        Ok(claim) => Ok(claim.map(|claim| claim.owner)),
+        Err(BucketFailure::Damaged { .. }) => Ok(None),
+        Err(why) => Err(why),
+    }
+}
+
 /// How long ago the source, or the cluster that has taken it over, wrote, if that is recent.
 async fn last_sign_of_life(
     operator: &Operator,
     bucket: &Bucket,
     source: ClusterId,
 ) -> Result<Option<Span>, BucketFailure> {
-    let owner = claims::highest(bucket, source).await?.map_or(source, |claim| claim.owner);
+    let owner = owner_of(bucket, source).await?.unwrap_or(source);
     let at = match bucket.head(&names::alive(owner)).await {
         Err(BucketError::NotFound(_)) => return Ok(None),
         other => other?.at,
@@ -245,7 +255,9 @@ async fn carry_out(
         restore.ok_or_else(|| BucketFailure::local("the cluster was restored 255 times"))?;
     let how = Adoption { restore, jumps };
     let same = |topic: &Topic| (topic.id, topic.name.to_string());
-    let topics = adopt(&operator.broker, task, survey, (how, bucket.own_number()), same).await?;
+    let topics =
+        adopt(&operator.broker, task, (survey, &Copy::Restore), (how, bucket.own_number()), same)
+            .await?;
     task.step("changing the metadata", 0);
     revoke(operator, snapshot.security()).await?;
     configure_groups(operator, &snapshot).await?;
@@ -279,7 +291,7 @@ async fn serve(
     let bucket = walrus_metadata::Bucket { url, folders, hold_until: None, read_only };
     let (how, same) = ((follow::ADOPTION, 0), |topic: &Topic| (topic.id, topic.name.to_string()));
     let snapshot = Arc::clone(&survey.snapshot);
-    let mut topics = adopt(&operator.broker, task, survey, how, same).await?;
+    let mut topics = adopt(&operator.broker, task, (survey, &Copy::Restore), how, same).await?;
     for adopted in &mut topics {
         placed::for_reading(&mut adopted.topic);
     }

@@ -1,5 +1,7 @@
 //! Lets consumers go past segments that are lost, as DeleteRecords does.
 
+use std::sync::Arc;
+
 use walrus_admin_api::Code;
 use walrus_broker::{
     Broker,
@@ -12,18 +14,23 @@ use super::{
     reader::Reader,
     tasks::{Failed, Task},
 };
+use crate::{
+    Operator,
+    cuts::{self, Sketch},
+};
 
 /// A roll in between makes a prune fail.
 const ATTEMPTS_MAX: usize = 5;
 
 /// Plans; with `to`, carries a plan out.
 pub(super) async fn run(
-    broker: &Broker,
+    operator: &Arc<Operator>,
     task: &Task,
     topic: &str,
     partition: PartitionIndex,
     to: Option<Offset>,
 ) -> Result<(), Failed> {
+    let broker = &operator.broker;
     let (bucket, metadata) = (broker.bucket.store()?, broker.metadata());
     let id = metadata.topic_named(topic).map(|it| TopicPartition { topic: it.id, partition });
     let (id, chain) = id.and_then(|id| Some((id, metadata.partition(id)?))).ok_or_else(|| {
@@ -69,6 +76,10 @@ pub(super) async fn run(
     for (one, why) in lost {
         task.note(format!("Offsets {} to {}: {why}.", one.name.segment.base, one.end.plus(-1)));
     }
+    // Every transaction keeps its marker, because the end of the log stays.
+    let sketch =
+        Sketch { id, topic: topic.to_owned(), from: start, to: Some(to), open: Ok(Vec::new()) };
+    task.set_cuts(cuts::describe(operator, &[sketch]).await);
     task.set_skip_to(to);
     Ok(())
 }

@@ -68,13 +68,13 @@ async fn carry_out(
         }
         TaskRequest::Fork { source, name, deleted, at_ms, only_plan } => {
             let wanted = fork::Wanted { source, name, deleted, at: at_ms, only_plan };
-            fork::run(broker, task, wanted).await
+            fork::run(operator, task, wanted).await
         }
         TaskRequest::Replace { url, discard, only_plan } => {
             replace::run(operator, task, url.as_deref(), discard, only_plan).await
         }
         TaskRequest::Skip { topic, partition, to } => {
-            skip::run(broker, task, &topic, partition, to).await
+            skip::run(operator, task, &topic, partition, to).await
         }
         TaskRequest::Purge { topic } => fork::purge(broker, task, &topic).await,
     }

@@ -192,7 +192,7 @@ impl Survey {
         self.plan_all(ids).await
     }
 
-    fn chain(&self, id: TopicPartition) -> &Chain {
+    pub(super) fn chain(&self, id: TopicPartition) -> &Chain {
         self.snapshot.partition(id).expect("only partitions of the snapshot are planned")
     }
 
@@ -405,13 +405,9 @@ impl Survey {
                 until_ms: of_tail.or(self.plans[&plan.id].written),
             }
         };
-        let bytes = |plan: &Plan| {
-            let sealed = plan.sealed.iter().map(|one| one.bytes);
-            sealed.chain(plan.tail.iter().map(|(_, piece)| piece.bytes)).sum::<u64>()
-        };
         let of_topic = |(topic, plans): Planned<'_>| RestoredTopic {
             name: topic.name.to_string(),
-            bytes: plans.iter().copied().map(bytes).sum(),
+            bytes: plans.iter().copied().map(Plan::bytes).sum(),
             partitions: plans.into_iter().map(of_partition).collect(),
         };
         RestorePlan {

@@ -6,6 +6,7 @@ use parking_lot::Mutex;
 use walrus_admin_api::{
     ApiError, Code,
     bucket::{BucketTask, RestorePlan},
+    cut::PlannedCut,
 };
 use walrus_broker::bucket::BucketFailure;
 use walrus_bucket::BucketError;
@@ -79,6 +80,10 @@ impl Task {
 
     pub fn set_plan(&self, plan: RestorePlan) {
         self.0.lock().plan = Some(plan);
+    }
+
+    pub fn set_cuts(&self, cuts: Vec<PlannedCut>) {
+        self.0.lock().cuts = cuts;
     }
 
     pub fn set_skip_to(&self, to: walrus_types::Offset) {

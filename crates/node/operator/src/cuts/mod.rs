@@ -48,12 +48,21 @@ pub struct Sketch {
     pub open: Result<Vec<DividedTransaction>, String>,
 }
 
+/// Which groups and queues a plan lists for a cut at the end of a log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Listed {
+    All,
+    /// Only those that go back. A restore and a recovery cut every partition of every group.
+    Beyond,
+}
+
 impl Sketch {
     /// The document for a plan. `verdict` returns the transactional id and the outcome.
-    pub fn planned(
+    fn planned(
         &self,
         verdict: impl Fn(&DividedTransaction) -> (Option<String>, Verdict),
         readers: &Readers,
+        listed: Listed,
     ) -> PlannedCut {
         let mut cut = PlannedCut {
             topic: self.topic.clone(),
@@ -74,21 +83,30 @@ impl Sketch {
         }
         if let Err(why) = &self.open {
             cut.unchecked.push(format!(
-                "The transactions that are open at offset {} of {}/{} are not listed, and one whose \
-                 outcome is not known may be partly visible: {why}.",
-                self.from, self.topic, self.id.partition
+                "Some open transactions are not listed, and one whose outcome is not known may be \
+                 partly visible: {why}."
             ));
         }
-        self.add_readers(&mut cut, readers);
+        self.add_readers(&mut cut, readers, listed);
         cut
     }
 
-    fn add_readers(&self, cut: &mut PlannedCut, readers: &Readers) {
-        for found in &readers.positions {
+    /// The same for a log that is put together from copies, where no coordinator knows an outcome.
+    /// `None` if the cut affects nobody.
+    pub fn planned_alone(&self, readers: &Readers) -> Option<PlannedCut> {
+        let cut = self.planned(|_| (None, Verdict::Unknown), readers, Listed::Beyond);
+        cut.affects_somebody().then_some(cut)
+    }
+
+    fn add_readers(&self, cut: &mut PlannedCut, readers: &Readers, listed: Listed) {
+        for found in readers.of(&self.topic, self.id.partition) {
             let position = found.position.start();
-            // Beyond a gap nothing changes.
-            let is_past = self.to.is_some_and(|to| position >= to);
-            if found.topic != self.topic || found.partition != self.id.partition.0 || is_past {
+            let is_affected = match (self.to, listed) {
+                (Some(gap_end), _) => position < gap_end,
+                (None, Listed::All) => true,
+                (None, Listed::Beyond) => found.position.reaches_beyond(self.from),
+            };
+            if !is_affected {
                 continue;
             }
             let reader = CutReader { group: found.group.clone(), position };
@@ -114,8 +132,17 @@ pub(crate) async fn describe(operator: &Arc<Operator>, sketches: &[Sketch]) -> V
         return Vec::new();
     }
     let topics = sketches.iter().map(|sketch| sketch.topic.clone()).collect();
-    let (verdicts, readers) =
-        tokio::join!(verdicts(operator, sketches), readers::all(operator, Read::Topics(topics)));
+    let readers = readers::all(operator, Read::Topics(topics)).await;
+    describe_for(operator, sketches, &readers).await
+}
+
+/// The same with readers that are known.
+pub(crate) async fn describe_for(
+    operator: &Operator,
+    sketches: &[Sketch],
+    readers: &Readers,
+) -> Vec<PlannedCut> {
+    let verdicts = verdicts(operator, sketches).await;
     let metadata = operator.broker.metadata();
     let none = Verdicts::default();
     let known = verdicts.as_ref().unwrap_or(&none);
@@ -125,7 +152,7 @@ pub(crate) async fn describe(operator: &Arc<Operator>, sketches: &[Sketch]) -> V
             let (id, verdict) = known.of(&metadata, sketch.id, open);
             (id.map(str::to_owned), verdict)
         };
-        let mut cut = sketch.planned(verdict, &readers);
+        let mut cut = sketch.planned(verdict, readers, Listed::All);
         add_ongoing(&mut cut, sketch.id, known);
         if let Err(why) = &verdicts {
             cut.unchecked
