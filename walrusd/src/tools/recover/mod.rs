@@ -2,6 +2,7 @@
 //! `walrus-metadata` decides, in `recovery.rs`. No segment changes before the next start.
 
 mod bucket;
+mod effects;
 mod plan;
 mod survivor;
 
@@ -20,7 +21,7 @@ use walrus_metadata::{Address, Command, Metadata, NodeState};
 use walrus_storage::disk::{Backend, RealDisk};
 use walrus_types::NodeId;
 
-use self::{plan::Plan, survivor::Survivor};
+use self::{effects::Disks, plan::Plan, survivor::Survivor};
 use super::{Out, folder::Folder};
 
 const CONNECT_MAX: Duration = Duration::from_secs(2);
@@ -48,7 +49,8 @@ pub fn run(command: &RecoverCommand, config: &Config, out: &mut dyn io::Write) -
     }
     let disks = all.iter().map(|one| (one.replica, one.segments.iter().copied().collect()));
     let recovery = old.recover(me, &disks.collect(), now)?;
-    let mut plan = Plan::of(&old, &all, &recovery);
+    let cuts = Disks { me, store: &folder.store()?.store }.cuts(&old, &recovery);
+    let mut plan = Plan::of(&old, &all, &recovery, cuts);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     if let Some(known) = old.bucket() {
         let restorable = if command.skip_bucket {

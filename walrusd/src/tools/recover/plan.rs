@@ -3,7 +3,11 @@
 use std::{collections::BTreeMap, fmt};
 
 use serde::Serialize;
-use walrus_admin_api::{bucket::RestorePlan, printable};
+use walrus_admin_api::{
+    bucket::RestorePlan,
+    cut::{self, PlannedCut},
+    printable,
+};
 use walrus_broker::TRANSACTIONS_TOPIC;
 use walrus_metadata::{
     FeatureLevel, Metadata, NodeState,
@@ -25,11 +29,18 @@ pub(super) struct Plan {
     /// By topic: the offsets that a restore would keep and the recovery does not. `None` if no
     /// bucket was read.
     only_by_restore: Option<BTreeMap<String, u64>>,
+    /// Those that affect transactions, groups or queues.
+    cuts: Vec<PlannedCut>,
     warnings: Vec<String>,
 }
 
 impl Plan {
-    pub(super) fn of(old: &Metadata, all: &[Survivor], recovery: &Recovery) -> Self {
+    pub(super) fn of(
+        old: &Metadata,
+        all: &[Survivor],
+        recovery: &Recovery,
+        cuts: Vec<PlannedCut>,
+    ) -> Self {
         let survivors: Vec<NodeId> = all.iter().map(|one| one.replica.node).collect();
         let there = old.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed);
         let removed = there.map(|(id, _)| *id).filter(|id| !survivors.contains(id)).collect();
@@ -39,7 +50,7 @@ impl Plan {
             topics.entry(topic.name.to_string()).or_default().push(*kept);
         }
         let (metadata_version, warnings) = (all[0].last_entry.1, warnings(old, all, recovery));
-        Self { survivors, removed, metadata_version, topics, only_by_restore: None, warnings }
+        Self { survivors, removed, metadata_version, topics, only_by_restore: None, cuts, warnings }
     }
 
     /// Adds what the bucket at `url` has beyond this plan.
@@ -77,7 +88,7 @@ fn warnings(old: &Metadata, all: &[Survivor], recovery: &Recovery) -> Vec<String
     let mut warnings = vec![
         "the newest acknowledged records of any partition may be lost too; their number is unknown"
             .to_owned(),
-        "a transaction is aborted in each partition that lacks its commit marker".to_owned(),
+        "a transaction is aborted in each partition that lacks its commit marker, and may be partly visible".to_owned(),
     ];
     warnings.extend(old.newest_opening().map(|at| {
         format!("changes of topics, users and ACLs after {} may be lost", Utc::from(at))
@@ -114,6 +125,9 @@ impl fmt::Display for Plan {
             let (count, kept) = (all.len(), sum(|it| it.end.since(it.start)));
             let (bucket, lost) = (sum(|it| it.from_bucket), sum(|it| it.lost));
             writeln!(f, "{name:width$}  {count:>10}  {kept:>12}  {bucket:>14}  {lost:>13}")?;
+        }
+        for sentence in cut::sentences(&self.cuts) {
+            write!(f, "\n{}", printable(&sentence))?;
         }
         self.warnings.iter().try_for_each(|one| write!(f, "\nwarning: {}", printable(one)))
     }
