@@ -209,9 +209,14 @@ fn of_partition(snapshot: &Snapshot, name: &PartitionName) -> Vec<MenuItem> {
         rollover(Which::These(vec![part(Some(*partition))])),
         rollover(Which::These(vec![part(None)])),
     ];
-    if find(snapshot, name).is_some_and(|(_, entry)| !entry.leader_serves) {
-        let (topic, partition) = (topic.clone(), *partition);
+    let Some((_, entry)) = find(snapshot, name) else { return wishes };
+    let (topic, partition) = (topic.clone(), *partition);
+    let is_down = |node: &Node| node.state != NodeState::Removed && !node.state.serves();
+    if !entry.leader_serves {
         wishes.push(MenuItem::Plan(Wanted::UnsafeSeal { topic, partition }));
+    } else if entry.segments > 1 && snapshot.nodes.iter().any(|entry| is_down(&entry.node)) {
+        // Only the plan knows whether a segment is lost.
+        wishes.push(MenuItem::Plan(Wanted::GiveUpSegments { topic, partition }));
     }
     wishes
 }

@@ -77,6 +77,9 @@ impl MenuItem {
             Self::Plan(wanted @ Wanted::UnsafeSeal { .. }) => {
                 format!("unsafe-seal {} without its lost replicas", wanted.subject())
             }
+            Self::Plan(wanted @ Wanted::GiveUpSegments { .. }) => {
+                format!("give up the lost segments of {}", wanted.subject())
+            }
             Self::Plan(other) => format!("{} {}", other.verb().replace('_', " "), other.subject()),
             Self::Task(_) => "change".to_owned(),
             Self::Type(start) => format!(":{start}..."),

@@ -69,7 +69,11 @@ pub(in crate::ui) fn draw(app: &App, name: &PartitionName, canvas: &mut Canvas<'
         0 => String::new(),
         losses => format!(", {losses} WITH POSSIBLE LOSS"),
     };
-    let mut inside = below.framed(&format!("{} segments{more}{losses}", chain.segments));
+    let gaps = match chain.gaps.len() {
+        0 => String::new(),
+        gaps => format!(", {gaps} WITH A GAP"),
+    };
+    let mut inside = below.framed(&format!("{} segments{more}{losses}{gaps}", chain.segments));
     let theme = inside.theme;
     let window =
         Window { top: 0, chosen: app.link }.fitted(links.len(), inside.height().saturating_sub(1));
@@ -102,8 +106,14 @@ fn segment(link: &Segment, chain: &Chain) -> Vec<Cell> {
     };
     let state = match (link.open, is_short) {
         (true, _) => "open",
+        (false, _) if chain.gaps.iter().any(|gap| link.end == Some(gap.to)) => "gap",
         (false, true) => "sealed !",
         (false, false) => "sealed",
+    };
+    let unconfirmed = if link.unconfirmed.is_empty() {
+        String::new()
+    } else {
+        format!(" ({})", copies_of(&link.unconfirmed))
     };
     let number = |value: Option<i64>| Cell::from(value.map_or_else(|| "-".to_owned(), text::whole));
     vec![
@@ -114,7 +124,7 @@ fn segment(link: &Segment, chain: &Chain) -> Vec<Cell> {
         number(link.end.map(|end| end.0)),
         number(link.end.map(|end| end.0.saturating_sub(link.base.0))),
         Cell::from(link.bytes.map_or_else(|| "-".to_owned(), |bytes| text::bytes(bytes as f64))),
-        Cell::from(copies_of(&link.members) + bucket),
+        Cell::from(copies_of(&link.members) + &unconfirmed + bucket),
         Cell::from(link.reason.clone()),
         Cell::from(link.max_timestamp_ms.map_or_else(|| "-".to_owned(), text::clock)),
     ]

@@ -484,7 +484,11 @@ fn unusable(status: &ClusterStatus) -> [Row<'_>; 3] {
                 "has no replica on a running node: its records cannot be read",
                 "have no replica on a running node: their records cannot be read",
             ],
-            next: start_or(&affected.unreachable, "see which nodes hold them: walrusctl node list"),
+            next: format!(
+                "{}; if they are lost for good: walrusctl segment give-up {}",
+                start_or(&affected.unreachable, "see which nodes hold them: walrusctl node list"),
+                affected.unreachable.example.as_deref().unwrap_or("TOPIC/PARTITION")
+            ),
         },
     ]
 }
