@@ -281,7 +281,7 @@ fn listed(rules: &[Rule]) -> String {
         ("HOST", Flush::Left),
     ];
     let row = |rule: &Rule| {
-        let resource = acl::shown_resource(rule);
+        let resource = rule.shown_resource();
         let Rule { permission, principal, operation, host, .. } = rule.clone();
         vec![permission, principal, operation, resource, host]
     };

@@ -462,26 +462,4 @@ mod tests {
             assert!(said.starts_with(place) && said.contains(cause), "{said}");
         }
     }
-
-    #[test]
-    fn a_name_that_ends_in_a_star_needs_a_pattern_and_an_export_has_it() {
-        for (fields, is_accepted) in [
-            ("resource: topic, name: 'pay*'", false),
-            ("resource: group, name: '**'", false),
-            ("resource: topic, name: '*'", true),
-            ("resource: topic, name: pay, pattern: prefixed", true),
-            ("resource: group, name: 'pay*', pattern: literal", true),
-        ] {
-            let text =
-                format!("acls: [{{permission: deny, principal: bob, operation: read, {fields}}}]");
-            match read(text.as_bytes()) {
-                Ok(wanted) => {
-                    assert!(is_accepted, "{fields}");
-                    let exported = crate::definition::write::yaml(&wanted.definition);
-                    assert_eq!(read(exported.as_bytes()).unwrap().definition, wanted.definition);
-                }
-                Err(said) => assert!(!is_accepted && said.contains("pattern: prefixed"), "{said}"),
-            }
-        }
-    }
 }

@@ -163,3 +163,25 @@ fn no_command_takes_a_retention_that_may_be_months() -> Result<()> {
     assert_eq!(done(node, "export")?, before);
     Ok(())
 }
+
+#[test]
+fn a_name_that_ends_in_a_star_needs_a_pattern_and_an_export_has_it() -> Result<()> {
+    let world = World::with("")?;
+    let node = &world.node;
+    for (fields, is_accepted) in [
+        ("resource: topic, name: 'pay*'", false),
+        ("resource: group, name: '**'", false),
+        ("resource: topic, name: '*'", true),
+        ("resource: topic, name: pay, pattern: prefixed", true),
+        ("resource: group, name: 'pay*', pattern: literal", true),
+    ] {
+        let file =
+            format!("acls: [{{permission: deny, principal: bob, operation: read, {fields}}}]");
+        let ran = say(node, "apply -f - --yes", &file)?;
+        ensure!((ran.status == 0) == is_accepted, "{fields}: {}", ran.err);
+        ensure!(is_accepted || ran.err.contains("pattern: prefixed"), "{}", ran.err);
+    }
+    let exported = done(node, "export")?;
+    assert_eq!(say(node, "diff -f -", &exported)?.text()?, "nothing to change\n");
+    Ok(())
+}

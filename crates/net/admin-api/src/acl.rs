@@ -29,19 +29,6 @@ pub fn resource(given: &str) -> Result<(String, String, &'static str), ApiError>
     Ok((kind.to_lowercase(), name.to_owned(), pattern))
 }
 
-/// The resource of a rule, in the form that [`resource`] reads.
-pub fn shown_resource(rule: &Rule) -> String {
-    let name = if rule.pattern == "prefixed" {
-        AclName::Prefix(&rule.name)
-    } else {
-        AclName::Literal(&rule.name)
-    };
-    if rule.resource == "cluster" && name == AclName::Literal("kafka-cluster") {
-        return rule.resource.clone();
-    }
-    format!("{}:{name}", rule.resource)
-}
-
 /// A rule for each operation and resource.
 ///
 /// # Errors
@@ -135,7 +122,7 @@ mod tests {
             "cluster:kafka-cluster*",
         ] {
             let rule = rules("deny", "bob", "read", &[typed], "*").unwrap().remove(0);
-            assert_eq!(shown_resource(&rule), typed);
+            assert_eq!(rule.shown_resource(), typed);
         }
     }
 }

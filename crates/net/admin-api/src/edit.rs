@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use walrus_types::{NodeId, Offset, PartitionIndex};
 
 use crate::{
-    ApiError, acl,
+    ApiError,
     definition::{QuotaEntity, TopicDefinition, UserDefinition},
     document::Kind,
     in_shell,
@@ -178,7 +178,7 @@ impl Edit {
                     (_, true) => "remove --deny",
                     (_, false) => "remove",
                 };
-                let resource = acl::shown_resource(rule);
+                let resource = rule.shown_resource();
                 let host = (rule.host != "*").then(|| format!("--host={}", in_shell(&rule.host)));
                 vec![format!(
                     "acl {verb} {name} {} {} {}",

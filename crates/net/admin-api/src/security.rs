@@ -3,6 +3,7 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use walrus_types::AclName;
 use walrus_types::TimestampMs;
 
 use crate::document::Kind;
@@ -84,6 +85,21 @@ pub struct Rule {
     /// An IP address, or `*`.
     #[serde(default = "anywhere")]
     pub host: String,
+}
+
+impl Rule {
+    /// The resource with its name and pattern, in the form that commands read: `topic:orders*`.
+    pub fn shown_resource(&self) -> String {
+        let name = if self.pattern == "prefixed" {
+            AclName::Prefix(&self.name)
+        } else {
+            AclName::Literal(&self.name)
+        };
+        if self.resource == "cluster" && name == AclName::Literal("kafka-cluster") {
+            return self.resource.clone();
+        }
+        format!("{}:{name}", self.resource)
+    }
 }
 
 fn literal() -> String {
