@@ -16,6 +16,7 @@ fn offset(expires_at: Option<i64>) -> CommittedOffset {
         metadata: "m\u{e9}".into(),
         committed_at: TimestampMs(9),
         expires_at: expires_at.map(TimestampMs),
+        committed_in: None,
     }
 }
 

@@ -485,7 +485,7 @@ fn unusable(status: &ClusterStatus) -> [Row<'_>; 3] {
                 "have no replica on a running node: their records cannot be read",
             ],
             next: format!(
-                "{}; if they are lost for good: walrusctl segment give-up {}",
+                "{}; to go on without these records: walrusctl segment give-up {}",
                 start_or(&affected.unreachable, "see which nodes hold them: walrusctl node list"),
                 affected.unreachable.example.as_deref().unwrap_or("TOPIC/PARTITION")
             ),
