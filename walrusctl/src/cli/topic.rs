@@ -170,8 +170,8 @@ Examples:
     },
     /// Get a deleted topic back from the bucket
     ///
-    /// It stays there for bucket.window-ms, a day by default. Its records keep their offsets. The
-    /// committed offsets of groups do not come back.
+    /// It stays there for bucket.window-ms, a day by default. Its records keep their offsets, and
+    /// its groups and queues continue where they were.
     #[command(after_help = "\
 Examples:
   walrusctl topic undelete orders --plan

@@ -82,6 +82,7 @@ impl Group {
     fn replace_members(&mut self, mut next: Self) {
         (next.in_flight, next.timer) = (self.in_flight, self.timer);
         (next.offsets, next.consumers) = (std::mem::take(&mut self.offsets), self.consumers.take());
+        next.shelf = std::mem::take(&mut self.shelf);
         *self = next;
     }
 
