@@ -115,9 +115,9 @@ impl History {
         }
     }
 
-    /// The partitions of the open transaction.
-    pub fn partitions(&self) -> impl Iterator<Item = TopicPartition> {
-        self.added.keys().copied()
+    /// The partitions of the open transaction, each with its epoch when it was added.
+    pub const fn partitions(&self) -> &BTreeMap<TopicPartition, Epoch> {
+        &self.added
     }
 
     /// Whether the open transaction may have lost records.

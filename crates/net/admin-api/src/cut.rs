@@ -56,7 +56,7 @@ pub enum CutOutcome {
     Commit,
     /// It was aborted, or it is still open and is aborted in all its partitions.
     Abort,
-    /// Nobody knows its outcome. It is aborted in this partition, and may be visible in others.
+    /// Nobody knows its outcome. It is aborted before the cut, and its other records may be visible.
     Unknown,
 }
 
@@ -144,8 +144,8 @@ impl CutTransaction {
             }
             CutOutcome::Abort => format!("{subject} is aborted."),
             CutOutcome::Unknown => format!(
-                "{subject} has no known outcome. It is aborted there, and may be partly visible: \
-                 other partitions keep it if it was committed."
+                "{subject} has no known outcome. These records are aborted, and it may be partly \
+                 visible: if it was committed, its records behind a gap or in other partitions stay."
             ),
         }
     }

@@ -14,7 +14,7 @@ use walrus_broker::{Broker, TRANSACTIONS_TOPIC, partition::registry::Unavailable
 use walrus_metadata::{CutCause, Feature, Metadata};
 use walrus_replication::DividedTransaction;
 use walrus_transactions::{Divided, State, Verdict};
-use walrus_types::{NodeId, ProducerId, TopicPartition};
+use walrus_types::{Epoch, NodeId, ProducerId, TopicPartition};
 
 use super::{
     messages::{self, Message},
@@ -47,7 +47,17 @@ pub struct Verdicts {
     /// Each with its transactional id.
     known: Vec<(Divided, String, Verdict)>,
     /// For a plan: the ongoing transactions that include one of its partitions.
-    pub ongoing: Vec<(TopicPartition, String, ProducerId)>,
+    pub ongoing: Vec<Ongoing>,
+}
+
+/// A partition of an ongoing transaction.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Ongoing {
+    pub partition: TopicPartition,
+    /// The partition's epoch when it was added. No earlier segment has records of the transaction.
+    pub since: Epoch,
+    pub transactional_id: String,
+    pub producer: ProducerId,
 }
 
 impl Verdicts {
@@ -189,16 +199,23 @@ async fn verdict(
 fn ongoing_in(
     shard: &Shard,
     partitions: &BTreeSet<TopicPartition>,
-) -> Result<Vec<(TopicPartition, String, ProducerId)>, Unready> {
+) -> Result<Vec<Ongoing>, Unready> {
     shard.look(|coordinator| {
         let mut found = Vec::new();
         for (id, transaction) in coordinator.list() {
             if transaction.state != State::Ongoing {
                 continue;
             }
-            for partition in transaction.history.partitions().filter(|one| partitions.contains(one))
-            {
-                found.push((partition, id.to_owned(), transaction.producer.id));
+            for (&partition, &since) in transaction.history.partitions() {
+                if partitions.contains(&partition) {
+                    let producer = transaction.producer.id;
+                    found.push(Ongoing {
+                        partition,
+                        since,
+                        transactional_id: id.to_owned(),
+                        producer,
+                    });
+                }
             }
         }
         found

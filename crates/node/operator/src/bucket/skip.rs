@@ -16,7 +16,10 @@ use super::{
 };
 use crate::{
     Operator,
-    cuts::{self, Sketch},
+    cuts::{
+        Sketch,
+        readers::{self, Read},
+    },
 };
 
 /// A roll in between makes a prune fail.
@@ -79,7 +82,8 @@ pub(super) async fn run(
     // Every transaction keeps its marker, because the end of the log stays.
     let sketch =
         Sketch { id, topic: topic.to_owned(), from: start, to: Some(to), open: Ok(Vec::new()) };
-    task.set_cuts(cuts::describe(operator, &[sketch]).await);
+    let readers = readers::all(operator, Read::Topics([topic.to_owned()].into())).await;
+    task.set_cuts(sketch.planned_alone(&readers).into_iter().collect());
     task.set_skip_to(to);
     Ok(())
 }

@@ -19,9 +19,10 @@ pub(crate) mod seals;
 use std::sync::Arc;
 
 use walrus_admin_api::cut::{CutOutcome, CutReader, CutTransaction, PlannedCut};
+use walrus_broker::{GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use walrus_frontend::transactions::verdicts::{Purpose, Verdicts};
 use walrus_groups::Position;
-use walrus_metadata::Feature;
+use walrus_metadata::{Feature, Metadata};
 use walrus_replication::DividedTransaction;
 use walrus_transactions::Verdict;
 use walrus_types::{NodeId, Offset, SegmentId, TopicPartition, marker::Ending};
@@ -133,7 +134,12 @@ pub(crate) async fn describe(operator: &Arc<Operator>, sketches: &[Sketch]) -> V
     }
     let topics = sketches.iter().map(|sketch| sketch.topic.clone()).collect();
     let readers = readers::all(operator, Read::Topics(topics)).await;
-    describe_for(operator, sketches, &readers).await
+    let mut cuts = describe_for(operator, sketches, &readers).await;
+    let metadata = operator.broker.metadata();
+    for cut in &mut cuts {
+        cut.unchecked.extend(unlisted(&metadata, &cut.topic).map(str::to_owned));
+    }
+    cuts
 }
 
 /// The same with readers that are known.
@@ -153,7 +159,7 @@ pub(crate) async fn describe_for(
             (id.map(str::to_owned), verdict)
         };
         let mut cut = sketch.planned(verdict, readers, Listed::All);
-        add_ongoing(&mut cut, sketch.id, known);
+        add_ongoing(&mut cut, &metadata, sketch.id, known);
         if let Err(why) = &verdicts {
             cut.unchecked
                 .push(format!("The outcomes of transactions are looked up after the cut: {why}."));
@@ -176,19 +182,41 @@ async fn verdicts(operator: &Operator, sketches: &[Sketch]) -> Result<Verdicts, 
 }
 
 /// Adds the transactions that are aborted although the partition has no record of them left.
-fn add_ongoing(cut: &mut PlannedCut, id: TopicPartition, verdicts: &Verdicts) {
-    for (_, transactional_id, producer) in verdicts.ongoing.iter().filter(|(of, ..)| *of == id) {
+fn add_ongoing(cut: &mut PlannedCut, metadata: &Metadata, id: TopicPartition, verdicts: &Verdicts) {
+    let with_gap = cut.to.and_then(|_| metadata.partition(id)?.segment_at(cut.from));
+    let gap_epoch = with_gap.map(|segment| segment.key().epoch);
+    for ongoing in verdicts.ongoing.iter().filter(|ongoing| ongoing.partition == id) {
         let is_listed = |listed: &CutTransaction| {
-            listed.producer_id == producer.0 && listed.outcome == CutOutcome::Abort
+            listed.producer_id == ongoing.producer.0 && listed.outcome == CutOutcome::Abort
         };
-        if cut.to.is_none() && !cut.transactions.iter().any(is_listed) {
+        let began_after_gap = gap_epoch.is_some_and(|epoch| ongoing.since > epoch);
+        if !began_after_gap && !cut.transactions.iter().any(is_listed) {
             cut.transactions.push(CutTransaction {
-                producer_id: producer.0,
-                transactional_id: Some(transactional_id.clone()),
+                producer_id: ongoing.producer.0,
+                transactional_id: Some(ongoing.transactional_id.clone()),
                 first_offset: None,
                 outcome: CutOutcome::Abort,
             });
         }
+    }
+}
+
+/// What no plan can list, because only the lost records of this topic showed it.
+fn unlisted(metadata: &Metadata, topic: &str) -> Option<&'static str> {
+    match topic {
+        GROUPS_TOPIC => Some(
+            "Groups and queues lose the positions that were stored in the lost records. They go back \
+             to older ones, or follow their auto.offset.reset, which skips records if it is latest: \
+             stop the consumers first, and check their positions afterwards.",
+        ),
+        TRANSACTIONS_TOPIC => Some(
+            "Coordinators forget transactions: open ones are aborted, and one that was being \
+             committed may be partly visible. Restart transactional producers afterwards.",
+        ),
+        _ => metadata.topic_named(TRANSACTIONS_TOPIC).map(|_used| {
+            "A committed transaction that began among the lost records keeps its other records, \
+             and cannot be listed."
+        }),
     }
 }
 
