@@ -71,7 +71,15 @@ pub(super) async fn carry_out(
     print_plan(console, &plan.effects, &plan.warnings);
     if order.dry_run {
         console.show(&plan, |plan| {
-            impact_text(&plan.impact) + &format!("to carry it out: {}\n", plan.command)
+            let mut text = String::new();
+            // Giving up segments moves nothing.
+            if !matches!(plan.wanted, Wanted::GiveUpSegments { .. }) {
+                text += &impact_text(&plan.impact);
+            }
+            if plan.refusals.is_empty() {
+                text += &format!("to carry it out: {}\n", plan.command);
+            }
+            text
         })?;
         return refused(&plan.refusals).map(|()| None);
     }

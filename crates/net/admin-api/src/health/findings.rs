@@ -290,7 +290,8 @@ fn failing(id: NodeId, all: &[FailingPartition]) -> Option<Finding> {
     let what = format!("clients of {id} cannot go on: {topic}/{partition}{more} {problem}");
     let next = format!(
         "start the replicas that are down, or check the disk or the bucket that the message names; \
-         to let another node serve the partition: walrusctl node drain {}",
+         to let another node serve the partition: walrusctl node drain {}; if a segment is lost \
+         for good: walrusctl segment give-up {topic}/{partition}",
         id.0
     );
     Some(critical("partition_failing", id, what).next(next))
@@ -460,7 +461,13 @@ fn unusable(status: &ClusterStatus) -> [Row<'_>; 3] {
                 "has no leader: clients cannot use it",
                 "have no leader: clients cannot use them",
             ],
-            next: start_or(&affected.leaderless, "wait: the controller elects leaders"),
+            next: match (&affected.leaderless.nodes[..], &affected.leaderless.example) {
+                (nodes @ [_, ..], Some(example)) => format!(
+                    "{}; to go on without their records: walrusctl segment unsafe-seal {example}",
+                    start(nodes.iter().copied())
+                ),
+                _ => start_or(&affected.leaderless, "wait: the controller elects leaders"),
+            },
         },
         Row {
             number: segments.below_min_insync,

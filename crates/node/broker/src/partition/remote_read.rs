@@ -204,11 +204,15 @@ pub async fn read(
             Err(why) => refused.push(format!("{}: {why}", holder.node)),
         }
     }
+    if refused.is_empty() {
+        refused.push("no other node has a replica".to_owned());
+    }
     let why = format!(
-        "{id} is not on this broker and cannot be read from another: {}",
+        "the segment at offset {} is not on this broker and cannot be read from another: {}",
+        id.base,
         refused.join("; ")
     );
-    debug!(%why, "cannot read a segment from another broker");
+    debug!(segment = %id, %why, "cannot read a segment from another broker");
     Err(FetchFailure::Storage(why.into()))
 }
 

@@ -410,7 +410,9 @@ fn unsafe_seal(known: Known<'_>, topic: &str, index: PartitionIndex) -> Result<J
         ),
     });
     for (member, why) in &blocked.missing {
-        judged.warnings.push(format!("{}: {why}; if it returns, no records are lost", member.node));
+        judged
+            .warnings
+            .push(format!("{}: {why}; if it returns first, no records are lost", member.node));
     }
     judged.segments = 1;
     judged.impact.segments_roll = 1;

@@ -135,7 +135,9 @@ pub(super) fn unsafe_seal_without(known: Known<'_>, node: NodeId) -> Judged {
     judged.warnings.push("acknowledged records after these ends are lost for good".to_owned());
     let missing = plans.iter().flat_map(|plan| &plan.blocked.missing).map(|(one, _)| one.node);
     for node in missing.collect::<BTreeSet<_>>() {
-        judged.warnings.push(format!("if {node} returns, no records of its partitions are lost"));
+        judged
+            .warnings
+            .push(format!("if {node} returns first, no records of its partitions are lost"));
     }
     judged.impact.segments_roll = judged.segments;
     judged
