@@ -196,7 +196,10 @@ impl Holdings {
             epoch = epoch.max(name.segment.epoch);
         }
         for (_, piece) in self.pieces.get(&id).into_iter().flatten() {
-            end = end.max(piece.to);
+            // Records that an operator has given up are not missing.
+            if !is_given_up(chain, piece.segment.into(), piece.to) {
+                end = end.max(piece.to);
+            }
             epoch = epoch.max(piece.segment.epoch);
         }
         (end, epoch)

@@ -8,7 +8,6 @@ use walrus_admin_api::{
     cut::{self, PlannedCut},
     printable,
 };
-use walrus_broker::TRANSACTIONS_TOPIC;
 use walrus_metadata::{
     FeatureLevel, Metadata, NodeState,
     recovery::{Kept, Recovery},
@@ -56,7 +55,7 @@ impl Plan {
     /// Adds what the bucket at `url` has beyond this plan.
     pub(super) fn compare(&mut self, url: &str, restorable: anyhow::Result<RestorePlan>) {
         let restored = match restorable {
-            Ok(plan) => plan.topics.into_iter().filter(|topic| topic.name != TRANSACTIONS_TOPIC),
+            Ok(plan) => plan.topics,
             Err(why) => {
                 return self.warnings.push(format!("{url} was not read, and may have more or fewer records than this plan says: {why}"));
             }

@@ -18,6 +18,7 @@ use walrus_backup::{
     tail::Piece,
 };
 use walrus_broker::{
+    TRANSACTIONS_TOPIC,
     backup::contents,
     bucket::{BucketFailure, read_end},
 };
@@ -77,7 +78,8 @@ pub async fn rehearse(
                 "walrusctl bucket status",
             )
         })?;
-    let survey = Survey::take(task, bucket, snapshot, Terms::default(), |_| true).await?;
+    let is_uploaded = |topic: &Topic| *topic.name != *TRANSACTIONS_TOPIC;
+    let survey = Survey::take(task, bucket, snapshot, Terms::default(), is_uploaded).await?;
     survey.note_missing();
     Ok(survey.shown())
 }
