@@ -46,11 +46,11 @@ pub struct Verdicts {
     searched: Vec<i32>,
     /// Each with its transactional id.
     known: Vec<(Divided, String, Verdict)>,
-    /// For a plan: the ongoing transactions that include one of its partitions.
+    /// For a plan: the transactions that have not ended yet, and include one of its partitions.
     pub ongoing: Vec<Ongoing>,
 }
 
-/// A partition of an ongoing transaction.
+/// A partition of a transaction whose markers are not written yet.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Ongoing {
     pub partition: TopicPartition,
@@ -58,6 +58,7 @@ pub struct Ongoing {
     pub since: Epoch,
     pub transactional_id: String,
     pub producer: ProducerId,
+    pub verdict: Verdict,
 }
 
 impl Verdicts {
@@ -203,9 +204,11 @@ fn ongoing_in(
     shard.look(|coordinator| {
         let mut found = Vec::new();
         for (id, transaction) in coordinator.list() {
-            if transaction.state != State::Ongoing {
-                continue;
-            }
+            let verdict = match transaction.state {
+                State::Ongoing => Verdict::Ongoing,
+                State::Prepare(ending) => Verdict::Decided(ending),
+                State::Empty | State::Complete(_) => continue,
+            };
             for (&partition, &since) in transaction.history.partitions() {
                 if partitions.contains(&partition) {
                     let producer = transaction.producer.id;
@@ -214,6 +217,7 @@ fn ongoing_in(
                         since,
                         transactional_id: id.to_owned(),
                         producer,
+                        verdict,
                     });
                 }
             }

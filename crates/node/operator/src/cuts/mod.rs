@@ -19,7 +19,7 @@ pub(crate) mod seals;
 use std::sync::Arc;
 
 use walrus_admin_api::cut::{CutOutcome, CutReader, CutTransaction, PlannedCut};
-use walrus_broker::{GROUPS_TOPIC, TRANSACTIONS_TOPIC};
+use walrus_broker::{GROUPS_TOPIC, INTERNAL_TOPICS, TRANSACTIONS_TOPIC};
 use walrus_frontend::transactions::verdicts::{Purpose, Verdicts};
 use walrus_groups::Position;
 use walrus_metadata::{Feature, Metadata};
@@ -136,8 +136,24 @@ pub(crate) async fn describe(operator: &Arc<Operator>, sketches: &[Sketch]) -> V
     let readers = readers::all(operator, Read::Topics(topics)).await;
     let mut cuts = describe_for(operator, sketches, &readers).await;
     let metadata = operator.broker.metadata();
-    for cut in &mut cuts {
+    for (cut, sketch) in cuts.iter_mut().zip(sketches) {
         cut.unchecked.extend(unlisted(&metadata, &cut.topic).map(str::to_owned));
+        let Some(topic) = operator.broker.topic_by_id(sketch.id.topic) else { continue };
+        if topic.config.cleanup.compact {
+            cut.unchecked.push(format!(
+                "{} is compacted: a key whose newest record or tombstone is lost has its older \
+                 value again.",
+                cut.topic
+            ));
+        }
+        let is_internal = INTERNAL_TOPICS.contains(&cut.topic.as_str());
+        if cut.to.is_none() && operator.broker.is_uploaded(&topic) && !is_internal {
+            cut.unchecked.push(format!(
+                "The bucket may have some of the lost records. To keep them, first run walrusctl \
+                 topic fork {} NEW_NAME.",
+                cut.topic
+            ));
+        }
     }
     cuts
 }
@@ -181,13 +197,14 @@ async fn verdicts(operator: &Operator, sketches: &[Sketch]) -> Result<Verdicts, 
     operator.frontend.transactions.verdicts(&operator.broker, &open, purpose).await
 }
 
-/// Adds the transactions that are aborted although the partition has no record of them left.
+/// Adds the unfinished transactions of which the partition has no record before the cut.
 fn add_ongoing(cut: &mut PlannedCut, metadata: &Metadata, id: TopicPartition, verdicts: &Verdicts) {
     let with_gap = cut.to.and_then(|_| metadata.partition(id)?.segment_at(cut.from));
     let gap_epoch = with_gap.map(|segment| segment.key().epoch);
     for ongoing in verdicts.ongoing.iter().filter(|ongoing| ongoing.partition == id) {
+        let outcome = outcome(ongoing.verdict);
         let is_listed = |listed: &CutTransaction| {
-            listed.producer_id == ongoing.producer.0 && listed.outcome == CutOutcome::Abort
+            listed.producer_id == ongoing.producer.0 && listed.outcome == outcome
         };
         let began_after_gap = gap_epoch.is_some_and(|epoch| ongoing.since > epoch);
         if !began_after_gap && !cut.transactions.iter().any(is_listed) {
@@ -195,7 +212,7 @@ fn add_ongoing(cut: &mut PlannedCut, metadata: &Metadata, id: TopicPartition, ve
                 producer_id: ongoing.producer.0,
                 transactional_id: Some(ongoing.transactional_id.clone()),
                 first_offset: None,
-                outcome: CutOutcome::Abort,
+                outcome,
             });
         }
     }
