@@ -83,7 +83,7 @@ fn a_cluster_is_upgraded_node_by_node_goes_back_and_is_finished_without_a_lost_r
         }
     }
     let before = world.features(1)?;
-    ensure!(before["finalized"] == 1 && before["newest"] == 3, "{before}");
+    ensure!(before["finalized"] == 1 && before["newest"] == 4, "{before}");
     ensure!(before["missing"] == Value::Array(vec![]), "{before}");
 
     // A node that goes back would ignore it.
@@ -101,7 +101,7 @@ fn a_cluster_is_upgraded_node_by_node_goes_back_and_is_finished_without_a_lost_r
     ensure!(status == 200, "{body}");
     for id in world.cluster.ids() {
         until("the new level at every node", || {
-            world.features(id).is_ok_and(|found| found["finalized"] == 3)
+            world.features(id).is_ok_and(|found| found["finalized"] == 4)
         })?;
     }
     world.cluster.ctl(&setting)?;

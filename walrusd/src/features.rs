@@ -7,7 +7,7 @@ use tokio::task::block_in_place;
 use tracing::{info, warn};
 use walrus_admin_api::{
     ApiError, Code,
-    features::{ClusterFeatures, NodeFeatures},
+    features::{ClusterFeatures, FinishRequest, NodeFeatures},
 };
 use walrus_metadata::{
     Command, ConfigResource, Feature, FeatureLevel, Metadata, Node, NodeState, Reply, SetConfigs,
@@ -73,6 +73,10 @@ async fn raise(raft: &MetadataNode, level: FeatureLevel) -> Result<(), ApiError>
 
 /// The feature levels of the cluster and of all nodes that respond.
 pub async fn look(operator: &Arc<Operator>) -> ClusterFeatures {
+    look_without(operator, &[]).await
+}
+
+async fn look_without(operator: &Arc<Operator>, without: &[NodeId]) -> ClusterFeatures {
     node_stats::others::gather(operator, node_stats::others::PATIENCE).await;
     let metadata = operator.broker.metadata();
     let me = operator.broker.identity.node;
@@ -85,21 +89,25 @@ pub async fn look(operator: &Arc<Operator>) -> ClusterFeatures {
     };
     let members = operator.broker.raft.quorum().members();
     let members: Vec<_> = members.iter().map(|one| (one.peer.node, one.id.into())).collect();
-    judge(&metadata, me, &members, known)
+    judge(&metadata, me, &members, without, known)
 }
 
 /// The version of a node's walrusd, and the newest feature level that it supports.
 type Known = (Option<String>, Option<FeatureLevel>);
 
 /// Pure. `members` are those of the metadata quorum: a new node receives the metadata log before it
-/// has registered.
+/// has registered. The nodes of `without` do not count while they are fenced.
 fn judge(
     metadata: &Metadata,
     me: NodeId,
     members: &[(NodeId, StorageId)],
+    without: &[NodeId],
     known: impl Fn(NodeId, &Node) -> Known,
 ) -> ClusterFeatures {
-    let here = metadata.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed);
+    let here = metadata.nodes().iter().filter(|(id, node)| {
+        let is_left_out = without.contains(id) && !node.state.serves();
+        node.state != NodeState::Removed && !is_left_out
+    });
     let nodes: Vec<NodeFeatures> = here
         .map(|(id, node)| {
             let (version, level) = known(*id, node);
@@ -144,9 +152,9 @@ fn lacks(node: &NodeFeatures, level: u16) -> Option<String> {
 pub async fn finish(
     operator: &Arc<Operator>,
     level: Option<u16>,
-    dry_run: bool,
+    FinishRequest { dry_run, without }: FinishRequest,
 ) -> Result<ClusterFeatures, ApiError> {
-    let found = look(operator).await;
+    let found = look_without(operator, &without).await;
     let level = level.unwrap_or(found.newest);
     if level <= found.finalized {
         return Ok(found);
@@ -160,7 +168,7 @@ pub async fn finish(
         let what = format!("the upgrade to feature level {level} cannot be finished: ");
         return Err(ApiError::new(Code::OlderNodes, what + &missing.join("; ")).hint(
             "upgrade these nodes, or remove those that are lost for good: walrusctl node remove \
-             NODE",
+             NODE; if a fenced node cannot be removed yet: walrusctl cluster upgrade finish --without NODE",
         ));
     }
     if dry_run {
@@ -196,12 +204,22 @@ mod tests {
                 let level = levels[usize::try_from(id.0).unwrap() - 1];
                 (level.map(|_| "0.1".to_owned()), level.map(FeatureLevel))
             };
-            let found = judge(&metadata, NodeId(1), &members(3 + joining), known);
+            let found = judge(&metadata, NodeId(1), &members(3 + joining), &[], known);
             assert_eq!((found.finalized, found.newest), (1, newest), "{levels:?}");
             assert_eq!(found.missing.len(), missing.len(), "{found:?}");
             let names = |(found, words): (&String, &&str)| found.contains(words);
             assert!(found.missing.iter().zip(missing).all(names), "{found:?}");
         }
+    }
+
+    #[test]
+    fn only_a_fenced_node_can_be_left_out() {
+        let mut metadata = fake::cluster(3, 1);
+        fake::apply(&mut metadata, &fake::fence(3, 1));
+        let known = |id: NodeId, _: &Node| (None, (id.0 == 1).then_some(FeatureLevel(2)));
+        let found = judge(&metadata, NodeId(1), &[], &[NodeId(2), NodeId(3)], known);
+        assert_eq!(found.missing.len(), 1, "{found:?}");
+        assert!(found.missing[0].starts_with("n2 "), "{found:?}");
     }
 
     #[test]
@@ -214,7 +232,7 @@ mod tests {
         }
         let known = |id: NodeId, _: &Node| (None, (id.0 < 4).then_some(FeatureLevel(2)));
         let members: Vec<_> = (1..=4).map(|id| (NodeId(id), fake::member(id).storage)).collect();
-        let found = judge(&metadata, NodeId(1), &members, known);
+        let found = judge(&metadata, NodeId(1), &members, &[], known);
         assert_eq!((found.nodes.len(), found.missing), (3, vec![]));
     }
 }

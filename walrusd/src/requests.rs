@@ -4,7 +4,7 @@ use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use walrus_admin_api::{ApiError, Code};
+use walrus_admin_api::{ApiError, Code, features::FinishRequest};
 use walrus_broker::{
     compaction,
     disks::keeper,
@@ -37,7 +37,8 @@ impl ServesOperators for RequestHandler {
         only_check: bool,
     ) -> BoxFuture<'static, Result<(), ApiError>> {
         Box::pin(async move {
-            features::finish(&self.operator()?, Some(level), only_check).await.map(drop)
+            let request = FinishRequest { dry_run: only_check, without: Vec::new() };
+            features::finish(&self.operator()?, Some(level), request).await.map(drop)
         })
     }
 

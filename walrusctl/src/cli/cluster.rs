@@ -2,6 +2,7 @@
 
 use clap::Subcommand;
 use walrus_admin_api::Endpoint;
+use walrus_types::NodeId;
 
 use super::{
     bucket::Restore,
@@ -102,8 +103,12 @@ pub enum Upgrade {
     #[command(after_help = "\
 Examples:
   walrusctl cluster upgrade finish --dry-run
-  walrusctl cluster upgrade finish --yes")]
+  walrusctl cluster upgrade finish --yes
+  walrusctl cluster upgrade finish --without 3")]
     Finish {
+        /// A fenced node that need not know the level; it can return only with the new version
+        #[arg(long, value_name = "NODE")]
+        without: Vec<NodeId>,
         /// Confirmation and dry run.
         #[command(flatten)]
         consent: Consent,

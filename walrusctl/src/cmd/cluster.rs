@@ -42,8 +42,8 @@ pub(super) async fn run(verb: Cluster, client: &Client, console: &Console) -> Re
         }
         Cluster::Restore(what) => super::bucket::restore(what, client, console).await,
         Cluster::Features => features::show(client, console).await,
-        Cluster::Upgrade { verb: Upgrade::Finish { consent } } => {
-            features::finish(client, console, consent).await
+        Cluster::Upgrade { verb: Upgrade::Finish { consent, without } } => {
+            features::finish(client, console, consent, without).await
         }
         Cluster::Health { nodes, follow } => health(client, console, nodes, follow).await,
     }

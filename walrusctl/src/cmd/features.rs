@@ -2,6 +2,7 @@
 
 use walrus_admin_api::features::{ClusterFeatures, FinishRequest};
 use walrus_admin_client::Client;
+use walrus_types::NodeId;
 
 use crate::{
     cli::Consent,
@@ -27,9 +28,11 @@ pub(super) async fn finish(
     client: &Client,
     console: &Console,
     consent: Consent,
+    without: Vec<NodeId>,
 ) -> Result<(), Failure> {
     let path = "/v1/cluster/upgrade/finish";
-    let found: ClusterFeatures = client.send(path, &FinishRequest { dry_run: true }).await?;
+    let request = |dry_run| FinishRequest { dry_run, without: without.clone() };
+    let found: ClusterFeatures = client.send(path, &request(true)).await?;
     let ClusterFeatures { finalized, newest, .. } = found;
     if finalized == newest {
         return console.show(&found, |_| {
@@ -44,7 +47,7 @@ pub(super) async fn finish(
         return console.show(&found, |_| "the upgrade can be finished\n".to_owned());
     }
     confirm(console, consent.yes, "Go on?")?;
-    let done: ClusterFeatures = client.send(path, &FinishRequest { dry_run: false }).await?;
+    let done: ClusterFeatures = client.send(path, &request(false)).await?;
     console.show(&done, |done| {
         format!("the upgrade is finished: the cluster uses feature level {}\n", done.finalized)
     })
@@ -74,7 +77,6 @@ fn text(found: &ClusterFeatures) -> String {
 #[cfg(test)]
 mod tests {
     use walrus_admin_api::features::NodeFeatures;
-    use walrus_types::NodeId;
 
     use super::*;
 

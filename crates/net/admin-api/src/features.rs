@@ -49,11 +49,14 @@ pub struct NodeFeatures {
 
 /// `POST /v1/cluster/upgrade/finish`: raises the cluster to the newest level that all nodes
 /// support.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = FinishUpgradeRequest))]
 #[serde(deny_unknown_fields)]
 pub struct FinishRequest {
     /// Only check whether this is possible.
     #[serde(default)]
     pub dry_run: bool,
+    /// Fenced nodes that need not support the level. They can return only with a version that does.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub without: Vec<NodeId>,
 }

@@ -64,9 +64,9 @@ pub(super) async fn features(Live(operator): Live, uri: Uri) -> Answer<ClusterFe
 
 pub(super) async fn finish_upgrade(
     Live(operator): Live,
-    Sent(FinishRequest { dry_run }): Sent<FinishRequest>,
+    Sent(request): Sent<FinishRequest>,
 ) -> Answer<ClusterFeatures> {
-    Ok(Reply(features::finish(&operator, None, dry_run).await?))
+    Ok(Reply(features::finish(&operator, None, request).await?))
 }
 
 pub(super) async fn bootstrap(

@@ -141,7 +141,7 @@ pub(super) async fn rollover(act: &mut Act<'_>, per_second: u32) -> Result<(), E
 
 /// Raises the feature level to the newest one.
 pub(super) async fn finish_upgrade(act: &Act<'_>) -> Result<(), Error> {
-    let (admin, request) = (act.run.cluster.admin()?, FinishRequest { dry_run: false });
+    let (admin, request) = (act.run.cluster.admin()?, FinishRequest::default());
     let finish = async || admin.send("/v1/cluster/upgrade/finish", &request).await;
     let ClusterFeatures { finalized, newest, .. } = repeated(finish).await?;
     if finalized == newest {
