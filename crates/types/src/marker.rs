@@ -43,6 +43,10 @@ pub struct Producer {
 }
 
 impl Producer {
+    /// The producer of a marker that ends all open transactions of its partition. Only a gap has
+    /// one, when it has fewer offsets than transactions to abort.
+    pub const ALL: Self = Self::new(-1, -1);
+
     /// From the fields of Kafka's requests.
     #[must_use]
     pub const fn new(id: i64, epoch: i16) -> Self {

@@ -3,11 +3,54 @@
 use std::fs;
 
 use anyhow::{Context as _, Result, ensure};
-use walrus_tests::{files, folder, load::until};
+use walrus_tests::{Cluster, files, folder, load::until};
 
 use super::{TOPIC, Writer, affected, chain, commit, expect_keys, roll, start, until_none_is_open};
 
 const GIVE_UP: [&str; 4] = ["segment", "give-up", "t/0", "--confirm=t/0"];
+
+/// Deletes the files of the segment with the key "lost for good" on the only node.
+fn lose_segment(cluster: &mut Cluster) -> Result<()> {
+    ensure!(cluster.node_mut(1).terminate()?.success());
+    let lost = files::files(cluster, 1).into_keys().find(|segment| {
+        let content = files::content(cluster, 1, segment);
+        content.is_ok_and(|content| content.windows(13).any(|bytes| bytes == b"lost for good"))
+    });
+    let path = files::path(cluster, 1, &lost.context("no segment")?);
+    for beside in fs::read_dir(path.parent().context("no directory")?)? {
+        let beside = beside?.path();
+        if beside.file_stem() == path.file_stem() {
+            fs::remove_file(beside)?;
+        }
+    }
+    cluster.node_mut(1).restart()?;
+    Ok(())
+}
+
+#[test]
+#[ignore = "has faults: .ci/run runs it"]
+fn aborted_records_stay_aborted_when_a_gap_has_no_room_for_their_markers() -> Result<()> {
+    let folder = folder()?;
+    let mut cluster = start(folder.path(), 1, 1, "")?;
+    let mut writers = Vec::new();
+    for name in ["a", "b", "c"] {
+        let writer = Writer::transactional(&cluster, name)?;
+        writer.begin(TOPIC, "aborted")?;
+        writers.push(writer);
+    }
+    roll(&cluster)?;
+    Writer::plain(&cluster)?.write(TOPIC, "lost for good")?;
+    writers[2].abort()?;
+    until("its marker", || chain(&cluster).is_ok_and(|segments| segments[1]["end"] == 5))?;
+    roll(&cluster)?;
+    writers[0].abort()?;
+    writers[1].abort()?;
+    until_none_is_open(&cluster)?;
+    Writer::plain(&cluster)?.write(TOPIC, "after")?;
+    lose_segment(&mut cluster)?;
+    cluster.ctl(&GIVE_UP)?;
+    expect_keys(&cluster, TOPIC, &["after"])
+}
 
 #[test]
 #[ignore = "has faults: .ci/run runs it"]
@@ -30,19 +73,7 @@ fn consumers_pass_a_segment_that_is_given_up_and_no_outcome_changes() -> Result<
     commit(&cluster, "past", 6)?;
     ensure!(cluster.ctl(&GIVE_UP).is_err(), "nothing is lost yet");
 
-    ensure!(cluster.node_mut(1).terminate()?.success());
-    let lost = files::files(&cluster, 1).into_keys().find(|segment| {
-        let content = files::content(&cluster, 1, segment);
-        content.is_ok_and(|content| content.windows(13).any(|bytes| bytes == b"lost for good"))
-    });
-    let path = files::path(&cluster, 1, &lost.context("no segment")?);
-    for beside in fs::read_dir(path.parent().context("no directory")?)? {
-        let beside = beside?.path();
-        if beside.file_stem() == path.file_stem() {
-            fs::remove_file(beside)?;
-        }
-    }
-    cluster.node_mut(1).restart()?;
+    lose_segment(&mut cluster)?;
 
     let plan = cluster.ctl_json(&["segment", "give-up", "t/0", "--dry-run"])?;
     ensure!(plan["cuts"][0]["from"] == 2 && plan["cuts"][0]["to"] == 5, "{plan}");

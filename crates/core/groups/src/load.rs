@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use walrus_types::TimestampMs;
+use walrus_types::{TimestampMs, marker::Producer};
 
 use crate::{
     consumer::Consumers,
@@ -79,8 +79,14 @@ impl Loader {
                 group.offsets.stage((key.topic, key.partition), (producer, value));
             }
             Record::Marker { producer, marker } => {
-                for id in self.in_transactions.remove(&producer.id).unwrap_or_default() {
-                    self.groups.entry(id).or_default().offsets.end(producer.id, marker.ending);
+                let mut ended = vec![producer.id];
+                if producer == Producer::ALL {
+                    ended = self.in_transactions.keys().copied().collect();
+                }
+                for producer in ended {
+                    for id in self.in_transactions.remove(&producer).unwrap_or_default() {
+                        self.groups.entry(id).or_default().offsets.end(producer, marker.ending);
+                    }
                 }
             }
         }

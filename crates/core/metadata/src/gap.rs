@@ -12,7 +12,7 @@
 use serde::{Deserialize, Serialize};
 use walrus_types::{
     Epoch, Offset, TimestampMs, TopicPartition, batch,
-    marker::{self, Marker, Producer},
+    marker::{self, Ending, Marker, Producer},
 };
 
 use crate::{
@@ -54,6 +54,27 @@ pub struct LostSegment {
 }
 
 impl Gap {
+    /// The markers for a gap with this many `offsets`, if it should have the `wanted` ones.
+    ///
+    /// Records without a marker are read as committed. So the aborts come first, and if not even
+    /// they have room, one last marker aborts every transaction that is still open.
+    pub fn markers_within(
+        offsets: u64,
+        wanted: Vec<(Producer, Marker)>,
+    ) -> Vec<(Producer, Marker)> {
+        let room = usize::try_from(offsets).unwrap_or(usize::MAX);
+        let (mut aborts, mut commits): (Vec<_>, Vec<_>) =
+            wanted.into_iter().partition(|(_, marker)| marker.ending == Ending::Abort);
+        if aborts.len() <= room {
+            commits.truncate(room - aborts.len());
+            aborts.extend(commits);
+            return aborts;
+        }
+        commits.truncate(room.saturating_sub(1));
+        commits.push((Producer::ALL, Marker { ending: Ending::Abort, coordinator_epoch: 0 }));
+        commits
+    }
+
     /// The batches that take the offsets of the gap, in a segment with this epoch and this greatest
     /// timestamp. Every node computes the same bytes.
     pub fn batches(&self, epoch: Epoch, timestamp: TimestampMs) -> Vec<u8> {

@@ -122,7 +122,16 @@ impl Transactions {
     /// Adds a transactional batch or a marker of the log.
     pub(super) fn appended(&mut self, header: &BatchHeader) {
         if let Some(marker) = header.marker {
-            return self.end(header, marker);
+            if header.producer() != Producer::ALL {
+                return self.end(header, marker);
+            }
+            for (producer_id, open) in self.open.clone() {
+                self.end(
+                    &BatchHeader { producer_id, producer_epoch: open.epoch, ..*header },
+                    marker,
+                );
+            }
+            return;
         }
         // A mirror has batches that Kafka's compaction has emptied. No marker may follow them.
         if (header.is_control() || header.record_count == 0)

@@ -182,10 +182,7 @@ async fn markers(
         let marker = Marker { ending, coordinator_epoch: transaction.coordinator_epoch };
         markers.push((transaction.producer, marker));
     }
-    // Without a marker, records read as committed. So the aborts come first if the room is short.
-    markers.sort_by_key(|(_, marker)| marker.ending == Ending::Commit);
-    markers.truncate(usize::try_from(offsets).unwrap_or(usize::MAX));
-    Ok(markers)
+    Ok(Gap::markers_within(offsets, markers))
 }
 
 fn undecided(why: String) -> ApiError {

@@ -82,6 +82,16 @@ impl Sketch {
                 outcome: outcome(verdict),
             });
         }
+        // See `Gap::markers_within`: the marker that aborts all may also end a committed one.
+        let is_aborted = |listed: &&CutTransaction| listed.outcome != CutOutcome::Commit;
+        let aborted = cut.transactions.iter().filter(is_aborted).count() as u64;
+        if self.to.is_some_and(|to| aborted > to.since(self.from)) {
+            for listed in &mut cut.transactions {
+                if listed.outcome == CutOutcome::Commit {
+                    listed.outcome = CutOutcome::Unknown;
+                }
+            }
+        }
         if let Err(why) = &self.open {
             cut.unchecked.push(format!(
                 "Some open transactions are not listed, and one whose outcome is not known may be \

@@ -20,7 +20,7 @@ pub(super) fn give_up(metadata: &Metadata, found: &Result<GiveUp, ApiError>) -> 
     };
     let name = place(metadata, give_up.partition);
     if give_up.segments.is_empty() {
-        let what = format!("a running node or the bucket has every sealed segment of {name}");
+        let what = format!("every sealed segment of {name} is on a running node or was uploaded");
         let hint = format!(
             "if the bucket has lost one: walrusctl bucket skip {name}; if the open segment is lost: \
              walrusctl segment unsafe-seal {name}"
