@@ -147,7 +147,7 @@ mod tests {
             let response = with_features(api_versions(0), &metadata);
             response::encode(1, version, &response).unwrap();
             let [supported] = &response.supported_features[..] else { panic!("{response:?}") };
-            assert_eq!((supported.min_version, supported.max_version), (1, 3));
+            assert_eq!((supported.min_version, supported.max_version), (1, 4));
             assert_eq!(response.finalized_features[0].max_version_level, 1);
         }
     }
