@@ -205,7 +205,58 @@ pub enum Entry {
         end: i64,
         /// The cluster had reported that the bucket has all records and commits up to this time.
         safe_until: u64,
+        /// When the old nodes were lost, if that was before `t`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        lost_at: Option<u64>,
     },
+    /// A plan has given up records of this partition, while groups and share groups kept their
+    /// state. Comes before all earlier entries of the partition.
+    Cut {
+        t: u64,
+        topic: String,
+        /// The partition.
+        p: i32,
+        /// The first offset that is given up.
+        from: i64,
+        /// The offset at which the records continue. Without it new records begin at `from`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        to: Option<i64>,
+        /// The committed transactions that may lose their records before `from`.
+        undecided: Undecided,
+    },
+    /// The clients go on in a fork of a topic, and leave its source. So the fork counts as the same
+    /// log. Comes before all other entries of the fork.
+    Forked {
+        t: u64,
+        /// The fork.
+        topic: String,
+        source: String,
+    },
+    /// The topic has no retention, so only an [`Entry::Cut`] may raise its log start offsets. Comes
+    /// before all other entries of the topic.
+    Retained { t: u64, topic: String },
+    /// Reader `r` has waited in vain at this offset, although every record that no plan has given up
+    /// is on a running node or in the bucket.
+    Stuck {
+        t: u64,
+        /// The reader.
+        r: u64,
+        /// The partition.
+        p: i32,
+        /// The offset.
+        o: i64,
+    },
+    /// New producers have tried in vain to write to a partition, although enough nodes run.
+    Blocked {
+        t: u64,
+        topic: String,
+        /// The partition.
+        p: i32,
+        /// The last error.
+        why: String,
+    },
+    /// The producer of transaction `x` is about to ask for its commit.
+    Committing { t: u64, x: u64 },
     /// The topic has transactions or is compacted, so consumers may find offsets without a record.
     /// Comes before all other entries of the topic.
     Sparse {
@@ -291,6 +342,17 @@ pub enum Entry {
         o: i64,
         what: InQueue,
     },
+}
+
+/// The transactions whose markers a cut may have taken, so that they are aborted although they were
+/// committed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Undecided {
+    /// The last one of each producer before the cut.
+    Any,
+    /// Those that the plan names, by the offsets of their first records.
+    Named(Vec<i64>),
 }
 
 /// What a member of a share group learns about an offset.

@@ -14,6 +14,12 @@ pub enum Kind {
     AbortedRead,
     /// The log has some records of a transaction, but not all (G1b).
     Torn,
+    /// A commit has succeeded after a cut had taken records of its transaction.
+    HalfCommitted,
+    /// A consumer cannot get records that a running node has, or cannot pass a gap.
+    Unreadable,
+    /// A partition takes no records, although enough nodes run.
+    Unwritable,
     /// Transactions have read each other's records (G1c).
     Circular,
     /// Two transactions that took effect have consumed the same record.
@@ -64,11 +70,14 @@ pub enum Kind {
 
 impl Kind {
     /// All of them, the worst first.
-    pub const ALL: [Self; 27] = [
+    pub const ALL: [Self; 30] = [
         Self::Lost,
         Self::Vanished,
         Self::AbortedRead,
         Self::Torn,
+        Self::HalfCommitted,
+        Self::Unreadable,
+        Self::Unwritable,
         Self::Circular,
         Self::ProcessedTwice,
         Self::Resurrected,
@@ -109,6 +118,9 @@ impl Kind {
                 "read_committed consumers received records of aborted transactions"
             }
             Self::Torn => "only a part of a transaction is in the log",
+            Self::HalfCommitted => "commits succeeded after a cut had taken their records",
+            Self::Unreadable => "consumers cannot get records that the cluster has",
+            Self::Unwritable => "partitions take no records, although enough nodes run",
             Self::Circular => "transactions depend on their own results",
             Self::ProcessedTwice => "two transactions have consumed the same record",
             Self::Resurrected => "deleted keys came back",
@@ -142,7 +154,15 @@ impl Kind {
                 "walrusctl segment chain TOPIC/PARTITION shows which nodes had the offset; read their \
                  logs at that time"
             }
-            Self::AbortedRead | Self::Torn | Self::Circular | Self::ProcessedTwice => {
+            Self::Unreadable | Self::Unwritable => {
+                "read the log of the partition's leader at that time; it may wait for a segment or for the \
+                 end of a transaction"
+            }
+            Self::AbortedRead
+            | Self::Torn
+            | Self::HalfCommitted
+            | Self::Circular
+            | Self::ProcessedTwice => {
                 "walrusctl txn list --all shows the coordinator of the transactional id; read its log at \
                  that time"
             }

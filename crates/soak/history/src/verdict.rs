@@ -72,7 +72,7 @@ pub struct Seen {
     pub unread: u64,
     /// Acknowledged records that retention has deleted.
     pub pruned: u64,
-    /// Acknowledged records that are lost, which the `acks` of their writer or the plan of a restore
+    /// Acknowledged records that are lost, which the `acks` of their writer or the plan of a cut
     /// allow.
     pub lost_as_allowed: u64,
     /// How often a partition moved from one group member to another.
@@ -94,6 +94,12 @@ pub struct Seen {
     /// Records that members of share groups got.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub acquired: u64,
+    /// Cuts that plans have made in partitions.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub cuts: u64,
+    /// Topics without retention, in which a witness has looked for the effects of a fault.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub witnessed: u64,
 }
 
 impl Seen {
@@ -107,7 +113,7 @@ impl Seen {
         }
         add!(lines cut_off writers readers partitions acked refused unknown unknown_read read
             read_back unread pruned lost_as_allowed handovers commits commits_fetched bounds
-            delivered transactions keys acquired);
+            delivered transactions keys acquired cuts witnessed);
     }
 }
 

@@ -164,6 +164,15 @@ impl Clients {
         Ok(number)
     }
 
+    /// Makes a fork another name of its source.
+    pub(super) fn add_fork(&mut self, fork: String, source: &str) -> Result<(), EntryError> {
+        let number = self.topic(source)?;
+        next(self.topic_numbers.len(), "topics")?;
+        self.topics[number as usize].name.clone_from(&fork);
+        self.topic_numbers.insert(fork, number);
+        Ok(())
+    }
+
     pub(super) fn group(&mut self, name: &str) -> Result<u32, EntryError> {
         if let Some(number) = self.group_numbers.get(name) {
             return Ok(*number);

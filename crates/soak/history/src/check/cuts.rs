@@ -1,47 +1,132 @@
-//! Where restores have cut partitions. What clients saw beyond a cut before it must be gone, and
-//! everything else is checked as usual.
+//! Where plans have cut partitions. What clients saw beyond the new end of a log must be gone, the
+//! records of a gap may be, and everything else is checked as usual.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{clients::Place, error::EntryError};
+use crate::entry::Undecided;
 
 /// A history with more is refused, because all of them are kept in memory.
 const CUTS_MAX: usize = 1_000_000;
 
-/// See `Entry::Restored`.
-#[derive(Debug, Clone, Copy)]
+/// See `Entry::Restored` and `Entry::Cut`.
+#[derive(Debug, Clone)]
 pub(super) struct Cut {
     pub(super) t: u64,
+    /// The first offset that is given up.
+    pub(super) from: u64,
+    /// The end of a gap. Without it the log ends at `from`.
+    pub(super) to: Option<u64>,
+    pub(super) undecided: Undecided,
+    /// Set if the whole cluster was put together again.
+    pub(super) restore: Option<Restore>,
+}
+
+/// A restore or a recovery cuts the internal topics too, so it may lose positions of readers.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Restore {
+    /// The new log start offset.
     pub(super) start: u64,
-    pub(super) end: u64,
     pub(super) safe_until: u64,
+    pub(super) lost_at: u64,
+}
+
+impl Cut {
+    /// The time from which no request has reached the log as it was before.
+    pub(super) fn began(&self) -> u64 {
+        self.restore.map_or(self.t, |restore| restore.lost_at)
+    }
+
+    /// Whether it gives up the record that had this offset before it.
+    fn takes(&self, offset: u64) -> bool {
+        self.from <= offset && self.to.is_none_or(|to| offset < to)
+    }
+}
+
+/// What all cuts after some time leave of a partition. Without any, every field is `u64::MAX`.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Left {
+    /// The log start offset may go back to this one.
+    pub(super) start: u64,
+    /// The offsets from here on are used again.
+    pub(super) end: u64,
+    /// A record that was acknowledged until then must not be lost, even if it is beyond `end`.
+    pub(super) records_until: u64,
+    /// A position that was stored until then must not be lost.
+    pub(super) positions_until: u64,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Cuts {
+    /// In the order of their times.
     all: BTreeMap<Place, Vec<Cut>>,
     count: usize,
+    /// The topics without retention.
+    retained: BTreeSet<u32>,
 }
 
 impl Cuts {
     pub(super) fn add(&mut self, place: Place, cut: Cut) -> Result<(), EntryError> {
         if self.count == CUTS_MAX {
-            return Err(EntryError::TooMany { kind: "restored partitions", max: CUTS_MAX });
+            return Err(EntryError::TooMany { kind: "cuts of partitions", max: CUTS_MAX });
         }
         self.count += 1;
-        self.all.entry(place).or_default().push(cut);
+        let cuts = self.all.entry(place).or_default();
+        cuts.insert(cuts.partition_point(|known| known.t <= cut.t), cut);
         Ok(())
     }
 
-    /// All restores after the time `t` as one. Without any, it cuts nothing.
-    pub(super) fn after(&self, place: Place, t: u64) -> Cut {
-        let later = self.all.get(&place).into_iter().flatten().filter(|cut| cut.t > t);
-        let none = Cut { t, start: u64::MAX, end: u64::MAX, safe_until: u64::MAX };
-        later.fold(none, |all, one| Cut {
-            t,
-            start: all.start.min(one.start),
-            end: all.end.min(one.end),
-            safe_until: all.safe_until.min(one.safe_until),
-        })
+    pub(super) fn retain(&mut self, topic: u32) {
+        self.retained.insert(topic);
+    }
+
+    pub(super) fn of(&self, place: Place) -> &[Cut] {
+        self.all.get(&place).map_or(&[], Vec::as_slice)
+    }
+
+    /// What the cuts after the time `t` leave.
+    pub(super) fn after(&self, place: Place, t: u64) -> Left {
+        let all = u64::MAX;
+        let mut left = Left { start: all, end: all, records_until: all, positions_until: all };
+        for cut in self.of(place).iter().filter(|cut| cut.t > t && cut.to.is_none()) {
+            left.end = left.end.min(cut.from);
+            let Some(Restore { start, safe_until, .. }) = cut.restore else {
+                left.records_until = 0;
+                continue;
+            };
+            left.start = left.start.min(start);
+            left.records_until = left.records_until.min(safe_until);
+            left.positions_until = left.positions_until.min(safe_until);
+        }
+        left
+    }
+
+    /// The first cut that gives up a record which had this offset at the time `t`.
+    pub(super) fn taking(&self, place: Place, offset: u64, t: u64) -> Option<&Cut> {
+        self.of(place).iter().find(|cut| cut.t > t && cut.takes(offset))
+    }
+
+    /// Whether the offset is in a gap at the time `t`.
+    pub(super) fn is_in_gap(&self, place: Place, offset: u64, t: u64) -> bool {
+        self.of(place).iter().any(|cut| cut.t <= t && cut.to.is_some() && cut.takes(offset))
+    }
+
+    /// The greatest log start offset that the plans allow at the time `t`.
+    pub(super) fn start_max(&self, place: Place, t: u64) -> u64 {
+        if !self.retained.contains(&place.topic()) {
+            return u64::MAX;
+        }
+        let mut gaps = Vec::new();
+        for cut in self.of(place).iter().filter(|cut| cut.t <= t) {
+            gaps.extend(cut.to.map(|to| (cut.from, to)));
+        }
+        gaps.sort_unstable();
+        let mut start = 0;
+        for (from, to) in gaps {
+            if from <= start {
+                start = start.max(to);
+            }
+        }
+        start
     }
 }

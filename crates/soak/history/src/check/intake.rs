@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use super::{
     clients::{Clients, Place, Reader, Topic, Writer},
-    cuts::{Cut, Cuts},
+    cuts::{Cut, Cuts, Restore},
     error::{EntryError, Refusal},
     event::{self, Event, When},
     joined::Joined,
@@ -17,7 +17,7 @@ use super::{
     transactions::{Read, Transaction, Transactions},
 };
 use crate::{
-    entry::{Entry, InQueue, Promise, Span},
+    entry::{Entry, InQueue, Promise, Span, Undecided},
     verdict::{Kind, Seen},
 };
 
@@ -76,15 +76,21 @@ impl Intake {
                     asked,
                 })
             }
-            Entry::Restored { t, topic, p, start, end, safe_until } => {
-                let place = Place::new(self.clients.topic(&topic)?, p);
-                let (start, end) = (offset(start)?, offset(end)?);
-                Ok(self.cuts.add(place, Cut { t, start, end, safe_until })?)
+            Entry::Restored { t, topic, p, start, end, safe_until, lost_at } => {
+                self.restored(t, (&topic, p), start..end, safe_until, lost_at)
             }
-            Entry::Transaction { x, topic, p, ending, records, inputs, .. } => {
+            Entry::Cut { t, topic, p, from, to, undecided } => {
+                self.cut(t, (&topic, p), from, to, undecided)
+            }
+            Entry::Forked { topic, source, .. } => Ok(self.clients.add_fork(topic, &source)?),
+            Entry::Retained { topic, .. } => self.retained(&topic),
+            Entry::Stuck { t, r, p, o } => self.stuck(t, r, p, o),
+            Entry::Blocked { t, topic, p, why } => self.blocked(t, (&topic, p), &why),
+            Entry::Committing { t, x } => Ok(self.transactions.committing(x, t)?),
+            Entry::Transaction { t, x, topic, p, ending, records, inputs } => {
                 let place = Place::new(self.clients.topic(&topic)?, p);
                 self.seen.transactions += 1;
-                Ok(self.transactions.add(x, Transaction { ending, records, inputs, place })?)
+                Ok(self.transactions.add(x, Transaction { t, ending, records, inputs, place })?)
             }
             Entry::ReadCommitted { t, r, p, o, x, n } => self.read_committed(t, r, p, o, (x, n)),
             Entry::Sparse { topic, tombstone_ms, .. } => {
@@ -101,6 +107,63 @@ impl Intake {
             Entry::Unanswered { r, .. } => self.queue(r).map(|queue| queue.unanswered += 1),
             Entry::Emptied { r, .. } => self.queue(r).map(|queue| queue.emptied = true),
         }
+    }
+
+    fn restored(
+        &mut self,
+        t: u64,
+        (topic, p): (&str, i32),
+        kept: Range<i64>,
+        safe_until: u64,
+        lost_at: Option<u64>,
+    ) -> Result<(), Refusal> {
+        let place = Place::new(self.clients.topic(topic)?, p);
+        let lost_at = lost_at.unwrap_or(t);
+        let restore = Some(Restore { start: offset(kept.start)?, safe_until, lost_at });
+        let cut = Cut { t, from: offset(kept.end)?, to: None, undecided: Undecided::Any, restore };
+        self.seen.cuts += 1;
+        Ok(self.cuts.add(place, cut)?)
+    }
+
+    fn cut(
+        &mut self,
+        t: u64,
+        (topic, p): (&str, i32),
+        from: i64,
+        to: Option<i64>,
+        undecided: Undecided,
+    ) -> Result<(), Refusal> {
+        let place = Place::new(self.clients.topic(topic)?, p);
+        let to = to.map(offset).transpose()?;
+        if to.is_some() && !self.sparse.has(place) {
+            // Consumers find offsets without a record in a gap.
+            self.sparse.declare(place.topic(), None);
+        }
+        self.seen.cuts += 1;
+        Ok(self.cuts.add(place, Cut { t, from: offset(from)?, to, undecided, restore: None })?)
+    }
+
+    fn retained(&mut self, topic: &str) -> Result<(), Refusal> {
+        self.cuts.retain(self.clients.topic(topic)?);
+        self.seen.witnessed += 1;
+        Ok(())
+    }
+
+    fn stuck(&mut self, t: u64, r: u64, p: i32, o: i64) -> Result<(), Refusal> {
+        let (reader, when, _) = self.when(t, r, p)?;
+        self.tally.add(&self.clients, Kind::Unreadable, when.place, 1, || {
+            let who = self.clients.who_reads(reader);
+            (Some(t), Some(o), format!("{who} has waited in vain for the next record"))
+        });
+        Ok(())
+    }
+
+    fn blocked(&mut self, t: u64, (topic, p): (&str, i32), why: &str) -> Result<(), Refusal> {
+        let place = Place::new(self.clients.topic(topic)?, p);
+        self.tally.add(&self.clients, Kind::Unwritable, place, 1, || {
+            (Some(t), None, format!("new producers have tried in vain to write: {why}"))
+        });
+        Ok(())
     }
 
     /// The topic of a reader of the text protocol.
@@ -124,9 +187,14 @@ impl Intake {
         o: i64,
         what: InQueue,
     ) -> Result<(), Refusal> {
-        let ((reader, When { place, t, .. }, _), at) = (self.when(during.end, r, p)?, offset(o)?);
+        let (reader, When { place, t, .. }, _) = self.when(during.end, r, p)?;
+        let left = self.cuts.after(place, t);
+        // A cut lowers the start of a queue to the new end, and the offsets behind it are new.
+        let at = offset(o)?.min(left.end);
+        let is_cut_off = at == left.end && what != InQueue::Start;
         // A restore may lose any acknowledgement from before it.
-        if self.cuts.after(place, t).end < u64::MAX && what != InQueue::Finishing {
+        let may_be_forgotten = left.positions_until < u64::MAX && what != InQueue::Finishing;
+        if is_cut_off || may_be_forgotten {
             return Ok(());
         }
         if let InQueue::Acquired { writer, seq, .. } = what {
@@ -147,7 +215,11 @@ impl Intake {
 
     fn consumed(&mut self, t: u64, r: u64, p: i32, o: i64, x: u64) -> Result<(), Refusal> {
         let (reader, when, _) = self.when(t, r, p)?;
-        Ok(self.sparse.input(Input { t, reader, at: (when.place, offset(o)?), transaction: x })?)
+        let offset = offset(o)?;
+        if offset >= self.cuts.after(when.place, t).end {
+            return Ok(());
+        }
+        Ok(self.sparse.input(Input { t, reader, at: (when.place, offset), transaction: x })?)
     }
 
     fn bounds(
@@ -160,16 +232,24 @@ impl Intake {
     ) -> Result<(), Refusal> {
         self.seen.bounds += 1;
         let (reader, when, _) = self.when(t, r, p)?;
-        let cut = self.cuts.after(when.place, t);
-        let (start, end) =
-            (offset(offsets.start)?.min(cut.start), offset(offsets.end)?.min(cut.end));
+        let left = self.cuts.after(when.place, t);
+        let start = offset(offsets.start)?.min(left.start);
+        let end = offset(offsets.end)?.min(left.end);
+        let allowed = self.cuts.start_max(when.place, t);
+        let known = self.partitions.get(when.place).log_start.max(allowed);
+        if start > known {
+            self.tally.add(&self.clients, Kind::Lost, when.place, start - known, || {
+                let what = format!("the log starts at {start}, and no plan has given up that much");
+                (Some(t), i64::try_from(known).ok(), what)
+            });
+        }
         let partition = self.partitions.at(when.place);
         partition.log_start = partition.log_start.max(start);
         Ok(event::write(&mut self.events, when, reader, Event::Bounds { start, end, asked })?)
     }
 
-    /// A restore lowers a commit to the end of its partition, and may lose the newest ones. `event`
-    /// gets that end.
+    /// A cut lowers a commit to the end of its partition, and a restore may lose the newest ones.
+    /// `event` gets that end.
     fn commit(
         &mut self,
         t: u64,
@@ -178,9 +258,9 @@ impl Intake {
         event: impl FnOnce(u64) -> Event,
     ) -> Result<(), Refusal> {
         let (reader, when, _) = self.when(t, r, p)?;
-        let cut = self.cuts.after(when.place, t);
-        if t <= cut.safe_until {
-            event::write(&mut self.events, when, reader, event(cut.end))?;
+        let left = self.cuts.after(when.place, t);
+        if t <= left.positions_until {
+            event::write(&mut self.events, when, reader, event(left.end))?;
         }
         Ok(())
     }
@@ -206,10 +286,13 @@ impl Intake {
             _ => self.seen.acked += span.count,
         }
         self.partitions.at(place).is_written = true;
+        if let Some(offset) = offset {
+            self.sparse.note_taken(&self.cuts, place, number, span, t, offset)?;
+        }
         // What the bucket was said to have counts as lost if it is beyond the cut.
-        let cut = self.cuts.after(place, t);
-        if let Some(offset) = offset.filter(|_| t > cut.safe_until) {
-            let kept = below(offset, span.count, cut.end);
+        let left = self.cuts.after(place, t);
+        if let Some(offset) = offset.filter(|_| t > left.records_until) {
+            let kept = below(offset, span.count, left.end);
             let gone = Span { seq: span.seq + kept, count: span.count - kept, ..span };
             if gone.count > 0 {
                 self.seen.lost_as_allowed += gone.count;

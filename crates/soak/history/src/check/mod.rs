@@ -177,7 +177,7 @@ fn judge(intake: Intake, limits: &Limits) -> io::Result<Verdict> {
     let Intake {
         mut clients,
         mut partitions,
-        cuts: _,
+        cuts,
         mut joined,
         records,
         mut events,
@@ -210,7 +210,8 @@ fn judge(intake: Intake, limits: &Limits) -> io::Result<Verdict> {
     .judge(records)?;
     offsets.judge(&clients, &mut tally)?;
     transactions.judge(&clients, &mut tally);
-    sparse::Judge::new(&sparse, &clients, &partitions, &transactions).judge(&mut seen, &mut tally);
+    sparse::Judge::new(&sparse, &clients, &partitions, &transactions, &cuts)
+        .judge(&mut seen, &mut tally);
     queues.judge(&clients, &mut tally);
     clients.report(&mut tally);
     seen.partitions = u64::try_from(partitions.written()).unwrap_or(u64::MAX);

@@ -34,7 +34,7 @@ pub(super) enum What {
     Delivered,
     /// By another GET.
     DeliveredAgain,
-    /// Acknowledged, and beyond the end that the plan of a later restore gave.
+    /// Acknowledged, and beyond the end that the plan of a later cut gave.
     CutOff,
 }
 
@@ -199,9 +199,7 @@ impl Records<'_> {
             }
             if piece.first(What::CutOff).is_some() {
                 self.report(piece, Kind::RefusedButRead, piece.count, any, |record| {
-                    format!(
-                        "{record} is beyond the end in the plan of the restore, but is in the log"
-                    )
+                    format!("{record} is beyond the end in the plan of a cut, but is in the log")
                 });
                 return;
             }

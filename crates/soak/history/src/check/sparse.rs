@@ -2,8 +2,10 @@
 //! compaction. For each jump of a consumer it decides whether the records between may be missing.
 //!
 //! A record may be missing if its transaction did not commit, if a later record of its key was sent
-//! before the jump, or if it is a tombstone older than `delete.retention.ms`. This part keeps its
-//! records in memory.
+//! before the jump, if it is a tombstone older than `delete.retention.ms`, or if a plan has given it
+//! up. This part keeps its records in memory.
+
+mod divided;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,6 +14,7 @@ use std::{
 
 use super::{
     clients::{Clients, Place},
+    cuts::Cuts,
     error::EntryError,
     partitions::Partitions,
     tally::Tally,
@@ -75,6 +78,8 @@ pub(super) struct Sparse {
     /// What each reader received from an offset, and when it last did.
     reads: BTreeMap<(u32, Position), (u64, Record)>,
     inputs: Vec<Input>,
+    /// The acknowledged records that cuts have given up.
+    taken: Vec<divided::Taken>,
     pub(super) jumps: Vec<Jump>,
     items: u64,
 }
@@ -178,6 +183,9 @@ pub(super) struct Judge<'a> {
     clients: &'a Clients,
     partitions: &'a Partitions,
     transactions: &'a Transactions,
+    cuts: &'a Cuts,
+    /// The transactions that a cut may have aborted in a partition, and from when on.
+    undecided: BTreeMap<(Place, u64), u64>,
     /// Transactions of which a `read_committed` consumer received a record.
     visible: BTreeSet<u64>,
     /// The records of each key.
@@ -190,11 +198,14 @@ impl<'a> Judge<'a> {
         clients: &'a Clients,
         partitions: &'a Partitions,
         transactions: &'a Transactions,
+        cuts: &'a Cuts,
     ) -> Self {
         let committed = sparse.reads.iter().filter(|((by, _), _)| !sparse.uncommitted.contains(by));
         let visible = committed.filter_map(|(_, (_, record))| sparse.about(record).transaction);
         let (visible, keys) = (visible.collect(), BTreeMap::new());
-        let mut judge = Self { sparse, clients, partitions, transactions, visible, keys };
+        let undecided = divided::undecided(sparse, transactions, cuts);
+        let mut judge =
+            Self { sparse, clients, partitions, transactions, cuts, undecided, visible, keys };
         let placed: BTreeSet<&Record> = sparse.log.values().collect();
         let unplaced = sparse.sent.keys().filter(|record| !placed.contains(record));
         let all = sparse.log.iter().map(|((_, offset), record)| (Some(*offset), record));
@@ -210,12 +221,17 @@ impl<'a> Judge<'a> {
 
     pub(super) fn judge(&self, seen: &mut Seen, tally: &mut Tally) {
         self.aborted_reads(tally);
+        self.half_commits(tally);
         for jump in &self.sparse.jumps {
             self.jump(jump, tally);
         }
         self.inputs(tally);
         self.unplaced(tally);
         for (place, offset) in self.sparse.log.keys() {
+            if self.cuts.is_in_gap(*place, *offset, u64::MAX) {
+                seen.lost_as_allowed += 1;
+                continue;
+            }
             let partition = self.partitions.get(*place);
             seen.pruned += u64::from(*offset < partition.log_start);
             seen.unread += u64::from(*offset >= partition.log_start && !partition.is_read);
@@ -285,7 +301,10 @@ impl<'a> Judge<'a> {
     fn absence(&self, jump: &Jump, offset: u64, sent: Sent) -> Absence {
         let Jump { place, reader, since, t, .. } = *jump;
         let tombstone_us = self.sparse.tombstone_us(place);
-        if self.fate(sent.transaction) != Ending::Committed {
+        if self.cuts.is_in_gap(place, offset, t) {
+            return Absence::Allowed;
+        }
+        if self.fate(sent.transaction) != Ending::Committed || self.is_undecided(place, sent, t) {
             let is_served = self.sparse.uncommitted.contains(&reader) && tombstone_us.is_none();
             return if is_served { Absence::Wrong } else { Absence::Allowed };
         }
@@ -331,6 +350,14 @@ impl<'a> Judge<'a> {
             inputs.sort_by_key(|input| (input.at, input.t));
             let (mut next, mut before) = (self.partitions.get(place).log_start, None);
             for &Input { t, reader, at, transaction } in inputs {
+                // A restore may keep the offsets of a recent transaction without its records, or
+                // its records without its offsets.
+                if self.transactions.ended(transaction) > self.cuts.after(place, t).positions_until
+                    && self.transactions.ending(transaction) != Ending::Aborted
+                {
+                    next = next.max(at.1 + 1);
+                    continue;
+                }
                 match self.fate(Some(transaction)) {
                     Ending::Committed => {}
                     // Its records would have been read after the run.

@@ -22,6 +22,8 @@ type Position = (Place, i64);
 
 #[derive(Debug)]
 pub(super) struct Transaction {
+    /// When it ended.
+    pub(super) t: u64,
     pub(super) ending: Ending,
     pub(super) records: u64,
     pub(super) inputs: Vec<Record>,
@@ -40,6 +42,8 @@ pub(super) struct Read {
 #[derive(Debug, Default)]
 pub(super) struct Transactions {
     all: BTreeMap<u64, Transaction>,
+    /// When the producers asked for their commits.
+    commits: BTreeMap<u64, u64>,
     reads: Vec<Read>,
     items: usize,
 }
@@ -68,6 +72,23 @@ impl Transactions {
 
     pub(super) fn read(&mut self, read: Read) -> Result<(), EntryError> {
         self.count(1).map(|()| self.reads.push(read))
+    }
+
+    pub(super) fn committing(&mut self, id: u64, t: u64) -> Result<(), EntryError> {
+        self.count(1)?;
+        self.commits.insert(id, t);
+        Ok(())
+    }
+
+    /// Whether the producer was told that it has committed, and had first asked after the time `t`.
+    pub(super) fn is_committed_after(&self, id: u64, t: u64) -> bool {
+        self.ending(id) == Ending::Committed
+            && self.commits.get(&id).is_some_and(|asked| *asked > t)
+    }
+
+    /// When it ended; `u64::MAX` if it never did.
+    pub(super) fn ended(&self, id: u64) -> u64 {
+        self.all.get(&id).map_or(u64::MAX, |one| one.t)
     }
 
     pub(super) fn ending(&self, id: u64) -> Ending {

@@ -1,0 +1,119 @@
+//! Transactions that a cut divides. One whose marker is lost may be aborted if the plan says so,
+//! and none may be committed after it has lost records.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Judge, Position, Record, Sent, Sparse};
+use crate::{
+    check::{
+        clients::Place,
+        cuts::{Cut, Cuts},
+        error::EntryError,
+        tally::Tally,
+        transactions::Transactions,
+    },
+    entry::{Span, Undecided},
+    verdict::Kind,
+};
+
+/// An acknowledged record that a cut has given up.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Taken {
+    record: Record,
+    at: Position,
+    /// When the cut began.
+    cut_at: u64,
+}
+
+impl Sparse {
+    /// Notes which of these records, acknowledged at the time `t`, a later cut gives up.
+    pub(in crate::check) fn note_taken(
+        &mut self,
+        cuts: &Cuts,
+        place: Place,
+        writer: u32,
+        span: Span,
+        t: u64,
+        first: u64,
+    ) -> Result<(), EntryError> {
+        if cuts.of(place).is_empty() {
+            return Ok(());
+        }
+        for seq in self.numbers(place, span)? {
+            let offset = first + (seq - span.seq);
+            if let Some(cut) = cuts.taking(place, offset, t) {
+                let record = (place, writer, seq);
+                self.taken.push(Taken { record, at: (place, offset), cut_at: cut.began() });
+            }
+        }
+        Ok(())
+    }
+
+    /// The last transaction of each writer before an offset, with the offset of its first record.
+    /// The markers of all others are before that offset too.
+    fn last_transactions(&self, place: Place, before: u64) -> Vec<(u64, u64)> {
+        let mut last = BTreeMap::new();
+        for ((_, offset), record) in self.log.range((place, 0)..(place, before)) {
+            let Some(id) = self.about(record).transaction else { continue };
+            let (_, writer, _) = record;
+            if last.get(writer).is_none_or(|(known, _)| *known != id) {
+                last.insert(*writer, (id, *offset));
+            }
+        }
+        last.into_values().collect()
+    }
+}
+
+/// The transactions that a cut may have aborted in a partition, each with the time of that cut.
+pub(super) fn undecided(
+    sparse: &Sparse,
+    transactions: &Transactions,
+    cuts: &Cuts,
+) -> BTreeMap<(Place, u64), u64> {
+    let places: BTreeSet<Place> = sparse.log.keys().map(|(place, _)| *place).collect();
+    let mut undecided = BTreeMap::new();
+    for place in places {
+        for cut in cuts.of(place) {
+            for (id, first) in sparse.last_transactions(place, cut.from) {
+                if may_abort(cut, transactions, id, first) {
+                    undecided.entry((place, id)).or_insert(cut.t);
+                }
+            }
+        }
+    }
+    undecided
+}
+
+/// Whether a cut may abort the transaction that begins at the offset `first`, even if its producer
+/// was told that it has committed.
+fn may_abort(cut: &Cut, transactions: &Transactions, id: u64, first: u64) -> bool {
+    let is_safe = cut.restore.is_some_and(|restore| transactions.ended(id) <= restore.safe_until);
+    if is_safe || transactions.is_committed_after(id, cut.began()) {
+        return false;
+    }
+    match &cut.undecided {
+        Undecided::Any => true,
+        Undecided::Named(offsets) => offsets.contains(&first.cast_signed()),
+    }
+}
+
+impl Judge<'_> {
+    /// Whether a cut before the time `t` may have aborted the transaction of this record.
+    pub(super) fn is_undecided(&self, place: Place, sent: Sent, t: u64) -> bool {
+        let since = sent.transaction.and_then(|id| self.undecided.get(&(place, id)));
+        since.is_some_and(|since| *since <= t)
+    }
+
+    /// Finds commits that succeeded although a cut had taken records of their transactions.
+    pub(super) fn half_commits(&self, tally: &mut Tally) {
+        for Taken { record, at, cut_at } in &self.sparse.taken {
+            let Some(id) = self.sparse.about(record).transaction else { continue };
+            if self.transactions.is_committed_after(id, *cut_at) {
+                self.report(tally, Kind::HalfCommitted, *at, self.transactions.ended(id), || {
+                    let record = self.name(record);
+                    format!("a cut took {record}, and its producer then committed its transaction")
+                });
+            }
+        }
+    }
+}
