@@ -1,5 +1,6 @@
 //! Each anomaly by a short history that shows it, and one that almost does.
 
+mod cuts;
 mod sparse;
 
 use super::*;
@@ -87,7 +88,7 @@ fn entry(t: u64, words: &[&str]) -> Entry {
         "restore" => {
             let (topic, safe_until) =
                 ("t".to_owned(), words[2].parse::<u64>().unwrap() * 1_000_000);
-            Entry::Restored { t, topic, p, start: 0, end: number(1), safe_until }
+            Entry::Restored { t, topic, p, start: 0, end: number(1), safe_until, lost_at: None }
         }
         "queue" => {
             let what = match words[3] {

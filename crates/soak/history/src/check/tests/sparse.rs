@@ -8,10 +8,10 @@ use super::*;
 /// put W 0@5 k3      record 0 has key 3, and was acknowledged at offset 5; without `@`: no outcome
 /// delete W 0@5 k3   the same for a tombstone
 /// put W 0@5 x7      record 0 belongs to transaction 7
-/// committed 7       aborted 7        unsure 7
+/// committing 7      committed 7      aborted 7        unsure 7
 /// consumed R 5 7    transaction 7 commits the record at offset 5
 /// ```
-fn sparse(tombstone_ms: Option<u64>, words: &str) -> Vec<Entry> {
+pub(super) fn sparse(tombstone_ms: Option<u64>, words: &str) -> Vec<Entry> {
     let mut entries = vec![Entry::Sparse { t: 0, topic: "t".into(), tombstone_ms }];
     entries.extend(history("").into_iter().chain([Entry::Uncommitted { t: 0, r: id('d') }]));
     let mut seconds = 0;
@@ -32,6 +32,7 @@ fn sparse(tombstone_ms: Option<u64>, words: &str) -> Vec<Entry> {
                 entries.push(Entry::Sent { t, span, k, tombstone, x });
                 entries.extend(o.map(|_| acked));
             }
+            ["committing", x] => entries.push(Entry::Committing { t, x: x.parse().unwrap() }),
             ["committed", _] => entries.push(ended(Ending::Committed)),
             ["aborted", _] => entries.push(ended(Ending::Aborted)),
             ["unsure", _] => entries.push(ended(Ending::Unknown)),
