@@ -80,6 +80,7 @@ fn value(kind: Kind) -> Value {
         Kind::RestoreCase => {
             json!({ "enum": ["latest", "earlier-time", "damaged-segment", "old-cluster"] })
         }
+        Kind::Damaged => json!({ "enum": ["state", "index", "object"] }),
         Kind::Direction => json!({ "enum": ["both", "in", "out"] }),
         Kind::Codecs => {
             let codec = json!({ "enum": ["none", "gzip", "snappy", "lz4", "zstd", "all"] });

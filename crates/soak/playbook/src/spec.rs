@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use serde::{Deserialize, Serialize};
 use walrus_types::NodeId;
 
-use crate::{ms, rounds::Rounds};
+use crate::{ms, rounds::Rounds, witnessed::Witnessed};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Playbook {
@@ -533,6 +533,9 @@ pub enum Fault {
     Recover,
     /// Kills all nodes, and restores the cluster from its bucket on empty ones.
     Restore { case: RestoreCase },
+    /// A fault of a topic of its own.
+    #[serde(untagged)]
+    Witnessed(Witnessed),
 }
 
 /// What happens beside a restore.

@@ -40,6 +40,7 @@ impl Fault {
             Self::Retention { .. } => "retention",
             Self::Configure { .. } => "configure",
             Self::Restore { .. } => "restore",
+            Self::Witnessed(fault) => fault.name(),
         }
     }
 
@@ -99,6 +100,7 @@ impl Fault {
             Self::Configure { key, value } => format!("set {key} to {value}"),
             Self::Recover => format!("lose all nodes but {whom}, and recover"),
             Self::Restore { case } => format!("lose all nodes, and restore {}", restored(*case)),
+            Self::Witnessed(fault) => fault.words().into(),
         }
     }
 }
@@ -147,7 +149,7 @@ impl fmt::Display for Who {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::language::FAULTS;
+    use crate::{language::FAULTS, witnessed::Witnessed};
 
     #[test]
     fn a_time_span_has_two_units_at_most() {
@@ -166,9 +168,15 @@ mod tests {
 
     #[test]
     fn a_fault_has_the_name_that_a_playbook_gives_it() {
-        let fault = Fault::SlowDisk { by: Duration::from_millis(5) };
-        let json = serde_json::to_value(&fault).unwrap();
-        assert_eq!(json["kind"], fault.name());
-        assert!(FAULTS.iter().any(|verb| verb.name == fault.name()));
+        for fault in [
+            Fault::SlowDisk { by: Duration::from_millis(5) },
+            Fault::Witnessed(Witnessed::LoseSegment),
+            Fault::Witnessed(Witnessed::Fork { like: Some("orders".into()) }),
+        ] {
+            let json = serde_json::to_value(&fault).unwrap();
+            assert_eq!(json["kind"], fault.name());
+            assert!(FAULTS.iter().any(|verb| verb.name == fault.name()));
+            assert_eq!(serde_json::from_value::<Fault>(json).unwrap(), fault);
+        }
     }
 }

@@ -16,7 +16,7 @@ struct Rule {
     wanted: fn(&Does) -> bool,
 }
 
-const RULES: [Rule; 13] = [
+const RULES: [Rule; 15] = [
     Rule {
         what: "every acknowledged record is in the log",
         broken_by: &[Kind::Lost, Kind::Vanished, Kind::Torn],
@@ -94,6 +94,18 @@ const RULES: [Rule; 13] = [
         broken_by: &[Kind::DeliveredAfterAccept, Kind::AttemptForgotten, Kind::Unprocessed],
         exercised: |seen| seen.acquired,
         wanted: |does| matches!(does, Does::Consume(load) if load.queue.is_some()),
+    },
+    Rule {
+        what: "no producer commits a transaction that has lost records in a cut",
+        broken_by: &[Kind::HalfCommitted],
+        exercised: |seen| seen.cuts.min(seen.transactions),
+        wanted: |_| false,
+    },
+    Rule {
+        what: "what a running node has is readable, and partitions go on after a loss",
+        broken_by: &[Kind::Unreadable, Kind::Unwritable],
+        exercised: |seen| seen.witnessed,
+        wanted: |_| false,
     },
 ];
 

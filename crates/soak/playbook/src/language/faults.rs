@@ -6,6 +6,12 @@ use super::{
 };
 
 const FOR: Key = Key::new("for", Kind::Duration, Refused, "time until the fault is undone");
+const LIKE: Key = Key::new(
+    "like",
+    Kind::Topic,
+    Else("the cluster's defaults"),
+    "topic whose configs the topic of the witness gets",
+);
 
 pub const FAULTS: &[Verb] = &[
     Verb {
@@ -207,5 +213,60 @@ pub const FAULTS: &[Verb] = &[
             Else("at once"),
             "how far `earlier-time` goes back, and how long `old-cluster` runs",
         )],
+    },
+    Verb {
+        name: "fork",
+        kind: Kind::Nothing,
+        about: "forks a topic with an open transaction, whose producer then writes to the fork",
+        keys: &[LIKE],
+    },
+    Verb {
+        name: "undelete",
+        kind: Kind::Nothing,
+        about: "deletes a topic, and brings it back from the bucket",
+        keys: &[LIKE],
+    },
+    Verb {
+        name: "unsafe-seal",
+        kind: Kind::Nothing,
+        about: "kills the only replica of an open segment, and seals the segment without it",
+        keys: &[],
+    },
+    Verb {
+        name: "lose-segment",
+        kind: Kind::Nothing,
+        about: "kills the only replica of a sealed segment, and gives the segment up",
+        keys: &[],
+    },
+    Verb {
+        name: "lose-disk",
+        kind: Kind::Nothing,
+        about: "takes away a disk with the only replicas of two segments, and gives it up",
+        keys: &[],
+    },
+    Verb {
+        name: "bucket-skip",
+        kind: Kind::Nothing,
+        about: "deletes the only copy of a segment from the bucket, and skips the segment",
+        keys: &[],
+    },
+    Verb {
+        name: "link-failover",
+        kind: Kind::Nothing,
+        about: "starts a source and a link, kills the source, and fails over",
+        keys: &[],
+    },
+    Verb {
+        name: "second-failure",
+        kind: Kind::Nothing,
+        about: "kills and starts the leader of two replicas, then kills the other one during the \
+                repair",
+        keys: &[],
+    },
+    Verb {
+        name: "damage",
+        kind: Kind::Damaged,
+        about: "flips a bit in a node's files of sealed segments, or in a segment in the bucket",
+        keys: &[LIKE],
     },
 ];

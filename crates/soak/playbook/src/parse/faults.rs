@@ -14,6 +14,7 @@ use crate::{
     language::{FAULTS, Kind, PHASE, RANDOM, STEP},
     spec::{Action, Fault, Phase, Random, Step, Until, Who},
     timeline::RANDOM_GAP_MIN,
+    witnessed::Witnessed,
 };
 
 /// Random faults in a phase. The timeline keeps them all in memory.
@@ -183,9 +184,25 @@ fn action(reading: &mut Reading, name: &'static str, fields: &Fields<'_>) -> Opt
             value: fields.value(reading, "to", values::text)?,
         },
         "restore" => Fault::Restore { case: fields.value(reading, name, values::restore_case)? },
-        _ => return None,
+        _ => Fault::Witnessed(witnessed(reading, name, fields)?),
     };
     Some(Action { fault, on, lasts })
+}
+
+fn witnessed(reading: &mut Reading, name: &str, fields: &Fields<'_>) -> Option<Witnessed> {
+    let like = load::topic(reading, fields, "like");
+    Some(match name {
+        "fork" => Witnessed::Fork { like },
+        "undelete" => Witnessed::Undelete { like },
+        "unsafe-seal" => Witnessed::UnsafeSeal,
+        "lose-segment" => Witnessed::LoseSegment,
+        "lose-disk" => Witnessed::LoseDisk,
+        "bucket-skip" => Witnessed::BucketSkip,
+        "link-failover" => Witnessed::LinkFailover,
+        "second-failure" => Witnessed::SecondFailure,
+        "damage" => Witnessed::Damage { file: fields.value(reading, name, values::damaged)?, like },
+        _ => return None,
+    })
 }
 
 /// Reads a target, and checks that its topic, group, rack and nodes exist.

@@ -6,7 +6,10 @@ use std::time::Duration;
 pub(super) use walrus_types::units::{bytes, whole};
 use walrus_types::{NodeId, units};
 
-use crate::spec::{Acks, Codec, Direction, Library, RestoreCase, Sizes, Until, Who};
+use crate::{
+    spec::{Acks, Codec, Direction, Library, RestoreCase, Sizes, Until, Who},
+    witnessed::Damaged,
+};
 
 /// The longest duration: a year.
 const DURATION_MAX: Duration = Duration::from_secs(366 * 24 * 3600);
@@ -129,6 +132,10 @@ pub(super) fn direction(given: &str) -> Option<Direction> {
 
 pub(super) fn restore_case(given: &str) -> Option<RestoreCase> {
     serde_json::from_value(given.trim().to_ascii_lowercase().replace([' ', '_'], "-").into()).ok()
+}
+
+pub(super) fn damaged(given: &str) -> Option<Damaged> {
+    serde_json::from_value(given.trim().to_ascii_lowercase().into()).ok()
 }
 
 pub(super) fn flag(given: &str) -> Option<bool> {

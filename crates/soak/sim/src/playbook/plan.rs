@@ -178,6 +178,7 @@ fn no_fault(action: &Action) -> Option<&'static str> {
         Fault::Remove | Fault::Replace => Some("repair of sealed segments is not simulated"),
         Fault::Retention { .. } => Some("retention is not simulated"),
         Fault::Configure { .. } => Some("settings are not simulated"),
+        Fault::Witnessed(_) => Some("the transactions of a witness are not simulated"),
         Fault::Recover => Some("a recovery is not simulated"),
         Fault::Restore { .. } => Some("the simulated cluster has no bucket"),
     }
