@@ -68,6 +68,17 @@ pub struct Pair {
     pub event: String,
     /// Rounds in which the event took effect, and the feature was seen before and after it.
     pub reached: u32,
+    /// No round may have both, so the run need not reach it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub excluded: bool,
+}
+
+impl Pair {
+    /// Whether the run still has to reach it.
+    #[must_use]
+    pub const fn is_missing(&self) -> bool {
+        self.reached == 0 && !self.excluded
+    }
 }
 
 /// The result of a run, or of one of its checks.

@@ -109,7 +109,9 @@ fn found(page: &mut Page, finding: &Finding) {
 /// The table of features and events. Its columns have numbers, so that it fits a terminal.
 fn pairs(page: &mut Page, verdict: &Verdict) {
     let Some(events) = verdict.pair_rows().next() else { return };
-    page.heading("Pairs: rounds that reached them; - is not proven");
+    let has_excluded = verdict.pairs.iter().any(|pair| pair.excluded);
+    let excluded = if has_excluded { ", x never meets" } else { "" };
+    page.heading(&format!("Pairs: rounds that reached them; - is not proven{excluded}"));
     let width = verdict.pairs.iter().map(|pair| pair.feature.chars().count()).max().unwrap_or(0);
     let mut line = |label: &str, cells: Vec<String>| {
         let cells: String = cells.iter().map(|cell| format!("{cell:>5}")).collect();
@@ -117,8 +119,11 @@ fn pairs(page: &mut Page, verdict: &Verdict) {
     };
     line("", (1..=events.len()).map(|number| format!("({number})")).collect());
     for row in verdict.pair_rows() {
-        let cell =
-            |pair: &Pair| if pair.reached == 0 { "-".to_owned() } else { pair.reached.to_string() };
+        let cell = |pair: &Pair| match pair.reached {
+            0 if pair.excluded => "x".to_owned(),
+            0 => "-".to_owned(),
+            rounds => rounds.to_string(),
+        };
         line(&row[0].feature, row.iter().map(cell).collect());
     }
     let names = (1..).zip(events).map(|(number, pair)| format!("({number})\u{a0}{}", pair.event));

@@ -106,7 +106,7 @@ impl Explained {
         }
         let end = match playbook.rounds {
             Some(_) => {
-                "no further round begins; rounds that wait for the cluster leave time for fewer"
+                "further rounds begin only for missing pairs; rounds that wait leave time for fewer"
             }
             None => "the load ends; new consumers read all topics",
         };

@@ -8,6 +8,12 @@ use super::{
 /// `rounds`.
 pub const ROUNDS: &[Key] = &[
     Key::new("lasts", Kind::Duration, Refused, "length of the run; `--for` sets another one"),
+    Key::new(
+        "limit",
+        Kind::Duration,
+        Else("six times `lasts`"),
+        "without `--for`, the run goes on for at most this time in all to reach every pair",
+    ),
     Key::new("calm", Kind::Duration, Value("8s"), "load before the first event and after the last"),
     Key::new("between", Kind::Duration, Value("3s"), "load after each event"),
     Key::new("features", Kind::Named(FEATURE), Refused, "each round has about half of these"),
@@ -46,7 +52,7 @@ pub const FEATURE: &[Key] = &[
         "not-with",
         Kind::Texts,
         Else("it may meet all others"),
-        "features and settings that are never in the same round",
+        "features, settings and events that are never in the same round",
     ),
     Key::new(
         "shown-by",

@@ -20,11 +20,14 @@ use crate::{
 
 /// The keys that a feature adds to.
 const ADDS: [&str; 3] = ["cluster", "topics", "workloads"];
+/// The default of `limit`, as a multiple of `lasts`.
+const LIMIT_FACTOR: u32 = 6;
 
 /// `whole` has the keys of the playbook.
 pub(super) fn rounds(reading: &mut Reading, node: &Node, whole: &Fields<'_>) -> Option<Rounds> {
     let fields = reading.fields(node, ROUNDS, "`rounds`");
     let lasts = fields.value(reading, "lasts", values::duration);
+    let limit = fields.value(reading, "limit", values::duration);
     let calm = fields.value(reading, "calm", values::duration);
     let between = fields.value(reading, "between", values::duration);
     let base = part(whole, &["cluster", "topics", "workloads", "expect"]);
@@ -48,12 +51,21 @@ pub(super) fn rounds(reading: &mut Reading, node: &Node, whole: &Fields<'_>) -> 
     let names: Vec<&str> = all().filter_map(|(name, _)| name.text()).collect();
     let [features, settings] = [(&features, true), (&settings, false)].map(|(all, is_in_pairs)| {
         let read = |(name, one): &(&Node, Fields<'_>)| {
-            feature(reading, name, one, &names, &workloads, is_in_pairs)
+            feature(reading, name, one, &names, &events, &workloads, is_in_pairs)
         };
         all.iter().filter_map(read).collect()
     });
-    let (lasts, calm, between, base) = (lasts?, calm?, between?, mapping(&base));
-    Some(Rounds { lasts, calm, between, base, features, settings, first, events })
+    Some(Rounds {
+        lasts: lasts?,
+        limit: limit.unwrap_or(lasts? * LIMIT_FACTOR),
+        calm: calm?,
+        between: between?,
+        base: mapping(&base),
+        features,
+        settings,
+        first,
+        events,
+    })
 }
 
 /// Reports the mistakes in these sections, and returns the names of their workloads.
@@ -96,6 +108,7 @@ fn feature(
     name: &Node,
     fields: &Fields<'_>,
     names: &[&str],
+    events: &[Event],
     workloads: &[String],
     is_in_pairs: bool,
 ) -> Option<Feature> {
@@ -117,15 +130,13 @@ fn feature(
         shown_by.iter().filter_map(|(node, text)| evidence(reading, node, text, workloads));
     let shown_by = shown_by.collect();
     let mut not_with = Vec::new();
+    let mut others = names.to_vec();
+    others.extend(events.iter().map(|event| event.name.as_str()));
     for (node, other) in fields.values(reading, "not-with", values::text) {
-        if !names.contains(&other.as_str()) {
-            let expected = format!("a feature or setting: {}", names.join(", "));
-            reading.wrong(
-                node.place,
-                shown(node),
-                expected,
-                nearest(&other, names.iter().copied()),
-            );
+        if !others.contains(&other.as_str()) {
+            let expected = format!("a feature, setting or event: {}", others.join(", "));
+            let nearest = nearest(&other, others.iter().copied());
+            reading.wrong(node.place, shown(node), expected, nearest);
         }
         not_with.push(other);
     }

@@ -1,13 +1,16 @@
 //! Chooses the features, settings and events of each round by the seed.
 
-use std::collections::BTreeMap;
+use std::{cmp::Reverse, collections::BTreeMap};
 
 use walrus_types::chance::Chance;
 
 use super::{Event, Feature, Rounds};
 
-/// Random subsets that are compared for each round.
-const CANDIDATES: u32 = 200;
+/// Random subsets that are improved and compared for each round.
+const CANDIDATES: u32 = 24;
+/// A pair that rounds have missed this often counts like one that was reached once, so that it
+/// cannot keep all further rounds small.
+const MISSES_MAX: u32 = 3;
 
 /// The choices of a round.
 #[derive(Debug, Clone, PartialEq)]
@@ -24,43 +27,125 @@ pub struct Round<'r> {
 }
 
 /// The endless series of rounds of a seed. Each has about half of the features and half of the
-/// events. Of several random subsets it is the one whose pairs earlier rounds had least often.
+/// events: those whose pairs earlier rounds have reached least often. While pairs are missing, a
+/// round has only the events that add one of them.
 #[derive(Debug)]
 pub struct Draws<'r> {
     rounds: &'r Rounds,
     chance: Chance,
     number: u32,
-    /// The number of earlier rounds with a feature and an event.
-    planned: BTreeMap<(&'r str, &'r str), u32>,
+    /// By the names of feature and event: all pairs that a round may have.
+    pairs: BTreeMap<(&'r str, &'r str), Tries>,
+}
+
+/// The earlier rounds with a pair.
+#[derive(Debug, Clone, Copy, Default)]
+struct Tries {
+    planned: u32,
+    missed: u32,
+}
+
+impl Tries {
+    const fn reached(self) -> u32 {
+        self.planned - self.missed + self.missed / MISSES_MAX
+    }
 }
 
 impl<'r> Draws<'r> {
     #[must_use]
-    pub const fn new(rounds: &'r Rounds, seed: u64) -> Self {
-        Self { rounds, chance: Chance::seeded(seed), number: 0, planned: BTreeMap::new() }
-    }
-
-    fn candidate(&mut self, (features, events): (usize, usize)) -> Round<'r> {
-        let rounds = self.rounds;
-        let mut chosen: Vec<&Feature> = Vec::new();
-        for feature in shuffled(&rounds.features, &mut self.chance) {
-            if chosen.len() < features && fits(feature, &chosen) {
-                chosen.push(feature);
+    pub fn new(rounds: &'r Rounds, seed: u64) -> Self {
+        let mut pairs = BTreeMap::new();
+        for feature in &rounds.features {
+            for event in rounds.events.iter().filter(|event| feature.allows(event)) {
+                pairs.insert((&*feature.name, &*event.name), Tries::default());
             }
         }
-        let features = rounds.features.iter().filter(|one| has(&chosen, one)).collect();
-        let events = shuffled(&rounds.events, &mut self.chance).into_iter().take(events).collect();
-        Round { rounds, number: self.number, seed: 0, features, settings: Vec::new(), events }
+        Self { rounds, chance: Chance::seeded(seed), number: 0, pairs }
     }
 
-    /// A pair counts an eighth for each earlier round that had it more often than the rarest one.
-    fn worth(&self, round: &Round<'r>) -> u64 {
-        let planned = |pair| self.planned.get(&pair).copied().unwrap_or(0);
-        let all =
-            pairs(self.rounds.features.iter(), &self.rounds.events.iter().collect::<Vec<_>>());
-        let least = all.into_iter().map(planned).min().unwrap_or(0);
-        let own = pairs(round.features.iter().copied(), &round.events);
-        own.into_iter().map(|pair| 1 << (30 - 3 * (planned(pair) - least).min(10))).sum()
+    /// Learns which pairs a round has reached. Until then it counts as having reached all of its
+    /// own.
+    pub fn learn(&mut self, round: &Round<'r>, reached: &[(&str, &str)]) {
+        for pair in round.pairs().iter().filter(|pair| !reached.contains(pair)) {
+            self.pairs.entry(*pair).or_default().missed += 1;
+        }
+    }
+
+    fn reached(&self, feature: &'r Feature, event: &'r Event) -> u32 {
+        self.pairs.get(&(&*feature.name, &*event.name)).map_or(u32::MAX, |tries| tries.reached())
+    }
+
+    /// A pair counts an eighth for each time that it was reached more often than the rarest one.
+    fn worth(&self, features: &[&'r Feature], events: &[&'r Event], least: u32) -> u64 {
+        let mut worth = 0;
+        for feature in features {
+            for event in events {
+                worth += 1 << (30 - 3 * (self.reached(feature, event) - least).min(10));
+            }
+        }
+        worth
+    }
+
+    /// The features that add most to these events. Chance decides between equal ones.
+    fn best_features(
+        &mut self,
+        events: &[&'r Event],
+        count: usize,
+        least: u32,
+    ) -> Vec<&'r Feature> {
+        let mut all = shuffled(&self.rounds.features, &mut self.chance);
+        all.retain(|feature| events.iter().all(|event| feature.allows(event)));
+        all.sort_by_cached_key(|feature| Reverse(self.worth(&[feature], events, least)));
+        first_fitting(all, count, Feature::fits)
+    }
+
+    /// The events that add most to these features.
+    fn best_events(
+        &mut self,
+        features: &[&'r Feature],
+        count: usize,
+        least: u32,
+    ) -> Vec<&'r Event> {
+        let mut all = shuffled(&self.rounds.events, &mut self.chance);
+        all.retain(|event| features.iter().all(|feature| feature.allows(event)));
+        all.sort_by_cached_key(|event| Reverse(self.worth(features, &[event], least)));
+        first_fitting(all, count, Event::fits)
+    }
+
+    /// The best of several rounds, each of which has begun as a random one.
+    fn best_round(&mut self, least: u32) -> Option<Round<'r>> {
+        let rounds = self.rounds;
+        let feature_count = about_half(rounds.features.len(), &mut self.chance);
+        let event_count = about_half(rounds.events.len(), &mut self.chance);
+        let mut candidates = Vec::new();
+        for candidate in 0..CANDIDATES {
+            // What is chosen first keeps out all that does not fit it, so both get their turn.
+            let mut events = Vec::new();
+            if candidate % 2 == 0 {
+                events = self.best_events(&[], event_count, least);
+            }
+            let mut features = Vec::new();
+            for _ in 0..2 {
+                features = self.best_features(&events, feature_count, least);
+                events = self.best_events(&features, event_count, least);
+            }
+            let number = self.number;
+            let settings = Vec::new();
+            candidates.push(Round { rounds, number, seed: 0, features, settings, events });
+        }
+        candidates.into_iter().max_by_key(|round| self.worth(&round.features, &round.events, least))
+    }
+
+    fn settings(&mut self, round: &Round<'r>) -> Vec<&'r Feature> {
+        let mut chosen: Vec<&Feature> = Vec::new();
+        for setting in shuffled(&self.rounds.settings, &mut self.chance) {
+            let fits = round.features.iter().chain(&chosen).all(|other| setting.fits(other))
+                && round.events.iter().all(|event| setting.allows(event));
+            if self.chance.one_in(2) && fits {
+                chosen.push(setting);
+            }
+        }
+        in_order(&self.rounds.settings, &chosen)
     }
 }
 
@@ -69,44 +154,63 @@ impl<'r> Iterator for Draws<'r> {
 
     fn next(&mut self) -> Option<Round<'r>> {
         self.number = self.number.checked_add(1)?;
-        let (rounds, chance) = (self.rounds, &mut self.chance);
-        let features = rounds.features.len();
-        let features = features.div_ceil(2) + chance.index(features / 5 + 1);
-        let events = rounds.events.len();
-        let sizes = (features, events.div_ceil(2) + chance.index(events / 5 + 1));
-        let candidates: Vec<Round<'r>> = (0..CANDIDATES).map(|_| self.candidate(sizes)).collect();
-        let mut round = candidates.into_iter().max_by_key(|round| self.worth(round))?;
-        for pair in pairs(round.features.iter().copied(), &round.events) {
-            *self.planned.entry(pair).or_default() += 1;
+        let least = self.pairs.values().map(|tries| tries.reached()).min().unwrap_or(0);
+        let mut round = self.best_round(least)?;
+        round.features = in_order(&self.rounds.features, &round.features);
+        let is_missing = |event: &&'r Event| {
+            round.features.iter().any(|feature| self.reached(feature, event) == 0)
+        };
+        if round.events.iter().any(is_missing) {
+            round.events = round.events.iter().copied().filter(is_missing).collect();
         }
-        let mut chosen = round.features.clone();
-        for setting in shuffled(&rounds.settings, &mut self.chance) {
-            if self.chance.one_in(2) && fits(setting, &chosen) {
-                chosen.push(setting);
-            }
+        round.events = sequence(&round.events, &mut self.chance);
+        for pair in round.pairs() {
+            self.pairs.entry(pair).or_default().planned += 1;
         }
-        round.settings = rounds.settings.iter().filter(|one| has(&chosen, one)).collect();
+        round.settings = self.settings(&round);
         round.seed = self.chance.below(1_000_000);
         Some(round)
     }
 }
 
-fn pairs<'r>(
-    features: impl Iterator<Item = &'r Feature>,
-    events: &[&'r Event],
-) -> Vec<(&'r str, &'r str)> {
-    let with =
-        |feature: &'r Feature| events.iter().map(move |event| (&*feature.name, &*event.name));
-    features.flat_map(with).collect()
+impl<'r> Round<'r> {
+    /// The names of its pairs of feature and event, without the events of `first`.
+    fn pairs(&self) -> Vec<(&'r str, &'r str)> {
+        let mut pairs = Vec::new();
+        for feature in &self.features {
+            pairs.extend(self.events.iter().map(|event| (&*feature.name, &*event.name)));
+        }
+        pairs
+    }
 }
 
-fn has(chosen: &[&Feature], feature: &Feature) -> bool {
-    chosen.iter().any(|one| one.name == feature.name)
+/// A random order in which the cluster is replaced only while it has its first nodes.
+fn sequence<'r>(events: &[&'r Event], chance: &mut Chance) -> Vec<&'r Event> {
+    let mut events: Vec<&Event> = shuffled(events, chance).into_iter().copied().collect();
+    if let Some(first) = events.iter().position(|event| event.action.fault.changes_members()) {
+        events[first..].sort_by_key(|event| !event.action.fault.replaces_cluster());
+    }
+    events
 }
 
-fn fits(feature: &Feature, chosen: &[&Feature]) -> bool {
-    let excludes = |one: &Feature, other: &Feature| one.not_with.contains(&other.name);
-    !chosen.iter().any(|other| excludes(feature, other) || excludes(other, feature))
+fn about_half(all: usize, chance: &mut Chance) -> usize {
+    all.div_ceil(2) + chance.index(all / 5 + 1)
+}
+
+/// The first `count` of these that fit those before them.
+fn first_fitting<T>(all: Vec<&T>, count: usize, fits: fn(&T, &T) -> bool) -> Vec<&T> {
+    let mut chosen: Vec<&T> = Vec::new();
+    for one in all {
+        if chosen.len() < count && chosen.iter().all(|other| fits(one, other)) {
+            chosen.push(one);
+        }
+    }
+    chosen
+}
+
+/// The chosen ones in the order of the playbook, in which later ones change earlier ones.
+fn in_order<'r>(all: &'r [Feature], chosen: &[&Feature]) -> Vec<&'r Feature> {
+    all.iter().filter(|one| chosen.iter().any(|other| other.name == one.name)).collect()
 }
 
 fn shuffled<'r, T>(all: &'r [T], chance: &mut Chance) -> Vec<&'r T> {

@@ -22,6 +22,7 @@ pub use self::{
 };
 use crate::{
     ms,
+    requires::Bucket,
     spec::{Action, Library},
 };
 
@@ -31,6 +32,9 @@ pub struct Rounds {
     /// Length of the whole run.
     #[serde(with = "ms")]
     pub lasts: Duration,
+    /// The longest run, if pairs are missing after `lasts`.
+    #[serde(default, with = "ms")]
+    pub limit: Duration,
     /// Load without faults at the beginning and at the end of a round.
     #[serde(with = "ms")]
     pub calm: Duration,
@@ -66,11 +70,25 @@ pub struct Feature {
     pub libraries: Vec<Library>,
     /// The counts that show that it is in use.
     pub shown_by: Vec<Evidence>,
-    /// Features and settings that it cannot be combined with.
+    /// Features, settings and events that it cannot be combined with.
     pub not_with: Vec<String>,
     /// The producers rest for this time before each event, and until the event is over.
     #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::maybe")]
     pub quiet: Option<Duration>,
+}
+
+impl Feature {
+    /// Whether a round may have both.
+    fn fits(&self, other: &Self) -> bool {
+        !self.not_with.contains(&other.name) && !other.not_with.contains(&self.name)
+    }
+
+    /// Whether the event may happen in a round that has this.
+    fn allows(&self, event: &Event) -> bool {
+        let adds_bucket = self.adds.get("cluster").is_some_and(|adds| !adds["bucket"].is_null());
+        let is_in_the_way = adds_bucket && event.action.fault.bucket() == Bucket::Absent;
+        !is_in_the_way && !self.not_with.contains(&event.name)
+    }
 }
 
 /// One of the [`crate::counts`].
@@ -96,4 +114,12 @@ pub struct Event {
     /// As the playbook has it.
     pub step: Mapping,
     pub action: Action,
+}
+
+impl Event {
+    /// Whether a round may have both.
+    fn fits(&self, other: &Self) -> bool {
+        let buckets = [self, other].map(|event| event.action.fault.bucket());
+        !(buckets.contains(&Bucket::Absent) && buckets.into_iter().any(Bucket::is_needed))
+    }
 }

@@ -24,31 +24,35 @@ impl Proof {
                 feature: feature.name.clone(),
                 event: event.name.clone(),
                 reached: 0,
+                excluded: !feature.allows(event),
             })
         });
         Self(Verdict { pairs: pairs.collect(), ..Verdict::empty(Outcome::Pass) })
     }
 
-    /// Adds a round with its run log. `folder` has its report, and `playbook` is its text.
-    pub fn add(
+    /// Adds a round with its run log. `folder` has its report, and `playbook` is its text. Returns
+    /// the pairs that it has reached.
+    pub fn add<'r>(
         &mut self,
-        round: &Round<'_>,
+        round: &Round<'r>,
         verdict: &Verdict,
         log: &[RunEntry],
         (folder, playbook): (String, String),
-    ) {
+    ) -> Vec<(&'r str, &'r str)> {
         let (all, number) = (&mut self.0, round.number);
         let mut unseen = Vec::new();
+        let mut reached = Vec::new();
         for event in round.all_events() {
             let Some(window) = Window::of(&event.name, log) else { continue };
             for feature in &round.features {
-                let is_same =
-                    |pair: &&mut Pair| pair.feature == feature.name && pair.event == event.name;
                 match feature.shown_by.iter().find(|evidence| !window.shows(evidence, log)) {
                     Some(evidence) => unseen.push(format!("{}: no {evidence}", event.name)),
-                    None => all.pairs.iter_mut().filter(is_same).for_each(|pair| pair.reached += 1),
+                    None => reached.push((&*feature.name, &*event.name)),
                 }
             }
+        }
+        for pair in &mut all.pairs {
+            pair.reached += u32::from(reached.contains(&(&pair.feature, &pair.event)));
         }
         all.findings.extend(verdict.findings.iter().map(|finding| Finding {
             what: format!("round {number}: {}", finding.what),
@@ -80,6 +84,14 @@ impl Proof {
             folder,
             playbook: (verdict.outcome == Outcome::Fail).then_some(playbook),
         });
+        reached
+    }
+
+    /// Whether only further rounds can decide the verdict: pairs are missing, and none has failed.
+    #[must_use]
+    pub fn needs_more(&self) -> bool {
+        let has_failed = self.0.rounds.iter().any(|round| round.outcome == Outcome::Fail);
+        !has_failed && self.0.pairs.iter().any(Pair::is_missing)
     }
 
     /// The verdict on a run that has ended like this; `None`: it goes on.
@@ -100,7 +112,7 @@ impl Proof {
                 Some(not_proven("cut-off", format!("the run log ends after round {rounds}"), again))
             }
         });
-        let missing = verdict.pairs.iter().filter(|pair| pair.reached == 0);
+        let missing = verdict.pairs.iter().filter(|pair| pair.is_missing());
         let missing: Vec<String> =
             missing.map(|pair| format!("{} with {}", pair.feature, pair.event)).collect();
         if !missing.is_empty() {
@@ -108,7 +120,7 @@ impl Proof {
             let what = format!(
                 "pairs of feature and event were never reached: {} of {}; {}{more}",
                 missing.len(),
-                verdict.pairs.len(),
+                verdict.pairs.iter().filter(|pair| !pair.excluded).count(),
                 missing[..missing.len().min(NAMED_MAX)].join(", ")
             );
             let next = "run the playbook for longer with --for; `unseen` of each round in report.json \

@@ -7,13 +7,15 @@ use serde_yaml::{Mapping, Value};
 use super::{Event, Round};
 use crate::{
     language::{VERSION, WORKLOADS, plain},
-    spec::Playbook,
+    spec::{BUCKET_FOLDER, Playbook},
 };
 
 /// A phase is this much longer than its fault, so that its end does not shorten the fault.
 const MARGIN: Duration = Duration::from_secs(1);
+/// The keys of consumers that may take a record long after they have fetched it.
+const HOLDS_BACK: [&str; 3] = ["group", "queue", "lag"];
 
-impl Round<'_> {
+impl<'r> Round<'r> {
     /// Its features, settings and events in a sentence.
     #[must_use]
     pub fn words(&self) -> String {
@@ -39,21 +41,46 @@ impl Round<'_> {
             ("about", self.words().into()),
             ("seed", self.seed.into()),
         ]);
+        if self.all_events().any(|event| event.action.fault.bucket().is_needed()) {
+            root.insert("cluster".into(), mapping([("bucket", BUCKET_FOLDER.into())]).into());
+        }
         merge(&mut root, &self.rounds.base);
         for feature in self.features.iter().chain(&self.settings) {
             merge(&mut root, &feature.adds);
         }
+        let phases = self.phases();
         if let Some(Value::Mapping(workloads)) = root.get_mut("workloads") {
             workloads.retain(|_, workload| is_workload(workload));
+            self.restart_consumers(workloads, &phases);
         }
-        root.insert("phases".into(), self.phases().into());
+        root.insert("phases".into(), phases.into());
         let text = serde_yaml::to_string(&root).expect("a playbook has only plain data");
         // Variables were replaced before.
         text.replace("${", "$${")
     }
 
-    pub(super) fn all_events(&self) -> impl Iterator<Item = &Event> {
+    pub(super) fn all_events(&self) -> impl Iterator<Item = &'r Event> {
         self.rounds.first.iter().chain(self.events.iter().copied())
+    }
+
+    /// Keeps the consumers that hold fetched records back out of the phases that replace the
+    /// cluster. They would take records of the old log afterwards, and a history cannot tell these
+    /// from records that the new log must not have.
+    fn restart_consumers(&self, workloads: &mut Mapping, phases: &Mapping) {
+        let mut others = phases.clone();
+        for event in self.all_events().filter(|event| event.action.fault.replaces_cluster()) {
+            others.shift_remove(&event.name);
+        }
+        if others.len() == phases.len() {
+            return;
+        }
+        let names = Value::Sequence(others.into_keys().collect());
+        for workload in workloads.values_mut().filter_map(Value::as_mapping_mut) {
+            let mut keys = workload.keys().filter_map(Value::as_str);
+            if keys.any(|key| HOLDS_BACK.contains(&plain(key).as_str())) {
+                workload.insert("phases".into(), names.clone());
+            }
+        }
     }
 
     fn quiet(&self) -> Option<Duration> {

@@ -18,7 +18,8 @@ pub(super) fn section(report: &Report) -> Markup {
             tr {
                 th scope="row" { (row[0].feature) }
                 @for pair in row {
-                    @if pair.reached == 0 { td { (badge(Some(Outcome::NotProven), "not proven")) } }
+                    @if pair.is_missing() { td { (badge(Some(Outcome::NotProven), "not proven")) } }
+                    @else if pair.excluded { td.soft { "never meet" } }
                     @else { td { (pair.reached) } }
                 }
             }
