@@ -28,7 +28,7 @@ pub struct PlaybookRun {
     #[arg(long, value_name = "N", requires = "against")]
     pub seeds: Option<u64>,
     /// How long a playbook with rounds runs, or how long to simulate seeds (with --against sim)
-    /// [default: as the playbook says; for seeds 60s, without --seeds]
+    /// [default: until every pair is reached, as the playbook says; for seeds 60s, without --seeds]
     #[arg(long = "for", value_name = "DURATION", value_parser = duration)]
     pub duration: Option<Duration>,
     /// Leave out steps that the simulator does not support

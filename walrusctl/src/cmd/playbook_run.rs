@@ -86,7 +86,10 @@ pub(crate) fn run(
     }
     playbook.cluster = target(playbook.cluster, given);
     if let Some(rounds) = &mut playbook.rounds {
-        rounds.lasts = given.duration.unwrap_or(rounds.lasts);
+        if let Some(duration) = given.duration {
+            rounds.lasts = duration;
+            rounds.limit = duration;
+        }
         if !matches!(playbook.cluster, Target::Local(_)) {
             let (what, why) =
                 ("cannot run rounds on this cluster", "each round starts its own nodes");

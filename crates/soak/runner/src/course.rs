@@ -143,7 +143,12 @@ async fn drive(
             break;
         }
         run.log.write(&RunEntry::Phase { t: run.log.now(), name: phase.name.clone() });
+        let entered = Instant::now();
         clients.enter(phase, &playbook.workloads).await?;
+        if phase.until.is_some() {
+            // Clients that are slow to stop must not use up the time of the phase's faults.
+            began += entered.elapsed();
+        }
         let ends = began + span.ends;
         while let Some((one, id)) =
             actions.next_if(|(one, _): &(Scheduled, u32)| one.phase == index)

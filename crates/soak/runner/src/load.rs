@@ -115,6 +115,12 @@ impl Clients {
     /// # Errors
     /// A client cannot be started, or failed.
     pub async fn enter(&mut self, phase: &Phase, workloads: &[Workload]) -> Result<(), Error> {
+        // All that end stop at the same time, then each is waited for.
+        for workload in workloads.iter().filter(|workload| !workload.runs_in(&phase.name)) {
+            if let Some(client) = self.running.get_mut(&workload.name) {
+                drop(client.child.stdin.take());
+            }
+        }
         for workload in workloads {
             match (workload.runs_in(&phase.name), self.running.contains_key(&workload.name)) {
                 (true, false) => self.start(workload)?,

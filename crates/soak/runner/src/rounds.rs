@@ -22,7 +22,8 @@ use crate::{
 /// The playbook of a round, in its folder.
 const PLAYBOOK: &str = "playbook.yaml";
 
-/// Runs rounds while another one fits into the time, and at least one.
+/// Runs rounds while another one fits into the time, and at least one. While pairs are missing,
+/// that time is the limit.
 pub(crate) async fn run(
     options: &Options,
     rounds: &Rounds,
@@ -37,8 +38,10 @@ pub(crate) async fn run(
         whole.log.note(note);
     }
     let (mut proof, mut how) = (Proof::new(rounds), How::Finished);
-    for round in Draws::new(rounds, options.seed) {
-        if round.number > 1 && whole.log.began().elapsed() + round.lasts() > rounds.lasts {
+    let mut draws = Draws::new(rounds, options.seed);
+    while let Some(round) = draws.next() {
+        let time = if proof.needs_more() { rounds.limit.max(rounds.lasts) } else { rounds.lasts };
+        if round.number > 1 && whole.log.began().elapsed() + round.lasts() > time {
             break;
         }
         options.view.note(&format!("\nround {}: {}", round.number, round.words()));
@@ -54,7 +57,8 @@ pub(crate) async fn run(
         };
         let log: Vec<RunEntry> = judge::entries(&done.report)?.collect();
         options.view.note(&result(round.number, &done, &text));
-        proof.add(&round, &done.verdict, &log, (done.report.display().to_string(), text));
+        let folder = done.report.display().to_string();
+        draws.learn(&round, &proof.add(&round, &done.verdict, &log, (folder, text)));
         whole.add(round.number, log);
         // For the report of a run that is killed.
         write_json(&report.join(walrus_report::VERDICT), &proof.verdict(None))?;
