@@ -24,7 +24,7 @@ use super::{
 use crate::verify::{ValueId, fresh_run};
 
 /// The checker relies on these.
-const CONFIGS: [(&str, &str); 3] = [
+pub(super) const CONFIGS: [(&str, &str); 3] = [
     ("share.auto.offset.reset", "earliest"),
     ("share.delivery.count.limit", "100"),
     ("share.isolation.level", "read_committed"),
@@ -41,7 +41,8 @@ struct Member<'a> {
     made_us: BTreeMap<(i32, i64), u64>,
 }
 
-pub(super) fn run(work: &Work, consume: &Consume, group: &str) -> Result<()> {
+/// The client of `walrusctl`, with the TLS and the login of the other clients.
+pub(super) fn client(work: &Work) -> Result<Client> {
     let config = work.cluster.admin()?;
     let login = config
         .get("sasl.username")
@@ -50,11 +51,12 @@ pub(super) fn run(work: &Work, consume: &Consume, group: &str) -> Result<()> {
     let security =
         if config.get("sasl.mechanism") == Some("PLAIN") { Security::plain } else { Security::new };
     let limits = Limits { answer: METADATA_TIMEOUT, retry: METADATA_TIMEOUT, ..Limits::default() };
-    let client = Client::new(
-        work.cluster.bootstrap.split(',').map(str::parse).collect::<Result<_, _>>()?,
-        limits,
-    )
-    .secured(security(connector(&config)?, login));
+    let bootstrap = work.cluster.bootstrap.split(',').map(str::parse).collect::<Result<_, _>>()?;
+    Ok(Client::new(bootstrap, limits).secured(security(connector(&config)?, login)))
+}
+
+pub(super) fn run(work: &Work, consume: &Consume, group: &str) -> Result<()> {
+    let client = client(work)?;
     let (r, book, mut configs) = (fresh_run(), work.journal.book(), consume.client_config.clone());
     configs.extend(CONFIGS.map(|(name, value)| (name.to_owned(), value.to_owned())));
     book.note(|t| Entry::Reader {

@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use anyhow::{Result, ensure};
 use rdkafka::consumer::{BaseConsumer, ConsumerContext};
 use rdkafka::message::{BorrowedMessage, Headers as _, Message as _};
-use walrus_history::entry::{Entry, Span};
+use walrus_history::entry::{Entry, InQueue, Span};
 use walrus_playbook::counts;
 use walrus_playbook::spec::Consume;
 
@@ -132,6 +132,16 @@ impl Reader {
         if self.places().remove(&p).is_some() {
             self.book.note_in(p, |t| Entry::Stops { t, r: self.id, p });
         }
+    }
+
+    /// Records that the consumer has waited in vain at this offset.
+    pub(super) fn stuck(&self, p: i32, o: i64) {
+        self.book.note_in(p, |t| Entry::Stuck { t, r: self.id, p, o });
+    }
+
+    /// Records what a member of a share group has learnt about an offset.
+    pub(super) fn in_queue(&self, asked: u64, p: i32, o: i64, what: InQueue) {
+        self.book.note(|t| Entry::Queue { t, asked, r: self.id, p, o, what });
     }
 
     pub(super) fn fetched(&self, p: i32, o: Option<i64>, asked_us: u64) {

@@ -83,6 +83,7 @@ impl Transactor {
         }
         let mut ending = Ending::Aborted;
         if wanted == Ended::Committed && done.is_ok() && writer.has_sent_all() {
+            writer.committing();
             let done = self.call(|| producer.commit_transaction(CALL_MAX));
             ending = if done.is_ok() { Ending::Committed } else { Ending::Unknown };
         }

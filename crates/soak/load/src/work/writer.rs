@@ -133,6 +133,13 @@ impl Writer {
         self.transaction.is_some_and(|open| open.is_whole)
     }
 
+    /// Records that the producer is about to ask for the commit of the open transaction.
+    pub(super) fn committing(&self) {
+        if let Some(Open { id: x, .. }) = self.transaction {
+            self.producer.context().book.note(|t| Entry::Committing { t, x });
+        }
+    }
+
     /// Records the result of the open transaction.
     pub(super) fn ended(&mut self, ending: Ending) {
         let Some(Open { id: x, first, .. }) = self.transaction.take() else { return };
