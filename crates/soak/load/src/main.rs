@@ -28,7 +28,7 @@ use walrus_load::produce::{self, ProduceSettings};
 use walrus_load::roundtrip::{self, RoundtripSettings};
 use walrus_load::topic::{self, Topics};
 use walrus_load::verify::{History, VerifyProducer, VerifySettings, read_back};
-use walrus_load::work::{self, ReadBackSettings, WorkSettings};
+use walrus_load::work::{self, ReadBackSettings, WitnessSettings, WorkSettings};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -100,6 +100,8 @@ enum Command {
     Work(WorkSettings),
     /// Read topics into the history of a playbook after its run
     ReadBack(ReadBackSettings),
+    /// Carry out the steps on standard input around a fault of a playbook
+    Witness(WitnessSettings),
     /// Serve producers with nothing but a write and a flush, as the floor of a benchmark
     Floor(FloorSettings),
     /// Check that librdkafka accepts the properties of -X, without connecting
@@ -202,6 +204,7 @@ fn main() -> Result<ExitCode> {
         Command::Rebalance(settings) => output.write(&rebalance::run(&cli.cluster, &settings)?)?,
         Command::Work(settings) => work::run(&cli.cluster, &settings)?,
         Command::ReadBack(settings) => output.write(&work::read_back(&cli.cluster, &settings)?)?,
+        Command::Witness(settings) => work::witness(&cli.cluster, &settings)?,
         Command::Floor(settings) => floor::run(&settings)?,
         Command::CheckProperties => drop(cli.cluster.admin()?.create_native_config()?),
         Command::Verify(Verify::Produce(verify)) => {

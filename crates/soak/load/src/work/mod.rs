@@ -18,6 +18,7 @@
 //! | `text`, `link` | clients of the text protocol |
 //! | `churn` | creates and deletes topics |
 //! | `read_back` | reads everything after the run |
+//! | `witness` | single steps around a fault, which the runner asks for |
 //! | `writer`, `reader` | one producer or consumer that writes the history |
 //! | `shared`, `records` | what all clients share, and where the history is written |
 //! | `tally`, `pauses` | statistics |
@@ -43,6 +44,7 @@ mod shared;
 mod tally;
 mod text;
 mod transaction;
+mod witness;
 mod writer;
 
 use std::io::Write as _;
@@ -65,6 +67,7 @@ use crate::client::Cluster;
 
 pub use self::read_back::{ReadBackReport, ReadBackSettings, run as read_back};
 pub use self::records::Records;
+pub use self::witness::{WitnessSettings, run as witness};
 
 const SAMPLE_EVERY: Duration = Duration::from_secs(1);
 /// At the end, how long the workload waits for all clients.
