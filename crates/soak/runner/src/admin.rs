@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 use walrus_admin_api::{
-    Code,
+    Code, Endpoint,
     bucket::{BucketTask, TaskRequest},
+    edit::{Edit, EditRequest, Edited},
     operation::{Operation, OperationState},
     plan::{Danger, Plan, RunRequest, Wanted},
 };
@@ -27,10 +28,34 @@ pub async fn carry_out(
     wanted: Wanted,
     reason: &str,
 ) -> Result<Option<Operation>, Error> {
+    Ok(planned_and_done(client, &wanted, reason).await?.map(|(_, operation)| operation))
+}
+
+/// A plan, with the cuts that it makes.
+#[derive(Debug, serde::Deserialize)]
+pub(crate) struct CuttingPlan {
+    #[serde(default)]
+    pub(crate) cuts: Vec<walrus_admin_api::cut::PlannedCut>,
+    #[serde(flatten)]
+    pub(crate) plan: Plan,
+}
+
+impl walrus_admin_api::Kind for CuttingPlan {
+    const KIND: &'static str = "Plan";
+}
+
+/// As [`carry_out`], and also returns the plan that was run.
+pub(crate) async fn planned_and_done(
+    client: &Client,
+    wanted: &impl serde::Serialize,
+    reason: &str,
+) -> Result<Option<(CuttingPlan, Operation)>, Error> {
     let mut plans = 1;
-    let (what, mut operation) = loop {
-        let plan: Plan = repeated(async || client.send("/v1/plans", &wanted).await).await?;
-        let what = format!("{} {}", wanted.verb().replace('_', " "), plan.subject);
+    let (what, cutting, mut operation) = loop {
+        let cutting: CuttingPlan =
+            repeated(async || client.send("/v1/plans", wanted).await).await?;
+        let plan = &cutting.plan;
+        let what = format!("{} {}", plan.wanted.verb().replace('_', " "), plan.subject);
         if let Some(first) = plan.refusals.first() {
             return Err(Error::new(Kind::Refused, format_args!("cannot {what}"), &first.message));
         }
@@ -43,7 +68,7 @@ pub async fn carry_out(
         match repeated(async || client.send::<Operation>(&path, &request).await).await {
             // The cluster may have changed since the plan was made.
             Err(why) if plans < PLANS_MAX && is_stale(&why) => plans += 1,
-            operation => break (what, operation?),
+            operation => break (what, cutting, operation?),
         }
     };
     let path = format!("/v1/operations/{}", operation.id);
@@ -52,17 +77,17 @@ pub async fn carry_out(
         operation = repeated(async || client.get(&path).await).await?;
     }
     if operation.state == OperationState::Done {
-        return Ok(Some(operation));
+        return Ok(Some((cutting, operation)));
     }
     Err(Error::failed(format_args!("{what} is {}", operation.state.name()), &operation.now))
 }
 
-/// Runs a task of the bucket on the first node, and waits for its end.
+/// Runs a task of the bucket on the first node that responds, and waits for its end.
 ///
 /// # Errors
 /// The task has failed, or the node has.
 pub async fn bucket_task(client: &Client, request: &TaskRequest) -> Result<BucketTask, Error> {
-    let at = &client.endpoints()[0];
+    let at = first_running(client).await;
     let mut task: BucketTask = client.send_at(at, "/v1/bucket/tasks", request).await?;
     while !task.ended {
         sleep(POLL_EVERY).await;
@@ -72,6 +97,24 @@ pub async fn bucket_task(client: &Client, request: &TaskRequest) -> Result<Bucke
         Some(why) => Err(Error::failed("cannot use the bucket", why.message)),
         None => Ok(task),
     }
+}
+
+/// A task exists only on the node that has accepted it, and earlier faults may have removed nodes.
+async fn first_running(client: &Client) -> &Endpoint {
+    for at in client.endpoints() {
+        if client.readiness(at).await.is_ok() {
+            return at;
+        }
+    }
+    &client.endpoints()[0]
+}
+
+/// Sets a setting of the cluster, or removes it.
+pub(crate) async fn set(client: &Client, key: &str, value: Option<&str>) -> Result<(), Error> {
+    let values = [(key.to_owned(), value.map(str::to_owned))].into();
+    let request = EditRequest { edits: vec![Edit::Settings { node: None, values }] };
+    repeated(async || client.send::<Edited>("/v1/edits", &request).await).await?;
+    Ok(())
 }
 
 /// Whether a new plan may succeed.

@@ -107,6 +107,16 @@ impl Cluster {
         })
     }
 
+    /// What the local nodes share.
+    ///
+    /// # Errors
+    /// The runner did not start this cluster.
+    pub fn local(&self) -> Result<&AsyncMutex<Place>, Error> {
+        self.place.as_ref().ok_or_else(|| {
+            Error::new(Kind::Refused, "the fault needs local nodes", "this cluster ran before")
+        })
+    }
+
     /// The nodes that a playbook's target means now.
     ///
     /// # Errors

@@ -109,6 +109,21 @@ impl Disk<'_> {
         Ok(())
     }
 
+    /// Forgets a failed disk with the only replicas that it has. Returns what the node says is lost.
+    pub(crate) async fn give_up(&self) -> Result<String, Error> {
+        self.is(DiskState::Failed).await?;
+        let request = DiskRequest {
+            node: self.node,
+            path: self.path.clone(),
+            change: DiskChange::Remove,
+            accept_data_loss: true,
+            dry_run: false,
+        };
+        let changed: DiskChanged =
+            repeated(async || self.admin.send(ROUTE, &request).await).await?;
+        Ok(changed.effect)
+    }
+
     async fn is(&self, state: DiskState) -> Result<NodeDisk, Error> {
         self.until(state.word(), |disk| disk.state == state).await
     }

@@ -15,6 +15,7 @@
 //! node_process.rs  ends, pauses and starts the process of a node
 //! needs.rs         which faults a cluster supports
 //! load.rs          the clients
+//! plans.rs         writes the cuts that plans have named to the history
 //! log.rs           the run log, run.jsonl
 //! undo.rs          the undo file
 //! cleanup.rs       undoes what a killed runner left
@@ -37,6 +38,7 @@ mod mirror;
 pub mod needs;
 pub mod net;
 pub mod node_process;
+mod plans;
 pub mod programs;
 pub mod progress;
 pub mod report;

@@ -11,45 +11,62 @@ use walrus_types::NodeId;
 use crate::{
     cluster::Cluster,
     error::Error,
-    local::{Node, Setup},
+    local::{Node, Place, Setup},
 };
 
 const CREATED_MAX: Duration = Duration::from_secs(60);
 
+/// The mirror of the playbook, whose writes are forwarded to the source.
 pub(crate) async fn create(cluster: &Cluster, topic: NewTopic) -> Result<(), Error> {
-    let failed = |why: &dyn std::fmt::Display| {
-        Error::failed(format_args!("cannot mirror {}", topic.name), why)
-    };
-    let mut place =
-        cluster.place.as_ref().ok_or_else(|| failed(&"the cluster is not local"))?.lock().await;
-    let addresses = place.ports.node()?;
+    let place = cluster.place.as_ref().ok_or_else(|| failed(&topic, "the cluster is not local"))?;
+    let mut place = place.lock().await;
+    let source = start_source(&mut place, "source").await?;
+    link(cluster, "playbook", place.source.insert(source), &topic).await
+}
+
+/// Starts a cluster of one node.
+pub(crate) async fn start_source(place: &mut Place, name: &str) -> Result<Node, Error> {
     let mut node = Node::new(Setup {
         id: NodeId(1),
-        addresses,
+        addresses: place.ports.node()?,
         program: place.program.clone(),
-        data_dir: place.data().join("source/data"),
-        log: place.folder.join("nodes/source.log"),
+        data_dir: place.data().join(name).join("data"),
+        log: place.folder.join(format!("nodes/{name}.log")),
         flags: Vec::new(),
         pids: Default::default(),
         credentials: Credentials::default(),
     });
     node.spawn()?;
-    place.source.insert(node).ready().await?;
-    let address = addresses.client.to_string();
+    node.ready().await?;
+    Ok(node)
+}
+
+/// Creates a topic at the source, and a link that mirrors it.
+pub(crate) async fn link(
+    cluster: &Cluster,
+    name: &str,
+    source: &Node,
+    topic: &NewTopic,
+) -> Result<(), Error> {
+    let address = source.setup.addresses.client.to_string();
     let source =
-        Client::of_source(&address, None, Limits::default()).map_err(|why| failed(&why))?;
+        Client::of_source(&address, None, Limits::default()).map_err(|why| failed(topic, why))?;
     source.create_topic(&NewTopic { replication_factor: Some(1), ..topic.clone() }, false).await?;
     let settings = [("source", &*address), ("topics", &topic.name), ("forward", "true")];
     let action = LinkAction::Create {
-        settings: settings.map(|(name, it)| (name.to_owned(), it.to_owned())).into(),
+        settings: settings.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
     };
-    let request =
-        LinkRequest { link: "playbook".into(), action, topics: Vec::new(), dry_run: false };
+    let request = LinkRequest { link: name.into(), action, topics: Vec::new(), dry_run: false };
     cluster.admin()?.send::<LinkPlan>("/v1/links", &request).await?;
     let created = async {
         while cluster.kafka.topic(&topic.name).await.is_err() {
             sleep(Duration::from_millis(100)).await;
         }
     };
-    timeout(CREATED_MAX, created).await.map_err(|_elapsed| failed(&"the link does not create it"))
+    let created = timeout(CREATED_MAX, created).await;
+    created.map_err(|_elapsed| failed(topic, "the link does not create it"))
+}
+
+fn failed(topic: &NewTopic, why: impl std::fmt::Display) -> Error {
+    Error::failed(format_args!("cannot mirror {}", topic.name), why)
 }

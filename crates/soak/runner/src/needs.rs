@@ -1,7 +1,8 @@
 //! Checks before a run that machine and cluster support all faults of the playbook.
 
-use walrus_playbook::spec::{
-    Action, BUCKET_FOLDER, Commands, Does, Fault, Local, Playbook, RestoreCase, Target,
+use walrus_playbook::{
+    requires::Bucket,
+    spec::{Action, BUCKET_FOLDER, Commands, Does, Fault, Local, Playbook, Target},
 };
 
 use crate::{
@@ -55,6 +56,7 @@ pub const fn injector(fault: &Fault) -> Injector {
         | Fault::Configure { .. }
         | Fault::Recover
         | Fault::Upgrade { .. }
+        | Fault::Witnessed(_)
         | Fault::Restore { .. } => Injector::Nodes,
         Fault::Drain
         | Fault::Remove
@@ -68,15 +70,21 @@ pub const fn injector(fault: &Fault) -> Injector {
 /// Why a cluster does not support a fault. `None`: it does.
 pub fn why_not(fault: &Fault, cluster: &Target) -> Option<String> {
     let (commands, is_walrus) = match cluster {
-        Target::Local(Local { bucket, secured, .. }) => {
+        Target::Local(Local { nodes, bucket, secured, .. }) => {
             return match fault {
-                Fault::Restore { .. } if bucket.is_none() => {
+                _ if fault.bucket().is_needed() && bucket.is_none() => {
                     Some("the playbook needs a bucket, like `cluster: {bucket: folder}`".into())
                 }
-                Fault::Restore { case: RestoreCase::DamagedSegment }
-                    if bucket.as_deref() != Some(BUCKET_FOLDER) =>
+                _ if fault.bucket() == Bucket::Folder
+                    && bucket.as_deref() != Some(BUCKET_FOLDER) =>
                 {
                     Some("the runner damages only its own bucket: `bucket: folder`".into())
+                }
+                _ if fault.bucket() == Bucket::Absent && bucket.is_some() => {
+                    Some("the bucket would have the lost records: leave out `bucket`".into())
+                }
+                Fault::Witnessed(_) if *nodes < 3 => {
+                    Some("the playbook needs three nodes, so that one may be down".into())
                 }
                 Fault::Restore { .. } if *secured => {
                     Some("the runner restores only nodes that are not `secured`".into())
@@ -173,7 +181,10 @@ pub fn fit(playbook: &mut Playbook) -> Vec<String> {
 mod tests {
     use std::collections::BTreeMap;
 
-    use walrus_playbook::spec::{Existing, Kafka};
+    use walrus_playbook::{
+        spec::{Existing, Kafka, RestoreCase},
+        witnessed::Witnessed,
+    };
     use walrus_types::NodeId;
 
     use super::*;
@@ -187,7 +198,13 @@ mod tests {
         let existing = |commands| Target::Existing(Existing { context: None, commands });
         let kafka = |commands| Target::Kafka(Kafka { bootstrap: vec![], commands });
         let upgrade = Fault::Upgrade { walrusd: "/nowhere".into() };
+        let with_bucket = Target::Local(Local { bucket: Some("s3://b".into()), ..Local::new(3) });
         for (fault, cluster, expected) in [
+            (Fault::Witnessed(Witnessed::BucketSkip), &local, "needs a bucket"),
+            (Fault::Witnessed(Witnessed::BucketSkip), &with_bucket, "only its own bucket"),
+            (Fault::Witnessed(Witnessed::LoseSegment), &with_bucket, "leave out `bucket`"),
+            (Fault::Witnessed(Witnessed::UnsafeSeal), &with_bucket, ""),
+            (Fault::Witnessed(Witnessed::UnsafeSeal), &Target::Local(Local::new(2)), "three nodes"),
             (Fault::Kill, &local, ""),
             (Fault::Cut, &local, ""),
             (Fault::Restore { case: RestoreCase::Latest }, &local, "needs a bucket"),

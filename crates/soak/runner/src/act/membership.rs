@@ -7,7 +7,6 @@ use tokio::time::{Instant, sleep};
 use walrus_admin_api::{
     cluster::ClusterStatus,
     definition::SettingList,
-    edit::{Edit, EditRequest, Edited},
     features::{ClusterFeatures, FinishRequest},
     plan::{Wanted, Which},
     raft::RaftStatus,
@@ -18,7 +17,7 @@ use walrus_types::NodeId;
 
 use super::Act;
 use crate::{
-    admin::{carry_out, repeated},
+    admin::{carry_out, repeated, set},
     cluster::{Cluster, Member},
     error::{Error, Kind},
     local::Node,
@@ -245,12 +244,7 @@ pub(super) async fn retention(act: &mut Act<'_>, topic: &str, bytes: u64) -> Res
 /// Sets a setting of the cluster for the time of the action.
 pub(super) async fn configure(act: &mut Act<'_>, key: &str, value: &str) -> Result<(), Error> {
     let admin = act.run.cluster.admin()?;
-    let set = async |value: Option<&str>| {
-        let values = [(key.to_owned(), value.map(str::to_owned))].into();
-        let request = EditRequest { edits: vec![Edit::Settings { node: None, values }] };
-        repeated(async || admin.send::<Edited>("/v1/edits", &request).await).await.map(drop)
-    };
-    set(Some(value)).await?;
+    set(admin, key, Some(value)).await?;
     let effect = async {
         loop {
             let all = admin.get::<SettingList>("/v1/settings").await.map(|list| list.items);
@@ -267,7 +261,7 @@ pub(super) async fn configure(act: &mut Act<'_>, key: &str, value: &str) -> Resu
         }
     };
     act.hold_and_watch(effect).await;
-    Ok(set(None).await?)
+    set(admin, key, None).await
 }
 
 /// Saves how to undo an action. Local nodes do not need this: they end with the run.

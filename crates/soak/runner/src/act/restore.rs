@@ -2,15 +2,7 @@
 //! ports, or from one survivor. The plan goes into the history, so the checker compares the log
 //! with it.
 
-use std::{
-    fs::{self, File},
-    io::{self, Write as _},
-    ops::Range,
-    os::unix::fs::FileExt as _,
-    path::{Path, PathBuf},
-    sync::Arc,
-    time::Duration,
-};
+use std::{fs, io, ops::Range, path::Path, sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use tokio::{
@@ -29,15 +21,16 @@ use walrus_types::TimestampMs;
 use super::{
     Act,
     recover::{cannot, recover},
+    witnessed,
 };
 use crate::{
     admin,
     cluster::Member,
     error::Error,
-    local::{Addresses, Node, Place, Setup, bucket_folder},
+    local::{Addresses, Node, Place, Setup, bucket_folder, files},
     log::now_ms,
     node_process::NodeProcess,
-    setup,
+    plans, setup,
 };
 
 /// The figures of other nodes in `bucket status` may be this old.
@@ -66,6 +59,7 @@ pub(super) async fn carry_out(act: &mut Act<'_>, case: RestoreCase) -> Result<()
     }
     let mut place = place.lock().await;
     let old = replace(&mut place, &mut nodes, act.id, case == RestoreCase::OldCluster)?;
+    let lost_at_ms = run.log.now();
     let verify = case == RestoreCase::DamagedSegment;
     if verify {
         damage(&bucket_folder(&place.folder).join(&cluster).join("seg"))?;
@@ -95,7 +89,7 @@ pub(super) async fn carry_out(act: &mut Act<'_>, case: RestoreCase) -> Result<()
     let kept = plan.topics.iter().flat_map(|topic| {
         topic.partitions.iter().map(|one| (&*topic.name, one.partition.0, one.start.0..one.end.0))
     });
-    record(&place, kept, t, safe_until_ms)?;
+    record(&place, kept, Times { safe_until_ms, lost_at_ms, planned_at_ms: t })?;
     admin::bucket_task(client, &request(false)).await?;
     let offsets = plan.topics.iter().flat_map(|topic| &topic.partitions);
     let offsets: u64 = offsets.map(|one| one.end.since(one.start)).sum();
@@ -133,6 +127,7 @@ pub(super) async fn from_survivor(act: &mut Act<'_>, chosen: &[Arc<Member>]) -> 
         **node = Node::new(node.setup.clone());
         fs::remove_dir_all(&node.setup.data_dir).map_err(cannot)?;
     }
+    let lost_at_ms = run.log.now();
     let its_setup = survivor.setup.clone();
     let plan = spawn_blocking(move || recover(&its_setup)).await.map_err(cannot)??;
     let kept = || {
@@ -140,7 +135,8 @@ pub(super) async fn from_survivor(act: &mut Act<'_>, chosen: &[Arc<Member>]) -> 
             .iter()
             .flat_map(|(topic, all)| (0..).zip(all).map(|(p, it)| (&**topic, p, it.start..it.end)))
     };
-    record(&*place.lock().await, kept(), run.log.now(), safe_until_ms)?;
+    let times = Times { safe_until_ms, lost_at_ms, planned_at_ms: run.log.now() };
+    record(&*place.lock().await, kept(), times)?;
     for node in [survivor].into_iter().chain(others) {
         node.spawn()?;
         node.ready().await?;
@@ -208,22 +204,15 @@ fn replace(
 /// Flips a bit in the largest object of a segment.
 fn damage(segments: &Path) -> Result<(), Error> {
     let flip = || -> io::Result<()> {
-        let (mut folders, mut largest) = (vec![segments.to_owned()], None::<(u64, PathBuf)>);
-        while let Some(folder) = folders.pop() {
-            for entry in fs::read_dir(folder)? {
-                let (path, found) = entry.and_then(|it| Ok((it.path(), it.metadata()?)))?;
-                if found.is_dir() {
-                    folders.push(path);
-                } else if !path.to_string_lossy().contains('#') {
-                    // The names of incomplete uploads have that sign.
-                    largest = largest.max(Some((found.len(), path)));
-                }
+        let mut largest = None;
+        for path in files::below(segments)? {
+            // The names of incomplete uploads have that sign.
+            if !path.to_string_lossy().contains('#') {
+                largest = largest.max(Some((fs::metadata(&path)?.len(), path)));
             }
         }
-        let (bytes, path) = largest.ok_or(io::ErrorKind::NotFound)?;
-        let (file, mut byte) = (File::options().read(true).write(true).open(path)?, [0]);
-        file.read_exact_at(&mut byte, bytes / 2)?;
-        file.write_all_at(&[byte[0] ^ 1], bytes / 2)
+        let (_, path) = largest.ok_or(io::ErrorKind::NotFound)?;
+        files::flip_bit(&path)
     };
     flip().map_err(|why| {
         Error::failed("cannot damage a segment in the bucket", why)
@@ -231,26 +220,38 @@ fn damage(segments: &Path) -> Result<(), Error> {
     })
 }
 
+/// The moments of a loss, in milliseconds of the run.
+#[derive(Clone, Copy)]
+struct Times {
+    /// What was acknowledged until then has to survive.
+    safe_until_ms: u64,
+    lost_at_ms: u64,
+    planned_at_ms: u64,
+}
+
 /// Adds to the history which offsets a plan keeps of each topic and partition.
 fn record<'a>(
     place: &Place,
     kept: impl Iterator<Item = (&'a str, i32, Range<i64>)>,
-    at_ms: u64,
-    safe_until_ms: u64,
+    times: Times,
 ) -> Result<(), Error> {
-    let (path, mut lines) = (place.folder.join("history/00-restores.jsonl"), Vec::new());
-    let (t, safe_until) = (at_ms * 1_000, safe_until_ms * 1_000);
+    let mut entries = Vec::new();
     for (topic, p, Range { start, end }) in kept {
-        let entry = Entry::Restored { t, topic: topic.to_owned(), p, start, end, safe_until };
-        serde_json::to_writer(&mut lines, &entry).expect("an entry is plain data");
-        lines.push(b'\n');
+        // An old snapshot may bring back the topic of a witness, whose history is complete.
+        if topic.starts_with(witnessed::TOPIC_PREFIX) {
+            continue;
+        }
+        entries.push(Entry::Restored {
+            t: times.planned_at_ms * 1_000,
+            topic: topic.to_owned(),
+            p,
+            start,
+            end,
+            safe_until: times.safe_until_ms * 1_000,
+            lost_at: Some(times.lost_at_ms * 1_000),
+        });
     }
-    let written = File::options()
-        .create(true)
-        .append(true)
-        .open(&path)
-        .and_then(|mut file| file.write_all(&lines));
-    written.map_err(|why| Error::failed(format_args!("cannot write {}", path.display()), why))
+    plans::record(&place.folder, &entries)
 }
 
 /// Runs the old nodes until the fault ends and they have noticed the restore. Returns their finding.

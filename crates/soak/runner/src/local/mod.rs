@@ -1,5 +1,6 @@
 //! Nodes that the runner starts on this machine.
 
+pub(crate) mod files;
 pub mod node;
 pub mod ports;
 pub mod secured;
