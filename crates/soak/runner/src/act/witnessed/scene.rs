@@ -1,0 +1,253 @@
+//! The topic of a witness: its segments, their files and its nodes.
+
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use tokio::time::{Instant, sleep};
+use walrus_admin_api::{
+    partition::{Chain, Segment},
+    plan::{TopicOrPartition, Wanted, Which},
+};
+use walrus_admin_client::Client;
+use walrus_history::entry::{Entry, Undecided};
+use walrus_kafka_client::{NewTopic, ResponseError};
+use walrus_types::{NodeId, Offset, PartitionIndex};
+
+use super::witness::Halt;
+use crate::{
+    act::Act,
+    admin::{carry_out, repeated},
+    error::Error,
+    local::{bucket_folder, files},
+    node_process::{NodeProcess, ProcessAction},
+    plans,
+    shared::Run,
+};
+
+/// The only partition of the topic.
+pub(super) const PARTITION: PartitionIndex = PartitionIndex(0);
+/// The reason of the operations.
+pub(super) const REASON: &str = "a playbook";
+/// How long the cluster may take for what it does by itself, like an upload or a failover.
+const EFFECT_MAX: Duration = Duration::from_secs(60);
+const POLL_EVERY: Duration = Duration::from_millis(250);
+
+pub(super) struct Scene<'a> {
+    pub(super) act: &'a Act<'a>,
+    pub(super) run: &'a Run,
+    pub(super) admin: &'a Client,
+    pub(super) topic: String,
+    /// The folder of the run.
+    pub(super) folder: PathBuf,
+}
+
+/// Repeats an attempt until it succeeds. After a minute its error counts.
+pub(super) async fn eventually<T>(
+    mut attempt: impl AsyncFnMut() -> Result<T, Error>,
+) -> Result<T, Error> {
+    let began = Instant::now();
+    loop {
+        match attempt().await {
+            Err(_) if began.elapsed() < EFFECT_MAX => sleep(POLL_EVERY).await,
+            result => return result,
+        }
+    }
+}
+
+impl<'a> Scene<'a> {
+    /// Declares the topic in the history.
+    pub(super) async fn new(act: &'a Act<'a>, topic: String) -> Result<Self, Error> {
+        let run = act.run;
+        let folder = run.cluster.local()?.lock().await.folder.clone();
+        let scene = Self { act, run, admin: run.cluster.admin()?, topic, folder };
+        let t = scene.now_us();
+        let sparse = Entry::Sparse { t, topic: scene.topic.clone(), tombstone_ms: None };
+        plans::record(&scene.folder, &[sparse, Entry::Retained { t, topic: scene.topic.clone() }])?;
+        Ok(scene)
+    }
+
+    pub(super) fn now_us(&self) -> u64 {
+        u64::try_from(self.run.log.began().elapsed().as_micros()).unwrap_or(u64::MAX)
+    }
+
+    pub(super) fn fork_name(&self) -> String {
+        format!("{}-fork", self.topic)
+    }
+
+    /// The configs that are set for a topic of the playbook, except for those that delete records.
+    pub(super) async fn configs_of(
+        &self,
+        like: Option<&str>,
+    ) -> Result<BTreeMap<String, String>, Error> {
+        let mut configs = BTreeMap::new();
+        let Some(like) = like else { return Ok(configs) };
+        for config in self.run.cluster.kafka.topic_configs(like).await? {
+            if config.is_set && !config.name.starts_with("retention.") {
+                configs.extend(config.value.map(|value| (config.name, value)));
+            }
+        }
+        Ok(configs)
+    }
+
+    /// Creates the topic, and waits until its segment has all replicas.
+    pub(super) async fn create(
+        &self,
+        replicas: u8,
+        configs: BTreeMap<String, String>,
+    ) -> Result<(), Error> {
+        let topic = NewTopic {
+            name: self.topic.clone(),
+            partitions: Some(1),
+            replication_factor: Some(replicas.into()),
+            configs,
+        };
+        self.run.cluster.kafka.create_topic(&topic, false).await?;
+        let has_all = |open: &Segment| open.members.len() == usize::from(replicas);
+        self.open_segment_that("has all replicas", has_all).await.map(drop)
+    }
+
+    /// Deletes the topic and its fork, as far as they exist.
+    pub(super) async fn delete_topics(&self) -> Result<(), Error> {
+        for topic in [self.topic.clone(), self.fork_name()] {
+            match self.run.cluster.kafka.delete_topic(&topic).await {
+                Err(why) if why.code() == Some(ResponseError::UnknownTopicOrPartition) => {}
+                deleted => deleted?,
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) async fn chain(&self) -> Result<Chain, Error> {
+        let path = format!("/v1/topics/{}/partitions/{PARTITION}/segments", self.topic);
+        Ok(repeated(async || self.admin.get(&path).await).await?)
+    }
+
+    pub(super) async fn open_segment(&self) -> Result<Segment, Error> {
+        self.open_segment_that("exists", |_| true).await
+    }
+
+    pub(super) async fn open_segment_that(
+        &self,
+        what: &str,
+        is_wanted: impl Fn(&Segment) -> bool,
+    ) -> Result<Segment, Error> {
+        eventually(async || {
+            let mut chain = self.chain().await?;
+            chain.items.pop_if(|last| last.open && is_wanted(last)).ok_or_else(|| {
+                let what = format!("{} has no open segment that {what}", self.topic);
+                Error::failed(what, format_args!("its newest is {:?}", chain.items.last()))
+            })
+        })
+        .await
+    }
+
+    /// Seals the open segment.
+    pub(super) async fn roll(&self) -> Result<(), Error> {
+        let topic = TopicOrPartition { topic: self.topic.clone(), partition: None };
+        let wanted = Wanted::Rollover { which: Which::These(vec![topic]), per_minute: 60_000 };
+        carry_out(self.admin, wanted, REASON).await.map(drop)
+    }
+
+    /// Seals the open segment, and waits until the bucket has all records.
+    pub(super) async fn upload(&self) -> Result<(), Error> {
+        self.roll().await?;
+        eventually(async || {
+            let chain = self.chain().await?;
+            let waits = |one: &&Segment| !one.open && !one.in_bucket && one.end > Some(one.base);
+            match chain.items.iter().find(waits) {
+                Some(segment) => Err(Error::failed(
+                    format_args!("the bucket lacks a segment of {}", self.topic),
+                    format_args!("that at offset {} is not uploaded", segment.base),
+                )),
+                None => Ok(()),
+            }
+        })
+        .await
+    }
+
+    /// The objects in the bucket of the segment at this offset, one for each revision.
+    pub(super) async fn objects(&self, base: Offset) -> Result<Vec<PathBuf>, Error> {
+        let folder = format!("/seg/{}/{PARTITION}/{:020}.", self.chain().await?.topic_id, base.0);
+        let what = format!("cannot find offset {base} of {} in the bucket", self.topic);
+        let all = files::below(&bucket_folder(&self.folder));
+        let mut objects = all.map_err(|why| Error::failed(&what, why))?;
+        objects.retain(|path| path.to_string_lossy().contains(&folder));
+        if objects.is_empty() {
+            return Err(Error::failed(what, format_args!("no path contains {folder}")));
+        }
+        Ok(objects)
+    }
+
+    pub(super) fn data_of(&self, node: NodeId) -> PathBuf {
+        self.folder.join("data").join(node.to_string())
+    }
+
+    pub(super) async fn segment_files(&self) -> Result<SegmentFiles, Error> {
+        let id = self.run.cluster.kafka.topic(&self.topic).await?.id;
+        Ok(SegmentFiles { folder: format!("{id}/{PARTITION}") })
+    }
+
+    /// Tells the checker what a plan has given up.
+    pub(super) fn named(
+        &self,
+        from: Offset,
+        to: Option<Offset>,
+        undecided: Undecided,
+    ) -> Result<(), Error> {
+        let cut = Entry::Cut {
+            t: self.now_us(),
+            topic: self.topic.clone(),
+            p: PARTITION.0,
+            from: from.0,
+            to: to.map(|to| to.0),
+            undecided,
+        };
+        plans::record(&self.folder, &[cut])
+    }
+
+    /// Ends a node for the time of `meanwhile`, and starts it again whatever the result is.
+    pub(super) async fn without<T>(
+        &self,
+        node: NodeId,
+        action: ProcessAction,
+        meanwhile: impl Future<Output = Result<T, Halt>>,
+    ) -> Result<T, Halt> {
+        let members = self.run.cluster.find(&[node])?;
+        let mut processes = self.act.lock_processes(&members).await?;
+        let process: &mut NodeProcess = &mut processes[0];
+        self.run.log.note(process.carry_out(action).await?);
+        let result = meanwhile.await;
+        process.undo(action).await?;
+        process.ready().await?;
+        self.run.log.note(format!("{node} runs again"));
+        result
+    }
+}
+
+/// Finds the files of a partition's segments, also while its nodes are down.
+pub(super) struct SegmentFiles {
+    /// The end of the path of their folder on each disk.
+    folder: String,
+}
+
+impl SegmentFiles {
+    /// Those below a folder that have this extension.
+    pub(super) fn below(&self, folder: &Path, extension: &str) -> Result<Vec<PathBuf>, Error> {
+        let failed = |why| Error::failed(format_args!("cannot list {}", folder.display()), why);
+        let mut found = files::below(folder).map_err(failed)?;
+        found.retain(|path| {
+            path.parent().is_some_and(|parent| parent.ends_with(&self.folder))
+                && path.extension().is_some_and(|own| own == extension)
+        });
+        Ok(found)
+    }
+
+    /// Whether the records of a segment are below a folder.
+    pub(super) fn has(&self, folder: &Path, segment: &Segment) -> Result<bool, Error> {
+        let name = format!("{:020}.{}.log", segment.base.0, segment.epoch.0);
+        Ok(self.below(folder, "log")?.iter().any(|path| path.ends_with(&name)))
+    }
+}
