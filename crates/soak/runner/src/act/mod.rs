@@ -6,6 +6,7 @@ mod network;
 mod process;
 mod recover;
 mod restore;
+mod witnessed;
 
 use std::{sync::Arc, time::Duration};
 
@@ -115,6 +116,7 @@ impl Act<'_> {
             Fault::Configure { key, value } => membership::configure(self, key, value).await,
             Fault::Recover => Box::pin(restore::from_survivor(self, members)).await,
             Fault::Restore { case } => Box::pin(restore::carry_out(self, *case)).await,
+            Fault::Witnessed(fault) => Box::pin(witnessed::carry_out(self, fault)).await,
         }
     }
 

@@ -1,0 +1,60 @@
+//! The faults that happen to a topic of their own. Each creates the topic, has a witness prepare
+//! it, causes the fault, accepts the loss as an operator would, and has the witness go on. The
+//! checker judges the history of the witness by the plans.
+//!
+//! ```text
+//! scene.rs     the topic: its segments, their files, its nodes
+//! witness.rs   the client, and the steps that all faults share
+//! bucket.rs    fork, undelete, bucket-skip
+//! loss.rs      unsafe-seal, lose-segment, lose-disk
+//! link.rs      link-failover
+//! survival.rs  second-failure and damage, which may lose nothing
+//! ```
+
+mod bucket;
+mod link;
+mod loss;
+mod scene;
+mod survival;
+mod witness;
+
+use walrus_playbook::witnessed::{Damaged, Witnessed};
+
+use self::{scene::Scene, witness::Halt};
+use super::Act;
+use crate::error::Error;
+
+/// The names of these topics begin with it.
+pub(super) const TOPIC_PREFIX: &str = "walrus-witness-";
+
+pub(super) async fn carry_out(act: &Act<'_>, fault: &Witnessed) -> Result<(), Error> {
+    let scene = &Scene::new(act, format!("{TOPIC_PREFIX}{}", act.id)).await?;
+    let done = match fault {
+        Witnessed::Fork { like } => Box::pin(bucket::fork(scene, like.as_deref())).await,
+        Witnessed::Undelete { like } => Box::pin(bucket::undelete(scene, like.as_deref())).await,
+        Witnessed::BucketSkip => Box::pin(bucket::skip(scene)).await,
+        Witnessed::UnsafeSeal => Box::pin(loss::open_segment(scene)).await,
+        Witnessed::LoseSegment => Box::pin(loss::sealed_segment(scene)).await,
+        Witnessed::LoseDisk => Box::pin(loss::disk(scene)).await,
+        Witnessed::LinkFailover => Box::pin(link::failover(scene)).await,
+        Witnessed::SecondFailure => Box::pin(survival::second_failure(scene)).await,
+        Witnessed::Damage { file, like } => {
+            let like = like.as_deref();
+            match file {
+                Damaged::State => Box::pin(survival::damaged_files(scene, "state", like)).await,
+                Damaged::Index => Box::pin(survival::damaged_files(scene, "index", like)).await,
+                Damaged::Object => Box::pin(survival::damaged_object(scene, like)).await,
+            }
+        }
+    };
+    // Health reports an accepted loss for as long as its topic exists.
+    let deleted = scene.delete_topics().await;
+    match done {
+        Ok(()) => deleted,
+        Err(Halt::Stuck(step)) => {
+            act.run.log.note(format!("the witness of {} is stuck at {step:?}", scene.topic));
+            deleted
+        }
+        Err(Halt::Failed(why)) => Err(why),
+    }
+}
