@@ -3,6 +3,7 @@
 # Features that hold alone may fail together. Each round starts a new cluster with about half of the
 # features, and lets about half of the events happen to it. The features meet in the topic orders.
 #
+#   walrusctl playbook run playbooks/everything.yaml            # until every pair is reached
 #   walrusctl playbook run playbooks/everything.yaml --for 2h
 #
 # A new feature is one more entry of `features`.
@@ -20,6 +21,8 @@ cluster:
     groups.consumer-session-ms: 10000
     groups.consumer-heartbeat-ms: 1000
     transactions.partitions: 3
+    # A round has a bucket if one of its features or events needs it.
+    bucket.tail-ms: 2000
 
 topics:
   orders: {partitions: 3, replication-factor: 3}
@@ -40,6 +43,7 @@ expect:
 
 rounds:
   lasts: 10m
+  limit: 90m
 
   features:
     transactions:
@@ -164,6 +168,8 @@ rounds:
       shown-by: throttled requests
 
     TLS and logins:
+      # The runner cannot restore secured nodes.
+      not-with: restore
       cluster: {secured: true}
       workloads:
         # Each pass has new connections.
@@ -180,6 +186,8 @@ rounds:
       shown-by: withheld records of writers
 
     mirrors:
+      # A restore ends the link. After a recovery it copies again what the plan has cut off.
+      not-with: [restore, recover]
       cluster: {mirror: mirrored}
       topics:
         mirrored:
@@ -196,6 +204,8 @@ rounds:
       shown-by: [acknowledgements of forwarders, commits of mirror-members]
 
     schemas:
+      # These two may lose the newest schemas, and their plans do not name them.
+      not-with: [restore, recover]
       cluster: {schemas: true}
       topics:
         # The workloads write no ids, so each record is counted, and none may be refused.
@@ -245,10 +255,13 @@ rounds:
         orders: {config: {segment.bytes: 4096, segment.ms: 2000}}
     # A segment loses its write quorum with either of its replicas.
     two replicas:
+      # The checker expects the survivor of a recovery to have every segment.
+      not-with: recover
       topics:
         orders: {replication-factor: 2}
     # Two in each zone, so placement and repair have a choice.
     six nodes:
+      not-with: recover
       cluster: {nodes: 6}
     # No feature, because nothing can show it before an upgrade is finished. The report counts them.
     manifests:
@@ -283,3 +296,18 @@ rounds:
     full disk: {full-disk: leader of orders/0, for: 4s}
     more disks: {add-disk: all}
     replaced disk: {replace-disk: leader of orders/0}
+    # These two cut every topic.
+    restore: {restore: latest}
+    recover: {recover: random, for: 3s}
+    # Each of the others has a topic of its own, and a witness.
+    fork: {fork: , like: orders}
+    undelete: {undelete: , like: orders}
+    unsafe seal: {unsafe-seal: }
+    lost segment: {lose-segment: }
+    lost disk: {lose-disk: }
+    skipped object: {bucket-skip: }
+    link failover: {link-failover: }
+    second failure: {second-failure: }
+    damaged state: {damage: state, like: orders}
+    damaged index: {damage: index, like: orders}
+    damaged object: {damage: object, like: orders}

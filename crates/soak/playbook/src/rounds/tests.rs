@@ -3,8 +3,9 @@ use std::{collections::BTreeSet, path::Path};
 use super::{Draws, Proof};
 use crate::{
     parse::{load, parse},
+    requires::Bucket,
     run::{How, RunEntry, Sample},
-    spec::{Does, Playbook},
+    spec::{Does, Playbook, Target},
     verdict::{Outcome, Verdict},
 };
 
@@ -75,7 +76,7 @@ fn the_rounds_of_a_seed_are_valid_subsets_that_soon_have_every_pair() {
     let whole = everything();
     let rounds = whole.rounds.as_ref().unwrap();
     for seed in 0..5 {
-        let drawn: Vec<_> = Draws::new(rounds, seed).take(8).collect();
+        let drawn: Vec<_> = Draws::new(rounds, seed).take(10).collect();
         assert_eq!(drawn[0], Draws::new(rounds, seed).next().unwrap());
         assert_ne!(drawn[0], Draws::new(rounds, seed + 1).next().unwrap());
         let mut pairs = BTreeSet::new();
@@ -91,8 +92,77 @@ fn the_rounds_of_a_seed_are_valid_subsets_that_soon_have_every_pair() {
                 pairs.extend(round.events.iter().map(|event| (&feature.name, &event.name)));
             }
         }
-        assert_eq!(pairs.len(), rounds.features.len() * rounds.events.len(), "seed {seed}");
+        let all = Proof::new(rounds).verdict(None).pairs;
+        assert_eq!(pairs.len(), all.iter().filter(|pair| !pair.excluded).count(), "seed {seed}");
     }
+}
+
+#[test]
+fn a_round_has_the_bucket_and_the_nodes_that_its_events_need() {
+    let whole = everything();
+    for round in Draws::new(whole.rounds.as_ref().unwrap(), 1).take(20) {
+        let playbook = read(&round.text(&whole)).unwrap();
+        let Target::Local(local) = &playbook.cluster else { panic!("{playbook:?}") };
+        let mut has_other_nodes = false;
+        for event in &round.events {
+            let fault = &event.action.fault;
+            let context = format!("{} in {}", event.name, round.words());
+            match fault.bucket() {
+                Bucket::Any | Bucket::Folder => assert!(local.bucket.is_some(), "{context}"),
+                Bucket::Absent => assert!(local.bucket.is_none(), "{context}"),
+                Bucket::Optional => {}
+            }
+            assert!(!(fault.replaces_cluster() && has_other_nodes), "{context}");
+            has_other_nodes |= fault.changes_members();
+            for feature in round.features.iter().chain(&round.settings) {
+                assert!(!feature.not_with.contains(&event.name), "{context}");
+            }
+        }
+    }
+}
+
+#[test]
+fn the_next_round_has_the_pair_that_was_missed_and_no_other_event() {
+    let rounds = everything().rounds.unwrap();
+    let mut draws = Draws::new(&rounds, 1);
+    let missed = ("compaction", "undelete");
+    let all = Proof::new(&rounds).verdict(None).pairs;
+    let others = all.iter().map(|pair| (&*pair.feature, &*pair.event));
+    let others: Vec<_> = others.filter(|pair| *pair != missed).collect();
+    let mut is_alone = false;
+    for _ in 0..12 {
+        let round = draws.next().unwrap();
+        draws.learn(&round, &others);
+        is_alone |= round.words().contains(missed.0) && round.words().ends_with("events: undelete");
+    }
+    assert!(is_alone);
+    // A pair that cannot be reached does not keep all rounds small.
+    assert!(draws.next().unwrap().events.len() > 1);
+}
+
+#[test]
+fn a_run_goes_on_while_pairs_are_missing_unless_a_round_has_failed() {
+    let mut rounds = read(SMALL).unwrap().rounds.unwrap();
+    assert_eq!(rounds.limit, 6 * rounds.lasts);
+    rounds.features.truncate(1);
+    let round = Draws::new(&rounds, 1).next().unwrap();
+    for (words, outcome, expected) in [
+        ("read compacted kill began took after read compacted", Outcome::Pass, false),
+        ("read compacted kill began took after read", Outcome::Pass, true),
+        ("read compacted kill began took after read", Outcome::Fail, false),
+    ] {
+        let mut proof = Proof::new(&rounds);
+        proof.add(&round, &Verdict::empty(outcome), &log(words), Default::default());
+        assert_eq!(proof.needs_more(), expected, "{words}, {outcome:?}");
+    }
+}
+
+#[test]
+fn a_pair_that_no_round_may_have_is_not_missing() {
+    let text = SMALL.replace("not-with: compaction", "not-with: kill");
+    let pairs = Proof::new(&read(&text).unwrap().rounds.unwrap()).verdict(None).pairs;
+    let missing: Vec<_> = pairs.iter().map(|pair| (&*pair.feature, pair.is_missing())).collect();
+    assert_eq!(missing, [("compaction", true), ("lag", false)]);
 }
 
 /// A run log in words, one second apart.
