@@ -129,7 +129,11 @@ pub(super) async fn from_survivor(act: &mut Act<'_>, chosen: &[Arc<Member>]) -> 
     }
     let lost_at_ms = run.log.now();
     let its_setup = survivor.setup.clone();
-    let plan = spawn_blocking(move || recover(&its_setup)).await.map_err(cannot)??;
+    let recovery = async { spawn_blocking(move || recover(&its_setup)).await.map_err(cannot)? };
+    let plan = match &run.cluster.net {
+        Some(net) => net.closed(recovery).await??,
+        None => recovery.await?,
+    };
     let kept = || {
         plan.topics
             .iter()

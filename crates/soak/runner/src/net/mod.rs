@@ -11,7 +11,7 @@ pub mod rules;
 use std::{
     collections::BTreeMap,
     net::SocketAddr,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 use tokio::{sync::watch, task::JoinHandle};
@@ -29,7 +29,16 @@ pub type Pids = Arc<Mutex<BTreeMap<NodeId, u32>>>;
 pub struct Net {
     owners: Arc<Owners>,
     rules: watch::Sender<Vec<Arc<Active>>>,
-    proxies: Mutex<Vec<JoinHandle<()>>>,
+    proxies: Mutex<Vec<Front>>,
+}
+
+/// The proxy in front of a node.
+#[derive(Debug)]
+struct Front {
+    id: NodeId,
+    listen: SocketAddr,
+    node: SocketAddr,
+    task: JoinHandle<()>,
 }
 
 impl Net {
@@ -59,8 +68,31 @@ impl Net {
             rules: self.rules.subscribe(),
         };
         let task = tokio::spawn(proxy.serve(listener));
-        self.proxies.lock().unwrap_or_else(PoisonError::into_inner).push(task);
+        self.proxies().push(Front { id, listen, node, task });
         Ok(())
+    }
+
+    /// Closes the ports of all proxies for the time of `meanwhile`. A proxy accepts connections
+    /// even while its node is down, so a program that probes the port takes that node for running.
+    ///
+    /// # Errors
+    /// Another program has taken a port meanwhile.
+    pub async fn closed<T>(&self, meanwhile: impl Future<Output = T>) -> Result<T, Error> {
+        let mut fronts = std::mem::take(&mut *self.proxies());
+        for front in &mut fronts {
+            front.task.abort();
+            // The port is closed when the task has ended.
+            drop((&mut front.task).await);
+        }
+        let result = meanwhile.await;
+        for Front { id, listen, node, .. } in fronts {
+            self.front(id, listen, node)?;
+        }
+        Ok(result)
+    }
+
+    fn proxies(&self) -> MutexGuard<'_, Vec<Front>> {
+        self.proxies.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Starts a fault, until [`Net::end`].
@@ -78,8 +110,8 @@ impl Net {
 
 impl Drop for Net {
     fn drop(&mut self) {
-        for proxy in self.proxies.lock().unwrap_or_else(PoisonError::into_inner).drain(..) {
-            proxy.abort();
+        for front in self.proxies().drain(..) {
+            front.task.abort();
         }
     }
 }
