@@ -31,31 +31,16 @@ pub async fn carry_out(
     Ok(planned_and_done(client, &wanted, reason).await?.map(|(_, operation)| operation))
 }
 
-/// A plan, with the cuts that it makes.
-#[derive(Debug, serde::Deserialize)]
-pub(crate) struct CuttingPlan {
-    #[serde(default)]
-    pub(crate) cuts: Vec<walrus_admin_api::cut::PlannedCut>,
-    #[serde(flatten)]
-    pub(crate) plan: Plan,
-}
-
-impl walrus_admin_api::Kind for CuttingPlan {
-    const KIND: &'static str = "Plan";
-}
-
 /// As [`carry_out`], and also returns the plan that was run.
 pub(crate) async fn planned_and_done(
     client: &Client,
-    wanted: &impl serde::Serialize,
+    wanted: &Wanted,
     reason: &str,
-) -> Result<Option<(CuttingPlan, Operation)>, Error> {
+) -> Result<Option<(Plan, Operation)>, Error> {
     let mut plans = 1;
-    let (what, cutting, mut operation) = loop {
-        let cutting: CuttingPlan =
-            repeated(async || client.send("/v1/plans", wanted).await).await?;
-        let plan = &cutting.plan;
-        let what = format!("{} {}", plan.wanted.verb().replace('_', " "), plan.subject);
+    let (what, plan, mut operation) = loop {
+        let plan: Plan = repeated(async || client.send("/v1/plans", wanted).await).await?;
+        let what = format!("{} {}", wanted.verb().replace('_', " "), plan.subject);
         if let Some(first) = plan.refusals.first() {
             return Err(Error::new(Kind::Refused, format_args!("cannot {what}"), &first.message));
         }
@@ -68,7 +53,7 @@ pub(crate) async fn planned_and_done(
         match repeated(async || client.send::<Operation>(&path, &request).await).await {
             // The cluster may have changed since the plan was made.
             Err(why) if plans < PLANS_MAX && is_stale(&why) => plans += 1,
-            operation => break (what, cutting, operation?),
+            operation => break (what, plan, operation?),
         }
     };
     let path = format!("/v1/operations/{}", operation.id);
@@ -77,7 +62,7 @@ pub(crate) async fn planned_and_done(
         operation = repeated(async || client.get(&path).await).await?;
     }
     if operation.state == OperationState::Done {
-        return Ok(Some((cutting, operation)));
+        return Ok(Some((plan, operation)));
     }
     Err(Error::failed(format_args!("{what} is {}", operation.state.name()), &operation.now))
 }

@@ -3,7 +3,10 @@
 
 use std::{collections::BTreeMap, fs, path::Path};
 
-use walrus_admin_api::{cut::CutOutcome, plan::Wanted};
+use walrus_admin_api::{
+    cut::CutOutcome,
+    plan::{Plan, Wanted},
+};
 use walrus_history::entry::Undecided;
 use walrus_playbook::witnessed::Step;
 use walrus_types::{NodeId, Offset};
@@ -12,12 +15,7 @@ use super::{
     scene::{PARTITION, REASON, Scene, SegmentFiles, eventually},
     witness::{Halt, Witness},
 };
-use crate::{
-    admin::{CuttingPlan, planned_and_done},
-    disks::Disk,
-    error::Error,
-    node_process::ProcessAction,
-};
+use crate::{admin::planned_and_done, disks::Disk, error::Error, node_process::ProcessAction};
 
 /// A new disk has the fewest segments in use, so it gets one of the first few.
 const ROLLS_MAX: u32 = 10;
@@ -52,7 +50,7 @@ pub(super) async fn sealed_segment(scene: &Scene<'_>) -> Result<(), Halt> {
     let lost = scene.open_segment().await?.leader;
     let meanwhile = async {
         seal(scene).await?;
-        let wanted = serde_json::json!({"verb": "give_up_segments", "topic": scene.topic, "partition": PARTITION});
+        let wanted = Wanted::GiveUpSegments { topic: scene.topic.clone(), partition: PARTITION };
         // A cluster that offers no way on fails by what the witness then finds.
         match accept(scene, &wanted).await {
             Ok(plan) => name_cuts(scene, &plan)?,
@@ -143,7 +141,7 @@ async fn seal(scene: &Scene<'_>) -> Result<Offset, Error> {
         return Ok(cut.from);
     }
     // Version 0.3 names the offset only as the last word of the first effect.
-    let effect = plan.plan.effects.first().map_or("", String::as_str);
+    let effect = plan.effects.first().map_or("", String::as_str);
     let end = effect.rsplit(' ').next().and_then(|word| word.parse().ok()).map(Offset);
     let end = end.ok_or_else(|| Error::failed("the plan of the seal names no offset", effect))?;
     scene.named(end, None, Undecided::Named(Vec::new()))?;
@@ -151,7 +149,7 @@ async fn seal(scene: &Scene<'_>) -> Result<Offset, Error> {
 }
 
 /// Runs a plan that gives up records. It is refused until the cluster has noticed the loss.
-async fn accept(scene: &Scene<'_>, wanted: &impl serde::Serialize) -> Result<CuttingPlan, Error> {
+async fn accept(scene: &Scene<'_>, wanted: &Wanted) -> Result<Plan, Error> {
     eventually(async || {
         let done = planned_and_done(scene.admin, wanted, REASON).await?;
         let nothing = || Error::failed("cannot accept the loss", "its plan changes nothing");
@@ -160,7 +158,7 @@ async fn accept(scene: &Scene<'_>, wanted: &impl serde::Serialize) -> Result<Cut
     .await
 }
 
-fn name_cuts(scene: &Scene<'_>, plan: &CuttingPlan) -> Result<(), Error> {
+fn name_cuts(scene: &Scene<'_>, plan: &Plan) -> Result<(), Error> {
     for cut in &plan.cuts {
         let mut undecided = Vec::new();
         for transaction in cut.transactions.iter().filter(|one| one.outcome == CutOutcome::Unknown)
