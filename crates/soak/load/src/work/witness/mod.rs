@@ -140,10 +140,9 @@ impl Witness {
 
     /// A producer that fails is dropped, so that the next attempt has a new one.
     fn begin(&mut self, transactor: Transactor) -> Result<()> {
-        let id = format!("{}-{transactor:?}", self.topic).to_lowercase();
         let mut producer = match self.transactors.remove(&transactor) {
             Some(known) => known,
-            None => Producer::transactional(&self.work, &id)?,
+            None => self.successor(transactor)?,
         };
         if let Err(why) = producer.begin(&self.topic) {
             // Its successor may have another id, and then would not end this transaction.
@@ -154,7 +153,14 @@ impl Witness {
         Ok(())
     }
 
-    /// An error is a valid result, which the history has.
+    /// A new producer, which ends the transaction that its predecessor has left open.
+    fn successor(&self, transactor: Transactor) -> Result<Producer> {
+        let id = format!("{}-{transactor:?}", self.topic).to_lowercase();
+        Producer::transactional(&self.work, &id)
+    }
+
+    /// An error is a valid result, which the history has. The producer is replaced then, as an
+    /// application would do, because an open transaction would stop the readers.
     fn end_transaction(
         &mut self,
         transactor: Transactor,
@@ -165,6 +171,7 @@ impl Witness {
         if let Err(why) = end(producer) {
             self.work.log(&format_args!("{why:#}"));
             self.transactors.remove(&transactor);
+            return Ok(self.until_written(|witness| witness.successor(transactor).map(drop)));
         }
         Ok(Reply::Done)
     }

@@ -128,10 +128,6 @@ impl Producer {
         }
         let committed = self.client.commit_transaction(CALL_MAX);
         self.ended(if committed.is_ok() { Ending::Committed } else { Ending::Unknown });
-        if committed.is_err() {
-            // A producer that is not fenced would keep its transaction open.
-            drop(self.client.abort_transaction(CALL_MAX));
-        }
         committed.context("the commit has failed")
     }
 

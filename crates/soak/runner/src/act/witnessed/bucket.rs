@@ -38,7 +38,7 @@ pub(super) async fn make_fork(scene: &Scene<'_>) -> Result<Offset, Error> {
     let source = scene.topic.clone();
     let forked = Entry::Forked { t: scene.now_us(), topic: scene.fork_name(), source };
     plans::record(&scene.folder, &[forked])?;
-    copy_from_bucket(scene, scene.fork_name()).await
+    eventually(async || copy_from_bucket(scene, scene.fork_name()).await).await
 }
 
 pub(super) async fn undelete(scene: &Scene<'_>, like: Option<&str>) -> Result<(), Halt> {
@@ -54,7 +54,7 @@ pub(super) async fn undelete(scene: &Scene<'_>, like: Option<&str>) -> Result<()
     .await?;
     witness.end_transactions().await?;
     witness.go_ahead().await?;
-    scene.run.cluster.kafka.delete_topic(&scene.topic).await?;
+    scene.delete_topics().await?;
     // The node that takes the task may not know of the deletion yet.
     let end = eventually(async || copy_from_bucket(scene, scene.topic.clone()).await).await?;
     scene.named(end, None, Undecided::Any)?;
@@ -111,7 +111,7 @@ pub(super) async fn skip(scene: &Scene<'_>) -> Result<(), Halt> {
     let to =
         plan.skip_to.ok_or_else(|| Error::failed("nothing is skipped", plan.notes.join(" ")))?;
     scene.named(Offset(0), Some(to), Undecided::Named(Vec::new()))?;
-    bucket_task(scene.admin, &request(Some(to))).await?;
+    eventually(async || bucket_task(scene.admin, &request(Some(to))).await).await?;
     scene.act.took_effect(format!("{} starts at offset {to}", scene.topic));
     witness.go_on().await?;
     witness.step(Step::ReadBack).await

@@ -44,7 +44,8 @@ pub(super) struct Scene<'a> {
     pub(super) folder: PathBuf,
 }
 
-/// Repeats an attempt until it succeeds. After a minute its error counts.
+/// Repeats an attempt until it succeeds. After a minute its error counts. A busy cluster closes
+/// connections and changes its controller without any fault.
 pub(super) async fn eventually<T>(
     mut attempt: impl AsyncFnMut() -> Result<T, Error>,
 ) -> Result<T, Error> {
@@ -84,7 +85,8 @@ impl<'a> Scene<'a> {
     ) -> Result<BTreeMap<String, String>, Error> {
         let mut configs = BTreeMap::new();
         let Some(like) = like else { return Ok(configs) };
-        for config in self.run.cluster.kafka.topic_configs(like).await? {
+        let kafka = &self.run.cluster.kafka;
+        for config in eventually(async || Ok(kafka.topic_configs(like).await?)).await? {
             if config.is_set && !config.name.starts_with("retention.") {
                 configs.extend(config.value.map(|value| (config.name, value)));
             }
@@ -104,7 +106,12 @@ impl<'a> Scene<'a> {
             replication_factor: Some(replicas.into()),
             configs,
         };
-        self.run.cluster.kafka.create_topic(&topic, false).await?;
+        eventually(async || match self.run.cluster.kafka.create_topic(&topic, false).await {
+            // The response to an earlier attempt was lost.
+            Err(why) if why.code() == Some(ResponseError::TopicAlreadyExists) => Ok(()),
+            created => Ok(created?),
+        })
+        .await?;
         let has_all = |open: &Segment| open.members.len() == usize::from(replicas);
         self.open_segment_that("has all replicas", has_all).await.map(drop)
     }
@@ -112,10 +119,11 @@ impl<'a> Scene<'a> {
     /// Deletes the topic and its fork, as far as they exist.
     pub(super) async fn delete_topics(&self) -> Result<(), Error> {
         for topic in [self.topic.clone(), self.fork_name()] {
-            match self.run.cluster.kafka.delete_topic(&topic).await {
-                Err(why) if why.code() == Some(ResponseError::UnknownTopicOrPartition) => {}
-                deleted => deleted?,
-            }
+            eventually(async || match self.run.cluster.kafka.delete_topic(&topic).await {
+                Err(why) if why.code() == Some(ResponseError::UnknownTopicOrPartition) => Ok(()),
+                deleted => Ok(deleted?),
+            })
+            .await?;
         }
         Ok(())
     }
@@ -148,7 +156,7 @@ impl<'a> Scene<'a> {
     pub(super) async fn roll(&self) -> Result<(), Error> {
         let topic = TopicOrPartition { topic: self.topic.clone(), partition: None };
         let wanted = Wanted::Rollover { which: Which::These(vec![topic]), per_minute: 60_000 };
-        carry_out(self.admin, wanted, REASON).await.map(drop)
+        eventually(async || carry_out(self.admin, wanted.clone(), REASON).await.map(drop)).await
     }
 
     /// Seals the open segment, and waits until the bucket has all records.
@@ -186,7 +194,8 @@ impl<'a> Scene<'a> {
     }
 
     pub(super) async fn segment_files(&self) -> Result<SegmentFiles, Error> {
-        let id = self.run.cluster.kafka.topic(&self.topic).await?.id;
+        let id =
+            eventually(async || Ok(self.run.cluster.kafka.topic(&self.topic).await?.id)).await?;
         Ok(SegmentFiles { folder: format!("{id}/{PARTITION}") })
     }
 

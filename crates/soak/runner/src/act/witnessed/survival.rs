@@ -20,8 +20,9 @@ use crate::{
 };
 
 const REPAIR_RATE: &str = "repair.mib-per-second";
-/// At 1 MiB per second the repair of these records outlasts the start of a node.
-const BALLAST: Step = Step::Write { records: 256, value_bytes: 64 << 10 };
+/// At 1 MiB per second the repair of this much outlasts the start of a node.
+const BALLAST_MIB: u32 = 12;
+const WRITE_ONE_MIB: Step = Step::Write { records: 16, value_bytes: 64 << 10 };
 
 pub(super) async fn second_failure(scene: &Scene<'_>) -> Result<(), Halt> {
     scene.create(2, BTreeMap::new()).await?;
@@ -36,7 +37,9 @@ async fn kill_both(scene: &Scene<'_>) -> Result<(), Halt> {
     let mut witness = Witness::start(scene)?;
     witness.begin_transactions().await?;
     witness.end_transactions().await?;
-    witness.step(BALLAST).await?;
+    for _ in 0..BALLAST_MIB {
+        witness.step(WRITE_ONE_MIB).await?;
+    }
     let first = scene.open_segment_that("has two replicas", |open| open.members.len() == 2).await?;
     let leader = first.leader;
     let other = first.members.iter().copied().find(|member| *member != leader);
