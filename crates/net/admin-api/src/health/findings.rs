@@ -291,7 +291,7 @@ fn failing(id: NodeId, all: &[FailingPartition]) -> Option<Finding> {
     let next = format!(
         "start the replicas that are down, or check the disk or the bucket that the message names; \
          to let another node serve the partition: walrusctl node drain {}; if a segment is lost \
-         for good: walrusctl segment give-up {topic}/{partition}",
+         for good: docs/cuts.md",
         id.0
     );
     Some(critical("partition_failing", id, what).next(next))
@@ -461,13 +461,7 @@ fn unusable(status: &ClusterStatus) -> [Row<'_>; 3] {
                 "has no leader: clients cannot use it",
                 "have no leader: clients cannot use them",
             ],
-            next: match (&affected.leaderless.nodes[..], &affected.leaderless.example) {
-                (nodes @ [_, ..], Some(example)) => format!(
-                    "{}; to go on without their records: walrusctl segment unsafe-seal {example}",
-                    start(nodes.iter().copied())
-                ),
-                _ => start_or(&affected.leaderless, "wait: the controller elects leaders"),
-            },
+            next: start_or(&affected.leaderless, "wait: the controller elects leaders"),
         },
         Row {
             number: segments.below_min_insync,
@@ -491,11 +485,7 @@ fn unusable(status: &ClusterStatus) -> [Row<'_>; 3] {
                 "has no replica on a running node: its records cannot be read",
                 "have no replica on a running node: their records cannot be read",
             ],
-            next: format!(
-                "{}; to go on without these records: walrusctl segment give-up {}",
-                start_or(&affected.unreachable, "see which nodes hold them: walrusctl node list"),
-                affected.unreachable.example.as_deref().unwrap_or("TOPIC/PARTITION")
-            ),
+            next: start_or(&affected.unreachable, "see which nodes hold them: walrusctl node list"),
         },
     ]
 }
