@@ -210,7 +210,12 @@ fn run(seed: u64) -> Reached {
             }
         }
         if steps == 0 {
-            assert_eq!(world.end(Ending::Commit), Err(TransactionError::Fenced));
+            // The same refusals as after a timeout.
+            let refusal = match world.protocol {
+                Protocol::V1 => TransactionError::Fenced,
+                Protocol::V2 => TransactionError::InvalidState,
+            };
+            assert_eq!(world.end(Ending::Commit), Err(refusal));
         }
         if steps < 2 {
             world.write_marker();
