@@ -19,6 +19,7 @@ pub mod limits;
 pub mod links;
 mod racks;
 pub mod reported;
+mod segments;
 pub mod troubles;
 
 use std::fmt;
