@@ -10,7 +10,7 @@ use walrus_admin_api::Endpoint;
 use walrus_admin_client::{AdminPort, Credentials, Method};
 use walrus_playbook::spec::Fault;
 
-use super::Act;
+use super::underway::Act;
 use crate::{
     cluster::Member,
     disks::Disk,

@@ -15,7 +15,7 @@ use walrus_kafka_client::{At, ConfigChange, Topic};
 use walrus_playbook::timeline::choose;
 use walrus_types::NodeId;
 
-use super::Act;
+use super::underway::Act;
 use crate::{
     admin::{carry_out, repeated, set},
     cluster::{Cluster, Member},

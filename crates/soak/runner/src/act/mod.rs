@@ -6,14 +6,12 @@ mod network;
 mod process;
 mod recover;
 mod restore;
+mod underway;
 mod witnessed;
 
 use std::{sync::Arc, time::Duration};
 
-use tokio::{
-    sync::MutexGuard,
-    time::{Instant, sleep_until, timeout_at},
-};
+use tokio::time::Instant;
 use walrus_playbook::{
     run::RunEntry,
     spec::{Action, Fault, Who},
@@ -21,23 +19,11 @@ use walrus_playbook::{
 };
 use walrus_types::NodeId;
 
-use crate::{cluster::Member, error::Error, node_process::NodeProcess, shared::Run};
+use self::underway::Act;
+use crate::{cluster::Member, error::Error, shared::Run};
 
 /// How long the cluster may take to be healthy after an action; a budget may be stricter.
 const RECOVERS_MAX: Duration = Duration::from_secs(300);
-
-/// An action that is in progress.
-#[derive(Debug)]
-pub struct Act<'a> {
-    run: &'a Run,
-    id: u32,
-    /// Seed of the action's random choices.
-    seed: u64,
-    /// When it is undone. None: at once.
-    until: Option<Instant>,
-    phase_ends: Instant,
-    has_ended: bool,
-}
 
 /// Carries out an action, and waits until the cluster is healthy again.
 pub async fn carry_out(run: Arc<Run>, id: u32, one: Scheduled, phase_ends: Instant) {
@@ -118,74 +104,6 @@ impl Act<'_> {
             Fault::Restore { case } => Box::pin(restore::carry_out(self, *case)).await,
             Fault::Witnessed(fault) => Box::pin(witnessed::carry_out(self, fault)).await,
         }
-    }
-
-    /// Logs that the action has taken effect, with the observed proof.
-    fn took_effect(&self, proof: impl Into<String>) {
-        let (t, proof) = (self.run.log.now(), proof.into());
-        self.run.log.write(&RunEntry::Took { t, id: self.id, proof });
-    }
-
-    /// Logs the end of the action, once.
-    fn ended(&mut self) {
-        if !self.has_ended {
-            self.has_ended = true;
-            self.run.log.write(&RunEntry::Ended { t: self.run.log.now(), id: self.id });
-        }
-    }
-
-    /// Waits until the action has to be undone.
-    async fn hold(&self) {
-        if let Some(until) = self.until {
-            tokio::select! {
-                () = sleep_until(until) => {}
-                () = self.run.stopped() => {}
-            }
-        }
-    }
-
-    /// Waits until the action has to be undone, and logs its effect. An action without a duration
-    /// lasts until its phase ends.
-    async fn hold_and_watch(&self, effect: impl Future<Output = String>) {
-        let until = self.until.unwrap_or(self.phase_ends);
-        let over = async {
-            tokio::select! {
-                () = sleep_until(until) => {}
-                () = self.run.stopped() => {}
-            }
-        };
-        tokio::pin!(over);
-        tokio::select! {
-            proof = effect => self.took_effect(proof),
-            () = &mut over => return,
-        }
-        over.await;
-    }
-
-    /// The result of `what`, or `None` if the run is stopped first.
-    async fn unless_stopped<T>(&self, what: impl Future<Output = T>) -> Option<T> {
-        tokio::select! {
-            done = what => Some(done),
-            () = self.run.stopped() => None,
-        }
-    }
-
-    /// Locks the processes of these nodes for this action.
-    async fn lock_processes<'m>(
-        &self,
-        members: &'m [Arc<Member>],
-    ) -> Result<Vec<MutexGuard<'m, NodeProcess>>, Error> {
-        let mut processes = Vec::new();
-        // Always in the order of node IDs, so that two actions cannot deadlock.
-        for member in members {
-            let process = timeout_at(self.phase_ends, member.process.lock()).await;
-            let process = process.map_err(|_elapsed| {
-                let why = "another action used the node until the phase ended";
-                Error::failed(member.id, why)
-            })?;
-            processes.push(process);
-        }
-        Ok(processes)
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use walrus_playbook::{spec::Fault, timeline::choose};
 use walrus_types::NodeId;
 
-use super::Act;
+use super::underway::Act;
 use crate::{
     cluster::Member,
     error::{Error, Kind},

@@ -4,7 +4,7 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use futures::future::join_all;
 
-use super::Act;
+use super::underway::Act;
 use crate::{
     cluster::Member,
     error::Error,

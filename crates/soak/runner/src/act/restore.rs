@@ -19,8 +19,8 @@ use walrus_playbook::spec::RestoreCase;
 use walrus_types::TimestampMs;
 
 use super::{
-    Act,
     recover::{cannot, recover},
+    underway::Act,
     witnessed,
 };
 use crate::{

@@ -21,7 +21,7 @@ mod witness;
 use walrus_playbook::witnessed::{Damaged, Witnessed};
 
 use self::{scene::Scene, witness::Halt};
-use super::Act;
+use super::underway::Act;
 use crate::error::Error;
 
 /// The names of these topics begin with it.

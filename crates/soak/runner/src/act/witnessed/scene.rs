@@ -18,7 +18,7 @@ use walrus_types::{NodeId, Offset, PartitionIndex};
 
 use super::witness::Halt;
 use crate::{
-    act::Act,
+    act::underway::Act,
     admin::{carry_out, repeated},
     error::Error,
     local::{bucket_folder, files},
