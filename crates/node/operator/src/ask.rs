@@ -2,14 +2,15 @@
 
 use std::{sync::Arc, time::Duration};
 
+use bytes::Bytes;
 use futures::future::join_all;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use walrus_admin_api::{ApiError, Code, group::Missing};
 use walrus_broker::rpc::{self, Answer, NodeRequest};
 use walrus_metadata::{Feature, Metadata};
-use walrus_types::{NodeId, Offset, SegmentId, TopicId, TopicPartition};
+use walrus_types::{NodeId, TopicId, TopicPartition};
 
-use crate::{Operator, unavailable::Unavailable};
+use crate::{Operator, cuts::questions::CutQuestion, unavailable::Unavailable};
 
 /// The usual time limit of a request to another node.
 pub const ANSWER_MAX: Duration = Duration::from_secs(2);
@@ -70,28 +71,13 @@ pub(crate) enum Question {
     LinkEnds,
     /// Whether it has this version of the metadata, and no files of a topic.
     IsRemoved(TopicId, u64),
-    /// What its disks have of these segments. The response is a list of `Remains`.
-    Remains(Vec<SegmentId>),
-    /// The transactions that are open at an offset of a segment that it has up to there.
-    OpenAt { segment: SegmentId, offset: Offset, follows_gap: bool },
-    /// The positions of the groups that it coordinates.
-    Positions(crate::cuts::readers::Read),
+    /// For the plan of a cut.
+    Cut(CutQuestion),
 }
 
-/// Asks one node, which may be this one.
-pub(crate) async fn any<T: DeserializeOwned>(
-    operator: &Arc<Operator>,
-    id: NodeId,
-    question: &Question,
-    patience: Duration,
-) -> Result<T, Unavailable> {
-    if id != operator.broker.identity.node {
-        return node(operator, id, NodeRequest::Vitals, question, patience).await;
-    }
-    let answering = Box::pin(crate::inquiries::answer_here(operator, question.clone()));
-    let answer = tokio::time::timeout(patience, answering).await;
-    let answer = answer.map_err(|_elapsed| Unavailable::because("no response in time"))?;
-    serde_json::from_slice(&answer).map_err(Unavailable::because)
+/// The response to a [`Question`].
+pub(crate) fn json(answer: &impl Serialize) -> Bytes {
+    serde_json::to_vec(answer).expect("plain data").into()
 }
 
 /// The time limit where a person waits, and the others' part of the answer is of use.

@@ -24,7 +24,7 @@ use super::{
 use crate::{
     Operator,
     bucket::tasks::{Failed, Task},
-    cuts::readers::{self, Read},
+    cuts::{questions::Read, readers},
 };
 
 /// See `TaskRequest::Fork`.

@@ -16,10 +16,7 @@ use super::{
 };
 use crate::{
     Operator,
-    cuts::{
-        Sketch,
-        readers::{self, Read},
-    },
+    cuts::{Sketch, questions::Read, readers},
 };
 
 /// A roll in between makes a prune fail.

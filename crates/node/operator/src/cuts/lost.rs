@@ -18,11 +18,11 @@ use walrus_types::{
     marker::{Ending, Marker, Producer},
 };
 
-use super::{Sketch, open_at};
-use crate::{
-    Operator,
-    ask::{self, Question},
+use super::{
+    Sketch, open_at,
+    questions::{self, CutQuestion},
 };
+use crate::Operator;
 
 /// How long a node may take to look at the segments of a partition.
 const LOOK_MAX: Duration = Duration::from_secs(5);
@@ -90,10 +90,12 @@ async fn ask_all(
     id: TopicPartition,
     keys: &[SegmentKey],
 ) -> Result<Vec<Answer>, ApiError> {
-    let question = Question::Remains(keys.iter().map(|key| key.of(id)).collect());
+    let question = CutQuestion::Remains(keys.iter().map(|key| key.of(id)).collect());
     let running: Vec<_> = metadata.nodes().iter().filter(|(_, node)| node.state.serves()).collect();
-    let asked: Vec<_> =
-        running.iter().map(|(node, _)| ask::any(operator, **node, &question, LOOK_MAX)).collect();
+    let asked: Vec<_> = running
+        .iter()
+        .map(|(node, _)| questions::ask(operator, **node, &question, LOOK_MAX))
+        .collect();
     let mut answers = Vec::new();
     for ((node, known), remains) in running.iter().zip(join_all(asked).await) {
         let remains: Vec<Remains> = remains.map_err(|why| {

@@ -3,6 +3,7 @@
 //! | file | job |
 //! |---|---|
 //! | `mod.rs` | asks the coordinators about [`Sketch`]es, and makes the documents for a plan |
+//! | `questions.rs` | what nodes are asked for a plan |
 //! | `readers.rs` | the positions of groups and queues |
 //! | `seals.rs` | the cuts of unsafe seals |
 //! | `lost.rs` | finds the sealed segments that no running node has, to give them up |
@@ -13,6 +14,7 @@
 
 pub mod disks;
 pub(crate) mod lost;
+pub(crate) mod questions;
 pub mod readers;
 pub(crate) mod seals;
 
@@ -27,11 +29,11 @@ use walrus_replication::DividedTransaction;
 use walrus_transactions::Verdict;
 use walrus_types::{NodeId, Offset, SegmentId, TopicPartition, marker::Ending};
 
-use self::readers::{Read, Readers};
-use crate::{
-    Operator,
-    ask::{self, ANSWER_MAX, Question},
+use self::{
+    questions::{CutQuestion, Read},
+    readers::Readers,
 };
+use crate::{Operator, ask::ANSWER_MAX};
 
 /// The cuts of one plan whose effects are looked up. A plan has to be made within seconds.
 pub(crate) const DESCRIBED_MAX: usize = 1_000;
@@ -254,7 +256,7 @@ async fn open_at(
     (segment, offset): (SegmentId, Offset),
     follows_gap: bool,
 ) -> Result<Vec<DividedTransaction>, String> {
-    let question = Question::OpenAt { segment, offset, follows_gap };
-    let answer = ask::any(operator, node, &question, ANSWER_MAX).await;
+    let question = CutQuestion::OpenAt { segment, offset, follows_gap };
+    let answer = questions::ask(operator, node, &question, ANSWER_MAX).await;
     answer.unwrap_or_else(|why| Err(why.to_string())).map_err(|why| format!("{node}: {why}"))
 }

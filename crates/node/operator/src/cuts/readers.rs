@@ -7,26 +7,15 @@ use std::{
 };
 
 use futures::future::join_all;
-use serde::{Deserialize, Serialize};
 use walrus_broker::GROUPS_TOPIC;
 use walrus_groups::GroupPosition;
 use walrus_types::{NodeId, PartitionIndex};
 
-use crate::{
-    Operator,
-    ask::{self, ANSWER_MAX, Question},
-};
+use super::questions::{self, CutQuestion, Read};
+use crate::{Operator, ask::ANSWER_MAX};
 
 /// Every cut of a plan repeats these sentences.
 const UNCHECKED_MAX: usize = 3;
-
-/// Whose positions are wanted.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Read {
-    Topics(BTreeSet<String>),
-    /// What is kept of the deleted topic with this name.
-    Deleted(String),
-}
 
 /// The positions that were found.
 #[derive(Debug, Default)]
@@ -70,8 +59,8 @@ pub(crate) async fn all(operator: &Arc<Operator>, read: Read) -> Readers {
     let chains =
         metadata.topic_named(GROUPS_TOPIC).into_iter().flat_map(|topic| topic.partitions());
     let nodes: BTreeSet<NodeId> = chains.map(|(_, chain)| chain.open().leader.node).collect();
-    let question = Question::Positions(read);
-    let asked = nodes.iter().map(|node| ask::any(operator, *node, &question, ANSWER_MAX));
+    let question = CutQuestion::Positions(read);
+    let asked = nodes.iter().map(|node| questions::ask(operator, *node, &question, ANSWER_MAX));
     let mut readers = Readers::default();
     for (node, answer) in nodes.iter().zip(join_all(asked).await) {
         let answer: Result<Vec<GroupPosition>, String> =
@@ -84,18 +73,4 @@ pub(crate) async fn all(operator: &Arc<Operator>, read: Read) -> Readers {
         }
     }
     readers
-}
-
-/// The positions of the groups that this node coordinates.
-pub(crate) async fn here(operator: &Operator, read: &Read) -> Result<Vec<GroupPosition>, String> {
-    let shards = operator.frontend.groups.all(&operator.broker).await;
-    let mut positions = Vec::new();
-    for shard in shards.map_err(|why| why.to_string())? {
-        let found = shard.ask_now(|coordinator, _, _| match read {
-            Read::Topics(names) => coordinator.positions(|topic| names.contains(topic)),
-            Read::Deleted(name) => coordinator.shelved(name),
-        });
-        positions.extend(found.await.map_err(|why| why.to_string())?);
-    }
-    Ok(positions)
 }
