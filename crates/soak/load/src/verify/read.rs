@@ -85,8 +85,15 @@ pub(crate) fn watermarks(
     partition: i32,
     patience: Duration,
 ) -> Result<(i64, i64)> {
-    retried(patience, |limit| consumer.fetch_watermarks(topic, partition, limit))
-        .with_context(|| format!("offsets of {topic}-{partition}"))
+    let ask = |limit| {
+        let found = consumer.fetch_watermarks(topic, partition, limit);
+        if found.is_err() {
+            // For this request librdkafka keeps metadata from the middle of a failover for minutes.
+            let _or_with_the_next_attempt = consumer.fetch_metadata(Some(topic), limit);
+        }
+        found
+    };
+    retried(patience, ask).with_context(|| format!("offsets of {topic}-{partition}"))
 }
 
 fn one(topic: &str, partition: i32) -> TopicPartitionList {
