@@ -34,6 +34,14 @@ pub(super) async fn run(client: &Client, console: &Console, verb: Disk) -> Resul
     let OneDisk { node, path, consent } = disk;
     let mut request = DiskRequest { node, path, change, accept_data_loss, dry_run: true };
     let plan: DiskChanged = client.send(ROUTE, &request).await?;
+    for cut in &plan.cuts {
+        let offsets = match cut.to {
+            Some(to) => format!("{} to {}", cut.from, to.plus(-1)),
+            None => format!("from {} on", cut.from),
+        };
+        let topic = printable(&cut.topic);
+        console.note(format_args!("Offsets {offsets} of {topic}/{} are given up.", cut.partition));
+    }
     for sentence in walrus_admin_api::cut::sentences(&plan.cuts) {
         console.note(sentence);
     }
