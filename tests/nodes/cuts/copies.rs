@@ -54,3 +54,24 @@ fn a_topic_that_is_brought_back_has_the_positions_of_its_readers() -> Result<()>
     expect_committed(&cluster, "behind", "back", 1)?;
     expect_committed(&cluster, "ahead", "back", 2)
 }
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn the_plan_of_a_restore_names_open_transactions_and_the_groups_that_go_back() -> Result<()> {
+    let folder = folder()?;
+    let cluster = start(folder.path(), 1, 1, "")?;
+    add_bucket(&cluster, folder.path())?;
+    let writer = Writer::transactional(&cluster, "writer")?;
+    writer.begin(TOPIC, "open")?;
+    commit(&cluster, "behind", 0)?;
+    commit(&cluster, "ahead", 9)?;
+    let url = format!("file://{}/bucket", folder.path().display());
+    let mut named = Vec::new();
+    let waited = until("the tails", || {
+        let plan = cluster.ctl_json(&["cluster", "restore", &url, "--plan"]);
+        named = plan.map(|plan| affected(&plan)).unwrap_or_default();
+        named == ["ahead 9", "null unknown"]
+    });
+    ensure!(waited.is_ok(), "the plan names {named:?}");
+    Ok(())
+}
