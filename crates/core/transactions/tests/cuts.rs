@@ -97,9 +97,9 @@ impl World {
         let mut loader = Loader::default();
         for (number, record) in self.records.iter().cloned().enumerate() {
             if number < before_cut {
-                loader.replay_before_cut(record)
+                loader.replay_before_cut(record);
             } else {
-                loader.replay(record)
+                loader.replay(record);
             }
         }
         self.coordinator = loader.finish(1_000, None, AT, &mut Vec::new());

@@ -1,5 +1,7 @@
 //! The positions of groups and queues follow cuts, deletions and undeletes.
 
+#![expect(clippy::unwrap_used, reason = "a test panics")]
+
 use std::sync::{Arc, Mutex};
 
 use walrus_groups::{

@@ -46,17 +46,7 @@ pub(super) async fn run(
     let (bucket, me, current) =
         (broker.bucket.store()?, broker.identity.cluster, broker.metadata());
     let known = current.bucket().ok_or(BucketFailure::NoBucket)?;
-    if [&source, &name].iter().any(|one| INTERNAL_TOPICS.contains(&one.as_str())) {
-        let why = "only the coordinators write internal topics";
-        return Err(Failed::new(Code::Refused, why, "choose another topic"));
-    }
-    if current.topic_named(&name).is_some() {
-        return Err(Failed::new(
-            Code::Refused,
-            format!("topic {name} exists"),
-            "choose another name",
-        ));
-    }
+    check_names(&current, &source, &name)?;
     claims::check(&bucket, me, me).await?;
     let purged = contents::purged(&bucket, &known.folders).await?;
     let has = |metadata: &Metadata| {
@@ -112,6 +102,21 @@ pub(super) async fn run(
     }
     record_states(broker, task, |topic| topic == new.0).await;
     tracing::info!(source, topic = new.1, "an operator created a topic from the bucket");
+    Ok(())
+}
+
+fn check_names(current: &Metadata, source: &str, name: &str) -> Result<(), Failed> {
+    if INTERNAL_TOPICS.contains(&source) || INTERNAL_TOPICS.contains(&name) {
+        let why = "only the coordinators write internal topics";
+        return Err(Failed::new(Code::Refused, why, "choose another topic"));
+    }
+    if current.topic_named(name).is_some() {
+        return Err(Failed::new(
+            Code::Refused,
+            format!("topic {name} exists"),
+            "choose another name",
+        ));
+    }
     Ok(())
 }
 

@@ -101,7 +101,7 @@ async fn cut(
             };
             match broker.raft.propose(&Command::BeginOperation(begin)).await {
                 Ok(Reply::Operation(Ok(_))) => {
-                    warn!(partition = %id, segments, "the segments of a lost disk are given up")
+                    warn!(partition = %id, segments, "the segments of a lost disk are given up");
                 }
                 other => return Err(unavailable(format!("{other:?}"))),
             }

@@ -44,7 +44,7 @@ pub enum StateOrigin {
 
 /// What the other replicas and the bucket have of a state.
 enum Search {
-    Found(ProducerTable, Source),
+    Found(Box<ProducerTable>, Source),
     /// A source that may have it does not answer.
     Unanswered(String),
     Nowhere,
@@ -111,7 +111,7 @@ impl Replicas {
         sealed: &Sealed,
     ) -> Result<(ProducerTable, StateOrigin), PeerError> {
         match self.search_state(id, sealed).await {
-            Search::Found(table, source) => Ok((table, StateOrigin::Copied(source))),
+            Search::Found(table, source) => Ok((*table, StateOrigin::Copied(source))),
             Search::Unanswered(why) => Err(PeerError::NotReady(why)),
             Search::Nowhere => Ok((ProducerTable::after_gap(sealed.end), StateOrigin::Empty)),
         }
@@ -125,7 +125,7 @@ impl Replicas {
         if let Search::Found(table, source) = self.search_state(id, sealed).await
             && table.has_aborted_from(id.base)
         {
-            return Ok((table, StateOrigin::Copied(source)));
+            return Ok((*table, StateOrigin::Copied(source)));
         }
         let mut table = self.fetch_producers(id.partition, id.base).await?;
         let end = sealed.end;
@@ -148,7 +148,7 @@ impl Replicas {
             // A node that is out of service may never return, and the partition must go on.
             let serves = metadata.node(replica.node).is_some_and(|node| node.state.serves());
             match self.ask_member_for_table(&metadata, id, *replica, sealed.end).await {
-                Ok(table) => return Search::Found(table, Source::Replica(*replica)),
+                Ok(table) => return Search::Found(Box::new(table), Source::Replica(*replica)),
                 Err(PeerError::NotReady(why) | PeerError::NoAnswer(why)) if serves => {
                     search = Search::Unanswered(format!("{}: {why}", replica.node));
                 }
@@ -162,7 +162,7 @@ impl Replicas {
         bucket.note_read(id.partition, object, &footer);
         match footer.map(|footer| ProducerTable::decode(&footer.state)) {
             Ok(Ok(table)) if table.end() == sealed.end => {
-                Search::Found(table, Source::Bucket(object))
+                Search::Found(Box::new(table), Source::Bucket(object))
             }
             Err(why) if why.of_object().is_none() => {
                 Search::Unanswered(format!("the bucket: {why}"))

@@ -61,7 +61,7 @@ async fn damage_state(world: &World, number: i32) {
     let folder = world.path(number).join(TOPIC.0.hyphenated().to_string());
     let path = folder.join("0/00000000000000000000.1.r1.state");
     let segment = world.node(number).store.segment(compacted());
-    eventually("the state file", || path.exists()).await;
+    eventually("the state file", || fs::metadata(&path).is_ok()).await;
     fs::write(&path, "damaged").unwrap();
     eventually("the damage", || segment.read_state().unwrap().is_none()).await;
 }
