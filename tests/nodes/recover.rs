@@ -154,7 +154,8 @@ fn at_the_cut_groups_skip_nothing_and_open_transactions_are_aborted() -> Result<
 
     recover(cluster.node(1), &["--confirm=1"])?;
     cluster.node_mut(1).restart()?;
-    write("after", true)?;
+    // The partition refuses records until the open transaction has its marker.
+    until("a write", || write("after", true).is_ok())?;
     until("the two committed records", || {
         let read = reading::committed(&cluster.node(1).cluster(), "t", 1).unwrap_or_default();
         read.iter().filter_map(|one| one.value.as_deref()).eq(["before", "after"])

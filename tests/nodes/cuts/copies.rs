@@ -41,10 +41,10 @@ fn a_topic_that_is_brought_back_has_the_positions_of_its_readers() -> Result<()>
     commit(&cluster, "behind", 1)?;
     commit(&cluster, "ahead", 9)?;
     until("a snapshot with the topic", || {
-        let plan = cluster.ctl_json(&["topic", "fork", TOPIC, "copy", "--at", "0s", "--plan"]);
+        let plan = cluster.ctl_json(&["topic", "fork", TOPIC, "copy", "--at", "1s", "--plan"]);
         plan.is_ok_and(|plan| plan["plan"]["topics"][0]["partitions"][0]["end"] == 2)
     })?;
-    cluster.ctl(&["topic", "delete", TOPIC, "--confirm=t"])?;
+    cluster.ctl(&["topic", "delete", TOPIC, "--yes"])?;
     cluster.node_mut(1).kill()?;
     cluster.node_mut(1).restart()?;
 
