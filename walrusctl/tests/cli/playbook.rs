@@ -51,7 +51,9 @@ p.yaml: found a file that cannot be read: line 2 is not UTF-8: save the file as 
         "\
 p.yaml:6:18: found `kil`, expected one of kill, restart, rolling-restart, upgrade, finish-upgrade, \
 pause, isolate, cut, delay, reset, loss, throttle, slow-disk, full-disk, failing-disk, add-disk, replace-disk, clock, join, drain, \
-remove, replace, rollover, transfer-controller, move-leaders, configure, retention, recover, restore; did you mean `kill`?
+remove, replace, rollover, transfer-controller, move-leaders, configure, retention, recover, restore, \
+fork, undelete, unsafe-seal, lose-segment, lose-disk, bucket-skip, link-failover, second-failure, \
+damage; did you mean `kill`?
 ! walrusctl: the playbook is not valid: 1 mistake
 = 1
 ",
