@@ -210,7 +210,8 @@ fn of_partition(snapshot: &Snapshot, name: &PartitionName) -> Vec<MenuItem> {
         rollover(Which::These(vec![part(None)])),
     ];
     let Some((_, entry)) = find(snapshot, name) else { return wishes };
-    let (topic, partition) = (topic.clone(), *partition);
+    let topic = topic.clone();
+    let partition = *partition;
     let is_down = |node: &Node| node.state != NodeState::Removed && !node.state.serves();
     if !entry.leader_serves {
         wishes.push(MenuItem::Plan(Wanted::UnsafeSeal { topic, partition }));

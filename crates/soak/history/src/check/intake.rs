@@ -291,7 +291,9 @@ impl Intake {
         }
         // What the bucket was said to have counts as lost if it is beyond the cut.
         let left = self.cuts.after(place, t);
-        if let Some(offset) = offset.filter(|_| t > left.records_until) {
+        if let Some(offset) = offset
+            && t > left.records_until
+        {
             let kept = below(offset, span.count, left.end);
             let gone = Span { seq: span.seq + kept, count: span.count - kept, ..span };
             if gone.count > 0 {

@@ -80,7 +80,7 @@ impl Transactions {
         Ok(())
     }
 
-    /// Whether the producer was told that it has committed, and had first asked after the time `t`.
+    /// Whether the coordinator has acknowledged a commit that was first requested after the time `t`.
     pub(super) fn is_committed_after(&self, id: u64, t: u64) -> bool {
         self.ending(id) == Ending::Committed
             && self.commits.get(&id).is_some_and(|asked| *asked > t)

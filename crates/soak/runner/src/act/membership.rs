@@ -140,7 +140,8 @@ pub(super) async fn rollover(act: &mut Act<'_>, per_second: u32) -> Result<(), E
 
 /// Raises the feature level to the newest one.
 pub(super) async fn finish_upgrade(act: &Act<'_>) -> Result<(), Error> {
-    let (admin, request) = (act.run.cluster.admin()?, FinishRequest::default());
+    let admin = act.run.cluster.admin()?;
+    let request = FinishRequest::default();
     let finish = async || admin.send("/v1/cluster/upgrade/finish", &request).await;
     let ClusterFeatures { finalized, newest, .. } = repeated(finish).await?;
     if finalized == newest {

@@ -26,7 +26,8 @@ pub(super) struct Act<'a> {
 impl Act<'_> {
     /// Logs that the action has taken effect, with the observed proof.
     pub(super) fn took_effect(&self, proof: impl Into<String>) {
-        let (t, proof) = (self.run.log.now(), proof.into());
+        let t = self.run.log.now();
+        let proof = proof.into();
         self.run.log.write(&RunEntry::Took { t, id: self.id, proof });
     }
 

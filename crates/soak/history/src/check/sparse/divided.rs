@@ -84,8 +84,8 @@ pub(super) fn undecided(
     undecided
 }
 
-/// Whether a cut may abort the transaction that begins at the offset `first`, even if its producer
-/// was told that it has committed.
+/// Whether a cut may abort the transaction that begins at the offset `first`, even if the
+/// coordinator has acknowledged its commit.
 fn may_abort(cut: &Cut, transactions: &Transactions, id: u64, first: u64) -> bool {
     let is_safe = cut.restore.is_some_and(|restore| transactions.ended(id) <= restore.safe_until);
     if is_safe || transactions.is_committed_after(id, cut.began()) {

@@ -90,10 +90,10 @@ pub(super) async fn disk(scene: &Scene<'_>) -> Result<(), Halt> {
     };
     scene.without(node, ProcessAction::Kill, take_away).await?;
     let effect = disk.give_up().await?;
-    // The node names partitions and no offsets, so the segments on the disk tell these.
+    // Released nodes name only the partition, so the offsets come from the segments on the disk.
     if effect.contains(&format!("{}/{PARTITION}", scene.topic)) {
         for segment in lost {
-            let to = segment.end.filter(|_| !segment.open);
+            let to = if segment.open { None } else { segment.end };
             scene.named(segment.base, to, Undecided::Named(Vec::new()))?;
         }
     }
