@@ -168,7 +168,7 @@ impl Holdings {
         let may_lack_keys = sealed.iter().any(|one| one.key.revision > 0) && {
             // Nothing says how far a run has read that is newer than the snapshot.
             let is_newer = |one: &Archived| one.key.revision > revision_at(chain, one.key.base);
-            let against = compacted_against(chain).filter(|_| !sealed.iter().any(is_newer));
+            let against = if sealed.iter().any(is_newer) { None } else { compacted_against(chain) };
             end < against.unwrap_or(seen.0)
         };
         let inherited = chain.inherited().to_vec();

@@ -119,7 +119,7 @@ impl Scrubber<'_> {
     }
 
     async fn heal_suspects(&mut self) {
-        // Their next check ends the finding.
+        // Health stops reporting a lost state when the scrubber checks its segment again.
         self.suspects.extend(self.states.take_expired());
         let mut known = self.broker.scrubs.damaged_ids();
         known.retain(|id| !self.states.is_lost(*id));
