@@ -52,6 +52,11 @@ impl Owners {
         None
     }
 
+    #[cfg(test)]
+    pub(super) async fn has_read_the_table(&self) -> bool {
+        self.table.lock().await.read_at.is_some()
+    }
+
     /// Searches a table that was read after `asked`.
     async fn find(&self, from: SocketAddr, asked: Instant) -> Option<NodeId> {
         let mut table = self.table.lock().await;

@@ -15,7 +15,7 @@ use tokio::{
         TcpListener, TcpStream,
         tcp::{ReadHalf, WriteHalf},
     },
-    sync::{Semaphore, mpsc, watch},
+    sync::{OnceCell, Semaphore, mpsc, watch},
     time::{Instant, sleep, sleep_until},
 };
 use walrus_playbook::loss;
@@ -53,30 +53,55 @@ impl Proxy {
                 sleep(Duration::from_millis(100)).await;
                 continue;
             };
-            let (id, node, owners) = (self.id, self.node, Arc::clone(&self.owners));
+            let node = self.node;
             let rules = self.rules.clone();
+            let ends = Ends {
+                source: from,
+                source_node: OnceCell::new(),
+                target: self.id,
+                owners: Arc::clone(&self.owners),
+            };
             connections.spawn(async move {
                 let _room = room;
-                // Connections that are not from a node have no faults.
-                let pair = owners.of(from).await.map(|from| (from, id));
                 let Ok(upstream) = TcpStream::connect(node).await else { return };
-                carry(stream, upstream, pair, rules).await;
+                carry(stream, upstream, &ends, rules).await;
             });
         }
     }
 }
 
+/// The two ends of a connection.
+#[derive(Debug)]
+struct Ends {
+    source: SocketAddr,
+    /// Holds `None` if the connection does not come from a node.
+    source_node: OnceCell<Option<NodeId>>,
+    target: NodeId,
+    owners: Arc<Owners>,
+}
+
+impl Ends {
+    /// The node that connected and the node that accepted, if a network fault is active.
+    /// Connections that do not come from a node have no faults.
+    ///
+    /// Finding the source can take seconds on a busy machine, which is longer than nodes wait for a
+    /// connection. So no byte waits for it while there is no fault.
+    async fn nodes_under_fault(&self, rules: &mut Rules) -> Option<(NodeId, NodeId)> {
+        let find_source = self.source_node.get_or_init(|| self.owners.of(self.source));
+        tokio::select! {
+            biased;
+            _ = rules.wait_for(Vec::is_empty) => None,
+            source = find_source => source.map(|source| (source, self.target)),
+        }
+    }
+}
+
 /// Forwards a connection until both sides have closed it, or it is reset.
-async fn carry(
-    mut client: TcpStream,
-    mut node: TcpStream,
-    pair: Option<(NodeId, NodeId)>,
-    rules: Rules,
-) {
+async fn carry(mut client: TcpStream, mut node: TcpStream, ends: &Ends, rules: Rules) {
     // The proxy must not add its own delays.
     drop(client.set_nodelay(true).and_then(|()| node.set_nodelay(true)));
-    let way = Way { pair, rules: rules.clone() };
-    let back = Way { pair: pair.map(|(from, to)| (to, from)), rules: rules.clone() };
+    let way = Way { ends, direction: Direction::ToTarget, rules: rules.clone() };
+    let back = Way { ends, direction: Direction::ToSource, rules: rules.clone() };
     let is_reset = {
         let (client_in, client_out) = client.split();
         let (node_in, node_out) = node.split();
@@ -85,7 +110,7 @@ async fn carry(
                 pump(client_in, node_out, way),
                 pump(node_in, client_out, back),
             ) } => false,
-            () = reset(pair, rules) => true,
+            () = reset(ends, rules) => true,
         }
     };
     if is_reset {
@@ -102,12 +127,19 @@ fn next_chance() -> Chance {
 
 /// One direction of a connection.
 #[derive(Debug)]
-struct Way {
-    pair: Option<(NodeId, NodeId)>,
+struct Way<'a> {
+    ends: &'a Ends,
+    direction: Direction,
     rules: Rules,
 }
 
-async fn pump(mut input: ReadHalf<'_>, mut output: WriteHalf<'_>, mut way: Way) {
+#[derive(Debug, Clone, Copy)]
+enum Direction {
+    ToTarget,
+    ToSource,
+}
+
+async fn pump(mut input: ReadHalf<'_>, mut output: WriteHalf<'_>, mut way: Way<'_>) {
     let (sender, mut receiver) = mpsc::channel::<(Instant, Vec<u8>)>(CHUNKS_MAX);
     let read = async move {
         loop {
@@ -132,10 +164,16 @@ async fn pump(mut input: ReadHalf<'_>, mut output: WriteHalf<'_>, mut way: Way) 
     tokio::join!(read, write);
 }
 
-impl Way {
+impl Way<'_> {
     /// Waits until bytes that were read at `at` may be forwarded.
     async fn passes(&mut self, at: Instant, bytes: usize, chance: &mut Chance) {
-        let Some((from, to)) = self.pair else { return };
+        let Some((source, target)) = self.ends.nodes_under_fault(&mut self.rules).await else {
+            return;
+        };
+        let (from, to) = match self.direction {
+            Direction::ToTarget => (source, target),
+            Direction::ToSource => (target, source),
+        };
         let share = chance.below(1_000);
         let (mut throttled, mut stalled): (Option<Instant>, Option<Duration>) = (None, None);
         loop {
@@ -191,10 +229,15 @@ impl Way {
 }
 
 /// Waits until a fault resets the connection.
-async fn reset(pair: Option<(NodeId, NodeId)>, mut rules: Rules) {
-    let Some((from, to)) = pair else { return std::future::pending().await };
+async fn reset(ends: &Ends, mut rules: Rules) {
     let mut chance = next_chance();
     loop {
+        let Some((from, to)) = ends.nodes_under_fault(&mut rules).await else {
+            if rules.changed().await.is_err() {
+                return std::future::pending().await;
+            }
+            continue;
+        };
         let found =
             rules.borrow_and_update().iter().find_map(|active| match active.between(from, to) {
                 Some(NetworkFault::Reset(every)) => Some((Arc::clone(active), every)),
@@ -215,5 +258,34 @@ async fn reset(pair: Option<(NodeId, NodeId)>, mut rules: Rules) {
             }
             changed = rules.changed() => if changed.is_err() { return std::future::pending().await },
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::net::Pids;
+
+    #[tokio::test]
+    async fn without_a_fault_no_byte_waits_until_the_source_of_its_connection_is_known() {
+        let node = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let front = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let front_address = front.local_addr().unwrap();
+        let owners = Arc::new(Owners::new(Pids::default()));
+        let (_faults, rules) = watch::channel(Vec::new());
+        let proxy = Proxy {
+            id: NodeId(1),
+            node: node.local_addr().unwrap(),
+            owners: Arc::clone(&owners),
+            rules,
+        };
+        tokio::spawn(proxy.serve(front));
+
+        let mut client = TcpStream::connect(front_address).await.unwrap();
+        client.write_u8(7).await.unwrap();
+        let (mut accepted, _) = node.accept().await.unwrap();
+
+        assert_eq!(accepted.read_u8().await.unwrap(), 7);
+        assert!(!owners.has_read_the_table().await);
     }
 }
