@@ -91,7 +91,8 @@ fn shared(files: &Files, round: Round<'_>) {
     extents(files, round);
     let mut from = round.before as u64;
     for (file, batch) in files.cached.iter().zip(round.batches()) {
-        let (log, mut to) = (files.log.fd().unwrap(), round.in_segment());
+        let log = files.log.fd().unwrap();
+        let mut to = round.in_segment();
         let copied =
             copy_file_range(log, Some(&mut from), file.fd().unwrap(), Some(&mut to), batch.len());
         assert_eq!(copied, Ok(batch.len()));

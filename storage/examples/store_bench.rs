@@ -135,8 +135,10 @@ fn write(store: &Store, segments: i32, seconds: u64, rate: u64) {
     let payload = vec![0x5a; BATCH_BYTES - batch::HEADER_BYTES];
     let template = batch::build(&batch::plain_header(16), &payload);
     let done = Arc::new(AtomicU64::new(0));
-    let (begun, cpu) = (Instant::now(), cpu());
-    let (mut bytes, mut busy) = (0u64, 0u64);
+    let begun = Instant::now();
+    let cpu = cpu();
+    let mut bytes = 0u64;
+    let mut busy = 0u64;
     while begun.elapsed() < Duration::from_secs(seconds) {
         for (number, segment) in handles.iter().enumerate() {
             wait_for_room(store);
@@ -205,8 +207,10 @@ impl Wake for Unpark {
 }
 
 fn read(store: &Store, segments: i32) {
-    let (begun, cpu) = (Instant::now(), cpu());
-    let (mut bytes, mut waited) = (0u64, 0u64);
+    let begun = Instant::now();
+    let cpu = cpu();
+    let mut bytes = 0u64;
+    let mut waited = 0u64;
     'segments: for number in 0..segments {
         let segment = store.segment(id(number));
         let end = segment.end().expect("it is open");

@@ -79,7 +79,8 @@ impl Selftest {
         if disk.list(dir).is_ok() {
             return Err(io::ErrorKind::AlreadyExists.into());
         }
-        let (dir, segments) = (dir.to_path_buf(), Vec::new());
+        let dir = dir.to_path_buf();
+        let segments = Vec::new();
         let mut test = Self { disk, dir, store: None, segments, epoch: Epoch(0), backend: "" };
         let wal = WalConfig { file_bytes: WAL_BYTES / 8, files: 8, ..WalConfig::default() };
         let config = StoreConfig {
@@ -125,8 +126,11 @@ impl Selftest {
         let header = batch::BatchHeader { epoch: self.epoch, ..batch::plain_header(1) };
         let batch = batch::build(&header, &noise(load.batch_bytes)[..load.batch_bytes]);
         let (durable, outcomes) = mpsc::channel();
-        let (mut measured, mut in_flight, mut latencies) = (Measured::default(), 0, Vec::new());
-        let (before, began) = (written_bytes(), Instant::now());
+        let mut measured = Measured::default();
+        let mut in_flight = 0;
+        let mut latencies = Vec::new();
+        let before = written_bytes();
+        let began = Instant::now();
         let mut turns = self.segments.iter().cycle().peekable();
         loop {
             let goes_on = began.elapsed() < limits.time && measured.bytes < limits.bytes;
@@ -134,7 +138,8 @@ impl Selftest {
                 let mut next = BytesMut::from(&batch[..]);
                 next[..8]
                     .copy_from_slice(&segment.end().map_err(io::Error::other)?.0.to_be_bytes());
-                let (durable, sent) = (durable.clone(), Instant::now());
+                let durable = durable.clone();
+                let sent = Instant::now();
                 let done =
                     move |result: Result<_, _>| drop(durable.send(result.map(|_| sent.elapsed())));
                 match segment.append(next.freeze(), Box::new(done)) {
@@ -169,9 +174,11 @@ impl Selftest {
     /// # Errors
     /// The error of the disk.
     pub fn read(&self, limits: Limits) -> io::Result<Measured> {
-        let (mut measured, began) = (Measured::default(), Instant::now());
+        let mut measured = Measured::default();
+        let began = Instant::now();
         for segment in &self.segments {
-            let (mut next, end) = (Offset(0), segment.end().map_err(io::Error::other)?);
+            let mut next = Offset(0);
+            let end = segment.end().map_err(io::Error::other)?;
             while next < end && began.elapsed() < limits.time {
                 let chunk = segment.read(next, end, CHUNK_BYTES_MAX).map_err(io::Error::other)?;
                 measured.operations += 1;
@@ -190,8 +197,11 @@ impl Selftest {
         self.delete_segments()?;
         let path = self.dir.join("bare");
         self.disk.open(&path, OpenMode::Create)?;
-        let (file, pages) = (self.disk.open_past_cache(&path)?, noise(BARE_BYTES));
-        let (mut measured, before, began) = (Measured::default(), written_bytes(), Instant::now());
+        let file = self.disk.open_past_cache(&path)?;
+        let pages = noise(BARE_BYTES);
+        let mut measured = Measured::default();
+        let before = written_bytes();
+        let began = Instant::now();
         while began.elapsed() < limits.time && measured.bytes < limits.bytes {
             file.write_at(&pages, measured.bytes)?;
             file.sync()?;
@@ -238,8 +248,8 @@ fn wait_until(store: &Store, what: &str, is_done: impl Fn() -> bool) -> io::Resu
 
 /// At least `bytes` that no file system or disk can compress.
 fn noise(bytes: usize) -> AlignedBuffer {
-    let (mut pages, mut random) =
-        (AlignedBuffer::huge(bytes), walrus_types::chance::Chance::seeded(1));
+    let mut pages = AlignedBuffer::huge(bytes);
+    let mut random = walrus_types::chance::Chance::seeded(1);
     pages.chunks_exact_mut(8).for_each(|word| word.copy_from_slice(&random.draw().to_le_bytes()));
     pages
 }

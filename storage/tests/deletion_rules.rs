@@ -169,7 +169,8 @@ fn deleted_batches_leave_the_write_ahead_log_and_the_others_survive_a_crash() {
     for (batches, restarts) in [(1, false), (20, false), (90, false), (20, true)] {
         let dir = tempfile::tempdir().unwrap();
         let (mut store, _) = open_with(dir.path(), config);
-        let (gone, stays) = (id(0, 0, 1), id(1, 0, 1));
+        let gone = id(0, 0, 1);
+        let stays = id(1, 0, 1);
         let mut kept = fill(&store.segment(stays), 2);
         for base in 0..batches {
             let header = BatchHeader::parse(&batch_of(gone, base, 1, 0, 0)).unwrap();

@@ -9,8 +9,10 @@ use walrus_storage::disk::{Backend, Disk as _, OpenMode, RealDisk};
 fn whatever_a_running_log_opens_waits_for_a_descriptor() {
     let limit = getrlimit(Resource::Nofile);
     for backend in [Backend::Auto, Backend::Blocking] {
-        let (disk, folder) = (RealDisk::new(backend), tempfile::tempdir().unwrap());
-        let (dir, path) = (folder.path(), &folder.path().join("file"));
+        let disk = RealDisk::new(backend);
+        let folder = tempfile::tempdir().unwrap();
+        let dir = folder.path();
+        let path = &folder.path().join("file");
         disk.fill(path, 8_192, 8_192).unwrap();
         let mut writer = disk.group_writer(std::slice::from_ref(path), 1).unwrap();
         let waits = |what: &str, act: &mut dyn FnMut() -> io::Result<()>| {

@@ -51,7 +51,8 @@ impl World {
     fn start(&mut self, missing: Option<usize>) -> Node {
         let wal = WalConfig { file_bytes: 64 << 10, ..config().wal };
         let config = StoreConfig { wal, checkpoint_bytes: 16 << 10, ..config() };
-        let (mut stores, mut drivers) = (None::<Stores>, Vec::new());
+        let mut stores = None::<Stores>;
+        let mut drivers = Vec::new();
         for (number, disk) in self.disks.iter().enumerate().filter(|(at, _)| Some(*at) != missing) {
             let wal = if self.is_apart { "/logs/wal" } else { "/data/wal" };
             let opened = Store::open_inline_apart(
@@ -82,7 +83,9 @@ impl World {
                 stores.each().filter(|store| store.has(*id)).count() <= 1,
                 "{id} is on two disks"
             );
-            let (segment, mut found, mut from) = (stores.segment(*id), Vec::new(), id.base);
+            let segment = stores.segment(*id);
+            let mut found = Vec::new();
+            let mut from = id.base;
             // Up to damage, which a deleted copy may have while the whole one is away.
             while let Ok(chunk) = segment.read(from, Offset(i64::MAX), 1)
                 && chunk.total > 0
@@ -159,7 +162,8 @@ impl World {
 
     fn go_on_moving(&mut self, node: &mut Node) {
         if let Some(moving) = &node.moving {
-            let (is_done, id) = (moving.step().unwrap() == Moved::Done, moving.segments()[0].id());
+            let is_done = moving.step().unwrap() == Moved::Done;
+            let id = moving.segments()[0].id();
             let read = read_all(&node.stores.segment(id), id.base, 1 << 20);
             assert!(
                 read == self.model.lock()[&id].bytes,

@@ -19,7 +19,8 @@ static FAULTS: DiskFaults = DiskFaults::none();
 fn append(wal: &Wal, caller: &Caller, bytes: usize, then: fn()) -> (bool, bool) {
     // The log's thread comes to rest.
     thread::sleep(Duration::from_micros(300));
-    let ((sender, receiver), me) = (mpsc::channel(), thread::current().id());
+    let (sender, receiver) = mpsc::channel();
+    let me = thread::current().id();
     let entry = Entry { kind: 16, head: EntryHead::new(&[]), body: vec![1; bytes].into() };
     let done = move |result| sender.send((thread::current().id() == me, result)).unwrap();
     caller.run(|| wal.append(entry, Box::new(done)).map(|()| then())).unwrap();
@@ -37,7 +38,8 @@ fn only_the_single_writer_of_a_quick_log_flushes_itself_and_its_hang_is_reported
     let config = WalConfig { file_bytes: 256 << 10, ..WalConfig::small() };
     let (wal, _) = Wal::open(disk, "/wal".as_ref(), config, &mut |_| Ok(())).unwrap();
     let (report, hangs) = mpsc::channel();
-    let (one, other) = (Caller::new(move || report.send(()).unwrap()), Caller::new(|| {}));
+    let one = Caller::new(move || report.send(()).unwrap());
+    let other = Caller::new(|| {});
     // On a busy machine the log's thread is often first.
     let until_own = || assert!((0..20_000).any(|_| append(&wal, &one, 10, || {}) == (true, true)));
 

@@ -54,7 +54,8 @@ fn index(at: u64) -> usize {
 fn open_spoilt(seed: u64, mut go_on: impl FnMut(u32) -> bool) -> (u32, u32) {
     let mut random = Chance::seeded(seed);
     let valid = valid();
-    let (mut opened, mut refused) = (0, 0);
+    let mut opened = 0;
+    let mut refused = 0;
     while go_on(opened + refused) {
         let mut files = valid.clone();
         spoil(&mut files, &mut random);

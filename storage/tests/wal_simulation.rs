@@ -145,7 +145,9 @@ impl Life {
                 let done = self.driver().take(step);
                 let stats = self.wal.as_ref().unwrap().0.stats();
                 self.say(|| {
-                    let (next, durable, full) = (stats.next, stats.durable, stats.ring_full);
+                    let next = stats.next;
+                    let durable = stats.durable;
+                    let full = stats.ring_full;
                     format!("{step:?} {done}: next {next}, durable {durable}, full {full}")
                 });
             }

@@ -157,7 +157,8 @@ pub(crate) fn threads(
     let begun = Begun::now();
     let threads: Vec<_> = (0..writers)
         .map(|writer| {
-            let (append, stop) = (Arc::clone(&append), Arc::clone(&stop));
+            let append = Arc::clone(&append);
+            let stop = Arc::clone(&stop);
             thread::spawn(move || {
                 let mut latencies = Vec::new();
                 while !stop.load(Ordering::Relaxed) {
@@ -277,9 +278,11 @@ fn bare_groups(dir: &Path, writers: usize, depth: usize, time: Duration) -> Meas
     let entries = writers / depth;
     let bytes = (entries * (ENTRY_BYTES + 76) + 72).next_multiple_of(ALIGN_BYTES);
     let mut buffers: Vec<_> = (0..depth).map(|_| AlignedBuffer::zeroed(bytes)).collect();
-    let (mut at, mut ticket) = (0, 0);
+    let mut at = 0;
+    let mut ticket = 0;
     let mut begun_at = std::collections::HashMap::new();
-    let (mut latencies, mut finished) = (Vec::new(), Vec::new());
+    let mut latencies = Vec::new();
+    let mut finished = Vec::new();
     let begun = Begun::now();
     while begun.at.elapsed() < time {
         while let Some(buffer) = buffers.pop() {

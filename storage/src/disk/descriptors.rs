@@ -17,7 +17,8 @@ const LOGGED_AFTER: Duration = Duration::from_secs(1);
 pub(super) fn when_free<T>(mut open: impl FnMut() -> io::Result<T>) -> io::Result<T> {
     let is_lack =
         |why: &io::Error| matches!(Errno::from_io_error(why), Some(Errno::MFILE | Errno::NFILE));
-    let (began, mut is_logged) = (Instant::now(), false);
+    let began = Instant::now();
+    let mut is_logged = false;
     loop {
         match open() {
             Err(why) if is_lack(&why) && began.elapsed() < WAIT_MAX => {

@@ -50,7 +50,8 @@ pub(super) fn files(files: &[Arc<dyn DiskFile>]) -> io::Result<()> {
 /// Makes the names in folders durable. Folders that no longer exist are skipped.
 pub(super) fn dirs(dirs: &[PathBuf]) -> io::Result<()> {
     let mut first: Option<(File, &Path, u64)> = None;
-    let (mut there, mut one_device) = (0, true);
+    let mut there = 0;
+    let mut one_device = true;
     for dir in dirs {
         // An open folder can be flushed even if it is removed in the meantime.
         let Some(opened) = open_if_there(dir)? else { continue };
@@ -113,7 +114,8 @@ fn flushes_whole(fd: BorrowedFd<'_>) -> bool {
 
 /// The descriptors of all files if they are on one file system, else `None`.
 fn on_one_file_system(files: &[Arc<dyn DiskFile>]) -> io::Result<Option<Vec<BorrowedFd<'_>>>> {
-    let (mut fds, mut one) = (Vec::with_capacity(files.len()), None);
+    let mut fds = Vec::with_capacity(files.len());
+    let mut one = None;
     for file in files {
         let Some(fd) = file.fd() else { return Ok(None) };
         let device = fstat(fd)?.st_dev;

@@ -247,7 +247,8 @@ impl DiskFile for RealFile {
     }
 
     fn write_past_cache_at(&self, buf: &[u8], at: u64) -> io::Result<()> {
-        let (mut rest, mut at) = (buf, at);
+        let mut rest = buf;
+        let mut at = at;
         // A page that is not full stays in the cache: the next write would have to read it back.
         while let whole = whole_pages(rest, at)
             && !whole.is_empty()

@@ -184,7 +184,8 @@ impl Disk for UntouchedDisk {
     }
 
     fn group_writer(&self, files: &[PathBuf], _depth: usize) -> io::Result<Box<dyn GroupWriter>> {
-        let (disk, files) = (self.clone(), files.to_vec());
+        let disk = self.clone();
+        let files = files.to_vec();
         Ok(Box::new(Writer { disk, files, written: Vec::new(), wake_flag: Arc::default() }))
     }
 }
@@ -207,7 +208,8 @@ impl DiskFile for ChangedFile {
         let end = at + bytes as u64;
         self.read_source(&changes, &mut buf[..bytes], at)?;
         for (start, page) in changes.pages.range(at - at % PAGE..end) {
-            let (from, to) = (at.max(*start), end.min(start + PAGE));
+            let from = at.max(*start);
+            let to = end.min(start + PAGE);
             buf[index(from - at)..index(to - at)]
                 .copy_from_slice(&page[index(from - start)..index(to - start)]);
         }
@@ -221,7 +223,8 @@ impl DiskFile for ChangedFile {
     fn write_at(&self, mut buf: &[u8], mut at: u64) -> io::Result<()> {
         let mut changes = self.changes.lock();
         while !buf.is_empty() {
-            let (start, within) = (at - at % PAGE, index(at % PAGE));
+            let start = at - at % PAGE;
+            let within = index(at % PAGE);
             let (now, later) = buf.split_at(buf.len().min(ALIGN_BYTES - within));
             let mut page = changes.pages.remove(&start).unwrap_or_default();
             if page.is_empty() {

@@ -108,7 +108,8 @@ impl Lent {
         }
         // A direct write can continue only at a page boundary.
         let goes_on = written > 0 && self.written.is_multiple_of(ALIGN_BYTES);
-        let (written, bytes) = (self.written, self.bytes);
+        let written = self.written;
+        let bytes = self.bytes;
         let short = || io::Error::other(format!("{written} of {bytes} bytes were written"));
         (!goes_on).then(|| Err(short()))
     }
@@ -391,8 +392,9 @@ mod tests {
     #[test]
     fn a_wake_up_that_counts_as_pending_can_be_read() {
         const ROUNDS: u32 = 50_000;
-        let (flag, round, answered) =
-            (EventFlag::new().unwrap(), AtomicU32::new(0), AtomicU32::new(0));
+        let flag = EventFlag::new().unwrap();
+        let round = AtomicU32::new(0);
+        let answered = AtomicU32::new(0);
         let mut lost = None;
         thread::scope(|scope| {
             scope.spawn(|| {

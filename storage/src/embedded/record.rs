@@ -33,7 +33,8 @@ pub(super) fn decode(records: &Bytes, count: usize) -> Option<Vec<Bytes>> {
         let length = usize::try_from(varint(records, &mut at)?).ok()?;
         let end = at.checked_add(length).filter(|end| *end <= records.len())?;
         at += 1;
-        let (time, own_delta) = (varint(records, &mut at)?, varint(records, &mut at)?);
+        let time = varint(records, &mut at)?;
+        let own_delta = varint(records, &mut at)?;
         let key = varint(records, &mut at)?;
         if time != 0 || usize::try_from(own_delta) != Ok(delta) || key != -1 {
             return None;

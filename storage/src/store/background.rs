@@ -137,10 +137,14 @@ mod tests {
     /// they may, which delays the next append with the chance `harm`. Returns the MiB/s of the work
     /// and the share of delayed appends, in seconds 20 to 60.
     fn play(seed: u64, bytes: Option<u64>, workers: usize, harm: f64) -> (u32, f64) {
-        let (mut random, mut allowance) = (StdRng::seed_from_u64(seed), Allowance::new());
-        let (mut next, mut done, mut delayed) = (vec![Duration::from_secs(10); workers], 0, 0);
+        let mut random = StdRng::seed_from_u64(seed);
+        let mut allowance = Allowance::new();
+        let mut next = vec![Duration::from_secs(10); workers];
+        let mut done = 0;
+        let mut delayed = 0;
         for now in (0..60_000).map(Duration::from_millis) {
-            let (counts, mut is_delayed) = (now.as_secs() >= 20, false);
+            let counts = now.as_secs() >= 20;
+            let mut is_delayed = false;
             for next in next.iter_mut().filter(|next| **next <= now) {
                 *next = now + allowance.spend(MIB, now);
                 is_delayed |= random.random_bool(harm);

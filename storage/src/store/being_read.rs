@@ -65,7 +65,8 @@ mod tests {
 
     #[test]
     fn handles_are_kept_within_the_memory_and_none_after_the_close() {
-        let (kept, handles) = (BeingRead::new(200), [0, 1, 2].map(Arc::new));
+        let kept = BeingRead::new(200);
+        let handles = [0, 1, 2].map(Arc::new);
         let keep = |number: usize| {
             let base = Offset(*handles[number]);
             let id = SegmentId::original(TopicPartition::default(), base, Epoch(0));

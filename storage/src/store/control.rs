@@ -164,7 +164,8 @@ impl Shared {
         if value.len() > CONTROL_BYTES_MAX {
             return Err(ControlError::TooLarge { key, bytes: value.len() });
         }
-        let (shared, kept) = (Arc::clone(self), value.clone());
+        let shared = Arc::clone(self);
+        let kept = value.clone();
         let on_done: Done = Box::new(move |result| {
             if let Ok(lsn) = &result {
                 // This comes before the group counts as durable: a checkpoint that releases the
@@ -314,7 +315,8 @@ mod tests {
     fn saves_that_fail_leave_one_that_is_whole() {
         let dir = Path::new("/data");
         for seed in 0..200 {
-            let (first, second) = (1 + seed % 4, 1 + seed / 4 % 4);
+            let first = 1 + seed % 4;
+            let second = 1 + seed / 4 % 4;
             let mut disk = SimDisk::new(seed);
             disk.create_dir_all(dir).unwrap();
             let number_of = |disk: &SimDisk| load(disk, dir).map(|saved| saved.number);

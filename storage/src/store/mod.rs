@@ -269,8 +269,8 @@ impl Store {
     #[must_use]
     pub fn stats(&self) -> StoreStats {
         let shared = self.shared();
-        let (mut wal, (queued_bytes, refused_full, age)) =
-            (shared.wal.stats(), shared.direct.backlog());
+        let mut wal = shared.wal.stats();
+        let (queued_bytes, refused_full, age) = shared.direct.backlog();
         // Appends wait for both alike.
         wal.queued_bytes += queued_bytes;
         wal.refused_full += refused_full;

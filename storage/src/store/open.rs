@@ -115,8 +115,8 @@ fn open_with<D>(
     let (controls, is_new_wal) =
         Controls::recovered(std::mem::take(&mut finished.controls), wal_opened.next);
     let progress = Progress::new(config.flush_bytes, finished.last);
-    let (dir, direct) =
-        (dir.to_path_buf(), Arc::new(DirectQueue::new(wal.clone(), finished.last_removal)));
+    let dir = dir.to_path_buf();
+    let direct = Arc::new(DirectQueue::new(wal.clone(), finished.last_removal));
     let shared = Arc::new(Shared::new(Parts {
         disk,
         dir,
@@ -135,7 +135,8 @@ fn open_with<D>(
             source: io::Error::other(failed),
         })?;
     }
-    let (segments, bytes) = (finished.recovered.len(), finished.written);
+    let segments = finished.recovered.len();
+    let bytes = finished.written;
     let (writer, damage) = build(&shared, finished).map_err(|error| StoreOpenError::Io {
         doing: "recovering the segments in",
         path: shared.dir.clone(),

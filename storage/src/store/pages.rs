@@ -32,7 +32,8 @@ impl PageWriter {
         let from = piece.unwritten.start;
         // The buffer mirrors the file from a page's start on.
         let mut buffer_at = from - from % in_file(ALIGN_BYTES);
-        let (mut start, mut filled) = (in_memory(from - buffer_at), in_memory(from - buffer_at));
+        let mut start = in_memory(from - buffer_at);
+        let mut filled = in_memory(from - buffer_at);
         let mut at = piece.at;
         for batch in std::mem::take(&mut piece.batches) {
             for step in batch.chunks(STEP_BYTES) {

@@ -226,7 +226,8 @@ impl<'a> Replay<'a> {
                 Spot { offset: end, position: spot.position + u64::from(*bytes), ..spot }
             }
         };
-        let (from, to) = (spot, segment.end);
+        let from = spot;
+        let to = segment.end;
         if let ReplayedBody::Damaged { .. } = body {
             let why = "its entry in the write-ahead log is damaged";
             segment.gaps.push(Gap { from: Some(from), to, why });
@@ -426,7 +427,8 @@ impl<'a> Replay<'a> {
                 let log = Log { file: &*file, epoch: id.epoch, limit, end: Some(gap.to.offset) };
                 let from = gap.from.unwrap_or(Known::empty(id.base).end);
                 for hole in log.scan(from, &mut |_, _| {})?.holes {
-                    let (from, to) = (hole.from, hole.to);
+                    let from = hole.from;
+                    let to = hole.to;
                     damage.push(Damage { segment: id, from, to, why: gap.why });
                 }
             }

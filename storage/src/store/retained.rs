@@ -175,7 +175,9 @@ fn find(disk: &Arc<dyn Disk>, dir: &Path) -> io::Result<RetainedSegments> {
 fn file(dir: &Path, one: RetainedSegment) -> PathBuf {
     let RetainedSegment { at, id } = one;
     let TopicPartition { topic, partition } = id.partition;
-    let (topic, base, epoch) = (topic.0.hyphenated(), id.base.0, id.epoch.0);
+    let topic = topic.0.hyphenated();
+    let base = id.base.0;
+    let epoch = id.epoch.0;
     folder(dir).join(format!("{at}.{topic}.{partition}.{base:020}.{epoch}.pruned"))
 }
 
@@ -185,7 +187,8 @@ fn parse(name: &str) -> Option<RetainedSegment> {
     let at = TimestampMs(next()?.parse().ok()?);
     let topic = path::parse_topic(next()?)?;
     let partition = path::parse_partition(next()?)?;
-    let (base, epoch) = (Offset(next()?.parse().ok()?), Epoch(next()?.parse().ok()?));
+    let base = Offset(next()?.parse().ok()?);
+    let epoch = Epoch(next()?.parse().ok()?);
     let partition = TopicPartition { topic, partition };
     let is_all = next().is_none();
     is_all.then_some(RetainedSegment { at, id: SegmentId::original(partition, base, epoch) })

@@ -54,7 +54,8 @@ impl StoreStats {
         self.wal.entries += other.wal.entries;
         self.wal.bytes += other.wal.bytes;
         self.wal.refused_full += other.wal.refused_full;
-        let (flush, more) = (&mut self.wal.flush, &other.wal.flush);
+        let flush = &mut self.wal.flush;
+        let more = &other.wal.flush;
         flush.buckets.iter_mut().zip(more.buckets).for_each(|(sum, count)| *sum += count);
         flush.count += more.count;
         flush.sum_us += more.sum_us;

@@ -131,7 +131,8 @@ impl Schedule {
         loop {
             let patience = self.patience(&writer);
             let work = writer.shared().progress.wait_for_work(patience);
-            let (stop, flush) = (work.stop, work.flush);
+            let stop = work.stop;
+            let flush = work.flush;
             writer.take(work);
             if stop {
                 return writer;

@@ -92,8 +92,11 @@ impl Writer {
         unsynced: Unsynced,
         recovered: Vec<Arc<Segment>>,
     ) -> Self {
-        let (list, evictable, loaded) = (Vec::new(), VecDeque::new(), Vec::new());
-        let (written, scratch) = (0, Vec::new());
+        let list = Vec::new();
+        let evictable = VecDeque::new();
+        let loaded = Vec::new();
+        let written = 0;
+        let scratch = Vec::new();
         let write_rate = WriteRate::new(shared.config.past_cache_bytes_per_s);
         let began = Instant::now();
         Self {
@@ -202,7 +205,8 @@ impl Writer {
         }
         self.write_batches(id, &*file, &mut piece)
             .map_err(|source| failed(&path(), "written", source))?;
-        let (at, bytes) = (piece.unwritten.start, piece.unwritten_bytes());
+        let at = piece.unwritten.start;
+        let bytes = piece.unwritten_bytes();
         let written = segment.piece_written(piece);
         drop(alone);
         // Small pieces of many files are cheaper together, in the checkpoint.

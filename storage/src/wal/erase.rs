@@ -89,7 +89,8 @@ impl Eraser {
 
     /// Returns when group `lsn` may be written there.
     pub(crate) fn writing(&self, lsn: Lsn, file: u32, bytes: Range<u64>) {
-        let (group, mut state) = (Piece { file, bytes }, self.state.lock());
+        let group = Piece { file, bytes };
+        let mut state = self.state.lock();
         let is_in_the_way =
             |state: &mut State| state.busy.as_ref().is_some_and(|busy| busy.overlaps(&group));
         self.changed.wait_while(&mut state, is_in_the_way);
@@ -170,7 +171,8 @@ impl Eraser {
     fn overwrite(&self, Piece { file, bytes }: &Piece) -> io::Result<()> {
         let length = usize::try_from(bytes.end - bytes.start).expect("a piece is small");
         let file = self.disk.open_past_cache(&path_of(&self.dir, *file))?;
-        let (mut found, mut blank) = (AlignedBuffer::zeroed(length), AlignedBuffer::zeroed(length));
+        let mut found = AlignedBuffer::zeroed(length);
+        let mut blank = AlignedBuffer::zeroed(length);
         file.read_at(&mut found[..length], bytes.start)?;
         if bytes.start == GROUPS_START && !planted::is("first-header-erased") {
             blank[..HEADER_BYTES].copy_from_slice(&found[..HEADER_BYTES]);

@@ -78,7 +78,8 @@ mod tests {
     #[test]
     fn writers_that_do_not_come_back_are_hardly_ever_awaited() {
         for (come_back, expected) in [(true, 10_000..=10_000), (false, 10..=20)] {
-            let (mut gather, mut waits) = (Gather::default(), 0);
+            let mut gather = Gather::default();
+            let mut waits = 0;
             for _ in 0..10_000 {
                 if gather.after(5, 5, FLUSH).is_some() {
                     waits += 1;

@@ -60,7 +60,8 @@ impl Wal {
         let writer = spawn(dir, "wal", move || Threaded::run(driver, idle_mark))?;
         let mut filler = None;
         if !shared.is_whole() {
-            let (shared, folder) = (Arc::clone(&shared), dir.to_path_buf());
+            let shared = Arc::clone(&shared);
+            let folder = dir.to_path_buf();
             let work = move || fill::run(&*disk, &folder, &shape, &shared);
             filler = Some(spawn(dir, "wal-fill", work)?);
         }

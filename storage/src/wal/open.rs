@@ -78,7 +78,9 @@ pub(crate) fn open(
         backend: writer.name(),
         took: Duration::ZERO,
     };
-    let (shape, files_ready, first_ready) = (start.shape, start.files_ready, start.first_ready);
+    let shape = start.shape;
+    let files_ready = start.files_ready;
+    let first_ready = start.first_ready;
     let eraser = Eraser::new(Arc::clone(disk), dir, &start);
     let shared = Arc::new(Shared::new(dir, config, &shape, writer.waker(), eraser));
     shared.release(start.released);

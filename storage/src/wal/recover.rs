@@ -373,7 +373,8 @@ impl Walk<'_> {
         let later = (self.turn + 1).max((last + 1).saturating_sub(files));
         for turn in std::iter::once(self.turn).chain(later..=last) {
             let start = if turn == self.turn { self.at } else { GROUPS_START };
-            let (expected, run) = (self.expected, self.run);
+            let expected = self.expected;
+            let run = self.run;
             let mut found = None;
             let mut see = |at, header: Header| {
                 if header.turn != turn || header.lsn < expected || header.run < run {

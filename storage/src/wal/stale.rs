@@ -95,7 +95,8 @@ impl Stale {
         if self.erasure.is_some() || !std::mem::take(&mut self.is_wanted_again) {
             return;
         }
-        let ((current, at), files) = (self.head, self.shape.files);
+        let (current, at) = self.head;
+        let files = self.shape.files;
         let mut take = |file: u32| std::mem::take(&mut self.written[file as usize]);
         let Range { start, end } = take(current);
         let mut left = vec![Piece { file: current, bytes: start.max(at)..end }];

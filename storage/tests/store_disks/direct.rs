@@ -23,11 +23,12 @@ fn large_batches_are_written_once_and_all_are_acknowledged_in_order() {
         let dir = tempfile::tempdir().unwrap();
         let (store, _) = open_with(dir.path(), StoreConfig { past_cache_bytes_per_s, ..config() });
         store.set_direct_writes(DirectWrites::From(50_000));
-        let (segments, (durable, order)) =
-            ([0, 1].map(|n| store.segment(id(n, 0, 1))), mpsc::channel());
+        let segments = [0, 1].map(|n| store.segment(id(n, 0, 1)));
+        let (durable, order) = mpsc::channel();
         let mut logs = [Vec::new(), Vec::new()];
         for number in 0..60 {
-            let (segment, durable) = (&segments[number % 2], durable.clone());
+            let segment = &segments[number % 2];
+            let durable = durable.clone();
             let bytes = [100_001, 70, 90, 60_000, 4096][number % 5];
             let batch = batch_of(segment.id(), segment.end().unwrap().0, 1, bytes, 0);
             logs[number % 2].extend_from_slice(&batch);
@@ -35,7 +36,8 @@ fn large_batches_are_written_once_and_all_are_acknowledged_in_order() {
             segment.append(batch, Box::new(done)).unwrap();
         }
         assert!(order.iter().take(60).map(Result::unwrap).eq(0..60));
-        let (stats, all) = (store.stats(), u64::try_from(logs.concat().len()).unwrap());
+        let stats = store.stats();
+        let all = u64::try_from(logs.concat().len()).unwrap();
         assert!(stats.direct.bytes > all * 9 / 10 && stats.wal.bytes < all / 4, "{all}: {stats:?}");
         for segment in &segments {
             segment.seal(Offset(30)).unwrap();
@@ -74,7 +76,8 @@ fn a_direct_batch_that_its_file_has_lost_is_reported_at_the_start() {
 
 #[test]
 fn after_a_panic_of_the_direct_writer_its_batch_is_durable_and_close_returns_an_error() {
-    let (dir, id) = (tempfile::tempdir().unwrap(), id(0, 0, 1));
+    let dir = tempfile::tempdir().unwrap();
+    let id = id(0, 0, 1);
     let panics_in = Some("walrus-direct");
     let counter = Arc::new(Counter { operations: 0.into(), fails_at: 0, errno: 0, panics_in });
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::new(Backend::Blocking));

@@ -72,7 +72,8 @@ impl<'a> Life<'a> {
 
 /// Creates, appends both ways, crashes, recovers, rolls, prunes and closes, up to the first error.
 fn live(disk: &Arc<dyn Disk>, dir: &Path, appended: &mut Appended) -> Option<()> {
-    let (first, second) = (id(0, 0, 1), id(0, 5, 2));
+    let first = id(0, 0, 1);
+    let second = id(0, 5, 2);
     let mut life = Life::open(disk, dir, appended)?;
     [100, 20_000, 9000].into_iter().try_for_each(|bytes| life.append(first, bytes))?;
     assert!(life.store.stats().direct.bytes > 0);
@@ -102,7 +103,8 @@ fn run(
     restarted: impl FnOnce() -> Arc<dyn Disk>,
 ) -> bool {
     let counter = Arc::new(Counter { operations: 0.into(), fails_at, errno, panics_in: None });
-    let (failing, mut appended) = (Arc::new(Failing(disk, Arc::clone(&counter))), Appended::new());
+    let failing = Arc::new(Failing(disk, Arc::clone(&counter)));
+    let mut appended = Appended::new();
     let lived = live(&(failing as Arc<dyn Disk>), dir, &mut appended);
     let is_clean = counter.operations.load(Ordering::Relaxed) < fails_at;
     let case = format!("error {errno} at operation {fails_at}");

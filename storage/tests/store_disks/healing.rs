@@ -44,7 +44,8 @@ fn every_kind_of_damage_is_found_with_its_offsets_and_healed() {
         ),
         ("the end is cut off", |log| log.truncate(40 * BATCH + 9), &[(120, 150)]),
     ];
-    let (dir, id) = (tempfile::tempdir().unwrap(), id(0, 0, 1));
+    let dir = tempfile::tempdir().unwrap();
+    let id = id(0, 0, 1);
     let store = open(dir.path());
     let log = fill(&store.segment(id), 50).concat();
     store.segment(id).seal(Offset(150)).unwrap();

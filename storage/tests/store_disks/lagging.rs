@@ -30,7 +30,8 @@ fn batch(segment: SegmentId, offset: i64, time: i64) -> bytes::Bytes {
 
 /// A disk with one closed store and one segment, and the bytes of that segment.
 fn written(is_sealed: bool, cold_reads: f64) -> (SimDisk, SegmentId, Vec<u8>) {
-    let (disk, id) = (SimDisk::new(1), id(0, 0, 1));
+    let disk = SimDisk::new(1);
+    let id = id(0, 0, 1);
     let store = open_on(Arc::new(disk.clone()));
     let batches: Vec<_> = (0..BATCHES).map(|offset| batch(id, offset, 0)).collect();
     for batch in &batches {
@@ -59,7 +60,8 @@ fn until_written(store: &Store) {
 
 /// Reads one batch as a Fetch does: with a handle of its own, and first without waiting.
 fn fetch(store: &Store, id: SegmentId, offset: i64) -> Result<Vec<u8>, ReadError> {
-    let (segment, from) = (store.segment(id), Offset(offset));
+    let segment = store.segment(id);
+    let from = Offset(offset);
     let chunk = segment.try_read(from, END, CHUNK_BYTES_MAX)?;
     Ok(flat(&chunk.map_or_else(|| segment.read(from, END, CHUNK_BYTES_MAX), Ok)?))
 }
@@ -145,7 +147,8 @@ fn batches_that_were_read_ahead_and_then_truncated_are_not_returned() {
 #[test]
 fn damage_is_reported_at_its_batch_and_a_healed_batch_is_returned() {
     let (disk, id, log) = written(true, 1.0);
-    let (path, batch_bytes) = (log_path(Path::new(DIR), id), log.len() / 20);
+    let path = log_path(Path::new(DIR), id);
+    let batch_bytes = log.len() / 20;
     for offset in [2, 5] {
         disk.flip(&path, (offset * batch_bytes + 100) as u64, 1).unwrap();
     }

@@ -355,7 +355,8 @@ impl World {
     }
 
     fn put_control(&mut self) {
-        let (key, value) = (self.random.random_range(0..3), self.noise(40));
+        let key = self.random.random_range(0..3);
+        let value = self.noise(40);
         let done = self.done();
         if self.store().put_control(key, value.clone(), done).is_ok() {
             self.asked_for(Op::Control(key, value));
@@ -482,7 +483,8 @@ impl World {
 
     /// The `done` of the next operation, which reports its number.
     fn done(&self) -> Done {
-        let (number, done) = (self.asked, Arc::clone(&self.done));
+        let number = self.asked;
+        let done = Arc::clone(&self.done);
         Box::new(move |result| {
             if result.is_ok() {
                 done.lock().unwrap().push(number);

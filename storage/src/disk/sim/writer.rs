@@ -35,7 +35,8 @@ struct InFlight {
 
 impl SimWriter {
     pub(super) fn open(disk: SimDisk, files: &[PathBuf], depth: usize) -> io::Result<Self> {
-        let (files_open, in_flight) = (Vec::new(), Vec::new());
+        let files_open = Vec::new();
+        let in_flight = Vec::new();
         let mut writer =
             Self { disk, files: files_open, depth, in_flight, wake_flag: Arc::default() };
         files.iter().try_for_each(|path| writer.add_file(path))?;

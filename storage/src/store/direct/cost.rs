@@ -39,7 +39,8 @@ impl Cost {
 
     /// Reports the time in which `bytes` were written to `files` files and flushed.
     pub(super) fn written(&mut self, files: u64, bytes: u64, took: Duration) {
-        let (us, flushes) = (micros(took), self.flush_us.unwrap_or(0).saturating_mul(files));
+        let us = micros(took);
+        let flushes = self.flush_us.unwrap_or(0).saturating_mul(files);
         // Where the flushes take most of the time, the rest says little.
         let writing = us.saturating_sub(flushes).max(us / 2).max(1);
         let old = |sum: u64| sum - sum / (WINDOW_BYTES / bytes.max(1)).max(2);

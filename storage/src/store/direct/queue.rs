@@ -190,7 +190,8 @@ impl<S: Clone + Send + 'static> DirectQueue<S> {
         what: Removal,
     ) -> Result<(), AppendRefused> {
         let mut queued = self.queued.lock();
-        let (number, queue) = (queued.removals.note(what), Arc::clone(self));
+        let number = queued.removals.note(what);
+        let queue = Arc::clone(self);
         let done: Done = Box::new(move |result| {
             if let Ok(lsn) = &result {
                 queue.queued.lock().removals.durable(number, *lsn);

@@ -43,7 +43,8 @@ pub(super) fn wanted(
     waiting: impl Iterator<Item = Item>,
     limits: Limits,
 ) -> BTreeMap<SegmentId, usize> {
-    let (mut bytes, mut segments) = (0, BTreeMap::new());
+    let mut bytes = 0;
+    let mut segments = BTreeMap::new();
     for (index, item) in waiting.enumerate() {
         if let Some(id) = item.segment {
             segments.entry(id).or_insert((index, false)).1 |= item.is_wanted;
@@ -68,7 +69,9 @@ pub(super) fn plan(
     announced: &[SegmentId],
     limits: Limits,
 ) -> Round {
-    let (mut round, mut bytes, mut wal_bytes) = (Round::default(), 0, 0);
+    let mut round = Round::default();
+    let mut bytes = 0;
+    let mut wal_bytes = 0;
     let mut direct_bytes = 0;
     for (index, item) in waiting.enumerate() {
         let (head, body) = item.bytes;

@@ -76,7 +76,9 @@ pub(crate) struct DirectWriter {
 impl DirectWriter {
     pub(crate) fn new(shared: Arc<Shared>) -> Self {
         let write_rate = WriteRate::new(shared.config.past_cache_bytes_per_s);
-        let (stage, pages, began) = (Stage::Idle, PageWriter::default(), Instant::now());
+        let stage = Stage::Idle;
+        let pages = PageWriter::default();
+        let began = Instant::now();
         Self { shared, stage, pages, write_rate, began }
     }
 
@@ -144,13 +146,15 @@ impl DirectWriter {
 
     fn limits(&self, queued: &Queued) -> Limits {
         let wal_bytes = in_file(self.shared.wal.entry_bytes_max() / 2);
-        let (bytes, file_bytes) = (queued.cost.round_bytes(), 2 * queued.cost.least_bytes());
+        let bytes = queued.cost.round_bytes();
+        let file_bytes = 2 * queued.cost.least_bytes();
         Limits { bytes, wal_bytes, file_bytes }
     }
 
     /// Announces the segments of the next round. If it has none, returns the number of its entries.
     fn announce(&mut self, queued: &mut Queued) -> usize {
-        let (limits, wal) = (self.limits(queued), &self.shared.wal);
+        let limits = self.limits(queued);
+        let wal = &self.shared.wal;
         let wanted = round::wanted(queued.items(), limits);
         let segments: Vec<_> = wanted.keys().copied().collect();
         let round = round::plan(queued.items(), &segments, limits);
@@ -185,7 +189,8 @@ impl DirectWriter {
     }
 
     fn on_announced(&self, id: SegmentId) -> Done {
-        let (shared, since) = (Arc::clone(&self.shared), Instant::now());
+        let shared = Arc::clone(&self.shared);
+        let since = Instant::now();
         Box::new(move |result| {
             let mut queued = shared.direct.queued.lock();
             match result {
@@ -207,7 +212,8 @@ impl DirectWriter {
         entries: usize,
         ends: Vec<(Arc<Segment>, u64)>,
     ) -> Result<Written, StoreFailed> {
-        let (shared, since) = (Arc::clone(&self.shared), Instant::now());
+        let shared = Arc::clone(&self.shared);
+        let since = Instant::now();
         let mut written =
             Written { entries, files: BTreeMap::new(), new: Vec::new(), bytes: 0, since };
         for (segment, end) in ends {
@@ -272,7 +278,8 @@ impl DirectWriter {
             }
         }
         written.new.iter().for_each(|segment| segment.name_made_durable());
-        let (mut queued, files) = (direct.queued.lock(), in_file(written.files.len()));
+        let mut queued = direct.queued.lock();
+        let files = in_file(written.files.len());
         if files > 0 {
             queued.cost.written(files, written.bytes, took);
         }

@@ -52,10 +52,11 @@ impl Stream {
         range: Range<u64>,
         permit: Permit,
     ) -> io::Result<Self> {
-        let ((empty, to_fill), (filled, full)) = (sync_channel(PIECES), sync_channel(PIECES));
+        let (empty, to_fill) = sync_channel(PIECES);
+        let (filled, full) = sync_channel(PIECES);
         let permit = Arc::new(permit);
-        let (pages, own) =
-            (range.start - range.start % in_file(ALIGN_BYTES)..range.end, Arc::clone(&permit));
+        let pages = range.start - range.start % in_file(ALIGN_BYTES)..range.end;
+        let own = Arc::clone(&permit);
         thread::Builder::new().name("walrus-read".into()).spawn(move || {
             let new = std::iter::repeat_with(|| AlignedBuffer::huge(PIECE_BYTES)).take(PIECES);
             if let Err(error) = fill(&*file, pages, &own, new.chain(to_fill), &filled) {
@@ -99,7 +100,8 @@ impl Stream {
             self.advance(at);
         }
         for Piece { range, buffer } in self.arrived.iter().filter(|piece| piece.range.start < end) {
-            let (from, to) = (range.start.max(at), range.end.min(end));
+            let from = range.start.max(at);
+            let to = range.end.min(end);
             let within = |start: u64| in_memory(from - start)..in_memory(to - start);
             target[within(at)].copy_from_slice(&buffer[within(range.start)]);
         }

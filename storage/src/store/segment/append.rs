@@ -119,11 +119,13 @@ impl Segment {
         let not_one = |source| AppendError::NotABatch { segment: self.id, source };
         let header = BatchHeader::parse(batch).map_err(not_one)?;
         if header.batch_bytes != batch.len() {
-            let (needed, given) = (header.batch_bytes, batch.len());
+            let needed = header.batch_bytes;
+            let given = batch.len();
             return Err(not_one(BatchError::Truncated { needed, given }));
         }
         if header.last_offset_delta < 0 {
-            let (records, last_delta) = (header.record_count, header.last_offset_delta);
+            let records = header.record_count;
+            let last_delta = header.last_offset_delta;
             return Err(not_one(BatchError::Count { records, last_delta }));
         }
         if header.epoch != self.id.epoch {
@@ -154,7 +156,8 @@ impl Segment {
             return Err(AppendError::Unreadable(self.damaged_end(&known)));
         }
         if header.base_offset != spot.offset {
-            let (expected, given) = (spot.offset, header.base_offset);
+            let expected = spot.offset;
+            let given = header.base_offset;
             return Err(AppendError::NotNext { segment, expected, given });
         }
         let bytes = in_file(batch.len());

@@ -133,7 +133,8 @@ impl Segment {
         if (end.offset >= limit.offset) != (end == limit) {
             return Err(refused());
         }
-        let (disk, dir) = (&self.shared.disk, &self.shared.dir);
+        let disk = &self.shared.disk;
+        let dir = &self.shared.dir;
         // A deletion waits for this lock, so that the file is not created again after it.
         let not_deleted = self.shared.writing.lock();
         if self.is_pruned() {
@@ -231,7 +232,9 @@ impl Check {
 
     fn check_window(&mut self) -> io::Result<()> {
         let Some(file) = &self.file else { return Err(io::ErrorKind::NotFound.into()) };
-        let (epoch, limit, start) = (self.segment.id.epoch, self.end.position, self.next.position);
+        let epoch = self.segment.id.epoch;
+        let limit = self.end.position;
+        let start = self.next.position;
         let mut wanted = STEP_BYTES;
         loop {
             self.window.resize(wanted.min(in_memory(limit - start)), 0);
@@ -280,7 +283,8 @@ struct Aligned(Arc<dyn DiskFile>);
 impl DiskFile for Aligned {
     fn read_at(&self, buf: &mut [u8], at: u64) -> io::Result<usize> {
         let skipped = in_memory(at % in_file(ALIGN_BYTES));
-        let (start, bytes) = (at - in_file(skipped), self.0.len_bytes()?);
+        let start = at - in_file(skipped);
+        let bytes = self.0.len_bytes()?;
         let there = in_memory(bytes.saturating_sub(start)).min(skipped + buf.len());
         let mut pages = AlignedBuffer::zeroed(there);
         let read = self.0.read_at(&mut pages, start)?.min(there).saturating_sub(skipped);

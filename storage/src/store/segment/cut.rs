@@ -112,7 +112,8 @@ impl Segment {
             CutKind::Truncate => entry::truncate(self.id, spot),
         };
         let segment = Arc::clone(self);
-        let (at, mut user) = (spot.position, done.take());
+        let at = spot.position;
+        let mut user = done.take();
         let on_done: Done = Box::new(move |result| {
             if let Ok(lsn) = &result {
                 segment.shared.progress.durable_up_to(*lsn);
@@ -183,7 +184,8 @@ impl Segment {
                 for item in batch::batches(bytes) {
                     let (header, batch) = item.expect("a read gives whole, checked batches");
                     if header.end() > end {
-                        let (segment, boundary) = (self.id, header.end());
+                        let segment = self.id;
+                        let boundary = header.end();
                         return Err(CutError::InsideBatch { segment, given: end, boundary });
                     }
                     spot.offset = header.end();

@@ -108,7 +108,8 @@ impl Segment {
         if state.pruned {
             return None;
         }
-        let (known, work) = (state.known?, state.work.as_ref()?);
+        let known = state.known?;
+        let work = state.work.as_ref()?;
         let end = known.end.position;
         let seals = work.seal_durable && !work.footer_written && work.written == end && end > 0;
         let at = match work.index_file {

@@ -94,7 +94,9 @@ impl From<ReadError> for StateError {
 
 impl Segment {
     pub(crate) fn new(id: SegmentId, shared: Arc<Shared>, state: State) -> Self {
-        let (state, loading, holders) = (Mutex::new(state), Mutex::new(()), Mutex::default());
+        let state = Mutex::new(state);
+        let loading = Mutex::new(());
+        let holders = Mutex::default();
         Self {
             id,
             shared,
@@ -153,7 +155,8 @@ impl Segment {
         }
         let work = self.work(&mut state);
         let number = work.state_number + 1;
-        let (segment, kept) = (Arc::clone(self), bytes.clone());
+        let segment = Arc::clone(self);
+        let kept = bytes.clone();
         let on_done: Done = Box::new(move |result| {
             if let Ok(lsn) = &result {
                 segment.shared.progress.durable_up_to(*lsn);

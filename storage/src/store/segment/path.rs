@@ -75,7 +75,8 @@ pub(crate) fn parse_log(partition: TopicPartition, name: &str) -> Option<Segment
     if base.len() != 20 || !plain(base) || !plain(epoch) || !plain(revision) {
         return None;
     }
-    let (base, epoch) = (Offset(base.parse().ok()?), Epoch(epoch.parse().ok()?));
+    let base = Offset(base.parse().ok()?);
+    let epoch = Epoch(epoch.parse().ok()?);
     Some(SegmentId { partition, base, epoch, revision: revision.parse().ok()? })
 }
 

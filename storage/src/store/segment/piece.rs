@@ -54,7 +54,8 @@ impl Piece {
             digest.hasher.write(&bytes[index(digest.position)..]);
             digest.position = digest.position.max(end);
         }
-        let (from, to) = (index(self.unwritten.start), index(self.unwritten.end));
+        let from = index(self.unwritten.start);
+        let to = index(self.unwritten.end);
         (at + in_file(from), &bytes[from..to])
     }
 }
@@ -73,7 +74,8 @@ impl Segment {
             return None;
         }
         let work = state.work.as_mut()?;
-        let (at, mut limit) = (work.written, work.durable);
+        let at = work.written;
+        let mut limit = work.durable;
         if may_wait && work.direct > at && limit < work.direct + in_file(ALIGN_BYTES) {
             limit = limit.min(work.direct);
         }
@@ -105,7 +107,8 @@ impl Segment {
         let Some(work) = state.work.as_mut() else {
             return 0..0;
         };
-        let (before, end) = (work.written, work.writing.take().unwrap_or(work.written));
+        let before = work.written;
+        let end = work.writing.take().unwrap_or(work.written);
         let bytes = end.saturating_sub(before);
         work.written = before.max(end);
         if let Some(digest) = piece.digest

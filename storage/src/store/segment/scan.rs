@@ -152,7 +152,8 @@ impl Log<'_> {
         let Some(header) = plausible(&head, self.epoch, self.limit - position) else {
             return Ok(None);
         };
-        let (end, next) = (header.end(), position + in_file(header.batch_bytes));
+        let end = header.end();
+        let next = position + in_file(header.batch_bytes);
         if header.base_offset != expected || next > self.limit {
             return Ok(None);
         }

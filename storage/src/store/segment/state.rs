@@ -256,7 +256,9 @@ impl State {
     pub(crate) fn check(&self) -> bool {
         let (Some(known), Some(work)) = (&self.known, &self.work) else { return true };
         let Work { tail, durable, written, writing, .. } = &**work;
-        let (end, written, durable) = (known.end.position, *written, *durable);
+        let end = known.end.position;
+        let written = *written;
+        let durable = *durable;
         let start = tail.front().map_or(written, |first| first.spot.position);
         assert!(
             start <= written && written <= durable && durable <= end,

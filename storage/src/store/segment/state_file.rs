@@ -39,7 +39,8 @@ pub(crate) fn encode(payload: &[u8]) -> Vec<u8> {
 pub(crate) fn decode(bytes: Vec<u8>) -> Option<Bytes> {
     let (header, payload) = bytes.split_first_chunk::<HEADER_BYTES>()?;
     let field = |at: usize| [header[at], header[at + 1], header[at + 2], header[at + 3]];
-    let (payload_crc, header_crc) = (u32::from_le_bytes(field(16)), u32::from_le_bytes(field(20)));
+    let payload_crc = u32::from_le_bytes(field(16));
+    let header_crc = u32::from_le_bytes(field(20));
     let [version_low, version_high] = VERSION.to_le_bytes();
     let whole = header_crc == crc32c(&header[..20])
         && header[..6] == [b'W', b'L', b'S', b'T', version_low, version_high]

@@ -124,7 +124,8 @@ impl Move {
     }
 
     fn write(&self) -> Result<Moved, MoveError> {
-        let (from, end) = (self.copy.end()?, self.extent.end);
+        let from = self.copy.end()?;
+        let end = self.extent.end;
         if from == end {
             if let Some(state) = self.source.read_state()? {
                 self.copy.write_state(state, Box::new(|_durable_with_the_seal| {}))?;

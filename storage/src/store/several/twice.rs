@@ -41,7 +41,8 @@ fn worth(store: &Store, id: SegmentId, reads: bool) -> Option<(i64, bool)> {
 }
 
 fn intact(segment: &Segment, end: Offset) -> i64 {
-    let (mut from, mut count) = (segment.id().base, 0);
+    let mut from = segment.id().base;
+    let mut count = 0;
     loop {
         match segment.read(from, end, CHUNK_BYTES_MAX) {
             Ok(chunk) if chunk.total > 0 => {
