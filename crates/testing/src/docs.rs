@@ -41,7 +41,8 @@ pub fn package() -> PathBuf {
 }
 
 fn renew(page: &str, name: &str, table: &str) -> String {
-    let (begin, end) = (format!("<!-- {name} -->\n"), format!("<!-- end of {name} -->\n"));
+    let begin = format!("<!-- {name} -->\n");
+    let end = format!("<!-- end of {name} -->\n");
     let (before, rest) = page.split_once(&begin).unwrap_or_else(|| panic!("{begin}is missing"));
     let (_, after) = rest.split_once(&end).unwrap_or_else(|| panic!("{end}is missing"));
     format!("{before}{begin}\n{table}\n{end}{after}")

@@ -45,7 +45,8 @@ pub fn register(node: i32, broker_epoch: u64) -> Command {
 
 /// A life of a node ends.
 pub fn fence(node: i32, broker_epoch: u64) -> Command {
-    let (node, broker_epoch) = (NodeId(node), BrokerEpoch(broker_epoch));
+    let node = NodeId(node);
+    let broker_epoch = BrokerEpoch(broker_epoch);
     Command::Fence(walrus_metadata::Fence { node, broker_epoch, at: NOW })
 }
 

@@ -228,7 +228,8 @@ pub fn check_crc(bytes: &[u8]) -> Result<BatchHeader, BatchError> {
 pub fn check(bytes: &[u8]) -> Result<BatchHeader, BatchError> {
     let header = check_crc(bytes)?;
     header.codec()?;
-    let (records, last_delta) = (header.record_count, header.last_offset_delta);
+    let records = header.record_count;
+    let last_delta = header.last_offset_delta;
     if records < 1 || last_delta != records - 1 {
         return Err(BatchError::Count { records, last_delta });
     }

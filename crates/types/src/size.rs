@@ -9,7 +9,9 @@ pub struct Size(pub u64);
 impl fmt::Display for Size {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         const UNITS: [&str; 6] = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
-        let (mut whole, mut rest, mut unit) = (self.0, 0, 0);
+        let mut whole = self.0;
+        let mut rest = 0;
+        let mut unit = 0;
         while whole >= 1024 && unit + 1 < UNITS.len() {
             (rest, whole, unit) = (whole % 1024, whole / 1024, unit + 1);
         }

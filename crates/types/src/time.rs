@@ -163,7 +163,8 @@ mod tests {
 
     #[test]
     fn records_whose_timestamps_cannot_be_true_are_as_old_as_the_time_that_is_known() {
-        let (now, seal) = (1_797_831_911_000, 1_797_000_000_000);
+        let now = 1_797_831_911_000;
+        let seal = 1_797_000_000_000;
         for (what, claimed, known, expected) in [
             ("milliseconds", now, seal, now),
             ("seconds", now / 1_000, seal, seal),

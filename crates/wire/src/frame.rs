@@ -140,7 +140,8 @@ mod tests {
     #[test]
     fn the_buffer_grows_with_received_bytes_not_with_the_announced_length() {
         let total = FRAME_BYTES_MAX;
-        let (mut have, mut steps) = (6, 0);
+        let mut have = 6;
+        let mut steps = 0;
         while have < total {
             let more = room(total, have);
             assert!(more > 0 && more <= have.max(FRAME_STEP_BYTES));

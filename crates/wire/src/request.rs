@@ -82,7 +82,8 @@ pub fn decode(mut frame: Bytes) -> Result<Request, RequestError> {
         return Err(RequestError::Headless(frame.len()));
     };
     let [k0, k1, v0, v1, correlation @ ..] = *fixed;
-    let (key, version) = (i16::from_be_bytes([k0, k1]), i16::from_be_bytes([v0, v1]));
+    let key = i16::from_be_bytes([k0, k1]);
+    let version = i16::from_be_bytes([v0, v1]);
     let correlation_id = i32::from_be_bytes(correlation);
     let api = Api::from_key(key).ok_or(RequestError::UnknownKey { key, version })?;
     if !api.serves(version) {

@@ -143,7 +143,8 @@ pub fn parse(frame: &[u8]) -> Result<Command<'_>, TextError> {
     }
     if word.eq_ignore_ascii_case(b"AUTH") {
         let (user, password) = split_word(rest);
-        let (user, password) = (str::from_utf8(user), str::from_utf8(password));
+        let user = str::from_utf8(user);
+        let password = str::from_utf8(password);
         return match (user, password) {
             (Ok(user), Ok(password)) if !user.is_empty() && !password.is_empty() => {
                 Ok(Command::Auth { user, password: Password(password) })

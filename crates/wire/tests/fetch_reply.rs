@@ -62,7 +62,8 @@ fn fetched(version: i16, rng: &mut StdRng) -> Fetched {
     for _ in 0..rng.random_range(0..3) {
         let rack = rng.random::<bool>().then(|| text(rng, 20));
         let host = text(rng, 60);
-        let (id, port) = (rng.random(), rng.random_range(1..65_536));
+        let id = rng.random();
+        let port = rng.random_range(1..65_536);
         node_endpoints.push(NodeEndpoint { id, host, port, rack });
     }
     Fetched {

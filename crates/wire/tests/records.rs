@@ -271,7 +271,8 @@ fn deltas_saturate_and_offsets_stay_in_the_batch() {
 fn damaged_batches_never_panic_or_exceed_the_limit() {
     let seed = seeds::one();
     let mut rng = StdRng::seed_from_u64(seed);
-    let (mut whole, mut damaged) = (0_u32, 0_u32);
+    let mut whole = 0_u32;
+    let mut damaged = 0_u32;
     for _ in 0..10_000 {
         let codec = rng.random_range(0..=4);
         let mut batch = compressed(&ours(&samples(&mut rng)), codec);

@@ -37,7 +37,8 @@ pub fn changes(
 ) -> Changes {
     // The size of an object only has to exceed that of its batches.
     let objects = Object::all(source).map(|(_, one)| (one.name, one.bytes + 1)).collect();
-    let (holdings, mut changes) = (Holdings { objects, ..Holdings::default() }, Changes::default());
+    let holdings = Holdings { objects, ..Holdings::default() };
+    let mut changes = Changes::default();
     let is_gone = |id| source.topic(id).is_none() || is_purged(id);
     changes.deleted.extend(own.topics().filter(|it| !is_own(it) && is_gone(it.id)).map(|it| it.id));
     for topic in source.topics().filter(|it| !is_own(it) && !is_purged(it.id)) {

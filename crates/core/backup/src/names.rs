@@ -116,7 +116,8 @@ impl ObjectName {
             topic: TopicId::parse(topic)?,
             partition: PartitionIndex(partition.parse().ok()?),
         };
-        let (base, epoch) = (Offset(base.parse().ok()?), Epoch(epoch.parse().ok()?));
+        let base = Offset(base.parse().ok()?);
+        let epoch = Epoch(epoch.parse().ok()?);
         let segment = SegmentId { partition, base, epoch, revision: revision.parse().ok()? };
         let digest = u128::from_str_radix(digest, 16).ok()?.into();
         let parsed = Self { folder: ClusterId::parse(folder)?, segment, digest };
@@ -128,7 +129,9 @@ impl fmt::Display for ObjectName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let SegmentId { partition: TopicPartition { topic, partition }, base, epoch, revision } =
             self.segment;
-        let (area, base, digest) = (Area::Segments.of(self.folder), base.0, self.digest);
+        let area = Area::Segments.of(self.folder);
+        let base = base.0;
+        let digest = self.digest;
         let digest = if planted::is("digest-not-in-name") { 0.into() } else { digest };
         write!(f, "{area}/{topic}/{partition}/{base:020}.{}.{revision}.{digest}", epoch.0)
     }
@@ -146,7 +149,8 @@ pub struct Object {
 impl Object {
     /// `None` if the segment is not in the chain, or not in the bucket.
     pub fn of(metadata: &Metadata, id: SegmentId) -> Option<Self> {
-        let (chain, key) = (metadata.partition(id.partition)?, id.into());
+        let chain = metadata.partition(id.partition)?;
+        let key = id.into();
         Self::in_chain(metadata, id.partition, chain, key, chain.sealed().get(&key)?)
     }
 

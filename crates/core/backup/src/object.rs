@@ -43,8 +43,8 @@ impl Footer {
     /// It is damaged, or belongs to another object.
     pub fn decode(name: ObjectName, end: &[u8]) -> Result<Self, Damage> {
         let footer: Self = footer::decode(end)?;
-        let (Archived { key, end, bytes, digest, .. }, Index { entries, bytes: indexed }) =
-            (footer.segment, &footer.index);
+        let Archived { key, end, bytes, digest, .. } = footer.segment;
+        let Index { entries, bytes: indexed } = &footer.index;
         let positions = || entries.iter().map(|entry| entry.position).chain([bytes]);
         let steps = 1..=BATCH_BYTES_MAX as u64 + INDEX_INTERVAL_BYTES;
         let fits = (key, digest, bytes) == (name.segment.into(), name.digest, *indexed)
@@ -186,7 +186,8 @@ impl Summary {
             let header = checked(batches, self.end, self.epoch)?;
             let Index { entries, bytes } = &mut self.index;
             if entries.last().is_none_or(|last| *bytes >= last.position + INDEX_INTERVAL_BYTES) {
-                let (offset, max_before) = (self.end, self.max_timestamp);
+                let offset = self.end;
+                let max_before = self.max_timestamp;
                 entries.push(Entry { offset, position: *bytes, max_before });
             }
             *bytes += header.batch_bytes as u64;
@@ -234,7 +235,8 @@ mod tests {
 
     /// 9 MiB in batches of two offsets each, from offset 100 on; the timestamp of one is its offset.
     fn segment() -> (Vec<u8>, Summary) {
-        let (mut chance, mut log) = (Chance::seeded(1), Vec::new());
+        let mut chance = Chance::seeded(1);
+        let mut log = Vec::new();
         let mut summary =
             Summary::new(SegmentId::original(TopicPartition::default(), Offset(100), EPOCH));
         while log.len() < 9 << 20 {
@@ -257,8 +259,8 @@ mod tests {
     fn other_batches_than_those_of_the_segment_get_no_index() {
         let summary = |payload: &[u8]| {
             let id = SegmentId::original(TopicPartition::default(), Offset(0), EPOCH);
-            let (mut summary, mut one) =
-                (Summary::new(id), batch::build(&batch::plain_header(1), payload));
+            let mut summary = Summary::new(id);
+            let mut one = batch::build(&batch::plain_header(1), payload);
             batch::set_place(&mut one, id.base, EPOCH);
             summary.add(&one).unwrap();
             (id, summary)
@@ -295,7 +297,8 @@ mod tests {
             assert!(
                 chunks.contains(&chunk) && chunk.start <= range.start && range.end <= chunk.end
             );
-            let (bytes, bytes_max) = (part(&log, range), bytes_max as usize);
+            let bytes = part(&log, range);
+            let bytes_max = bytes_max as usize;
             let (taken, next) = select(bytes, offset, EPOCH, Offset(from)..end, bytes_max).unwrap();
             let first = BatchHeader::parse(&bytes[taken.clone()]).unwrap();
             assert_eq!(first.base_offset.0, from / 2 * 2);

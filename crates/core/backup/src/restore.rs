@@ -302,7 +302,8 @@ fn tail(pieces: &[(usize, Piece)], base: Offset, after: Option<Epoch>) -> Vec<(u
     let segment = segments.filter(|one| one.base == base && Some(one.epoch) > after).max();
     let mut of_it: Vec<_> = pieces.iter().filter(|(_, one)| Some(one.segment) == segment).collect();
     of_it.sort_by_key(|(_, piece)| piece.from);
-    let (mut taken, mut end) = (Vec::new(), base);
+    let mut taken = Vec::new();
+    let mut end = base;
     for (number, piece) in of_it {
         if (piece.from..piece.to).contains(&end) {
             end = piece.to;
@@ -366,9 +367,12 @@ impl Plan {
             ..*one
         });
         let revision_max = sealed.iter().map(|one| one.key.revision).max().unwrap_or(0);
-        let (end, topic, restore) = (self.end, self.id.topic, how.restore);
+        let end = self.end;
+        let topic = self.id.topic;
+        let restore = how.restore;
         let inherited = earlier.chain([Inherited { end, topic, named_end, revision_max, restore }]);
-        let (log_start, open) = (self.log_start, (end, how.epoch_after(self.seen.1)));
+        let log_start = self.log_start;
+        let open = (end, how.epoch_after(self.seen.1));
         AdoptedChain { log_start, sealed, open, inherited: inherited.collect() }
     }
 }
@@ -401,7 +405,9 @@ mod tests {
             let piece = |(epoch, from, to): &(i32, i64, i64)| {
                 let segment =
                     SegmentId::original(TopicPartition::default(), Offset(10), Epoch(*epoch));
-                let (leader, from, to) = (NodeId(1), Offset(*from), Offset(*to));
+                let leader = NodeId(1);
+                let from = Offset(*from);
+                let to = Offset(*to);
                 (0, Piece { segment, leader, from, to, position: 0, bytes: 1 })
             };
             let pieces: Vec<_> = pieces.iter().map(piece).collect();

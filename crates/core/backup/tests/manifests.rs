@@ -64,7 +64,8 @@ impl World {
 
     /// What a leader does before it changes the metadata.
     fn prepare(&mut self) -> Vec<Refold> {
-        let (id, chain) = (partition(0), self.chain().clone());
+        let id = partition(0);
+        let chain = self.chain().clone();
         let unfolds =
             to_unfold(&chain, false).map(|key| Refold::Unfold(id, self.listed(&chain, key.base)));
         let mut steps: Vec<_> = unfolds.collect();
@@ -106,9 +107,10 @@ impl World {
     }
 
     fn plan(&self) -> Plan {
-        let (id, mut holdings) = (partition(0), Holdings::default());
-        holdings.objects =
-            self.segments.keys().chain(self.manifests.keys()).map(|it| (*it, 101)).collect();
+        let id = partition(0);
+        let names = self.segments.keys().chain(self.manifests.keys());
+        let objects = names.map(|name| (*name, 101)).collect();
+        let mut holdings = Holdings { objects, ..Holdings::default() };
         for (name, bytes) in &self.manifests {
             holdings.manifests.add(
                 &self.metadata,
@@ -130,8 +132,10 @@ impl World {
 
 /// A leader may die after any step, so its command comes late, twice or never.
 fn run(seed: u64) -> Reached {
-    let (mut chance, mut world) = (Chance::seeded(seed), World::new(0));
-    let (mut sent, mut reached) = (vec![Vec::new()], Reached::default());
+    let mut chance = Chance::seeded(seed);
+    let mut world = World::new(0);
+    let mut sent = vec![Vec::new()];
+    let mut reached = Reached::default();
     for _ in 0..60 {
         match chance.below(7) {
             0 | 1 => world.write(chance.below(80)),

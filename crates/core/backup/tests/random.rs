@@ -78,7 +78,9 @@ impl World {
             1..=3 => {
                 let (segment, sealed) = self.any_sealed(|one| one.folder == 0)?;
                 let Sealed { end, bytes, max_timestamp, leader, reason, .. } = sealed;
-                let (key, digest, folder) = (segment.into(), 7.into(), 0);
+                let key = segment.into();
+                let digest = 7.into();
+                let folder = 0;
                 let one =
                     Archived { key, end, bytes, max_timestamp, leader, reason, digest, folder };
                 self.sent.push((ObjectName { folder: CLUSTER, segment, digest }, one));
@@ -114,7 +116,8 @@ impl World {
     }
 
     fn follow(&mut self) {
-        let (source, before) = (&self.snapshots.last().unwrap().1, self.reader.clone());
+        let source = &self.snapshots.last().unwrap().1;
+        let before = self.reader.clone();
         let changes = |own: &Metadata| follow::changes(own, source, |_| false, |_| false);
         let follow::Changes { created, followed, .. } = changes(&before);
         let created = created.into_iter().map(|(like, chains)| adopted(&like, chains));
@@ -123,7 +126,8 @@ impl World {
         }
         assert_eq!(changes(&self.reader), follow::Changes::default(), "one pass is enough");
         for (id, chain) in self.reader.partitions() {
-            let (theirs, open) = (source.partition(id).unwrap(), chain.open().key);
+            let theirs = source.partition(id).unwrap();
+            let open = chain.open().key;
             if theirs.bucket_end() > theirs.log_start() {
                 assert_eq!(
                     (chain.log_start(), open.base),
@@ -253,7 +257,8 @@ fn reader() -> Metadata {
 
 /// The cluster after the restore. Each of its states survives a snapshot.
 fn restored(snapshot: &Metadata, plans: &[Plan]) -> Metadata {
-    let (source, how) = (snapshot.topics().next().unwrap(), Adoption { restore: 2, jumps: 1 });
+    let source = snapshot.topics().next().unwrap();
+    let how = Adoption { restore: 2, jumps: 1 };
     let chains = plans.iter().map(|plan| plan.chain(None, how)).collect();
     let (mut new, restore) = empty(vec![adopted(source, chains)], None);
     for part in BucketChange::Restore(Box::new(restore)).in_parts(1, 100) {

@@ -112,7 +112,8 @@ impl Marking {
     }
 
     fn is_aborted(&self, header: &BatchHeader) -> bool {
-        let (producer, at) = (header.producer_id, header.base_offset);
+        let producer = header.producer_id;
+        let at = header.base_offset;
         let latest = self.aborted.range((producer, Offset(i64::MIN))..=(producer, at)).next_back();
         header.is_transactional()
             && latest.is_some_and(|(_, marker)| at < *marker)
@@ -158,7 +159,8 @@ impl Marking {
     /// # Errors
     /// [`CompactionError::Scratch`].
     pub fn finish(self) -> Result<Marked, CompactionError> {
-        let (mut survivors, mut has_new_tombstones) = (Survivors::none_of(self.records()), false);
+        let mut survivors = Survivors::none_of(self.records());
+        let mut has_new_tombstones = false;
         self.sorter.finish(|newest| {
             has_new_tombstones |= newest & 3 == NEW_TOMBSTONE;
             if newest & 3 != EXPIRED {

@@ -86,7 +86,8 @@ impl Plan {
             |one: &Sealed| one.end <= last_stable || planted::is("undecided-compacted");
         let may = |one: &Sealed| one.end <= before.to || (is_decided(one) && is_old_enough(one));
         let inputs = || chain.sealed().iter().take_while(|(_, sealed)| may(sealed));
-        let (mut clean, mut dirty) = (0_u128, 0_u128);
+        let mut clean = 0_u128;
+        let mut dirty = 0_u128;
         // The dirty records are not older than the newest clean one.
         let mut dirty_since = TimestampMs(0);
         for (_, sealed) in inputs() {
@@ -116,7 +117,8 @@ impl Plan {
 
     /// Asserts the rules of `docs/internals/compaction.md`.
     fn check(&self, last_stable: Offset) {
-        let (clean, expired) = (self.before.to, self.tombstones_expired_to);
+        let clean = self.before.to;
+        let expired = self.tombstones_expired_to;
         assert!(
             expired <= clean,
             "tombstones go up to {expired}, but older records only to {clean}"
@@ -155,10 +157,8 @@ impl Plan {
 pub fn groups(plan: &Plan, chain: &Chain, marked: &Marked, joining: Joining) -> Vec<Range<usize>> {
     let mut groups: Vec<(Range<usize>, u64, bool)> = Vec::new();
     for (at, ((key, sealed), counted)) in plan.inputs.iter().zip(&marked.segments).enumerate() {
-        let (all, kept) = (
-            counted.records.end - counted.records.start,
-            marked.survivors.among(counted.records.clone()),
-        );
+        let all = counted.records.end - counted.records.start;
+        let kept = marked.survivors.among(counted.records.clone());
         let bytes = u128::from(sealed.bytes) * u128::from(kept) / u128::from(all.max(1));
         let bytes = u64::try_from(bytes).unwrap_or(u64::MAX);
         match groups.last_mut() {

@@ -70,7 +70,8 @@ impl Rewriting {
     pub fn read(&mut self, batches: &[u8], survivors: &Survivors) -> Result<(), CompactionError> {
         for batch in batch::batches(batches) {
             let (header, batch) = batch?;
-            let (first, count) = (self.number, u64::try_from(header.record_count).unwrap_or(0));
+            let first = self.number;
+            let count = u64::try_from(header.record_count).unwrap_or(0);
             self.number += count;
             let kept = survivors.among(first..self.number);
             let follows = self.filling.as_ref().map_or(self.end, |one| one.header.end())
@@ -124,7 +125,8 @@ impl Rewriting {
             if i32::try_from(record.offset.since(self.end)).is_err() {
                 self.cover_to(record.offset);
             }
-            let (base_timestamp, max_timestamp) = (record.timestamp, record.timestamp);
+            let base_timestamp = record.timestamp;
+            let max_timestamp = record.timestamp;
             let header = BatchHeader {
                 base_offset: self.end,
                 base_timestamp,

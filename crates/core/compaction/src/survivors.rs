@@ -29,7 +29,8 @@ impl Survivors {
     /// How many of these records stay.
     #[must_use]
     pub fn among(&self, numbers: Range<u64>) -> u64 {
-        let ((first, from), (last, to)) = (place(numbers.start), place(numbers.end));
+        let (first, from) = place(numbers.start);
+        let (last, to) = place(numbers.end);
         let words = self.0.iter().enumerate().take(last + 1).skip(first).map(|(at, word)| {
             let before = if at == first { from - 1 } else { 0 };
             let after = if at == last { !(to - 1) } else { 0 };

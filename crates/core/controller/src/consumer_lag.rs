@@ -112,7 +112,8 @@ pub fn next_of(committed: Option<Offset>, log_start: Offset, high_watermark: Off
 /// Computes the lag of a group. `outlook` is the partition's forecast.
 #[must_use]
 pub fn judge(outlook: &Outlook, reader: &Reader, now: TimestampMs) -> ConsumerLag {
-    let (log_start, high_watermark) = (outlook.log_start(), outlook.high_watermark());
+    let log_start = outlook.log_start();
+    let high_watermark = outlook.high_watermark();
     let next = next_of(reader.committed, log_start, high_watermark);
     let records = high_watermark.since(next);
     let state = match reader.committed {
@@ -123,7 +124,8 @@ pub fn judge(outlook: &Outlook, reader: &Reader, now: TimestampMs) -> ConsumerLa
         Some(_) => State::Behind,
     };
     if records == 0 {
-        let (goes, risk) = (DeletionTime::Never, Risk::None);
+        let goes = DeletionTime::Never;
+        let risk = Risk::None;
         return ConsumerLag { state, next, records, bytes: Ok(0), age_ms: Ok(0), goes, risk };
     }
     let spot = || reader.spot.clone();

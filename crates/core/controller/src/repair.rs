@@ -160,7 +160,8 @@ impl Repairs {
         short: &UnderReplicated<'_>,
         now: UptimeMs,
     ) -> Option<CopyWanted> {
-        let (nodes, kept) = (&holders.nodes, holders.counted(short.replicas));
+        let nodes = &holders.nodes;
+        let kept = holders.counted(short.replicas);
         let has_room = |id: NodeId| self.has_room_at(id, now);
         let rank = |node: &&Node| {
             let is_beside = short.beside.iter().any(|replica| replica.node == node.id);

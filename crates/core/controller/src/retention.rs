@@ -79,7 +79,8 @@ impl fmt::Display for Why {
                 write!(f, "all its records are below the log start offset {log_start}")
             }
             Self::TooOld { newest, keep_ms } => {
-                let (newest, keep) = (Utc::from(*newest), Span(*keep_ms));
+                let newest = Utc::from(*newest);
+                let keep = Span(*keep_ms);
                 write!(f, "its newest record is from {newest}, retention.ms is {keep}")
             }
             Self::TooLarge { rest_bytes, keep_bytes } => {
@@ -204,7 +205,8 @@ fn too_many(rest: Rest, keep: &Keep) -> Option<Why> {
 
 fn too_old_or_large(segment: &Segment, rest: Rest, keep: &Keep, now: TimestampMs) -> Option<Why> {
     let too_old = || {
-        let (newest, keep_ms) = (newest(segment)?, keep.ms?);
+        let newest = newest(segment)?;
+        let keep_ms = keep.ms?;
         (now >= too_old_from(segment, keep)?).then_some(Why::TooOld { newest, keep_ms })
     };
     let too_large = || {

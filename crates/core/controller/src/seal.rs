@@ -256,7 +256,8 @@ impl ForcedSeal {
 
     /// Advances all segments, or those in `only`, as far as possible.
     fn step(&mut self, only: Option<&BTreeSet<SegmentId>>, now: UptimeMs) -> Vec<Effect> {
-        let (mut effects, mut ready) = (Vec::new(), Vec::new());
+        let mut effects = Vec::new();
+        let mut ready = Vec::new();
         for id in self.order.iter().filter(|id| only.is_none_or(|only| only.contains(id))) {
             if let Some(segment) = self.segments.get_mut(id) {
                 ready.extend(segment.step(now, &mut effects));

@@ -58,7 +58,8 @@ impl Coordinator {
     ) -> Self {
         let offsets = groups.values().map(|group| group.positions()).sum();
         let ids: Vec<String> = groups.keys().cloned().collect();
-        let (timers, in_flight) = (BTreeSet::new(), InFlight::default());
+        let timers = BTreeSet::new();
+        let in_flight = InFlight::default();
         let mut coordinator = Self {
             limits,
             topics: Box::new(()),

@@ -63,7 +63,8 @@ impl ShareGroup {
         room: usize,
         context: &Context<'_>,
     ) -> Result<Reconciled, GroupError> {
-        let (id, timing) = (&request.member, context.limits.share);
+        let id = &request.member;
+        let timing = context.limits.share;
         let Some(mut seat) = self.roster.heartbeat(request, timing.session_ms, context)? else {
             return Ok(Reconciled { epoch: request.epoch, interval_ms: 0, assignment: None });
         };
@@ -279,10 +280,12 @@ fn assign(
     topic: TopicShape,
     before: &[&BTreeSet<TopicPartition>],
 ) -> Vec<BTreeSet<TopicPartition>> {
-    let (count, members) = (partitions(topic).count().max(1), 0..before.len());
+    let count = partitions(topic).count().max(1);
+    let members = 0..before.len();
     let takers = members.len().div_ceil(count);
     let least = count * takers / members.len().max(1);
-    let (mut shares, mut open) = (vec![BTreeSet::new(); members.len()], Vec::new());
+    let mut shares = vec![BTreeSet::new(); members.len()];
+    let mut open = Vec::new();
     for partition in partitions(topic) {
         let keeps = |at: &usize| before[*at].contains(&partition) && shares[*at].len() < least;
         let keepers: Vec<usize> = members.clone().filter(keeps).take(takers).collect();

@@ -174,7 +174,8 @@ impl World {
 
 fn run(seed: u64) -> Reached {
     let (log, appends, members, reached) = Default::default();
-    let (chance, coordinator) = (Chance::seeded(seed), load(&[], 0, &mut Vec::new()));
+    let chance = Chance::seeded(seed);
+    let coordinator = load(&[], 0, &mut Vec::new());
     let mut world =
         World { chance, now: 0, coordinator, log, appends, members, has_faults: true, reached };
     // A member whose leave was lost stays until its session is over.

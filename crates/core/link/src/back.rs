@@ -51,7 +51,8 @@ pub fn runs(
     is_aborted: impl Fn(&BatchHeader) -> bool,
     bytes_max: usize,
 ) -> Result<Vec<Run>, Stop> {
-    let (mut runs, mut alone) = (Vec::<Run>::new(), Vec::new());
+    let mut runs = Vec::<Run>::new();
+    let mut alone = Vec::new();
     for batch in whole_batches(batches, from) {
         let batch @ (of, _) = batch?;
         if of.is_control() || is_aborted(&of) {

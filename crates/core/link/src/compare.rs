@@ -57,7 +57,8 @@ pub fn entries(
         (false, _, true) => Kind::Aborted,
         (false, _, false) => Kind::Record,
     };
-    let (mut all, mut bytes) = (VecDeque::new(), Vec::new());
+    let mut all = VecDeque::new();
+    let mut bytes = Vec::new();
     records::visit(batch, from, |record| {
         bytes.clear();
         record.encode(&mut bytes, 0, 0);

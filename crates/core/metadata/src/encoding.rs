@@ -83,7 +83,8 @@ impl Versions {
             level.check_known()?;
             body = rest;
         } else if version != self.plain {
-            let (oldest, newest) = (self.plain, self.levelled);
+            let oldest = self.plain;
+            let newest = self.levelled;
             return Err(DecodeError::Version { found: version, oldest, newest });
         }
         Ok(postcard::take_from_bytes(body)?)

@@ -112,7 +112,8 @@ impl Value {
 
     /// Something without a value was added or removed.
     pub fn presence(of: Subject, name: &str, key: impl Into<String>, is_added: bool) -> Self {
-        let (old, new) = ((!is_added).then(String::new), is_added.then(String::new));
+        let old = (!is_added).then(String::new);
+        let new = is_added.then(String::new);
         Self { of, name: name.to_owned(), key: key.into(), old, new }
     }
 }

@@ -87,7 +87,8 @@ impl Archived {
     /// As an entry of a chain.
     pub fn sealed(&self) -> Sealed {
         let Self { end, bytes, max_timestamp, leader, reason, digest, folder, .. } = *self;
-        let (replicas, digest) = (Arc::default(), Some(digest));
+        let replicas = Arc::default();
+        let digest = Some(digest);
         Sealed { end, bytes, max_timestamp, replicas, leader, reason, digest, folder }
     }
 
@@ -143,7 +144,8 @@ impl Partition {
     /// Replaces an entry by what its manifest lists; `None` if no entry stands for that.
     #[must_use]
     pub fn unfold(&mut self, listed: &[Archived]) -> Option<()> {
-        let (first, last) = (listed.first()?.key, listed.last()?.key);
+        let first = listed.first()?.key;
+        let last = listed.last()?.key;
         let entry = self.sealed.get(&first)?.archived(first)?;
         let is_older = last.epoch < self.segment_at(entry.end)?.key().epoch
             && listed.iter().all(|one| one.folder <= entry.folder);

@@ -67,7 +67,8 @@ impl Metadata {
     pub fn outstanding(&self, partition: &Partition) -> Option<Outstanding> {
         partition.assignment.as_ref()?;
         let to = self.assigned(partition);
-        let (mut adding, mut removing) = (Vec::new(), Vec::new());
+        let mut adding = Vec::new();
+        let mut removing = Vec::new();
         for segment in partition.chain().filter(|segment| segment.is_local()) {
             let replicas = segment.replicas();
             let lacking = to.iter().filter(|replica| !replicas.contains(replica));

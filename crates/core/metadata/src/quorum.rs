@@ -79,7 +79,8 @@ pub fn next_change(
         let successor = seats.voters().find(|voter| voter.id != me && seats.is_fit(voter));
         return successor.map(|successor| MembershipChange::HandOver(successor.id));
     }
-    let (voters, wanted) = (seats.voters().count(), voters_wanted(metadata));
+    let voters = seats.voters().count();
+    let wanted = voters_wanted(metadata);
     if let Some((_, learner)) = seats.best_learner(None).filter(|_| voters < wanted) {
         return Some(MembershipChange::Promote(learner));
     }

@@ -285,7 +285,8 @@ impl Metadata {
     pub fn decode(bytes: &[u8]) -> Result<Self, SnapshotError> {
         let short = DecodeError::Malformed(postcard::Error::DeserializeUnexpectedEnd);
         let (body, crc) = bytes.split_last_chunk::<CRC_BYTES>().ok_or(short)?;
-        let (stored, computed) = (u32::from_le_bytes(*crc), batch::crc32c(body));
+        let stored = u32::from_le_bytes(*crc);
+        let computed = batch::crc32c(body);
         if stored != computed {
             return Err(SnapshotError::Crc { stored, computed });
         }
@@ -302,8 +303,9 @@ impl Metadata {
         let (links, rest) = optional(rest)?;
         let (schemas, rest): (schemas::Image, _) = optional(rest)?;
         let cuts: CutsImage = whole(optional(rest)?)?;
-        let (security, quotas, bucket) =
-            (Arc::new(security.with_revoked(revoked)), Arc::new(quotas), bucket.map(Arc::new));
+        let security = Arc::new(security.with_revoked(revoked));
+        let quotas = Arc::new(quotas);
+        let bucket = bucket.map(Arc::new);
         let mut state =
             Self { security, quotas, bucket, staged, ..state_of(image, &mut folders.into_iter())? };
         state.group_configs = groups.into_iter().collect();
@@ -491,7 +493,8 @@ fn partition_of(
     let mut sealed = Map::default();
     for segment in image.sealed {
         let SealedImage { key, end, bytes, max_timestamp, leader, reason, digest, .. } = segment;
-        let (replicas, folder) = (list(segment.replicas)?, folders.next().unwrap_or(0));
+        let replicas = list(segment.replicas)?;
+        let folder = folders.next().unwrap_or(0);
         let segment =
             Sealed { end, bytes, max_timestamp, replicas, leader, reason, digest, folder };
         sealed.insert(key, segment);

@@ -117,10 +117,8 @@ impl Queue {
         offsets: &Range<Offset>,
         verdict: Verdict,
     ) -> Result<(), Refused> {
-        let (start, is_renewal) = (
-            self.runs.first().map_or(self.end, |run| run.offsets.start),
-            verdict == Verdict::Renew,
-        );
+        let start = self.runs.first().map_or(self.end, |run| run.offsets.start);
+        let is_renewal = verdict == Verdict::Renew;
         // As in Kafka, offsets before the start pass. But nobody is promised a lock on them.
         let mut at = if is_renewal { offsets.start } else { offsets.start.max(start) };
         while at < offsets.end {
@@ -146,7 +144,8 @@ impl Queue {
     }
 
     fn apply(&mut self, at: usize, member: &Arc<str>, verdict: Verdict, now: &Now<'_>) {
-        let (run, totals) = (&mut self.runs[at], &mut self.totals);
+        let run = &mut self.runs[at];
+        let totals = &mut self.totals;
         let records = run.records();
         match (verdict, &mut run.state) {
             (Verdict::Renew, State::Acquired { until, .. }) => {

@@ -71,7 +71,9 @@ impl Queue {
         let fair = now.rules.window.div_ceil(others.saturating_add(1));
         let spare = demand.records.saturating_sub(fair.into());
         demand.records -= spare;
-        let (mut at, mut given, mut is_alone) = (read.offsets.start.min(end), Vec::new(), false);
+        let mut at = read.offsets.start.min(end);
+        let mut given = Vec::new();
+        let mut is_alone = false;
         for span in spans.into_iter().chain(Some(end..end)) {
             let span = span.start.clamp(at, end)..span.end.clamp(at, end);
             self.pass_over(at..span.start);

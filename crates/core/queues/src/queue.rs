@@ -112,7 +112,9 @@ impl Queue {
         let runs =
             self.runs.iter().filter(|run| run.holder().is_none() || !planted::is("held-not-saved"));
         let runs = runs.map(|run| {
-            let (mut count, mut due_in_ms, mut archiving) = (run.count, 0, None);
+            let mut count = run.count;
+            let mut due_in_ms = 0;
+            let mut archiving = None;
             match run.state {
                 State::Available { due, .. } => due_in_ms = due.since(now.uptime),
                 State::Acquired { .. } => count -= u8::from(!planted::is("acquisition-saved")),
@@ -156,7 +158,8 @@ impl Queue {
 
     /// Applies the time, the log start offset and the rules.
     pub fn tick(&mut self, now: &Now<'_>) {
-        let (log_start, before) = (now.readable.start, self.totals);
+        let log_start = now.readable.start;
+        let before = self.totals;
         self.split(log_start);
         self.totals.lost += log_start.since(self.end);
         self.end = self.end.max(log_start);

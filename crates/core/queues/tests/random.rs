@@ -118,7 +118,8 @@ impl World<'_> {
             .filter(|it| it.end > from && it.start < offsets.end)
             .cloned()
             .collect();
-        let (records, is_strict) = (self.chance.between(1, 12), self.chance.one_in(2));
+        let records = self.chance.between(1, 12);
+        let is_strict = self.chance.one_in(2);
         let mut demand = Demand { member: name(member), records, is_strict, has_some: false };
         let given = self.queue.acquire(&Read { offsets, batches }, &mut demand, 0, &self.now);
         assert!(
@@ -172,7 +173,8 @@ impl World<'_> {
         let each: Vec<_> = indexes(&offsets)
             .map(|_| kinds[self.chance.index(if has_faults { 6 } else { 1 })])
             .collect();
-        let (mut verdicts, before) = (Verdicts::default(), self.queue.runs().to_vec());
+        let mut verdicts = Verdicts::default();
+        let before = self.queue.runs().to_vec();
         verdicts
             .push(
                 offsets.start,
@@ -245,7 +247,8 @@ impl World<'_> {
         }
         let (claim, serial, saved, array) =
             self.writes.swap_remove(self.chance.index(self.writes.len()));
-        let (before, start) = (self.stored.0.saved.start(), saved.start());
+        let before = self.stored.0.saved.start();
+        let start = saved.start();
         if self.stored.0.write(claim, serial, saved).is_err() {
             return self.reached.count("fenced");
         }
@@ -284,10 +287,11 @@ fn run(seed: u64) -> Reached {
         letters: Some("dlq".into()),
         ..Rules::default()
     };
-    let (mut array, mut batches) = (Array::new(), Vec::new());
+    let mut array = Array::new();
+    let mut batches = Vec::new();
     while array.len() < OFFSETS {
-        let (end, is_hole) =
-            ((array.len() + 1 + usize::from(below(7))).min(OFFSETS), below(4) == 0);
+        let end = (array.len() + 1 + usize::from(below(7))).min(OFFSETS);
+        let is_hole = below(4) == 0;
         batches.extend((!is_hole).then_some(offset(array.len())..offset(end)));
         array.resize(end, (if is_hole { Fate::Done } else { Fate::Free }, 0));
     }
@@ -298,10 +302,8 @@ fn run(seed: u64) -> Reached {
         readable: Offset(0)..Offset(9),
         epoch: Epoch(1),
     };
-    let (queue, stored) = (
-        Queue::load(&Saved::default(), &now),
-        (Stored::unclaimed(Saved::default()), array.clone()),
-    );
+    let queue = Queue::load(&Saved::default(), &now);
+    let stored = (Stored::unclaimed(Saved::default()), array.clone());
     let (writes, unanswered, answered, delivered, reached) = Default::default();
     let mut world = World {
         chance,

@@ -25,9 +25,10 @@ fn play(rules: &Rules, steps: &str) {
     for step in steps.split(',').map(str::trim) {
         let (does, expected) = step.split_once(" > ").unwrap_or((step, ""));
         let words: Vec<&str> = does.split([' ', '.']).filter(|it| !it.is_empty()).collect();
-        let (member, number) =
-            (words[0].into(), |at: usize| words.get(at).map_or(0, |it| it.parse::<i64>().unwrap()));
-        let (first, mut said) = (Offset(number(2)), Vec::new());
+        let member = words[0].into();
+        let number = |at: usize| words.get(at).map_or(0, |it| it.parse::<i64>().unwrap());
+        let first = Offset(number(2));
+        let mut said = Vec::new();
         let mut acknowledge = |verdict: Verdict| {
             let mut all = Verdicts::default();
             all.push(first, Offset(number(3) - 1), &[verdict as i8])

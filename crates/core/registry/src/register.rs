@@ -51,8 +51,8 @@ impl Registry<'_> {
             .versions_of(subject)
             .next()
             .map_or(1, |((_, last), _)| last.saturating_add(1));
-        let (sent, is_import) =
-            (self.sent(subject, body)?, self.setting(subject, MODE) == "IMPORT");
+        let sent = self.sent(subject, body)?;
+        let is_import = self.setting(subject, MODE) == "IMPORT";
         if let Some(id) = id.filter(|_| is_import) {
             let known = self
                 .state
@@ -196,7 +196,8 @@ impl Registry<'_> {
         let normalizes = request.flag("normalize") || self.setting(subject, "normalize") == "true";
         let parsed = parsed(self.state, subject, &sent)?;
         let text = parsed.stored(&sent.text, normalizes).to_owned();
-        let (latest, is_normal) = (self.latest(subject).unwrap_or_default(), text == parsed.normal);
+        let latest = self.latest(subject).unwrap_or_default();
+        let is_normal = text == parsed.normal;
         let inherited = |kind: &str, own: Option<&str>| {
             let configured =
                 |which: &str| json_of(Some(self.setting(subject, &format!("{which}{kind}"))));

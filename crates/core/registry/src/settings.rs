@@ -186,7 +186,8 @@ impl<'a> Registry<'a> {
     }
 
     pub(crate) fn mode(self, request: &Request, scope: &str) -> Result<Outcome, Error> {
-        let (mut own, was) = (self.own(scope), self.setting(scope, MODE));
+        let mut own = self.own(scope);
+        let was = self.setting(scope, MODE);
         // Whoever imports chooses ids, which all subjects share.
         if request.method != "GET" {
             self.need(Operation::Alter, "")?;

@@ -71,7 +71,8 @@ impl Registry<'_> {
 
     /// Whether the client sees a subject that has this schema, or refers to it.
     pub(crate) fn sees_id(self, id: &SchemaId) -> bool {
-        let (mut left, mut seen) = (vec![id], BTreeSet::new());
+        let mut left = vec![id];
+        let mut seen = BTreeSet::new();
         while let Some(id) = left.pop() {
             for place in self.state.uses(id) {
                 if self.sees(&place.0) {

@@ -16,8 +16,8 @@ struct World(Metadata);
 
 impl World {
     fn new() -> Self {
-        let (mut metadata, changes) =
-            (Metadata::default(), vec![(features::CONFIG.into(), Some("3".into()))]);
+        let mut metadata = Metadata::default();
+        let changes = vec![(features::CONFIG.into(), Some("3".into()))];
         metadata.apply(
             1,
             &Command::SetConfigs(vec![SetConfigs { resource: ConfigResource::Cluster, changes }]),
@@ -205,7 +205,8 @@ fn a_referenced_version_stays_and_is_read_by_those_who_read_its_referrer() {
         DELETE /subjects/a => 40301
         PUT /config/a {'compatibility':'NONE'} => 40301
         PUT /mode/a {'mode':'READONLY'} => 40301");
-    let (empty, source) = (Schemas::default(), world.0.schemas());
+    let empty = Schemas::default();
+    let source = world.0.schemas();
     let copy = empty.changed(None, &empty.lacks(source)).unwrap();
     assert_eq!((copy.lacks(source), copy.bytes()), (Vec::new(), source.bytes()));
     assert_eq!(copy.changed(None, &copy.surplus(&empty)).unwrap().bytes(), 0);
@@ -214,8 +215,11 @@ fn a_referenced_version_stays_and_is_read_by_those_who_read_its_referrer() {
 /// Nodes decide on old states, and their commands arrive late, twice, and in any order.
 fn race(seed: u64) -> Reached {
     const WIDER: [&str; 4] = ["int", "long", "float", "double"];
-    let (mut random, mut reached) = (StdRng::seed_from_u64(seed), Reached::default());
-    let (mut world, mut sent, mut meanings) = (World::new(), Vec::new(), BTreeMap::new());
+    let mut random = StdRng::seed_from_u64(seed);
+    let mut reached = Reached::default();
+    let mut world = World::new();
+    let mut sent = Vec::new();
+    let mut meanings = BTreeMap::new();
     for _ in 0..100 {
         let subject = random.random_range(0..3);
         let line = match WIDER.get(random.random_range(0..6)) {
@@ -227,7 +231,9 @@ fn race(seed: u64) -> Reached {
         }
         let Some(command) = sent.get(random.random_range(0..4)) else { continue };
         reached.count(if world.apply(command) { "applied" } else { "stale" });
-        let (state, mut last, mut ids) = (world.0.schemas(), BTreeMap::new(), BTreeMap::new());
+        let state = world.0.schemas();
+        let mut last = BTreeMap::new();
+        let mut ids = BTreeMap::new();
         for ((subject, _), version) in state.versions() {
             let text =
                 &state.get(&SchemaId::new("", version.id)).expect("a version has a schema").text;

@@ -80,7 +80,8 @@ impl<K: Ord> Gaps<K> {
             self.refused.retain(|_, refused| refused.is_fresh(now));
         }
         if self.refused.len() < REFUSED_MAX {
-            let (epoch, sequence) = (batch.producer_epoch, batch.base_sequence);
+            let epoch = batch.producer_epoch;
+            let sequence = batch.base_sequence;
             let refused = Refused { epoch, sequence, at: now, why: why.clone() };
             self.refused.insert((of, batch.producer_id), refused);
         }

@@ -119,7 +119,8 @@ impl PartitionLeader {
         limits: Limits,
         now: UptimeMs,
     ) -> Self {
-        let (known, base) = (producers.end(), segment.base);
+        let known = producers.end();
+        let base = segment.base;
         assert_eq!(known, base, "the producer table must end where the segment begins");
         producers.committed(base);
         producers.begin_segment(base);
@@ -237,7 +238,8 @@ impl PartitionLeader {
     }
 
     fn check_replicas(&self) -> Result<(), AppendRefusal> {
-        let (live, min_insync) = (self.cursors.live_replicas(), self.limits.min_insync);
+        let live = self.cursors.live_replicas();
+        let min_insync = self.limits.min_insync;
         if live < min_insync {
             Err(AppendRefusal::NotEnoughReplicas { live, min_insync })
         } else {
@@ -348,7 +350,8 @@ impl PartitionLeader {
     /// # Errors
     /// [`OffsetOutOfRange`] for deleted offsets and those past the log end.
     pub fn check_fetch(&self, from: Offset) -> Result<Offset, OffsetOutOfRange> {
-        let (log_start, end) = (self.cursors.log_start(), self.cursors.log_end());
+        let log_start = self.cursors.log_start();
+        let end = self.cursors.log_end();
         if (log_start..=end).contains(&from) {
             Ok(self.cursors.high_watermark())
         } else {
@@ -362,7 +365,8 @@ impl PartitionLeader {
     /// # Errors
     /// [`OffsetOutOfRange`] if `to` is past the high watermark.
     pub fn check_delete(&self, to: Offset) -> Result<Offset, OffsetOutOfRange> {
-        let (log_start, end) = (self.cursors.log_start(), self.cursors.high_watermark());
+        let log_start = self.cursors.log_start();
+        let end = self.cursors.high_watermark();
         match to {
             Offset(-1) => Ok(end),
             to if to.0 < 0 || to > end => Err(OffsetOutOfRange { given: to, log_start, end }),
@@ -423,8 +427,9 @@ impl PartitionLeader {
     }
 
     fn check(&self) {
-        let (base, high_watermark, log_end) =
-            (self.cursors.base(), self.cursors.high_watermark(), self.cursors.log_end());
+        let base = self.cursors.base();
+        let high_watermark = self.cursors.high_watermark();
+        let log_end = self.cursors.log_end();
         assert_eq!(self.tally.log_end(), log_end, "tally and cursors disagree");
         assert_eq!(self.producers.end(), log_end, "producer table and cursors disagree");
         assert_eq!(

@@ -183,7 +183,9 @@ mod tests {
             "> 190 -b > 190 -c > 190 -d > 190 -e > 190 -f > 50 +g",
             "> -b 500 -c 500 +d",
         ] {
-            let (mut pipeline, mut request, mut now) = (Pipeline::default(), 1, UptimeMs(0));
+            let mut pipeline = Pipeline::default();
+            let mut request = 1;
+            let mut now = UptimeMs(0);
             pipeline.refused(0, sent("a", request), &AppendFailure::Busy, now);
             for step in steps.split(' ') {
                 match (step, step.split_at(1)) {
@@ -208,7 +210,8 @@ mod tests {
 
     #[test]
     fn a_batch_that_waited_from_before_the_refusal_is_not_behind_it() {
-        let (mut pipeline, now) = (Pipeline::default(), UptimeMs(0));
+        let mut pipeline = Pipeline::default();
+        let now = UptimeMs(0);
         pipeline.refused((), sent("c", 3), &AppendFailure::Busy, now);
         assert_eq!(pipeline.follows_refused(&(), sent("a", 1), now), None);
         pipeline.refused((), sent("a", 1), &AppendFailure::DiskFull, now);
@@ -217,7 +220,8 @@ mod tests {
 
     #[test]
     fn only_refusals_that_a_producer_retries_are_remembered_and_only_up_to_a_limit() {
-        let (mut pipeline, now) = (Pipeline::default(), UptimeMs(0));
+        let mut pipeline = Pipeline::default();
+        let now = UptimeMs(0);
         for why in [AppendFailure::Unknown, AppendFailure::TooLarge { bytes: 2, bytes_max: 1 }] {
             pipeline.refused(0, sent("a", 1), &why, now);
         }

@@ -109,11 +109,13 @@ impl ProducerTable {
     /// # Errors
     /// [`SequenceError`]: the batch must not be appended.
     pub fn check(&self, header: &BatchHeader) -> Result<Verdict, SequenceError> {
-        let (producer, epoch) = (header.producer_id, header.producer_epoch);
+        let producer = header.producer_id;
+        let epoch = header.producer_epoch;
         if !producer.is_some() {
             return Ok(Verdict::Fresh);
         }
-        let (sequence, records) = (header.base_sequence, i64::from(header.last_offset_delta) + 1);
+        let sequence = header.base_sequence;
+        let records = i64::from(header.last_offset_delta) + 1;
         // Markers and the offsets of groups are written by brokers, without sequence numbers.
         let is_unnumbered = header.is_transactional() && sequence == Sequence(-1);
         if epoch.0 < 0 || (sequence.0 < 0 && !is_unnumbered) || records < 1 {
@@ -132,7 +134,8 @@ impl ProducerTable {
     /// # Panics
     /// When the batch is not past the previous one.
     pub fn appended(&mut self, header: &BatchHeader) {
-        let (base, end) = (header.base_offset, header.end());
+        let base = header.base_offset;
+        let end = header.end();
         assert!(base >= self.end && end > base, "added [{base}, {end}) after {}", self.end);
         self.end = end;
         self.clock = self.clock.max(header.max_timestamp);

@@ -181,7 +181,8 @@ impl ReplicaSegment {
         applied: u64,
     ) -> Result<Taken, Refusal> {
         self.check_leader(append, fences, applied)?;
-        let (base, end) = (batch.base_offset, batch.end());
+        let base = batch.base_offset;
+        let end = batch.end();
         let announced = base == append.prev_end && batch.epoch == self.epoch;
         if !announced || end <= base || base < self.base {
             return Err(Refusal::Malformed);
@@ -219,7 +220,8 @@ impl ReplicaSegment {
     /// Whether this replica may accept messages of that leader.
     fn check_leader(&self, append: &Append, fences: &Fences, applied: u64) -> Result<(), Refusal> {
         if append.storage != self.me.storage || self.named != self.me.storage {
-            let (known, given) = (self.me.storage, append.storage);
+            let known = self.me.storage;
+            let given = append.storage;
             return Err(Refusal::OtherStorage { known, given });
         }
         if append.epoch > self.epoch {

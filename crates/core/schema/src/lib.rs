@@ -159,7 +159,8 @@ impl Parsed {
 
     /// A key or value with its prefix, from JSON. Without a `message`, Protobuf takes the first one.
     pub fn encode(&self, id: i32, message: Option<&str>, text: &[u8]) -> Result<Vec<u8>, Fault> {
-        let (value, mut out) = (json::read(text)?, wire::prefix(id));
+        let value = json::read(text)?;
+        let mut out = wire::prefix(id);
         // Defaults take steps that the text has not paid for.
         Budget::for_schema(|budget| match &self.model {
             Model::Protobuf(schema) => schema.encode(message, &value, &mut out),

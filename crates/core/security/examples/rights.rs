@@ -54,7 +54,8 @@ fn main() -> Result<(), Box<dyn Error>> {
             (user(&format!("user{}", number % USERS)), format!("team{}-topic{number}", number % 97))
         })
         .collect();
-    let (began, mut allowed) = (Instant::now(), 0_u32);
+    let began = Instant::now();
+    let mut allowed = 0_u32;
     for (principal, topic) in asked.iter().cycle().take(DECISIONS as usize) {
         let who = Requester { principal, host };
         let decision = rights.decide(who, Operation::Read, (ResourceType::Topic, topic));

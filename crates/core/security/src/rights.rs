@@ -150,7 +150,8 @@ impl Rights {
         if self.is_super_user(who) {
             return Decision { allowed: true, because: Because::SuperUser };
         }
-        let (mut permits, mut is_protected) = (None, false);
+        let mut permits = None;
+        let mut is_protected = false;
         for entries in self.rules.get(&resource).into_iter().flat_map(|index| index.of(name)) {
             is_protected |= !entries.is_empty();
             for rule in about(entries, who, operation) {

@@ -115,9 +115,13 @@ fn decode_value(value: &[u8]) -> Result<Transaction, DecodeError> {
         partitions.extend(rest.array(Reader::i32)?.into_iter().map(|index| (topic.clone(), index)));
         rest.tags()
     })?;
-    let (updated_at, started_at) = (TimestampMs(rest.i64()?), TimestampMs(rest.i64()?));
-    let (mut previous_id, mut previous_epoch, mut next_id) = (producer.id, None, None);
-    let (mut protocol, mut connection) = (Protocol::V1, None);
+    let updated_at = TimestampMs(rest.i64()?);
+    let started_at = TimestampMs(rest.i64()?);
+    let mut previous_id = producer.id;
+    let mut previous_epoch = None;
+    let mut next_id = None;
+    let mut protocol = Protocol::V1;
+    let mut connection = None;
     let mut history = History::default();
     rest.each_tag(|tag, mut field| {
         match u8::try_from(tag) {

@@ -270,7 +270,8 @@ impl Transaction {
                 Err(TransactionError::InvalidState)
             }
             (State::Ongoing, _) | (State::Empty | State::Complete(_), Ending::Abort) => {
-                let (state, protocol) = (State::Prepare(ending), Protocol::V2);
+                let state = State::Prepare(ending);
+                let protocol = Protocol::V2;
                 Self { state, protocol, ..self.raised(Some(given)) }.usable(unused)
             }
         }
@@ -290,7 +291,8 @@ impl Transaction {
 
     /// Asserts that `next` may follow this state. The rules are in `docs/internals/transactions.md`.
     pub(crate) fn check_step(&self, next: &Self) {
-        let (from, to) = (self.state, next.state);
+        let from = self.state;
+        let to = next.state;
         let is_allowed = match (from, to) {
             // A decision is final, and its markers come before anything else.
             (State::Prepare(ending), _) => to == State::Complete(ending),
@@ -300,7 +302,8 @@ impl Transaction {
             (_, State::Empty | State::Ongoing) => true,
         };
         assert!(is_allowed, "a transaction goes from {from:?} to {to:?}");
-        let (old, new) = (self.producer, next.producer);
+        let old = self.producer;
+        let new = next.producer;
         assert!(old.id != new.id || old.epoch <= new.epoch, "{new:?} follows {old:?}");
         assert!(self.started_at <= next.started_at, "the number of the transaction falls");
         if from == State::Ongoing {

@@ -133,7 +133,9 @@ fn walk(
 /// # Errors
 /// [`GuardError`], if they do not fit into `bytes`.
 pub fn header_tags(bytes: &[u8]) -> Result<usize, GuardError> {
-    let (rest, version, flexible) = (bytes, 2, true);
+    let rest = bytes;
+    let version = 2;
+    let flexible = true;
     let mut walker =
         Walker { rest, version, flexible, elements: 0, elements_max: 0, unknown_tags: 0 };
     walker.tags("Header", &[])?;
@@ -239,7 +241,8 @@ impl<'a> Walker<'a> {
         }
         // No element takes less than a byte, and the walk below holds each against its bytes;
         // this only keeps a hostile count from being walked towards.
-        let (count, there) = (wide(count), self.rest.len());
+        let count = wide(count);
+        let there = self.rest.len();
         if count > there {
             return Err(GuardError { field: name, flaw: Flaw::Short { needed: count, there } });
         }

@@ -134,7 +134,8 @@ fn a_damaged_request_is_refused_or_decoded_in_bounded_memory() {
     let _alone = alone();
     let seed = seeds::one();
     let mut rng = StdRng::seed_from_u64(seed);
-    let (mut accepted, mut refused) = (0_u32, 0_u32);
+    let mut accepted = 0_u32;
+    let mut refused = 0_u32;
     for (shape, key, version) in all() {
         for round in 0..150 {
             let mut body = sample::body(shape, version, Style::Plain, &mut rng);

@@ -33,7 +33,8 @@ pub(crate) struct Log {
 
 /// The records of batches that follow each other from `base` on, and their end.
 pub(crate) fn entries(bytes: &[u8], base: Offset) -> (Vec<(Offset, Entry, bool)>, Offset) {
-    let (mut all, mut end) = (Vec::new(), base);
+    let mut all = Vec::new();
+    let mut end = base;
     for one in batch::batches(bytes) {
         let (header, batch) = one.unwrap();
         assert_eq!(header.base_offset, std::mem::replace(&mut end, header.end()), "a gap");
@@ -42,7 +43,8 @@ pub(crate) fn entries(bytes: &[u8], base: Offset) -> (Vec<(Offset, Entry, bool)>
         }
         for record in &Records::decode(batch, 1 << 20).unwrap() {
             let record = record.unwrap();
-            let (key, value) = (record.key.unwrap().to_vec(), record.value.map(<[u8]>::to_vec));
+            let key = record.key.unwrap().to_vec();
+            let value = record.value.map(<[u8]>::to_vec);
             let entry = Entry {
                 key,
                 value,
@@ -78,7 +80,8 @@ impl Log {
         });
         let plain =
             build_batch_in(&records.collect::<Vec<_>>(), producer.map(|id| Producer::new(id, 0)));
-        let (header, codec) = (BatchHeader::parse(&plain).unwrap(), chance.index(CODECS.len()));
+        let header = BatchHeader::parse(&plain).unwrap();
+        let codec = chance.index(CODECS.len());
         let attributes = header.attributes | i16::try_from(codec).unwrap();
         let header = BatchHeader { base_offset: self.end, attributes, ..header };
         let bytes = batch::build(&header, &deflate(CODECS[codec], plain[HEADER_BYTES..].to_vec()));

@@ -141,14 +141,16 @@ impl World {
         let Some(plan) = Plan::due(&chain, policy, self.log.last_stable(), self.now) else {
             return;
         };
-        let (begin, run) = (CompactStep::Begin(chain.open().leader), chain.compaction_run() + 1);
+        let begin = CompactStep::Begin(chain.open().leader);
+        let run = chain.compaction_run() + 1;
         assert!(self.propose(run - 1, begin.clone()));
         let marked = self.mark(&plan);
         let bytes_max = [1, 600, 1 << 20][self.chance.index(3)];
         let joining =
             Joining { bytes_max, retention_ms: None, retention_bytes: None, is_counted: false };
         for (step, group) in groups(&plan, &chain, &marked, joining).into_iter().enumerate() {
-            let (inputs, first) = (&plan.inputs[group.clone()], plan.inputs[group.start].0);
+            let inputs = &plan.inputs[group.clone()];
+            let first = plan.inputs[group.start].0;
             let mut rewriting =
                 Rewriting::new(first.base, first.epoch, marked.segments[group.start].records.start);
             for ((key, _), counted) in inputs.iter().zip(&marked.segments[group]) {
@@ -179,7 +181,8 @@ impl World {
 
     /// What a `read_committed` consumer will get from the start.
     fn read(&self) -> BTreeMap<Offset, Entry> {
-        let (mut all, mut end) = (BTreeMap::new(), Offset::ZERO);
+        let mut all = BTreeMap::new();
+        let mut end = Offset::ZERO;
         let keys =
             self.chain().sealed().iter().map(|(key, _)| *key).chain([self.chain().open().key]);
         for key in keys {

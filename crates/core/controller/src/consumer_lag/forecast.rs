@@ -106,7 +106,8 @@ impl Outlook {
         for (at, segment) in sealed.iter().enumerate() {
             let rest = (sealed.len() - at, bytes_from.saturating_sub(segment.bytes));
             goes = later(goes, sealed_goes(segment, rest, partition, &filling, now));
-            let (base, end) = (segment.base, segment.end);
+            let base = segment.base;
+            let end = segment.end;
             fates.push(Fate { base, end, bytes_from, goes: goes.clone() });
             bytes_from = rest.1;
         }
@@ -213,7 +214,8 @@ impl Filling {
     /// Time until this number of further segments is sealed.
     fn seals_ms(&self, count: usize) -> Known<Option<u64>> {
         let Some(more) = count.checked_sub(1) else { return Ok(Some(0)) };
-        let (first, next) = (self.roll_ms.clone()?, self.next_ms.clone()?);
+        let first = self.roll_ms.clone()?;
+        let next = self.next_ms.clone()?;
         let more = u64::try_from(more).unwrap_or(u64::MAX);
         Ok(first.and_then(|first| match more {
             0 => Some(first),
@@ -241,7 +243,8 @@ fn sealed_goes(
 }
 
 fn open_goes(partition: &Partition<'_>, filling: &Filling, now: TimestampMs) -> DeletionTime {
-    let (keep, open) = (&partition.keep, &partition.open);
+    let keep = &partition.keep;
+    let open = &partition.open;
     let after_roll = |more: u64| filling.roll_ms.clone().map(|ms| Some(ms?.saturating_add(more)));
     let by_age = match (keep.ms, &filling.grows) {
         (None, _) => Ok(None),

@@ -77,7 +77,8 @@ impl History {
     /// The rate from the oldest to the newest sample; `None` if the time between them is too short.
     #[must_use]
     pub fn rate(&self) -> Option<Rate> {
-        let ((from, first), (to, last)) = (*self.samples.front()?, *self.samples.back()?);
+        let (from, first) = *self.samples.front()?;
+        let (to, last) = *self.samples.back()?;
         let over_ms = to.since(from);
         (over_ms >= RATE_OVER_MIN_MS).then_some(Rate { amount: last - first, over_ms })
     }

@@ -92,7 +92,9 @@ impl Stuck {
     /// write the next one. A segment without other replicas cannot continue without this disk
     /// anyway.
     pub fn spares(&self, replicas: impl IntoIterator<Item = NodeId>, w: usize) -> bool {
-        let (mut all, mut has_it, mut work) = (0_usize, false, 0);
+        let mut all = 0_usize;
+        let mut has_it = false;
+        let mut work = 0;
         for replica in replicas {
             all += 1;
             has_it |= replica == self.node;

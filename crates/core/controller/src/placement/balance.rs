@@ -167,7 +167,8 @@ impl Plan<'_> {
             let Ok(placed) = place(&self.nodes, &request) else {
                 continue;
             };
-            let (have, next) = (segment.replicas.len(), placed.replicas.len());
+            let have = segment.replicas.len();
+            let next = placed.replicas.len();
             if next > have {
                 self.make(at, placed, Cause::Widen { have, next });
             } else if placed.replicas != segment.replicas
@@ -267,7 +268,8 @@ impl Plan<'_> {
         let able = self.nodes.iter().filter(|node| node.takes_leases());
         let able: BTreeMap<NodeId, u32> = able.map(|node| (node.id, node.leases)).collect();
         for (from, to) in self.uneven_pairs(&able) {
-            let (many, few) = (able[&from], able[&to]);
+            let many = able[&from];
+            let few = able[&to];
             if few > many || few == many && self.moves.len() + 2 > self.limit {
                 continue;
             }
@@ -297,7 +299,8 @@ impl Plan<'_> {
         let uneven: BTreeSet<TopicId> = uneven.map(|(topic, _)| *topic).collect();
         let mut pairs = BTreeSet::new();
         for (at, segment) in self.segments.iter().enumerate() {
-            let (topic, from) = (segment.partition.topic, segment.leader);
+            let topic = segment.partition.topic;
+            let from = segment.leader;
             if uneven.contains(&topic) && able.contains_key(&from) && self.may_move(at) {
                 let gains = able.keys().filter(|to| self.spreads_topic(topic, from, **to));
                 pairs.extend(gains.map(|to| (from, *to)));

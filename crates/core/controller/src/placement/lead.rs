@@ -113,7 +113,8 @@ impl Choice<'_> {
     fn by_policy(&self, id: NodeId) -> impl Ord + use<> {
         let led = self.request.previous.is_some_and(|previous| previous.leader == id);
         let leases = (self.load.of(id).led, self.leases_beside(id));
-        let (traffic, turn) = (self.nodes.at(id).traffic, self.turn(id));
+        let traffic = self.nodes.at(id).traffic;
+        let turn = self.turn(id);
         match self.request.policy {
             // Among equals the leader stays, so that its clients do not notice the roll.
             LeaderPolicy::LeastLoaded if !self.nodes.are_busy() => (false, leases, !led, 0, turn),

@@ -294,7 +294,8 @@ impl Draft<'_> {
 
     /// Adds the drawbacks of the result.
     fn note(&mut self) {
-        let (replicas, target) = (self.set.len(), self.request.target);
+        let replicas = self.set.len();
+        let target = self.request.target;
         if replicas < target {
             self.why.push(Why::Narrow { replicas, target });
         }

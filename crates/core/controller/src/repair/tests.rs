@@ -65,7 +65,8 @@ fn placed(
     beside: &[i32],
     target: usize,
 ) -> Option<(i32, Vec<i32>)> {
-    let (holders, beside) = (replicas(holders), replicas(beside));
+    let holders = replicas(holders);
+    let beside = replicas(beside);
     let short = UnderReplicated {
         segment: segment(1),
         bytes: 10,
@@ -165,7 +166,8 @@ fn ten(nodes: &Holders, repairs: &mut Repairs, bytes: u64, now: u64) -> Vec<i64>
 
 #[test]
 fn a_node_takes_part_in_so_many_copies_at_once_and_each_is_made_once() {
-    let (nodes, mut repairs) = (nodes("1 2 3"), repairs());
+    let nodes = nodes("1 2 3");
+    let mut repairs = repairs();
     assert_eq!(ten(&nodes, &mut repairs, 0, 0), [0, 1, 2, 3], "node 1 gives four at once");
     assert_eq!(ten(&nodes, &mut repairs, 0, 1), [] as [i64; 0]);
     repairs.ended(segment(0), true, UptimeMs(2));
@@ -176,7 +178,8 @@ fn a_node_takes_part_in_so_many_copies_at_once_and_each_is_made_once() {
 
 #[test]
 fn a_node_gets_no_more_bytes_than_its_rate_has() {
-    let (nodes, mut repairs) = (nodes("1 2 3"), repairs());
+    let nodes = nodes("1 2 3");
+    let mut repairs = repairs();
     // Two seconds' worth.
     assert_eq!(ten(&nodes, &mut repairs, 2_000, 0), [0]);
     repairs.ended(segment(0), true, UptimeMs(1));
@@ -190,7 +193,8 @@ fn a_node_gets_no_more_bytes_than_its_rate_has() {
 
 #[test]
 fn what_failed_waits_longer_each_time_and_others_go_on() {
-    let (nodes, mut repairs) = (nodes("1 2 3"), repairs());
+    let nodes = nodes("1 2 3");
+    let mut repairs = repairs();
     let mut now = 0;
     for wait_ms in [1_000, 2_000, 4_000] {
         assert_eq!(ten(&nodes, &mut repairs, 0, now)[0], 0);
@@ -279,7 +283,9 @@ fn whoever_is_to_have_a_segment_by_name_is_given_it_and_then_alone_has_it() {
         // One of those before stays.
         ("1 2 3 4", &[1], &[4, 2, 3], Some(2), &[1]),
     ] {
-        let (nodes, holders, assigned) = (nodes(cluster), replicas(holders), replicas(assigned));
+        let nodes = nodes(cluster);
+        let holders = replicas(holders);
+        let assigned = replicas(assigned);
         let short = UnderReplicated {
             segment: segment(1),
             bytes: 10,
@@ -309,7 +315,9 @@ fn a_replica_leaves_a_tight_disk_after_its_copy_and_never_at_the_cost_of_a_rack(
         ("1t 2 3 4t", &[1, 2, 3], &[1, 2, 3]),
         ("1t 2 3s200 4", &[1, 2, 3], &[1, 2, 3]),
     ] {
-        let (holders, wish, before) = (nodes(words), wish(before.len()), replicas(before));
+        let holders = nodes(words);
+        let wish = wish(before.len());
+        let before = replicas(before);
         assert_eq!(holders.urgency(&before, wish), None, "{words}");
         let copy = holders.targets(&before, wish).first().map(|node| member(node.id.0));
         let copied = holders.regroup(&before, copy, wish);

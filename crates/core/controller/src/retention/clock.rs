@@ -162,7 +162,8 @@ impl RetentionClock {
     /// The current pause.
     #[must_use]
     pub fn pause(&self) -> Option<Pause> {
-        let (since, expected) = (self.paused_since?, self.steady?);
+        let since = self.paused_since?;
+        let expected = self.steady?;
         Some(Pause { wall: self.wall, expected, for_ms: self.at.since(since) })
     }
 

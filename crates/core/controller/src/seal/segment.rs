@@ -87,7 +87,8 @@ impl Voter {
 
 impl SegmentSeal {
     pub(super) fn new(unsealed: UnsealedSegment, now: UptimeMs) -> Self {
-        let (n, w) = (unsealed.replicas.len(), unsealed.write_quorum);
+        let n = unsealed.replicas.len();
+        let w = unsealed.write_quorum;
         assert!((1..=n).contains(&w), "{} has w={w} of {n} replicas", unsealed.id);
         let voter = |replica: &ReplicaId| Voter {
             replica: *replica,
@@ -368,8 +369,11 @@ impl SegmentSeal {
     }
 
     fn decide(&self, end: Offset) -> SealDecision {
-        let (base, id) = (self.unsealed.id.base, self.unsealed.id);
-        let (votes, need, safe) = (self.votes(), self.need(), self.is_decided());
+        let base = self.unsealed.id.base;
+        let id = self.unsealed.id;
+        let votes = self.votes();
+        let need = self.need();
+        let safe = self.is_decided();
         assert!(safe || self.by_hand, "{id}: {votes} votes where {need} are due");
         assert!(end >= base, "{id} would end at {end}, before its base");
         let held = self.voters.iter().filter_map(|voter| voter.report.ok());
@@ -394,7 +398,9 @@ impl SegmentSeal {
         if !matches!(self.phase, Phase::Open) || self.is_decided() || self.by_hand {
             return None;
         }
-        let (have, need, committed) = (self.votes(), self.need(), self.committed());
+        let have = self.votes();
+        let need = self.need();
+        let committed = self.committed();
         let problem = |voter: &Voter| match voter.report {
             Err(problem) => Some((voter.replica, problem)),
             Ok(_) if !self.counts(voter) => Some((voter.replica, Problem::Unclean)),

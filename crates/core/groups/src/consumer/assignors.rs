@@ -39,7 +39,8 @@ fn range(members: &[Subscriber<'_>], readers: BTreeMap<TopicShape, Vec<usize>>) 
     let mut targets: Targets = vec![BTreeSet::new(); members.len()];
     for (topic, mut readers) in readers {
         readers.sort_by_key(|at| members[*at].name);
-        let (count, mut left) = (partitions(topic).count(), partitions(topic));
+        let count = partitions(topic).count();
+        let mut left = partitions(topic);
         for (place, at) in readers.iter().enumerate() {
             let share = count / readers.len() + usize::from(place < count % readers.len());
             targets[*at].extend(left.by_ref().take(share));
@@ -95,7 +96,8 @@ fn loads(targets: &Targets, members: impl Iterator<Item = usize>) -> BTreeSet<(u
 /// Moves partitions of some topics from their busiest readers to their idlest, and returns their number.
 fn balance(targets: &mut Targets, topics: &BTreeSet<TopicId>, readers: &[usize]) -> usize {
     let mut takers = loads(targets, readers.iter().copied());
-    let (mut givers, mut moved) = (takers.clone(), 0);
+    let mut givers = takers.clone();
+    let mut moved = 0;
     while let (Some((most, from)), Some(&(least, to))) = (givers.pop_last(), takers.first()) {
         if most <= least + 1 {
             break;

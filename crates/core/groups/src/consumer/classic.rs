@@ -188,8 +188,8 @@ impl Consumers {
         if !assigned.is_empty() && self.topics.is_empty() {
             return Err(GroupError::Rebalancing);
         }
-        let (protocol_type, protocol) =
-            (CONSUMER.to_owned(), protocol.unwrap_or_default().to_owned());
+        let protocol_type = CONSUMER.to_owned();
+        let protocol = protocol.unwrap_or_default().to_owned();
         Ok(Synced { protocol_type, protocol, assignment: self.encoded(assigned.into_iter()) })
     }
 

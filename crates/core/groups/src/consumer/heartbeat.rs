@@ -25,7 +25,8 @@ impl Consumers {
         matching: Matching<'_>,
         context: &Context<'_>,
     ) -> Result<Reconciled, GroupError> {
-        let (id, instance) = (request.member.as_str(), request.instance.as_deref());
+        let id = request.member.as_str();
+        let instance = request.instance.as_deref();
         if request.epoch == 0 {
             self.admit(id, instance, context)?;
         } else {
@@ -151,10 +152,12 @@ impl Consumers {
         matching: Option<Matching<'_>>,
         context: &Context<'_>,
     ) -> bool {
-        let (session_ms, now) = (context.limits.consumer_session_ms, context.at.now);
+        let session_ms = context.limits.consumer_session_ms;
+        let now = context.at.now;
         self.refresh(context.topics, matching, now);
         // Epoch 0 means "join", so a new member of a new group needs the first target.
-        let (member, target_epoch) = (&self.members[id], self.target_epoch.max(1));
+        let member = &self.members[id];
+        let target_epoch = self.target_epoch.max(1);
         if member.epoch == target_epoch && member.progress() == Progress::Stable {
             self.change(id, |member| member.renew(session_ms, now));
             return false;

@@ -54,7 +54,8 @@ impl Consumers {
             assigned: one.assigned.keys().copied().collect(),
             target: one.target.clone(),
         });
-        let (epoch, target_epoch) = (self.epoch, self.target_epoch);
+        let epoch = self.epoch;
+        let target_epoch = self.target_epoch;
         DescribedConsumers {
             state: self.state(),
             epoch,

@@ -79,7 +79,8 @@ impl Group {
             return context.answer(waiter, Answer::Commit(Ok(results)));
         }
         let record = |(named, offset): &(NamedPartition, CommittedOffset)| {
-            let (key, value) = (self.key(named.clone()), offset.clone());
+            let key = self.key(named.clone());
+            let value = offset.clone();
             match transaction {
                 Some(producer) => Record::PendingOffset { producer, key, value },
                 None => Record::Offset { key, value: Some(value) },

@@ -135,7 +135,8 @@ impl ConsumerRecord {
             },
             (_, None) => return Ok(None),
             (_, Some(rest)) => {
-                let (epoch, mut empty_since) = (rest.i32()?, TimestampMs::NONE);
+                let epoch = rest.i32()?;
+                let mut empty_since = TimestampMs::NONE;
                 rest.each_tag(|tag, mut field| {
                     if tag == u32::from(EMPTY_SINCE_TAG) {
                         empty_since = TimestampMs(field.i64()?);
@@ -223,7 +224,8 @@ impl AssignmentValue {
     }
 
     fn decode(rest: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (epoch, previous_epoch) = (rest.i32()?, rest.i32()?);
+        let epoch = rest.i32()?;
+        let previous_epoch = rest.i32()?;
         let progress = match rest.fixed()? {
             [1] => Progress::Revoking,
             [2] => Progress::Waiting,

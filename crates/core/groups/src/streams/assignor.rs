@@ -15,7 +15,8 @@ pub(super) fn assign(
     tasks: &BTreeSet<Task>,
     standbys: impl Fn(&Task) -> usize,
 ) -> Vec<Tasks> {
-    let (all, count) = (0..members.len(), members.len());
+    let all = 0..members.len();
+    let count = members.len();
     let had = |at: usize, role| {
         members[at]
             .1
@@ -31,7 +32,8 @@ pub(super) fn assign(
             members[..*at].iter().filter(|it| it.0 == members[*at].0).count(),
         )
     });
-    let (mut targets, mut quotas) = (vec![Tasks::new(); count], vec![0; count]);
+    let mut targets = vec![Tasks::new(); count];
+    let mut quotas = vec![0; count];
     let mut processes: BTreeMap<Task, BTreeSet<&str>> = BTreeMap::new();
     for (rank, &at) in order.iter().enumerate() {
         quotas[at] = tasks.len() / count + usize::from(rank < tasks.len() % count);

@@ -42,7 +42,8 @@ pub(crate) struct StreamsGroup {
 
 /// Checks what does not depend on the group.
 pub(crate) fn check(request: &HeartbeatRequest) -> Result<(), GroupError> {
-    let (lists, joins) = ([&request.active, &request.standby, &request.warmup], request.epoch == 0);
+    let lists = [&request.active, &request.standby, &request.warmup];
+    let joins = request.epoch == 0;
     let is_new = lists.iter().all(|it| it.as_ref().is_some_and(Vec::is_empty))
         && request.rebalance_timeout_ms >= 0;
     let flaws = [
@@ -76,7 +77,8 @@ impl StreamsGroup {
         request: &HeartbeatRequest,
         context: &Context<'_>,
     ) -> Result<Box<Tasked>, GroupError> {
-        let (id, timing) = (&who.member, context.limits.streams);
+        let id = &who.member;
+        let timing = context.limits.streams;
         request.topology.iter().try_for_each(|topology| self.take_topology(topology, context))?;
         let seat = self.roster.heartbeat(who, timing.session_ms, context)?;
         if request.shuts_down && self.shut_down_by.is_none() {

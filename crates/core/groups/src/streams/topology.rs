@@ -29,7 +29,8 @@ pub(super) struct Layout {
 }
 
 pub(super) fn check(topology: &Topology) -> Result<(), GroupError> {
-    let (all, invalid) = (&topology.subtopologies, |why| Err(GroupError::InvalidTopology(why)));
+    let all = &topology.subtopologies;
+    let invalid = |why| Err(GroupError::InvalidTopology(why));
     if all.len() > SUBTOPOLOGIES_MAX || topology.topics().count() > TOPICS_MAX {
         return invalid("it has more than 500 subtopologies or 5000 topics");
     }
@@ -67,7 +68,8 @@ impl Layout {
     }
 
     fn fill(&mut self, topology: &Topology, topics: &dyn Topics) -> Result<(), Status> {
-        let (all, counts) = (&topology.subtopologies, &mut self.partitions);
+        let all = &topology.subtopologies;
+        let counts = &mut self.partitions;
         let sources = || all.iter().flat_map(|it| &it.sources);
         counts.extend(
             sources().filter_map(|name| Some((name.clone(), topics.find(name)?.partitions))),

@@ -221,12 +221,14 @@ impl World {
     /// A random client sends its next request.
     fn act(&mut self) {
         let n = self.rng.index(CLIENTS);
-        let (now, healing) = (self.now, self.healing);
+        let now = self.now;
+        let healing = self.healing;
         let client = &mut self.clients[n];
         if now < client.paused_until && !healing {
             return;
         }
-        let (member, generation) = (client.member.clone(), client.generation);
+        let member = client.member.clone();
+        let generation = client.generation;
         let until = now + PATIENCE_MS;
         let state = std::mem::replace(&mut client.state, ClientState::Waiting { until });
         match state {
@@ -292,7 +294,8 @@ impl World {
             Request::Commit { generation, .. } => *generation < self.assigned,
             _ => false,
         };
-        let (now, name) = (self.at(), self.clients[sent.client].instance.clone());
+        let now = self.at();
+        let name = self.clients[sent.client].instance.clone();
         let mut out = Vec::new();
         let pending = Pending { sent, is_stale };
         let direct = self.request(is_old, &pending.sent, waiter, name, now, &mut out);
@@ -322,8 +325,10 @@ impl World {
                 coordinator.join(&join, waiter, at, out);
             }
             Request::Sync { member, generation, assignments } => {
-                let (protocol_type, protocol) = (None, None);
-                let (group, instance) = (GROUP.to_owned(), name);
+                let protocol_type = None;
+                let protocol = None;
+                let group = GROUP.to_owned();
+                let instance = name;
                 let sync = Sync {
                     group,
                     member,

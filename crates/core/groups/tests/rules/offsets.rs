@@ -97,7 +97,8 @@ fn a_commit_keeps_its_members_session() {
 
 #[test]
 fn only_offsets_with_too_long_metadata_are_refused() {
-    let (fits, long) = ("y".repeat(4096), "y".repeat(4097));
+    let fits = "y".repeat(4096);
+    let long = "y".repeat(4097);
     let wide = "\u{e9}".repeat(4096);
     rule(&[
         (

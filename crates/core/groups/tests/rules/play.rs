@@ -94,8 +94,8 @@ impl Play {
     pub(crate) fn new(limits: GroupLimits) -> Self {
         let mut out = Vec::new();
         let at = At { now: UptimeMs(0), wall: TimestampMs(WALL) };
-        let (mut coordinator, topics) =
-            (Loader::default().finish(limits, at, &mut out), consumers::Catalog::default());
+        let mut coordinator = Loader::default().finish(limits, at, &mut out);
+        let topics = consumers::Catalog::default();
         coordinator.set_topics(Box::new(topics.clone()));
         Self {
             coordinator,
@@ -253,7 +253,8 @@ impl Play {
         let client = self.clients.entry(letter.to_owned()).or_default();
         client.name = option(words, "name").map(str::to_owned).or(client.name.take());
         let member = option(words, "id").map_or(client.id.clone(), str::to_owned);
-        let (instance, n) = (client.name.clone(), self.count);
+        let instance = client.name.clone();
+        let n = self.count;
         let protocols = option(words, "can").unwrap_or("range:x").split('+').map(|one| {
             let (name, metadata) = one.split_once(':').expect("name:metadata");
             Protocol { name: name.into(), metadata: subscription(metadata) }

@@ -49,7 +49,8 @@ fn carry_out((request, given): &mut Thread, may_be_slow: bool) {
 
 /// The numbers of active tasks and of all tasks. None may run twice.
 fn count_unique(threads: &[Thread]) -> (usize, usize) {
-    let (mut active, mut placed) = (BTreeSet::new(), BTreeSet::new());
+    let mut active = BTreeSet::new();
+    let mut placed = BTreeSet::new();
     for (it, _) in threads {
         assert!(
             tasks(&it.active).all(|task| active.insert(task)),
@@ -68,11 +69,14 @@ fn count_unique(threads: &[Thread]) -> (usize, usize) {
 }
 
 pub(crate) fn run(seed: u64) -> Reached {
-    let (mut chance, mut shard, mut reached) =
-        (Chance::seeded(seed), Shard::new(), Reached::default());
-    let (mut threads, mut settled) = (vec![(join("p", TOPOLOGY), None)], None);
+    let mut chance = Chance::seeded(seed);
+    let mut shard = Shard::new();
+    let mut reached = Reached::default();
+    let mut threads = vec![(join("p", TOPOLOGY), None)];
+    let mut settled = None;
     for step in 0..1_600 {
-        let (has_faults, at) = (step < 500, chance.index(threads.len()));
+        let has_faults = step < 500;
+        let at = chance.index(threads.len());
         shard.at.now.0 += 100;
         let is_refused = has_faults && chance.one_in(15);
         shard.outcome = if is_refused {

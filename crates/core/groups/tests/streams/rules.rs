@@ -55,7 +55,8 @@ fn each_member_of_a_share_group_gets_partitions_at_once_and_each_partition_equal
             let all = |shard: &mut Shard| {
                 Vec::from_iter((1..=members).map(|it| share(shard, it, 0, topic).unwrap()))
             };
-            let (shares, takers) = (all(&mut shard), members.div_ceil(partitions));
+            let shares = all(&mut shard);
+            let takers = members.div_ceil(partitions);
             assert_eq!(shares.iter().flatten().count(), takers * partitions);
             assert!(
                 shares.iter().flatten().all(|id| shares
@@ -83,7 +84,9 @@ fn each_member_of_a_share_group_gets_partitions_at_once_and_each_partition_equal
 
 #[test]
 fn only_the_first_claim_of_a_queue_needs_its_start() {
-    let (shard, id, epoch) = (&mut Shard::new(), TopicPartition::default(), Saved::default().epoch);
+    let shard = &mut Shard::new();
+    let id = TopicPartition::default();
+    let epoch = Saved::default().epoch;
     let bare = QueueChange::Claim { id, topic: "t".into(), number: 8, epoch, first: None };
     share(shard, 1, 0, "t1").unwrap();
     let got = [&bare, &claim(), &bare].map(|it| change(shard, it).unwrap().is_some());
@@ -147,7 +150,8 @@ fn a_partition_that_existed_when_the_group_began_gets_its_start_at_the_first_fet
 
 #[test]
 fn a_reset_needs_a_group_without_members_and_ends_the_claim() {
-    let (shard, id) = (&mut Shard::new(), TopicPartition::default());
+    let shard = &mut Shard::new();
+    let id = TopicPartition::default();
     let write = QueueChange::Write { id, claim: 7, serial: 1, saved: Saved::default() };
     let reset = QueueChange::Reset(vec![(
         id,
@@ -169,7 +173,8 @@ fn a_reset_needs_a_group_without_members_and_ends_the_claim() {
 
 #[test]
 fn a_share_group_never_expires_and_keeps_its_type_until_it_is_deleted() {
-    let (shard, other) = (&mut Shard::new(), Err(GroupError::OtherType(GroupType::Share)));
+    let shard = &mut Shard::new();
+    let other = Err(GroupError::OtherType(GroupType::Share));
     share(shard, 1, 0, "t1").unwrap();
     (shard.at.now.0, shard.at.wall.0) = (1 << 40, 1 << 40);
     assert_eq!(share(shard, 1, 2, "t1"), Err(GroupError::UnknownMember));
@@ -231,8 +236,10 @@ fn a_topology_says_what_keeps_it_from_running() {
 #[test]
 fn a_member_commits_with_an_old_epoch_for_a_task_that_it_has_kept_and_never_for_one_that_has_moved()
 {
-    let (shard, endpoint) = (&mut Shard::new(), Some(Endpoint { host: "q".into(), port: 1 }));
-    let (first, second) = (join("p", "a2"), HeartbeatRequest { endpoint, ..join("q", "a2") });
+    let shard = &mut Shard::new();
+    let endpoint = Some(Endpoint { host: "q".into(), port: 1 });
+    let first = join("p", "a2");
+    let second = HeartbeatRequest { endpoint, ..join("q", "a2") };
     let [old, waiting, new, _] =
         [&first, &second, &first, &second].map(|it| shard.beat(it).unwrap().response);
     assert!(old.epoch < new.epoch && old.endpoints_epoch != new.endpoints_epoch);
@@ -245,7 +252,8 @@ fn a_member_commits_with_an_old_epoch_for_a_task_that_it_has_kept_and_never_for_
 
 #[test]
 fn the_stored_bytes_do_not_change() {
-    let (mut queues, mut streams) = (Shard::new(), Shard::new());
+    let mut queues = Shard::new();
+    let mut streams = Shard::new();
     share(&mut queues, 1, 0, "t1").and_then(|_| change(&mut queues, &claim())).unwrap();
     streams
         .beat(&HeartbeatRequest {

@@ -57,7 +57,8 @@ impl Shard {
         &mut self,
         event: impl FnOnce(&mut Coordinator, Waiter, At, &mut Vec<Effect>),
     ) -> Option<Answer> {
-        let (mut out, mut last) = (Vec::new(), None);
+        let mut out = Vec::new();
+        let mut last = None;
         self.coordinator.tick(self.at, &mut out);
         event(&mut self.coordinator, Waiter(0), self.at, &mut out);
         while !out.is_empty() {

@@ -85,7 +85,9 @@ fn run(seed: u64) -> Reached {
         reached: Reached::default(),
     };
     for _ in 0..60 {
-        let (source, mirror, chance) = (&mut world.source, &mut world.mirror, &mut world.chance);
+        let source = &mut world.source;
+        let mirror = &mut world.mirror;
+        let chance = &mut world.chance;
         match chance.below(12) {
             0..4 => source.write(chance.below(3).cast_signed(), chance),
             4..7 => source.end_transaction(
@@ -134,8 +136,9 @@ impl World {
             }
             Err(other) => panic!("{other}"),
         }
-        let (seen, stable, chain) =
-            (self.mirror.committed(), self.mirror.table().last_stable(), self.mirror.chain());
+        let seen = self.mirror.committed();
+        let stable = self.mirror.table().last_stable();
+        let chain = self.mirror.chain();
         assert!(
             seen.iter().all(|(at, it)| self.source.committed.get(at) == Some(it)),
             "1, 3: a record that the source has not committed"
@@ -154,10 +157,8 @@ impl World {
             chain.leader_epoch() > SOURCE_EPOCH && chain.lost_from(SOURCE_EPOCH).is_none(),
             "4: a consumer is turned back"
         );
-        let (theirs, ours) = (
-            Offset(self.chance.below(99).cast_signed()),
-            Offset(self.chance.below(99).cast_signed()),
-        );
+        let theirs = Offset(self.chance.below(99).cast_signed());
+        let ours = Offset(self.chance.below(99).cast_signed());
         assert!(
             groups::copied(Here::Copied(ours), theirs, stable)
                 .is_some_and(|it| it <= theirs && it <= stable),
@@ -171,7 +172,8 @@ impl World {
     }
 
     fn try_copy(&mut self) -> Result<(), Stop> {
-        let (end, mut leader) = (self.mirror.end(), self.mirror.leader());
+        let end = self.mirror.end();
+        let mut leader = self.mirror.leader();
         if self.source.end() < end {
             return Err(Stop::Diverged(self.source.end()));
         }
@@ -223,7 +225,8 @@ impl World {
             .expect("records");
         let mut sent = Vec::new();
         for run in runs {
-            let (place, mut bytes) = (run.header, run.into_batch(ProducerEpoch(1), Sequence(0)));
+            let place = run.header;
+            let mut bytes = run.into_batch(ProducerEpoch(1), Sequence(0));
             assert!(
                 batch::check(&bytes).is_ok_and(|it| it.base_offset == Offset::ZERO),
                 "Kafka would refuse a batch of the way back"
@@ -238,8 +241,9 @@ impl World {
     }
 
     fn check_cut(&mut self) {
-        let (chain, end, mut leader) =
-            (self.mirror.chain(), self.mirror.end(), self.mirror.leader());
+        let chain = self.mirror.chain();
+        let end = self.mirror.end();
+        let mut leader = self.mirror.leader();
         assert_eq!(
             (chain.lost_from(SOURCE_EPOCH), chain.lost_from(chain.leader_epoch())),
             (Some(end), None),

@@ -163,7 +163,8 @@ impl Mirror {
 
     /// What a consumer with `read_committed` gets.
     pub(crate) fn committed(&self) -> BTreeMap<Offset, Record> {
-        let (stable, is_aborted) = (self.table().last_stable(), self.is_aborted());
+        let stable = self.table().last_stable();
+        let is_aborted = self.is_aborted();
         self.batches()
             .filter(|(it, _)| it.end() <= stable && !it.is_control() && !is_aborted(it))
             .flat_map(|(_, bytes)| records(bytes))

@@ -74,7 +74,8 @@ fn a_comparison_finds_the_first_offset_that_compaction_does_not_explain() {
         (["a1 a2!", ". ."], Some(0), Some(0)),
     ] {
         let found = [false, true].map(|is_compacted| {
-            let (mut sides, mut comparison) = (logs.map(entries), Comparison::new(is_compacted));
+            let mut sides = logs.map(entries);
+            let mut comparison = Comparison::new(is_compacted);
             let last = std::iter::repeat_with(|| comparison.step(sides.each_mut()))
                 .find(|it| *it != Ok(true));
             last.unwrap().err().or(comparison.of_keys()).map(|it| it.offset.0)
@@ -85,10 +86,9 @@ fn a_comparison_finds_the_first_offset_that_compaction_does_not_explain() {
 
 #[test]
 fn a_marker_is_known_after_kafka_has_set_its_delete_horizon() {
-    let (mut bytes, record) = (
-        Vec::new(),
-        NewRecord { key: Some(&[0, 0, 0, 1]), value: Some(&[0; 6]), ..NewRecord::default() },
-    );
+    let mut bytes = Vec::new();
+    let record =
+        NewRecord { key: Some(&[0, 0, 0, 1]), value: Some(&[0; 6]), ..NewRecord::default() };
     encode_record(&mut bytes, 0, -86_400_000, &record);
     let marker = batch::build(&BatchHeader { attributes: 0x70, ..batch::plain_header(1) }, &bytes);
     assert_eq!(
@@ -99,7 +99,8 @@ fn a_marker_is_known_after_kafka_has_set_its_delete_horizon() {
 
 #[test]
 fn an_old_format_stops_a_partition_after_the_batches_before_it() {
-    let (good, mut old) = (build_batch(&[NewRecord::default()]), vec![0; 40]);
+    let good = build_batch(&[NewRecord::default()]);
+    let mut old = vec![0; 40];
     old[16] = 1;
     assert_eq!(
         copy::batches(Offset(0), &[&good[..], &old].concat(), BTreeSet::new()).unwrap().end,
@@ -114,8 +115,9 @@ fn an_old_format_stops_a_partition_after_the_batches_before_it() {
 #[test]
 fn whatever_a_source_sends_is_refused_or_leaves_a_sound_log() {
     seeds::each(3_000, |seed| {
-        let (mut chance, mut source, mut mirror) =
-            (Chance::seeded(seed), Source::default(), Mirror::new());
+        let mut chance = Chance::seeded(seed);
+        let mut source = Source::default();
+        let mut mirror = Mirror::new();
         (0..3).for_each(|producer| source.write(producer, &mut chance));
         source.end_transaction(1, Ending::Abort, &mut chance);
         let mut batches: Vec<_> = source.log.iter().map(|it| it.bytes()).collect();
@@ -125,7 +127,8 @@ fn whatever_a_source_sends_is_refused_or_leaves_a_sound_log() {
             let crc = batch::crc32c(&bytes[batch::CRC_START..]);
             bytes[17..21].copy_from_slice(&crc.to_be_bytes());
         }
-        let (response, mut leader) = (batches.concat(), mirror.leader());
+        let response = batches.concat();
+        let mut leader = mirror.leader();
         drop(compare::overlap([&response, &source.fetch(Offset(0), 9)], Offset(1), true));
         drop((
             back::runs(&response, Offset(1), |_| false, 100),

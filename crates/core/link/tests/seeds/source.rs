@@ -64,7 +64,8 @@ impl Source {
 
     /// Producer 0 has no transactions.
     pub(crate) fn write(&mut self, producer: i64, chance: &mut Chance) {
-        let (count, codec) = ([1, 2, 3][chance.index(3)], [0, 1, 2, 3, 4][chance.index(5)]);
+        let count = [1, 2, 3][chance.index(3)];
+        let codec = [0, 1, 2, 3, 4][chance.index(5)];
         let header = BatchHeader {
             base_offset: self.end(),
             attributes: codec | if producer > 0 { TRANSACTIONAL } else { 0 },

@@ -186,7 +186,8 @@ impl Metadata {
         let folders = bucket.ok_or_else(|| not("the cluster is not read-only"))?.own_number();
         let first_epoch = self.topic(id.topic).ok_or(BucketRefusal::Gone)?.first_epoch;
         let partition = self.partition_mut(*id).ok_or(BucketRefusal::Gone)?;
-        let (before, open) = (partition.clone(), partition.open.key);
+        let before = partition.clone();
+        let open = partition.open.key;
         if chain.open.0 < open.base || chain.log_start < before.log_start {
             return Err(not("the offsets of a partition would go back"));
         }

@@ -64,7 +64,9 @@ fn joined(
         *chain.sealed.get(first).ok_or(CompactRefusal::OtherSegments)?;
     let open = &chain.open.replicas;
     let replicas = if **open == **replicas { Arc::clone(open) } else { replicas.as_slice().into() };
-    let (bytes, max_timestamp, digest) = (*bytes, *max_timestamp, Some(*digest));
+    let bytes = *bytes;
+    let max_timestamp = *max_timestamp;
+    let digest = Some(*digest);
     Ok((
         SegmentKey { revision: run, ..*first },
         Sealed { end, bytes, max_timestamp, replicas, leader, reason, digest, folder: 0 },

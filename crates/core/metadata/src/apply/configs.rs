@@ -35,7 +35,8 @@ impl Metadata {
         match set.resource {
             ConfigResource::Cluster => {
                 let configs = change(&self.cluster_configs, changes)?;
-                let (known, given) = (self.features.level(), FeatureLevel::of(&configs));
+                let known = self.features.level();
+                let given = FeatureLevel::of(&configs);
                 // At level 1 there is no lower level, so nodes that do not know this refusal never
                 // need it.
                 if given < known {

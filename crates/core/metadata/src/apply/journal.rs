@@ -43,11 +43,14 @@ impl Metadata {
     }
 
     fn changes(&self, old: &Self) -> Vec<Change> {
-        let (mut changes, mut values, mut topics) = (Vec::new(), Vec::new(), BTreeSet::new());
+        let mut changes = Vec::new();
+        let mut values = Vec::new();
+        let mut topics = BTreeSet::new();
         for difference in self.diff(old) {
             match difference {
                 Difference::Node(id) => {
-                    let (was, is) = (old.node_facts(id), self.node_facts(id));
+                    let was = old.node_facts(id);
+                    let is = self.node_facts(id);
                     changes.extend((was != is).then_some(Change::Node { id, old: was, new: is }));
                     if let (Some(was), Some(is)) = (old.node(id), self.node(id)) {
                         let of = Subject::NodeConfig(id);
@@ -60,7 +63,8 @@ impl Metadata {
                     }
                 }
                 Difference::ClusterConfigs => {
-                    let (was, is) = (old.cluster_configs(), self.cluster_configs());
+                    let was = old.cluster_configs();
+                    let is = self.cluster_configs();
                     values.extend(Value::between(Subject::ClusterConfig, "cluster", was, is));
                 }
                 Difference::Security => values.extend(of_security(&old.security, &self.security)),
@@ -75,7 +79,8 @@ impl Metadata {
             }
         }
         for id in topics {
-            let (was, is) = (old.topic(id), self.topic(id));
+            let was = old.topic(id);
+            let is = self.topic(id);
             let Some(name) = was.or(is).map(|topic| topic.name.to_string()) else { continue };
             // The first configs of an internal topic are always the same.
             if let Some(is) = is.filter(|_| was.is_some() || !name.starts_with("__")) {
@@ -86,7 +91,8 @@ impl Metadata {
                 values.extend(Value::between(Subject::Topic, &name, &of_topic(was), &of_topic(is)));
             }
             let count = |topic: &Arc<Topic>| topic.partitions().len();
-            let (old, new) = (was.map(count), is.map(count));
+            let old = was.map(count);
+            let new = is.map(count);
             changes.extend((old != new).then_some(Change::Topic { id, name, old, new }));
         }
         if !Arc::ptr_eq(&old.quotas, &self.quotas) {
@@ -104,7 +110,8 @@ impl Metadata {
     }
 
     fn of_groups(&self, old: &Self) -> Vec<Value> {
-        let (mut values, none) = (Vec::new(), Values::new());
+        let mut values = Vec::new();
+        let none = Values::new();
         self.group_configs.diff(&old.group_configs, Values::eq, &mut |group, _| {
             let [was, is] = [old, self].map(|of| of.group_configs.get(group).unwrap_or(&none));
             values.extend(Value::between(Subject::GroupConfig, group, was, is));
@@ -129,7 +136,8 @@ impl Metadata {
                 .map(|to| (format!("rewind of partition {index}"), to.offset.to_string()));
             assigned.into_iter().chain([start]).chain(stop).chain(rewound).collect()
         };
-        let (was, is) = (values(old.partition(id)?), values(self.partition(id)?));
+        let was = values(old.partition(id)?);
+        let is = values(self.partition(id)?);
         Some(Value::between(Subject::Topic, &self.topic(id.topic)?.name, &was, &is))
     }
 }
@@ -157,7 +165,8 @@ fn by_name(
     old: &BTreeMap<String, Values>,
     new: &BTreeMap<String, Values>,
 ) -> Vec<Value> {
-    let (names, none) = (old.keys().chain(new.keys()).collect::<BTreeSet<_>>(), Values::new());
+    let names = old.keys().chain(new.keys()).collect::<BTreeSet<_>>();
+    let none = Values::new();
     let values = |name: &String| {
         Value::between(of, name, old.get(name).unwrap_or(&none), new.get(name).unwrap_or(&none))
     };
@@ -217,12 +226,14 @@ fn of_security(old: &Security, new: &Security) -> Vec<Value> {
 }
 
 fn of_schemas(old: &Schemas, new: &Schemas) -> Vec<Value> {
-    let (mut values, of) = (Vec::new(), Subject::Schema);
+    let mut values = Vec::new();
+    let of = Subject::Schema;
     new.versions().diff(old.versions(), Version::eq, &mut |place, _| {
         let shown =
             |it: &Version| format!("id {}{}", it.id, if it.is_deleted { ", deleted" } else { "" });
         let [old, new] = [old, new].map(|all| all.versions().get(place).map(shown));
-        let (name, key) = (place.0.to_string(), format!("schema version {}", place.1));
+        let name = place.0.to_string();
+        let key = format!("schema version {}", place.1);
         values.extend((old != new).then_some(Value { of, name, key, old, new }));
     });
     new.settings().diff(old.settings(), Arc::eq, &mut |scope, _| {

@@ -79,7 +79,8 @@ impl Partition {
 
     /// Replaces the open segment by an empty one at `base`, and keeps only what is before that.
     fn reopen(&mut self, base: Offset) {
-        let (start, epoch) = (self.log_start, self.open.key.epoch.next());
+        let start = self.log_start;
+        let epoch = self.open.key.epoch.next();
         for (key, sealed) in &self.sealed.clone() {
             if sealed.end > base || sealed.end <= start {
                 self.sealed.remove(key);

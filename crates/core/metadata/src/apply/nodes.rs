@@ -82,14 +82,16 @@ impl Metadata {
             }
             (false, true) => {}
             (false, false) => {
-                let (known, given) = (known.storage, new.storage);
+                let known = known.storage;
+                let given = new.storage;
                 return Err(RegisterRefusal::OtherStorage { known, given });
             }
         }
         // Also with another disk: fences and segments name a leader by node id and broker epoch, so
         // no node id has the same broker epoch twice.
         if new.broker_epoch <= known.broker_epoch {
-            let (known, given) = (known.broker_epoch, new.broker_epoch);
+            let known = known.broker_epoch;
+            let given = new.broker_epoch;
             return Err(RegisterRefusal::StaleBrokerEpoch { known, given });
         }
         Ok(())

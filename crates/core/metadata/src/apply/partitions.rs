@@ -26,13 +26,15 @@ impl Metadata {
         }
         judge_coverage(open, roll)?;
         if !is_end(partition, roll.sealed, &roll.coverage) {
-            let (base, log_start) = (open.key.base, partition.log_start);
+            let base = open.key.base;
+            let log_start = partition.log_start;
             return Err(RollRefusal::End { base, log_start });
         }
         // The controller seals in place of a leader only after the leader was fenced here.
         let was = open.leader;
         if is_forced(roll.reason) && self.may_lead(was) {
-            let (node, broker_epoch) = (was.node, was.broker_epoch);
+            let node = was.node;
+            let broker_epoch = was.broker_epoch;
             return Err(RollRefusal::LeaderLives { node, broker_epoch });
         }
         if open.key.epoch.0 == i32::MAX {
@@ -47,8 +49,9 @@ impl Metadata {
             roll.reason,
             roll.at,
         )?;
-        let (leads, stored, stores) =
-            (next.leader, Arc::clone(&open.replicas), Arc::clone(&next.replicas));
+        let leads = next.leader;
+        let stored = Arc::clone(&open.replicas);
+        let stores = Arc::clone(&next.replicas);
         let before = self.features.allows(Feature::Leaderships).then(|| open.clone());
         let keeps_absent = self.features.allows(Feature::Cuts);
         let partition = self.partition_mut(of).expect("it was looked up above");

@@ -53,12 +53,14 @@ impl Metadata {
         if !self.may_lead(*leader) {
             let known =
                 self.nodes.get(&leader.node).map_or(leader.broker_epoch, |n| n.broker_epoch);
-            let (node, given) = (leader.node, leader.broker_epoch);
+            let node = leader.node;
+            let given = leader.broker_epoch;
             return Err(PlacementRefusal::StaleBrokerEpoch { node, known, given });
         }
         let least = self.active_total().min(usize::from(replicas_target));
         if replicas.len() < least {
-            let (given, least) = (replicas.len() as u64, least as u64);
+            let given = replicas.len() as u64;
+            let least = least as u64;
             return Err(PlacementRefusal::TooFew { given, least });
         }
         let quorum = usize::from(*write_quorum);

@@ -61,10 +61,8 @@ impl Metadata {
 /// Returns `replicas` as a list that the segment itself, its neighbours or the open segment already
 /// have, if there is one.
 fn shared(partition: &Partition, at: SegmentKey, replicas: &[ReplicaId]) -> Arc<[ReplicaId]> {
-    let (own, before) = (
-        partition.sealed.last_where(|key| *key <= at),
-        partition.sealed.last_where(|key| *key < at),
-    );
+    let own = partition.sealed.last_where(|key| *key <= at);
+    let before = partition.sealed.last_where(|key| *key < at);
     let near = [own, before].into_iter().flatten().map(|(_, sealed)| &sealed.replicas);
     let mut near = near.chain([&partition.open.replicas]);
     near.find(|list| ***list == *replicas).map_or_else(|| replicas.into(), Arc::clone)

@@ -35,7 +35,8 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
                 }
                 // Opens the higher node first, so that shared nodes are compared at the same height.
                 (Some(At::Node(a)), Some(At::Node(b))) => {
-                    let (a, b) = (a.height(), b.height());
+                    let a = a.height();
+                    let b = b.height();
                     if a >= b {
                         now.open();
                     }

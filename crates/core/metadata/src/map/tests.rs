@@ -68,7 +68,8 @@ proptest! {
 
     #[test]
     fn the_map_equals_a_btree_map_after_any_changes(steps in steps()) {
-        let (mut map, mut model) = (Map::default(), BTreeMap::new());
+        let mut map = Map::default();
+        let mut model = BTreeMap::new();
         for step in &steps {
             take(step, &mut map, &mut model);
         }
@@ -80,11 +81,13 @@ proptest! {
         before in steps(),
         after in steps(),
     ) {
-        let (mut map, mut model) = (Map::default(), BTreeMap::new());
+        let mut map = Map::default();
+        let mut model = BTreeMap::new();
         for step in &before {
             take(step, &mut map, &mut model);
         }
-        let (old, old_model) = (map.clone(), model.clone());
+        let old = map.clone();
+        let old_model = model.clone();
         for step in &after {
             take(step, &mut map, &mut model);
         }

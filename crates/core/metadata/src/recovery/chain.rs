@@ -125,7 +125,8 @@ impl Cut<'_> {
             named_end: one.named_end.min(end),
             ..*one
         });
-        let (topic, restore) = (id.topic, self.number);
+        let topic = id.topic;
+        let restore = self.number;
         let cut = Inherited { end, topic, named_end: Offset::ZERO, revision_max: 0, restore };
         chain.inherited_state.take_if(|_| chain.inherited.iter().any(|one| one.end > end));
         chain.inherited = earlier.chain([cut]).collect();

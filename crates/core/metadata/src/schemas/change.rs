@@ -60,7 +60,8 @@ pub enum SchemaRefusal {
 impl SchemaChange {
     /// Cuts changes into lists that fit into a command.
     pub fn in_commands(changes: Vec<Self>) -> Vec<Vec<Self>> {
-        let (mut all, mut bytes) = (Vec::<Vec<Self>>::new(), 0);
+        let mut all = Vec::<Vec<Self>>::new();
+        let mut bytes = 0;
         for change in changes {
             let more =
                 postcard::to_stdvec(&change).expect("plain data can always be encoded").len();
@@ -107,7 +108,8 @@ impl Schemas {
 
     /// The changes that add what `source` has: each version after those that it refers to.
     pub fn lacks(&self, source: &Self) -> Vec<SchemaChange> {
-        let (mut changes, mut seen) = (Vec::new(), BTreeSet::new());
+        let mut changes = Vec::new();
+        let mut seen = BTreeSet::new();
         let mut left: Vec<_> =
             source.versions.iter().map(|(place, _)| (place.clone(), false)).collect();
         while let Some((place, has_references)) = left.pop() {

@@ -202,8 +202,9 @@ impl Schemas {
             id_floor,
             revisions: (revision, shared_revision),
         } = image;
-        let (spent, last_ids, schemas) =
-            (Map::from_iter(spent), Map::from_iter(last_ids), BTreeMap::from_iter(schemas));
+        let spent = Map::from_iter(spent);
+        let last_ids = Map::from_iter(last_ids);
+        let schemas = BTreeMap::from_iter(schemas);
         let mut state =
             Self { spent, last_ids, id_floor, revision, shared_revision, ..Self::default() };
         for (place, version) in versions {

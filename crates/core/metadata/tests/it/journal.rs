@@ -45,7 +45,8 @@ fn a_snapshot_has_the_newest_entries() {
 
 #[test]
 fn a_snapshot_has_the_configs_of_groups_and_their_number_is_limited() {
-    let (mut state, limit) = (world(1), walrus_metadata::limits::CONFIGURED_GROUPS_MAX);
+    let mut state = world(1);
+    let limit = walrus_metadata::limits::CONFIGURED_GROUPS_MAX;
     set(&mut state, CONFIG, "3");
     for group in 0..=limit {
         apply(

@@ -102,7 +102,8 @@ fn command() -> impl Strategy<Value = Command> {
     prop_oneof![
         1 => number.clone().prop_map(|number| Command::DeleteTopics(vec![topic(number)])),
         1 => (number.clone(), 0..3_u32, placement()).prop_map(|(number, expected, placement)| {
-            let (topic, partitions) = (topic(number), vec![placement]);
+            let topic = topic(number);
+            let partitions = vec![placement];
             Command::AddPartitions(AddPartitions { topic, expected, partitions, at: NOW })
         }),
         1 => (number, "[ab]?").prop_map(|(number, key)| {
@@ -161,8 +162,10 @@ fn aimed(step: &Step, state: &Metadata) -> Option<Command> {
                 2 => Work::Remove { node, storage: state.node(node)?.storage },
                 _ => Work::TransferRaft { to: node },
             };
-            let (actor, reason) = (String::new(), String::new());
-            let (plan, segments) = (PlanId::of(*plan), 0);
+            let actor = String::new();
+            let reason = String::new();
+            let plan = PlanId::of(*plan);
+            let segments = 0;
             Command::BeginOperation(BeginOperation { work, plan, actor, reason, segments, at: NOW })
         }
         Step::End { pick, cancelled } => {
@@ -240,7 +243,8 @@ fn check_step(old: &Metadata, new: &Metadata) -> Result<(), TestCaseError> {
             let stays = sealed.replicas.iter().any(|replica| kept.replicas.contains(replica));
             prop_assert!(stays, "all its replicas went at once");
             prop_assert!(sealed.digest.is_none() || kept.digest == sealed.digest);
-            let (replicas, digest) = (sealed.replicas.clone(), sealed.digest);
+            let replicas = sealed.replicas.clone();
+            let digest = sealed.digest;
             let as_it_was = walrus_metadata::Sealed { replicas, digest, ..kept.clone() };
             prop_assert_eq!(&as_it_was, sealed, "a sealed segment changed");
         }

@@ -49,11 +49,12 @@ fn a_partition_keeps_the_longest_stretch_that_the_survivors_have() {
         ("only before the log start", &[[2, 0, 0, 0]], (30, 30), 28, 0),
     ] {
         let Recovery { metadata, partitions } = recover(&cluster(), ends);
-        let (start, end) = (Offset(start), Offset(end));
+        let start = Offset(start);
+        let end = Offset(end);
         let expected = Kept { start, end, from_bucket: 0, lost, beyond_gap };
         assert_eq!(partitions[&partition(0)], expected, "{why}");
-        let (chain, disks) =
-            (metadata.partition(partition(0)).unwrap(), survivors(&cluster(), ends));
+        let chain = metadata.partition(partition(0)).unwrap();
+        let disks = survivors(&cluster(), ends);
         assert_eq!((chain.log_start(), chain.open().key.base), (start, end), "{why}");
         for (key, sealed) in chain.sealed() {
             let is_whole = |replica| disks[replica][&key.of(partition(0))].end >= sealed.end;

@@ -44,7 +44,9 @@ fn states(rolls: Chain, upgraded_at: usize) -> Vec<Metadata> {
     let mut state = world(3);
     finalise(&mut state, 2);
     let mut states = vec![state.clone()];
-    let (mut base, mut led, mut broker_epochs) = (0, 1, [1; 4]);
+    let mut base = 0;
+    let mut led = 1;
+    let mut broker_epochs = [1; 4];
     for (epoch, (reason, end, next)) in (1..).zip(rolls) {
         if states.len() > upgraded_at {
             finalise(&mut state, 3);
@@ -87,7 +89,8 @@ fn chain(state: &Metadata) -> &Partition {
 
 /// The state after a compaction has joined all sealed segments that it may join.
 fn compacted(state: &Metadata) -> Metadata {
-    let (before, mut state) = (chain(state), state.clone());
+    let before = chain(state);
+    let mut state = state.clone();
     let mut step = |run, step| {
         let compact = Compact { partition: partition(1, 0), run, step };
         let reply = apply(&mut state, &Command::Compact(Box::new(compact)));
@@ -96,7 +99,8 @@ fn compacted(state: &Metadata) -> Metadata {
     step(0, CompactStep::Begin(before.open().leader));
     let keys: Vec<_> = before.sealed().iter().map(|(key, _)| *key).collect();
     for inputs in keys.chunk_by(|a, b| !before.is_lost_between(*a, *b)) {
-        let (inputs, replicas) = (inputs.to_vec(), before.open().replicas.to_vec());
+        let inputs = inputs.to_vec();
+        let replicas = before.open().replicas.to_vec();
         let replace = Replace { inputs, bytes: 1, max_timestamp: NOW, digest: 7.into(), replicas };
         step(1, CompactStep::Replace(replace));
     }
@@ -132,7 +136,8 @@ fn a_leader_epoch_lasts_while_its_node_leads_and_nothing_is_lost() {
 
 #[test]
 fn with_a_rack_an_old_epoch_is_refused_only_after_a_loss_or_before_the_upgrade() {
-    let (moved, lost): (Chain, Chain) = (&[(Balance, 5, 2)], &[(Unsafe, 5, 2)]);
+    let moved: Chain = &[(Balance, 5, 2)];
+    let lost: Chain = &[(Unsafe, 5, 2)];
     for (rolls, upgraded_at, expected) in [
         (moved, 0, ClientEpoch::Holds),
         (moved, usize::MAX, ClientEpoch::Fenced),
@@ -165,7 +170,8 @@ fn a_later_read_of_a_later_record_never_has_an_older_epoch() {
             states.push(compacted(states.last().unwrap()));
             for pair in states.windows(2) {
                 for offset in 0..chain(&pair[0]).open().key.base.0 {
-                    let (before, after) = (epoch_at(&pair[0], offset), epoch_at(&pair[1], offset));
+                    let before = epoch_at(&pair[0], offset);
+                    let after = epoch_at(&pair[1], offset);
                     let next = epoch_at(&pair[1], offset + 1);
                     let all = [before, after, next, chain(&pair[1]).leader_epoch()];
                     assert!(all.is_sorted(), "{all:?} at {offset}, {rolls:?}, {upgraded_at}");

@@ -76,7 +76,8 @@ fn a_fence_ends_one_broker_epoch_and_lists_the_segments_to_seal() {
 #[test]
 fn a_fence_must_name_the_current_broker_epoch_of_an_active_node() {
     let other = |known, given| {
-        let (known, given) = (BrokerEpoch(known), BrokerEpoch(given));
+        let known = BrokerEpoch(known);
+        let given = BrokerEpoch(given);
         Err(FenceRefusal::OtherBrokerEpoch { known, given })
     };
     let cases = [
@@ -256,7 +257,8 @@ fn a_node_is_removed_when_it_has_no_replicas() {
     apply(&mut state, &Command::Roll(vec![roll(1, 5, &[1, 2, 3]), roll(2, 9, &[2, 1, 3])]));
     assert_eq!(changed(&mut state, 1, NodeChange::Drain), Ok(NodeState::Draining));
     let id = |base, epoch| {
-        let (base, epoch) = (Offset(base), Epoch(epoch));
+        let base = Offset(base);
+        let epoch = Epoch(epoch);
         Some(SegmentId::original(partition(1, 0), base, epoch))
     };
     let mut refused = |step: Command, holding| {
@@ -309,7 +311,8 @@ fn the_id_of_a_removed_node_can_be_used_with_an_empty_disk_only() {
     let of_other = Err(RegisterRefusal::StorageOfOther { owner: NODE });
     assert_eq!(registered(&mut state, wiped(4, 1, 2)), of_other);
     // A node id never has the same broker epoch twice, because fences name it.
-    let (known, given) = (BrokerEpoch(1), BrokerEpoch(1));
+    let known = BrokerEpoch(1);
+    let given = BrokerEpoch(1);
     let past = RegisterRefusal::StaleBrokerEpoch { known, given };
     assert_eq!(registered(&mut state, wiped(4, 40, 1)), Err(past));
 

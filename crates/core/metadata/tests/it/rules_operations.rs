@@ -10,7 +10,8 @@ use walrus_types::{Epoch, NodeId, Offset, OperationId, PlanId, TimestampMs};
 use crate::world::{NOW, apply, partition, register, replica, set_state, world};
 
 fn begin(state: &mut Metadata, plan: u64, work: Work) -> Result<OperationId, OperationRefusal> {
-    let (actor, reason) = ("ann".to_owned(), "a disk is to be replaced".to_owned());
+    let actor = "ann".to_owned();
+    let reason = "a disk is to be replaced".to_owned();
     let asked =
         BeginOperation { work, plan: PlanId::of(plan), actor, reason, segments: 7, at: NOW };
     match apply(state, &Command::BeginOperation(asked)) {

@@ -103,7 +103,8 @@ fn a_narrow_seal_is_recorded_if_its_holders_are_valid() {
 
 #[test]
 fn a_failover_needs_a_fenced_or_restarted_leader() {
-    let (node, broker_epoch) = (NodeId(1), BrokerEpoch(1));
+    let node = NodeId(1);
+    let broker_epoch = BrokerEpoch(1);
     let lives = Some(RollRefusal::LeaderLives { node, broker_epoch });
     let restart = Command::Register(register(1, 2));
     let drain = set_state(1, walrus_metadata::NodeChange::Drain);
@@ -274,7 +275,8 @@ fn replicas_of_sealed_segments_change_by_compare_and_set() {
 fn a_digest_is_set_once() {
     let digest = |hash: u128| Some(Digest::from(hash));
     let other = |known: u128, given: u128| {
-        let (known, given) = (Digest::from(known), Digest::from(given));
+        let known = Digest::from(known);
+        let given = Digest::from(given);
         Err(ReplicasRefusal::OtherDigest { known, given })
     };
     let great = u128::MAX - 1;

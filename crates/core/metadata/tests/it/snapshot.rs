@@ -30,7 +30,8 @@ fn a_snapshot_round_trips() {
 
 #[test]
 fn a_sealed_segment_takes_about_thirty_bytes() {
-    let (small, great) = (long_chain(1_000).encode().len(), long_chain(11_000).encode().len());
+    let small = long_chain(1_000).encode().len();
+    let great = long_chain(11_000).encode().len();
     let each = (great - small) / 10_000;
     assert!(each <= 35, "{each} bytes for each segment");
 }

@@ -19,7 +19,8 @@ pub(super) struct Newcomers(BTreeMap<ProducerId, (ProducerEpoch, Sequence)>);
 
 impl PartitionLeader {
     pub(super) fn check_first_batch(&mut self, batch: &BatchHeader) -> Result<(), AppendRefusal> {
-        let (id, this) = (batch.producer_id, (batch.producer_epoch, batch.base_sequence));
+        let id = batch.producer_id;
+        let this = (batch.producer_epoch, batch.base_sequence);
         let refused = &mut self.newcomers.0;
         if !id.is_some() || this.1.0 <= 0 || self.producers.remembered(id).next().is_some() {
             refused.remove(&id);

@@ -136,7 +136,8 @@ impl PartitionLeader {
     pub fn into_follower(self, writer: Writer) -> ReplicaSegment {
         assert_eq!(self.phase, Phase::Fenced, "only a fenced leader becomes a follower");
         assert_eq!(writer.node, self.me.node, "this node wrote the segment");
-        let (cursors, sum) = (self.cursors, self.tally.all());
+        let cursors = self.cursors;
+        let sum = self.tally.all();
         let durable = cursors.durable_end(self.me).expect("the leader is one of the replicas");
         let marks = (cursors.base(), cursors.high_watermark(), durable);
         ReplicaSegment::of_leader(self.me, writer, self.epoch, marks, sum, self.producers)
@@ -154,7 +155,8 @@ impl PartitionLeader {
         now: UptimeMs,
     ) -> Rolled {
         assert_ne!(self.phase, Phase::Sealed, "a segment is sealed once");
-        let (high_watermark, log_end) = (self.cursors.high_watermark(), self.cursors.log_end());
+        let high_watermark = self.cursors.high_watermark();
+        let log_end = self.cursors.log_end();
         assert!(end >= high_watermark, "sealed at {end}, but {high_watermark} is committed");
         assert!(end <= log_end, "sealed at {end}, but the log ends at {log_end}");
         self.tally.commit(end);

@@ -90,7 +90,8 @@ impl ProducerTable {
         if !(WITHOUT_TRANSACTIONS..=VERSION).contains(&version) {
             return Err(DecodeError::Version(version));
         }
-        let (end, high_watermark) = (Offset(bytes.i64()?), Offset(bytes.i64()?));
+        let end = Offset(bytes.i64()?);
+        let high_watermark = Offset(bytes.i64()?);
         let clock = TimestampMs(bytes.i64()?);
         if high_watermark > end || high_watermark.0 < 0 {
             return Err(DecodeError::Unsound("the high watermark is past the log end"));
@@ -177,20 +178,26 @@ fn put_transactions(out: &mut Vec<u8>, transactions: &Transactions) {
 fn take_transactions(bytes: &mut Reader<'_>, end: Offset) -> Result<Transactions, DecodeError> {
     let mut all = Transactions::none();
     for _ in 0..bytes.u32()? {
-        let (id, epoch) = (ProducerId(bytes.i64()?), bytes.epoch()?);
-        let (first, timestamp) = (bytes.offset_below(end)?, TimestampMs(bytes.i64()?));
+        let id = ProducerId(bytes.i64()?);
+        let epoch = bytes.epoch()?;
+        let first = bytes.offset_below(end)?;
+        let timestamp = TimestampMs(bytes.i64()?);
         all.open.insert(id, OpenTransaction { first, epoch, timestamp });
     }
     for _ in 0..bytes.u32()? {
-        let (id, epoch) = (ProducerId(bytes.i64()?), bytes.epoch()?);
+        let id = ProducerId(bytes.i64()?);
+        let epoch = bytes.epoch()?;
         let coordinator_epoch = i32::from_be_bytes(bytes.take()?);
-        let (offset, timestamp) = (bytes.offset_below(end)?, TimestampMs(bytes.i64()?));
+        let offset = bytes.offset_below(end)?;
+        let timestamp = TimestampMs(bytes.i64()?);
         all.markers.insert(id, LastMarker { offset, epoch, coordinator_epoch, timestamp });
     }
     all.aborted_since = Offset(bytes.i64()?);
     for _ in 0..bytes.u32()? {
-        let (producer, first) = (ProducerId(bytes.i64()?), bytes.offset_below(end)?);
-        let (marker, stable) = (bytes.offset_below(end)?, bytes.offset_below(end)?);
+        let producer = ProducerId(bytes.i64()?);
+        let first = bytes.offset_below(end)?;
+        let marker = bytes.offset_below(end)?;
+        let stable = bytes.offset_below(end)?;
         all.aborted.push(Aborted { producer, first, marker, stable });
     }
     if !all.aborted.is_sorted_by_key(|aborted| aborted.marker) {

@@ -101,7 +101,8 @@ impl Transactions {
     /// Checks a batch or a marker against the producer's transaction and its last marker.
     pub(super) fn check(&self, header: &BatchHeader) -> Result<(), SequenceError> {
         let Producer { id, epoch: given } = header.producer();
-        let (open, last) = (self.open.get(&id), self.markers.get(&id));
+        let open = self.open.get(&id);
+        let last = self.markers.get(&id);
         let current = open.map(|open| open.epoch).max(last.map(|last| last.epoch));
         if let Some(current) = current.filter(|current| given < *current) {
             return Err(SequenceError::InvalidEpoch { given, current });
@@ -110,7 +111,8 @@ impl Transactions {
             && marker.coordinator_epoch < last.coordinator_epoch
             && !planted::is("old-coordinator-accepted")
         {
-            let (given, current) = (marker.coordinator_epoch, last.coordinator_epoch);
+            let given = marker.coordinator_epoch;
+            let current = last.coordinator_epoch;
             return Err(SequenceError::CoordinatorFenced { given, current });
         }
         if open.is_some() && !header.is_transactional() {
@@ -139,7 +141,8 @@ impl Transactions {
         {
             return;
         }
-        let (first, epoch) = (header.base_offset, header.producer_epoch);
+        let first = header.base_offset;
+        let epoch = header.producer_epoch;
         self.open.entry(header.producer_id).or_insert_with(|| {
             self.unstable.insert(first);
             OpenTransaction { first, epoch, timestamp: header.max_timestamp }
@@ -147,14 +150,17 @@ impl Transactions {
     }
 
     fn end(&mut self, header: &BatchHeader, marker: Marker) {
-        let (producer, offset) = (header.producer_id, header.base_offset);
+        let producer = header.producer_id;
+        let offset = header.base_offset;
         let Marker { ending, coordinator_epoch } = marker;
         if !self.markers.contains_key(&producer) {
             self.make_room();
         }
-        let (epoch, timestamp) = (header.producer_epoch, header.max_timestamp);
+        let epoch = header.producer_epoch;
+        let timestamp = header.max_timestamp;
         let newest = LastMarker { offset, epoch, coordinator_epoch, timestamp };
-        let (open, last) = (self.open.remove(&producer), self.markers.insert(producer, newest));
+        let open = self.open.remove(&producer);
+        let last = self.markers.insert(producer, newest);
         self.undo.push_back(Undo { producer, marker: offset, open, last });
         if ending == Ending::Abort {
             let first = open.map_or(offset, |open| open.first);

@@ -16,14 +16,16 @@ impl ReplicaSegment {
         if let State::Sealed { end, .. } = self.state {
             return Ok(FenceAnswer::Sealed { end });
         }
-        let (known, named) = (self.me.storage, self.named);
+        let known = self.me.storage;
+        let named = self.named;
         if known != named && !planted::is("lost-disk-votes") {
             return Ok(FenceAnswer::LostDisk { known, named });
         }
         if self.failed {
             return Err(NoAnswer::Failed);
         }
-        let (durable, end) = (self.durable, self.end);
+        let durable = self.durable;
+        let end = self.end;
         if !planted::is("answer-before-flush") {
             if !fences.covers_durably(self.writer) {
                 return Err(NoAnswer::NotFenced);
@@ -65,7 +67,8 @@ impl ReplicaSegment {
             State::Open if !fences.covers_durably(self.writer) => return Err(Refusal::NotFenced),
             State::Sealed { .. } | State::Open => {}
         }
-        let (base, end) = (batch.base_offset, batch.end());
+        let base = batch.base_offset;
+        let end = batch.end();
         if end <= base || end > upto || base < self.base || batch.epoch != self.epoch {
             return Err(Refusal::Malformed);
         }
@@ -120,7 +123,8 @@ impl ReplicaSegment {
     }
 
     pub(super) fn finish_if_whole(&mut self) -> Option<Offset> {
-        let (whole, durable) = (self.end, self.durable);
+        let whole = self.end;
+        let durable = self.durable;
         let State::Sealed { end, finished } = &mut self.state else {
             return None;
         };

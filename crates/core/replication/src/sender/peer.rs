@@ -273,7 +273,9 @@ impl Peer {
         if self.unanswered == 0 || room >= limits.window_bytes / 2 {
             self.feed = Feed::Behind { reading: true };
             let bytes_max = room.min(limits.read_bytes_max);
-            let (to, stream, from) = (self.replica, self.stream, self.next);
+            let to = self.replica;
+            let stream = self.stream;
+            let from = self.next;
             out.push(Effect::ReadFromDisk { to, stream, from, bytes_max });
         }
     }

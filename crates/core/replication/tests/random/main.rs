@@ -30,7 +30,8 @@ fn run(seed: u64) -> (usize, usize) {
 
 #[test]
 fn acknowledged_batches_are_in_the_log_once_whatever_happens() {
-    let (mut acked, mut seals) = (0, 0);
+    let mut acked = 0;
+    let mut seals = 0;
     seeds::each(600, |seed| {
         let (more_acked, more_seals) = run(seed);
         acked += more_acked;

@@ -239,7 +239,8 @@ impl World {
     fn replicate(&mut self, shell: usize) {
         let Shell { node: leads, leader, replicas, .. } = &self.shells[shell];
         let to = replicas[self.rng.index(replicas.len())];
-        let (epoch, high_watermark) = (leader.epoch(), leader.cursors().high_watermark());
+        let epoch = leader.epoch();
+        let high_watermark = leader.cursors().high_watermark();
         if to == *leads || self.nodes[to].follows != Some(epoch) {
             return;
         }
@@ -402,7 +403,8 @@ impl World {
         let Some(shell) = self.shells.iter().find(|shell| shell.leader.epoch() == epoch) else {
             return; // the successor's leader does not know it yet
         };
-        let (leads, w) = (shell.node, shell.leader.cursors().write_quorum());
+        let leads = shell.node;
+        let w = shell.leader.cursors().write_quorum();
         let mut voters: Vec<usize> =
             shell.replicas.iter().copied().filter(|node| *node != leads).collect();
         let needed = shell.replicas.len() - w + 1;

@@ -22,8 +22,10 @@ struct Pair<'a> {
 impl Pair<'_> {
     fn reads(&mut self, reader: usize, writer: usize) -> Result<(), Fault> {
         let _level = self.budget.enter()?;
-        let (read, written) = (&self.reader.types[reader], &self.writer.types[writer]);
-        let (ours, theirs) = (&read.name, &written.name);
+        let read = &self.reader.types[reader];
+        let written = &self.writer.types[writer];
+        let ours = &read.name;
+        let theirs = &written.name;
         match (&read.kind, &written.kind) {
             (_, Kind::Union(all)) => all.iter().try_for_each(|it| self.reads(reader, *it)),
             (Kind::Union(all), _) => {

@@ -19,8 +19,8 @@ pub(crate) fn encode(
     budget: &Budget,
     out: &mut Vec<u8>,
 ) -> Result<(), Fault> {
-    let (encoder, root) =
-        (Encoder { schema, budget, is_default: false }, &schema.types[schema.root]);
+    let encoder = Encoder { schema, budget, is_default: false };
+    let root = &schema.types[schema.root];
     if schema.is_bare_bytes() {
         out.extend(encoder.bytes(root, value, 0).ok_or_else(|| encoder.unexpected(root, value))?);
         return Ok(());
@@ -53,7 +53,8 @@ struct Encoder<'a> {
 
 impl Encoder<'_> {
     fn value(self, of: usize, value: &Value, out: &mut Vec<u8>) -> Result<(), Fault> {
-        let (_level, of) = (self.budget.enter()?, &self.schema.types[of]);
+        let _level = self.budget.enter()?;
+        let of = &self.schema.types[of];
         self.budget.scan(value.as_str().map_or(0, str::len))?;
         match (&of.kind, value) {
             (Kind::Record(fields), Value::Object(given)) => self.record(fields, given, out),

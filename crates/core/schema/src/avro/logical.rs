@@ -44,8 +44,8 @@ impl Logical {
         let (shows, unit) = match given["logicalType"].as_str()? {
             "date" => return Some(Self::Clock(Clock { shows: Shows::Date, unit_ns: DAY_NS })),
             "decimal" => {
-                let (precision, scale) =
-                    (number("precision")?.min(DIGITS_MAX), number("scale").unwrap_or(0));
+                let precision = number("precision")?.min(DIGITS_MAX);
+                let scale = number("scale").unwrap_or(0);
                 return (scale <= precision).then_some(Self::Decimal(Decimal { precision, scale }));
             }
             other => other.rsplit_once('-')?,
@@ -130,8 +130,8 @@ impl Decimal {
             && unsigned.trim_start_matches('0').len() + self.scale <= self.precision;
         let number: BigInt =
             fits.then(|| format!("{whole}{fraction:0<0$}", self.scale))?.parse().ok()?;
-        let (bytes, sign) =
-            (number.to_signed_bytes_be(), if number.sign() == Sign::Minus { 0xff } else { 0 });
+        let bytes = number.to_signed_bytes_be();
+        let sign = if number.sign() == Sign::Minus { 0xff } else { 0 };
         Some([vec![sign; size.saturating_sub(bytes.len())], bytes].concat())
     }
 }

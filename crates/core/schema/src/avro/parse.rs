@@ -37,8 +37,8 @@ pub(crate) fn parse(text: &str, imports: &[Import], budget: &Budget) -> Result<P
         }
         parser.file(text).map(|print| (parser, print))
     };
-    let ((Parser { schema, flaw, first_own, .. }, print), (_, normal)) =
-        (read(text, false)?, read(text, true)?);
+    let (Parser { schema, flaw, first_own, .. }, print) = read(text, false)?;
+    let (_, normal) = read(text, true)?;
     let flaw = flaw.or_else(|| check_defaults(&schema, first_own, budget).err());
     Ok(Parsed {
         print,
@@ -164,7 +164,8 @@ impl Parser<'_> {
     }
 
     fn symbols(&mut self, given: &Ordered, print: &mut Mapping) -> Result<Kind, Fault> {
-        let (symbols, default) = (words(given, "symbols")?, given["default"].as_str());
+        let symbols = words(given, "symbols")?;
+        let default = given["default"].as_str();
         symbols.iter().try_for_each(|it| self.check_name(it))?;
         distinct(symbols.iter())?;
         if let Some(other) = default.filter(|default| !symbols.iter().any(|it| it == default)) {
@@ -175,7 +176,8 @@ impl Parser<'_> {
     }
 
     fn field(&mut self, given: &Ordered, space: &str) -> Result<(Field, Ordered), Fault> {
-        let (name, aliases) = (text(given, "name")?, aliases(given)?);
+        let name = text(given, "name")?;
+        let aliases = aliases(given)?;
         self.check_name(name)?;
         let (of, shown) =
             needed(given, "type").and_then(|it| self.any(it, space)).map_err(|why| why.at(name))?;

@@ -130,7 +130,8 @@ impl Pair<'_> {
             );
         }
         if allows(written, "array") {
-            let ((ours, our_rest), (theirs, their_rest)) = (items(read), items(written));
+            let (ours, our_rest) = items(read);
+            let (theirs, their_rest) = items(written);
             for at in 0..=ours.len().max(theirs.len()) {
                 self.covers(ours.get(at).unwrap_or(our_rest), theirs.get(at).unwrap_or(their_rest))
                     .map_err(|why| why.at("items"))?;
@@ -253,7 +254,8 @@ fn plain(read: &Value, written: &Value) -> Verdict {
     for (_, least, most) in SIZES.iter().filter(|(kind, ..)| allows(written, kind)) {
         let both =
             |key: &str, none: f64| [read, written].map(|it| it[key].as_f64().unwrap_or(none));
-        let (min, max) = (both(least, 0.0), both(most, f64::MAX));
+        let min = both(least, 0.0);
+        let max = both(most, f64::MAX);
         keep(min[0] <= min[1], least).and(keep(max[0] >= max[1], most))?;
     }
     keep(read["uniqueItems"] != true || written["uniqueItems"] == true, "uniqueItems")?;

@@ -24,7 +24,8 @@ pub(crate) fn parse(text: &str, imports: &[Import], budget: &Budget) -> Result<P
     let texts = [text].into_iter().chain(imports.iter().map(|it| &*it.text));
     let mut files: Value =
         texts.map(|it| super::read::<Value>(it.as_bytes())).collect::<Result<_, _>>()?;
-    let (print, normal) = (ordered::print(&ordered::parse(text)?)?, files[0].to_string());
+    let print = ordered::print(&ordered::parse(text)?)?;
+    let normal = files[0].to_string();
     let is_ref_alone = !files[0]["$schema"].as_str().is_some_and(|it| it.contains("/draft/"));
     let mut found = Found::default();
     for (at, name) in [""].into_iter().chain(imports.iter().map(|it| &*it.name)).enumerate() {

@@ -127,7 +127,8 @@ impl Validator<'_> {
             seen.extend(found);
         }
         let (first, rest) = items(of);
-        let (is_unique, mut texts) = (of["uniqueItems"] == true, BTreeSet::new());
+        let is_unique = of["uniqueItems"] == true;
+        let mut texts = BTreeSet::new();
         for (at, item) in all.iter().enumerate() {
             let own = Some(first.get(at).unwrap_or(rest)).filter(|it| !it.is_null());
             if let Some(schema) = own.or(of.get("unevaluatedItems").filter(|_| !seen.contains(&at)))

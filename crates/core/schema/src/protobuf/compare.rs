@@ -14,7 +14,8 @@ pub(crate) fn reads(
     Schema { file: reader, .. }: &Schema,
     Schema { file: writer, .. }: &Schema,
 ) -> Result<(), Fault> {
-    let (ours, theirs) = (reader.package_name(), writer.package_name());
+    let ours = reader.package_name();
+    let theirs = writer.package_name();
     require!(
         ours == theirs,
         "the reader has the package {ours:?} and the writer {theirs:?}; keep the package"
@@ -24,7 +25,8 @@ pub(crate) fn reads(
         .parent_pool()
         .all_messages()
         .filter(|it| it.parent_file() == *writer && !it.is_map_entry());
-    let (mut left, mut seen): (Vec<_>, _) = (own.collect(), BTreeSet::new());
+    let mut left: Vec<_> = own.collect();
+    let mut seen = BTreeSet::new();
     while let Some(written) = left.pop() {
         let name = written.full_name();
         if seen.insert(name.to_owned()) {
@@ -56,7 +58,8 @@ fn message(
     let names: BTreeSet<_> = oneofs.iter().map(OneofDescriptor::name).collect();
     let oneof_name = |field: &FieldDescriptor| oneof(field).map(|it| it.name().to_owned());
     for theirs in written.fields() {
-        let (ours, was) = (read.get_field(theirs.number()), oneof_name(&theirs));
+        let ours = read.get_field(theirs.number());
+        let was = oneof_name(&theirs);
         if was.as_deref().is_some_and(|it| names.contains(it))
             && ours.as_ref().and_then(oneof_name) != was
         {

@@ -42,7 +42,8 @@ pub(crate) fn parse(text: &str, imports: &[Import], budget: &Budget) -> Result<P
     }
     let file =
         pool.get_file_by_name(ROOT).ok_or_else(|| Fault::new("the file was not compiled"))?;
-    let (print, normal) = (print(&file, false, budget)?, print(&file, true, budget)?);
+    let normal = print(&file, true, budget)?;
+    let print = print(&file, false, budget)?;
     let schema = Schema { file, is_from_text: BASE64_STANDARD.decode(text).is_err() };
     if !schema.is_from_text {
         // The print is what a registry stores, and a descriptor can say what no text can.

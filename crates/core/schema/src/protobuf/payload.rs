@@ -58,7 +58,8 @@ impl Schema {
         let mut found =
             self.file.messages().nth(if count == 0 { 0 } else { index()? }).ok_or_else(missing)?;
         for _ in 1..count {
-            let (at, is_declared) = (index()?, |it: &MessageDescriptor| !it.is_map_entry());
+            let at = index()?;
+            let is_declared = |it: &MessageDescriptor| !it.is_map_entry();
             // Some serializers count the entries of maps, and some do not.
             let counted = found.child_messages().nth(at).filter(is_declared);
             found = counted

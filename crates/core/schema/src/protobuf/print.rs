@@ -140,14 +140,16 @@ impl Printer<'_> {
     }
 
     fn field(&mut self, of: &FieldDescriptor) -> Printed {
-        let (raw, kind, name) = (of.field_descriptor_proto(), of.kind(), of.name());
+        let raw = of.field_descriptor_proto();
+        let kind = of.kind();
+        let name = of.name();
         let mut all = Vec::from_iter(default(raw, || of.default_value(), &kind)?);
         if of.json_name() != camel_case(name) {
             all.push(format!("json_name = {}", quoted(of.json_name())));
         }
         all.extend(options(&of.options())?);
-        let (label, end) =
-            (self.label(of.cardinality(), raw), format!("= {}{}", of.number(), bracketed(&all)));
+        let label = self.label(of.cardinality(), raw);
+        let end = format!("= {}{}", of.number(), bracketed(&all));
         match &kind {
             Kind::Message(entry) if of.is_map() => {
                 let parts: Vec<_> = entry.fields().map(|it| type_name(&it.kind())).collect();
@@ -163,7 +165,8 @@ impl Printer<'_> {
 
     fn extension(&mut self, of: &ExtensionDescriptor) -> Printed {
         require!(!of.is_group(), "the extension {} is a group, which is not supported", of.name());
-        let (raw, kind) = (of.field_descriptor_proto(), of.kind());
+        let raw = of.field_descriptor_proto();
+        let kind = of.kind();
         let all =
             [Vec::from_iter(default(raw, || of.default_value(), &kind)?), options(&of.options())?]
                 .concat();
@@ -206,10 +209,8 @@ impl Printer<'_> {
         self.block(&format!("service {}", of.name()), |this| {
             this.options(&of.options())?;
             of.methods().try_for_each(|it| {
-                let (takes, returns) = (
-                    side(it.is_client_streaming(), it.input()),
-                    side(it.is_server_streaming(), it.output()),
-                );
+                let takes = side(it.is_client_streaming(), it.input());
+                let returns = side(it.is_server_streaming(), it.output());
                 this.block(&format!("rpc {}{takes} returns {returns}", it.name()), |this| {
                     this.options(&it.options())
                 })

@@ -26,7 +26,8 @@ fn damaged(bytes: &[u8], random: &mut StdRng) -> Vec<u8> {
 }
 
 fn fuzz(seed: u64) -> Reached {
-    let (random, mut reached) = (&mut StdRng::seed_from_u64(seed), Reached::default());
+    let random = &mut StdRng::seed_from_u64(seed);
+    let mut reached = Reached::default();
     for (format, text, record) in SAMPLES {
         let schema = parse(format, text);
         let payload = &schema.encode(1, None, json(record).as_bytes()).expect("it fits")[5..];
@@ -38,8 +39,8 @@ fn fuzz(seed: u64) -> Reached {
             };
             let other = Parsed::new(format, &text, &[]);
             reached.count(if other.is_ok() { "parsed" } else { "refused" });
-            let (other, bytes) =
-                (other.as_ref().unwrap_or(&schema), [PREFIX, &damaged(payload, random)].concat());
+            let other = other.as_ref().unwrap_or(&schema);
+            let bytes = [PREFIX, &damaged(payload, random)].concat();
             let stored = Parsed::new(format, &other.print, &[]).map(|it| it.print);
             assert!(
                 other.flaw.is_some() || stored.as_ref() == Ok(&other.print),

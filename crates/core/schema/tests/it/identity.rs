@@ -30,7 +30,8 @@ fn layout_never_counts_order_counts_without_normalisation_and_content_always() {
         (Protobuf, "message A { optional A a = 1; optional A b = 2; }", "message A { optional A b = 2; optional A a = 1; }", (false, true)),
         (Protobuf, "message A {} message B {}", "message B {} message A {}", (false, false)),
     ] {
-        let (first, second) = (parse(format, one), parse(format, other));
+        let first = parse(format, one);
+        let second = parse(format, other);
         assert_eq!((first.print == second.print, first.normal == second.normal), expected, "{one}");
     }
 }

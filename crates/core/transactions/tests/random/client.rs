@@ -39,7 +39,8 @@ pub(crate) struct Client {
 
 impl Client {
     pub(crate) const fn new(from: From) -> Self {
-        let (producer, step) = (Producer::new(-1, -1), Step::Init(None));
+        let producer = Producer::new(-1, -1);
+        let step = Step::Init(None);
         Self { from, producer, step, sequences: [0; PARTITIONS], attempt: 0, is_waiting: false }
     }
 

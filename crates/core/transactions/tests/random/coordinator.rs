@@ -43,7 +43,8 @@ impl Shard {
     /// Another node loads the log, which has `kept` of the appends in flight.
     pub(crate) fn move_on(&mut self, kept: usize, at: At) {
         self.log.extend(self.uncommitted.drain(..).take(kept).map(|(_, record)| record));
-        let (mut loader, mut out) = (Loader::default(), Vec::new());
+        let mut loader = Loader::default();
+        let mut out = Vec::new();
         for (key, value) in self.log.iter().map(Record::encode) {
             loader.replay(Record::decode(&key, value.as_deref()).unwrap());
         }
@@ -87,7 +88,8 @@ impl Shard {
 
     pub(crate) fn request(&mut self, from: From, request: Request, at: At) -> Vec<Message> {
         self.next_producer += 1;
-        let (unused, mut out) = (Some(ProducerId(self.next_producer)), Vec::new());
+        let unused = Some(ProducerId(self.next_producer));
+        let mut out = Vec::new();
         let connection =
             Connection { number: from.connection, opened_at: UptimeMs(from.connection) };
         let sender = |producer: Producer| Sender {
@@ -114,7 +116,8 @@ impl Shard {
     }
 
     pub(crate) fn confirm(&mut self, parked: Parked, at: At) -> Vec<Message> {
-        let (batch, mut out) = (parked.batch, Vec::new());
+        let batch = parked.batch;
+        let mut out = Vec::new();
         let sender =
             Sender { transactional_id: batch.from.id, producer: batch.producer, connection: None };
         let serial = match batch.from.protocol {

@@ -54,7 +54,9 @@ fn index(offset: Offset) -> usize {
 impl Partition {
     pub(crate) fn new() -> Self {
         let (log, sealed, held, read) = Default::default();
-        let (base, stable, position) = (Offset::ZERO, Offset::ZERO, Offset::ZERO);
+        let base = Offset::ZERO;
+        let stable = Offset::ZERO;
+        let position = Offset::ZERO;
         Self {
             leader: lead(0, ProducerTable::default()),
             log,
@@ -82,7 +84,8 @@ impl Partition {
         self.log.truncate(index(end));
         let mut replayed = ProducerTable::default();
         self.log.iter().for_each(|(header, _)| replayed.appended(header));
-        let (known, replayed) = (table.transactions(), replayed.transactions());
+        let known = table.transactions();
+        let replayed = replayed.transactions();
         assert_eq!(
             (known.open(), known.last_markers()),
             (replayed.open(), replayed.last_markers())
@@ -176,7 +179,8 @@ impl Partition {
     /// Fetches up to `most` offsets of one segment, and drops aborted records as Kafka's clients do.
     /// Returns whether the consumer is at the log end.
     pub(crate) fn fetch(&mut self, most: i64) -> bool {
-        let (stable, from) = (self.leader.producers().last_stable(), self.position);
+        let stable = self.leader.producers().last_stable();
+        let from = self.position;
         assert!(
             stable >= std::mem::replace(&mut self.stable, stable),
             "the last stable offset fell"

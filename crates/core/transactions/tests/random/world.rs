@@ -76,7 +76,8 @@ impl World {
 
     fn send(&mut self, messages: Vec<Message>) {
         for message in messages {
-            let (is_lost, is_slow) = (self.chance.one_in(60), self.chance.one_in(15));
+            let is_lost = self.chance.one_in(60);
+            let is_slow = self.chance.one_in(15);
             let delay = self.chance.below(if is_slow && !self.is_healed { 150 } else { 3 });
             if !is_lost || self.is_healed {
                 self.network.push((self.now + delay, message));
@@ -96,7 +97,8 @@ impl World {
             let sent = self.deliver(message);
             self.send(sent);
         }
-        let (mut sent, mut out) = (Vec::new(), Vec::new());
+        let mut sent = Vec::new();
+        let mut out = Vec::new();
         if !self.shard.decider.tick(at(now), &mut out).is_empty() {
             self.reached.count("timed out");
         }
@@ -130,7 +132,8 @@ impl World {
         let running = self.clients.iter().filter(|client| !client.is_stopped()).count();
         if self.chance.one_in(if running < 2 { 20 } else { 400 }) {
             let protocol = if self.chance.one_in(2) { Protocol::V1 } else { Protocol::V2 };
-            let (client, id) = (self.clients.len(), IDS[self.chance.index(IDS.len())]);
+            let client = self.clients.len();
+            let id = IDS[self.chance.index(IDS.len())];
             self.clients.push(Client::new(From { client, id, connection: 0, protocol }));
         }
     }
@@ -191,7 +194,8 @@ impl World {
         assert!(open.is_empty(), "the coordinator has not ended {open:?}");
         let mut checker = Checker::new(&Limits::default());
         for (r, last) in [(0, false), (1, true)] {
-            let (workload, topic) = ("read".to_owned(), "t".to_owned());
+            let workload = "read".to_owned();
+            let topic = "t".to_owned();
             checker
                 .push(Entry::Reader { t: 0, id: r, workload, topic, group: None, last })
                 .unwrap();
@@ -199,7 +203,8 @@ impl World {
                 assert!((0..10_000).any(|_| partition.fetch(100)), "a transaction hangs");
                 partition.check_markers();
                 for (Offset(o), (x, n)) in partition.read_again() {
-                    let (x, n) = (x.try_into().unwrap(), n.try_into().unwrap());
+                    let x = x.try_into().unwrap();
+                    let n = n.try_into().unwrap();
                     checker.push(Entry::ReadCommitted { t: 0, r, p, o, x, n }).unwrap();
                 }
             }
@@ -211,8 +216,9 @@ impl World {
                 (false, false) => ("aborted", Ending::Aborted),
             };
             self.reached.count(event);
-            let (topic, records, inputs) =
-                ("t".to_owned(), attempt.records.try_into().unwrap(), Vec::new());
+            let topic = "t".to_owned();
+            let records = attempt.records.try_into().unwrap();
+            let inputs = Vec::new();
             checker
                 .push(Entry::Transaction { t: 0, x, topic, p: 0, ending, records, inputs })
                 .unwrap();

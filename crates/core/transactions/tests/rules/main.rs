@@ -52,7 +52,9 @@ impl Play {
         let connection = self.connection;
         let sender = || Sender { transactional_id: "x", producer: given.unwrap(), connection };
         let unused = Some(ProducerId(1 + i64::from(self.coordinator.describe("x").is_some())));
-        let (at, mut out, coordinator) = (self.at(), Vec::new(), &mut self.coordinator);
+        let at = self.at();
+        let mut out = Vec::new();
+        let coordinator = &mut self.coordinator;
         let answer = match verb {
             "init" => Some(coordinator.init("x", given, 1_000, unused, at, &mut out)),
             "add" => Some(
@@ -130,7 +132,8 @@ impl Play {
 #[track_caller]
 fn rule(start: &str, cases: &[(&str, &str)]) {
     for ((script, expected), moves) in cases.iter().flat_map(|case| [(case, false), (case, true)]) {
-        let (mut play, mut last) = (Play::new(), String::new());
+        let mut play = Play::new();
+        let mut last = String::new();
         start.split(", ").for_each(|step| drop(play.step(step)));
         for step in script.split(", ") {
             if moves {
@@ -274,7 +277,9 @@ fn after_checkpoints(count: usize) -> Play {
     play.step("add 0");
     for number in (0..count).rev() {
         play.now += 1;
-        let (at, mut out, unused) = (play.at(), Vec::new(), Some(ProducerId(play.now + 1)));
+        let at = play.at();
+        let mut out = Vec::new();
+        let unused = Some(ProducerId(play.now + 1));
         let given =
             play.coordinator.init(&format!("{number:06}"), None, 1_000, unused, at, &mut out);
         assert_eq!(given.unwrap().epoch.0, 0);

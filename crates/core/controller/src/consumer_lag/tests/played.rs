@@ -53,7 +53,8 @@ impl Played {
         }
         let mut gone = Vec::new();
         loop {
-            let (open, now) = (Some(&self.open), TimestampMs(now));
+            let open = Some(&self.open);
+            let now = TimestampMs(now);
             let decided = retention::judge(&self.sealed, open, self.log_start, &self.keep, now);
             self.sealed.drain(..decided.drop.len());
             self.log_start = decided.log_start;

@@ -134,7 +134,8 @@ fn disks(until: u64, flush_age: impl Fn(i32, u64) -> u64) -> (Vec<i32>, Option<(
     }
     for now in (0..=until).step_by(100) {
         for node in 1..=3 {
-            let (broker_epoch, flush_age_ms) = (BrokerEpoch(1), flush_age(node, now));
+            let broker_epoch = BrokerEpoch(1);
+            let flush_age_ms = flush_age(node, now);
             let beat = Heartbeat { broker_epoch, flush_age_ms, ..Heartbeat::default() };
             let answer = watch.heartbeat(NodeId(node), beat, UptimeMs(now));
             assert_eq!(answer, Answer::Extended, "{node} at {now}");

@@ -16,7 +16,8 @@ const TAKES_PERCENT: u64 = 110;
 impl Plan<'_> {
     /// Moves the busiest leadership that is worth it.
     pub(super) fn level_traffic(&mut self) -> bool {
-        let (loads, mark) = (self.loads(), self.mark(GIVES_PERCENT));
+        let loads = self.loads();
+        let mark = self.mark(GIVES_PERCENT);
         for &(most, from) in loads.iter().rev().take_while(|(load, _)| *load > mark) {
             let is_free = |at: &usize| {
                 let one = &self.segments[*at];

@@ -266,7 +266,8 @@ fn racks_stay_spread_while_leases_move() {
 
 #[test]
 fn what_is_on_its_way_counts_where_it_goes_and_kept_leases_move_last() {
-    let (all, (replicas, leader)) = (nodes("1 2"), set("1* 2"));
+    let all = nodes("1 2");
+    let (replicas, leader) = set("1* 2");
     let segment = |at: i32, policy, moving_to| LedSegment {
         is_unsequenced: false,
         is_by_operator: false,
@@ -368,7 +369,8 @@ fn no_placement_breaks_what_metadata_checks() {
 
 #[test]
 fn a_partition_that_is_assigned_elsewhere_rolls_there_and_is_not_moved_for_balance() {
-    let (all, (replicas, leader)) = (nodes("1 2 3"), set("1* 2"));
+    let all = nodes("1 2 3");
+    let (replicas, leader) = set("1* 2");
     let one = |at: i32, assigned| LedSegment {
         is_unsequenced: false,
         is_by_operator: false,
@@ -385,8 +387,9 @@ fn a_partition_that_is_assigned_elsewhere_rolls_there_and_is_not_moved_for_balan
         moving_to: None,
         assigned,
     };
-    let (there, turned, other) =
-        ([NodeId(1), NodeId(2)], [NodeId(2), NodeId(1)], [NodeId(3), NodeId(1)]);
+    let there = [NodeId(1), NodeId(2)];
+    let turned = [NodeId(2), NodeId(1)];
+    let other = [NodeId(3), NodeId(1)];
     let segments = [one(0, &there[..]), one(1, &turned), one(2, &other), one(3, &there)];
     let moves = rebalance(&all, &segments, 9);
     let told: Vec<_> = moves
@@ -468,7 +471,8 @@ fn busy_partitions_are_spread_and_then_stay_while_their_rates_vary() {
         [([20; 4], 0, 20), ([20; 4], 2, 24), ([90, 9, 9, 9], 9, 90), ([2; 4], 0, 8)]
     {
         for salt in 0..20 {
-            let (mut cluster, mut hot) = (Cluster::of("1 2 3 4 5 6", 24, 3, salt), hot.into_iter());
+            let mut cluster = Cluster::of("1 2 3 4 5 6", 24, 3, salt);
+            let mut hot = hot.into_iter();
             let rate =
                 |one: &Placed| if one.leader.node.0 == 1 { hot.next().unwrap() } else { others };
             let rates: Vec<u64> = cluster.placed.iter().map(rate).collect();
