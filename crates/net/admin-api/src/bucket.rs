@@ -123,7 +123,8 @@ pub struct UnreadableSegment {
 
 impl std::fmt::Display for UnreadableSegment {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (Self { topic, partition, from, object, why, .. }, last) = (self, self.to.plus(-1));
+        let Self { topic, partition, from, object, why, .. } = self;
+        let last = self.to.plus(-1);
         write!(
             f,
             "offsets {from} to {last} of {topic}/{partition} cannot be read from the bucket's object {object}: {why}"

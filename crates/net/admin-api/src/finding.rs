@@ -164,7 +164,8 @@ pub(crate) fn finding(
     subject: impl fmt::Display,
     message: impl Into<String>,
 ) -> Finding {
-    let (code, subject) = (code.to_owned(), subject.to_string());
+    let code = code.to_owned();
+    let subject = subject.to_string();
     Finding {
         severity,
         code,

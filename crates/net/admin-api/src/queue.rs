@@ -104,7 +104,8 @@ impl UnfinishedRange {
     /// A sentence. `holder` names the member for people.
     pub fn text(&self, holder: Option<String>) -> String {
         let Self { first, last, deliveries, .. } = self;
-        let (left, next) = (lasting(self.left_ms), u16::from(*deliveries) + 1);
+        let left = lasting(self.left_ms);
+        let next = u16::from(*deliveries) + 1;
         let state = match holder.or_else(|| self.member.clone()) {
             Some(by) => format!(
                 "attempt {deliveries}, held for {} by {by}; the lock ends in {left}",

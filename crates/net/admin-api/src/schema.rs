@@ -112,7 +112,9 @@ impl SchemaReference {
 
 /// The edits that add `wanted` to `has`: configs, then each version after those that it refers to.
 pub fn edits(wanted: &Subjects, has: &Subjects) -> Vec<Edit> {
-    let (mut edits, mut new, none) = (Vec::new(), BTreeMap::new(), SubjectDefinition::default());
+    let mut edits = Vec::new();
+    let mut new = BTreeMap::new();
+    let none = SubjectDefinition::default();
     for (subject, SubjectDefinition { config, versions }) in wanted {
         let old = has.get(subject).unwrap_or(&none);
         edits.extend(
@@ -122,8 +124,8 @@ pub fn edits(wanted: &Subjects, has: &Subjects) -> Vec<Edit> {
         let lacks = versions.iter().filter(|it| !old.versions.contains(it));
         new.extend(lacks.map(|it| ((subject.clone(), it.version), it)));
     }
-    let (mut left, mut seen): (Vec<_>, _) =
-        (new.keys().rev().map(|it| (it.clone(), false)).collect(), BTreeSet::new());
+    let mut left: Vec<_> = new.keys().rev().map(|it| (it.clone(), false)).collect();
+    let mut seen = BTreeSet::new();
     while let Some((place, is_ready)) = left.pop() {
         let Some(&version) = new.get(&place) else { continue };
         if is_ready {

@@ -144,7 +144,8 @@ pub type Two<'a> = (Option<&'a Arc<TopicEntry>>, Option<&'a Arc<TopicEntry>>);
 /// snapshots share by reference are skipped. Works for unsorted lists too, where a topic may appear
 /// in two halves.
 pub fn unshared<'a>(before: &'a Snapshot, now: &'a Snapshot) -> impl Iterator<Item = Two<'a>> + 'a {
-    let (mut before, mut now) = (&before.topics[..], &now.topics[..]);
+    let mut before = &before.topics[..];
+    let mut now = &now.topics[..];
     std::iter::from_fn(move || {
         while let (Some(was), Some(is)) = (before.first(), now.first())
             && Arc::ptr_eq(was, is)

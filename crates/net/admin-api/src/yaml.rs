@@ -168,7 +168,8 @@ impl<'de> Visitor<'de> for Reader<'_> {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut from: A) -> Result<Value, A::Error> {
-        let (mut entries, mut merged) = (Vec::new(), Vec::new());
+        let mut entries = Vec::new();
+        let mut merged = Vec::new();
         while let Some(key) = from.next_key_seed(self)? {
             let value = from.next_value_seed(self)?;
             // YAML's merge key: `<<: *name` adds the entries of another mapping.
@@ -228,7 +229,8 @@ mod tests {
             ("a: 1\na: 2\n", "1:1 a, 1:4 1, 2:1 a, 2:4 2"),
             ("a: &x {b: 1}\nc:\n  <<: *x\n", "1:1 a, 1:8 b, 1:11 1, 2:1 c, 1:8 b, 1:11 1"),
         ] {
-            let (root, mut found) = (read(0, text).unwrap(), Vec::new());
+            let root = read(0, text).unwrap();
+            let mut found = Vec::new();
             places(text, &root, &mut found);
             assert_eq!(found.join(", "), expected, "{text:?}");
         }

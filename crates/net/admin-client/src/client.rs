@@ -193,7 +193,8 @@ impl Client {
         path: &str,
         body: Option<Bytes>,
     ) -> Result<T, ClientError> {
-        let (mut failures, first) = (Vec::new(), self.first_alive().await);
+        let mut failures = Vec::new();
+        let first = self.first_alive().await;
         for at in self.endpoints[first..].iter().chain(&self.endpoints[..first]) {
             match ask(self.port(at), method.clone(), path, body.clone(), self.answer_max).await {
                 Err(why) if why.is_passing() => failures.push(why),
@@ -259,7 +260,8 @@ impl Client {
         });
         // A registered address may belong to another machine in this network.
         let asking = others.take(LEARNED_MAX).map(|(node, at)| {
-            let (cluster, credentials) = (status.cluster.clone(), self.credentials.clone());
+            let cluster = status.cluster.clone();
+            let credentials = self.credentials.clone();
             async move {
                 let status = ask_self(&credentials, &at).await;
                 let who = status.ok()?.identity?;

@@ -230,7 +230,8 @@ mod tests {
 
     #[test]
     fn secrets_come_from_files_that_only_their_owner_can_read() {
-        let (good, open) = (file("secret\r\n", 0o600), file("secret", 0o644));
+        let good = file("secret\r\n", 0o600);
+        let open = file("secret", 0o644);
         let of = |token: &tempfile::NamedTempFile| {
             Credentials::load(&LoginSettings {
                 token_file: path(token),

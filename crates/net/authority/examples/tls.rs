@@ -58,7 +58,8 @@ async fn moved(mut from: Stream, mut to: Stream) -> Result<Duration, Failed> {
 async fn main() -> Result<(), Failed> {
     let dir = tempfile::tempdir()?;
     let (clients, _) = make_authorities(dir.path())?;
-    let (hosts, files) = (hosts_of(&[]), folder::server(dir.path()));
+    let hosts = hosts_of(&[]);
+    let files = folder::server(dir.path());
     let wanted =
         Wanted { purpose: Purpose::Server, name: "it", organisation: None, hosts: &hosts, days: 1 };
     clients.issue(&wanted, &files)?;

@@ -158,14 +158,16 @@ mod tests {
 
     #[test]
     fn each_side_accepts_only_the_unchanged_message_of_its_token() {
-        let (ours, theirs) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let ours = tempfile::tempdir().unwrap();
+        let theirs = tempfile::tempdir().unwrap();
         crate::make_authorities(ours.path()).unwrap();
         let new = || Token::new("h:1".into()).unwrap();
         let invitation =
             Invitation { token: new(), folder: ours.path(), name: "n2", hosts: &[], days: 1 };
         let node = |token| NewNode::new(token, theirs.path()).unwrap();
         let invited = || node(Token::read(&format!(" {}\r\n", invitation.token.expose())).unwrap());
-        let (first, second) = (invited(), invited());
+        let first = invited();
+        let second = invited();
         let changed = |message: &[u8]| [message, b"\n"].concat();
         for wrong in [node(new()).request(), changed(&first.request()), Vec::new()] {
             assert!(matches!(invitation.answer(&wrong), Err(JoinError::OtherToken)));

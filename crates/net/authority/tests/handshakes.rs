@@ -55,10 +55,13 @@ async fn shake(acceptor: &Acceptor, connector: &Connector, host: &str) -> Outcom
 
 #[tokio::test]
 async fn each_side_refuses_what_it_cannot_trust_and_says_why() {
-    let (own, other) = (new_folder(), new_folder());
-    let (own, other) = (own.path(), other.path());
+    let own = new_folder();
+    let other = new_folder();
+    let own = own.path();
+    let other = other.path();
     let acceptor = |clients| Acceptor::load(folder::server(own), clients).unwrap();
-    let (may, must) = (acceptor(Clients::MayShow), acceptor(Clients::MustShow));
+    let may = acceptor(Clients::MayShow);
+    let must = acceptor(Clients::MustShow);
     let trusting = |dir: &Path| Connector::trusting(&dir.join(folder::CA)).unwrap();
     let alice = Connector::load(&client_files(own, "alice")).unwrap();
     let stranger = Files { authority: own.join(folder::CA), ..client_files(other, "alice") };
@@ -110,8 +113,8 @@ async fn an_expired_certificate_is_refused() {
 #[tokio::test]
 async fn expiry_ends_open_connections_and_resumed_sessions() {
     let dir = new_folder();
-    let (files, clients) =
-        (client_files(dir.path(), "alice"), Authority::of_clients(dir.path()).unwrap());
+    let files = client_files(dir.path(), "alice");
+    let clients = Authority::of_clients(dir.path()).unwrap();
     let acceptor = Acceptor::load(folder::server(dir.path()), Clients::MayShowAny).unwrap();
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
     // It is valid until the end of the second in which it was made.
@@ -243,7 +246,8 @@ async fn connected(is_encrypted: bool) -> io::Result<(Stream, ReadHalf, WriteHal
 async fn a_reader_that_expects_much_is_not_woken_for_little_until_it_expects_nothing() {
     for is_encrypted in [false, true] {
         let (mut client, mut read, mut write) = connected(is_encrypted).await.unwrap();
-        let (mut byte, mut other) = ([0], [0]);
+        let mut byte = [0];
+        let mut other = [0];
         assert!(read.expect(1 << 20));
         let little = async {
             client.write_all(b"a").await?;

@@ -68,7 +68,8 @@ impl Client {
     #[must_use]
     pub fn new(bootstrap: Vec<Endpoint>, limits: Limits) -> Self {
         assert!(!bootstrap.is_empty(), "a client needs an address");
-        let (nodes, connections) = (Arc::default(), Arc::default());
+        let nodes = Arc::default();
+        let connections = Arc::default();
         let security = Security::default();
         Self { bootstrap: bootstrap.into(), limits, security, nodes, connections }
     }

@@ -242,7 +242,8 @@ impl<R: Ask> Pending<R> {
 /// checks them first.
 fn decode<R: Ask>(address: &Endpoint, version: i16, frame: &Bytes) -> Result<R::Response, Error> {
     let malformed = |why: &dyn fmt::Display| {
-        let (address, why) = (address.clone(), why.to_string());
+        let address = address.clone();
+        let why = why.to_string();
         Error::Malformed { address, api: R::NAME, why }
     };
     let mut at = 4;

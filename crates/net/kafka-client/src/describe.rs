@@ -123,7 +123,8 @@ impl Client {
 
     /// The bytes of the largest replica of each partition, and the most log folders that a node has.
     pub async fn sizes(&self) -> Result<(BTreeMap<(String, i32), u64>, usize), Error> {
-        let (mut sizes, mut folders) = (BTreeMap::new(), 0);
+        let mut sizes = BTreeMap::new();
+        let mut folders = 0;
         for node in self.nodes().await?.into_keys() {
             let request = DescribeLogDirsRequest::default().with_topics(None);
             let response = self.ask_node(node, &request, self.limits().answer).await?;

@@ -97,7 +97,8 @@ impl Error {
             Some((min, max)) => format!("it supports {min} to {max}"),
             None => "it does not support this request".to_owned(),
         };
-        let (api, address) = (R::NAME, address.clone());
+        let api = R::NAME;
+        let address = address.clone();
         Self::Version { address, api, wanted: format!("{} to {}", R::MIN, R::MAX), supported }
     }
 

@@ -61,7 +61,8 @@ impl Client {
     }
 
     pub async fn has_members(&self, group: &str) -> Result<bool, Error> {
-        let (node, about) = (self.coordinator(group).await?, || format!("group {group}"));
+        let node = self.coordinator(group).await?;
+        let about = || format!("group {group}");
         let request = DescribeGroupsRequest::default().with_groups(vec![GroupId(text(group))]);
         let response = self.ask_node(node, &request, self.limits().answer).await?;
         let found = response.groups.first().ok_or_else(|| Error::missing(about()))?;
@@ -111,7 +112,8 @@ impl Client {
             for topic in &response.topics {
                 for one in &topic.partitions {
                     Error::check(one.error_code, None, about)?;
-                    let (topic, partition) = (topic.name.to_string(), one.partition_index);
+                    let topic = topic.name.to_string();
+                    let partition = one.partition_index;
                     if one.committed_offset >= 0 {
                         offsets.push(GroupOffset {
                             topic,
@@ -209,7 +211,8 @@ impl Client {
             Err(Error::Version { .. }) => return Ok(Vec::new()),
             other => other?,
         };
-        let (mut all, about) = (Vec::new(), || format!("group {group}"));
+        let mut all = Vec::new();
+        let about = || format!("group {group}");
         let has_none =
             [ResponseError::UnsupportedVersion, ResponseError::GroupIdNotFound].map(|it| it.code());
         for found in response.groups.iter().filter(|it| !has_none.contains(&it.error_code)) {
@@ -247,8 +250,8 @@ impl Client {
         let request = AlterShareGroupOffsetsRequest::default()
             .with_group_id(GroupId(text(group)))
             .with_topics(topics.collect());
-        let (response, about) =
-            (self.ask_coordinator(group, &request).await?, || format!("group {group}"));
+        let response = self.ask_coordinator(group, &request).await?;
+        let about = || format!("group {group}");
         Error::check(response.error_code, response.error_message.as_deref(), about)?;
         response
             .responses

@@ -72,7 +72,8 @@ impl Client {
         let request = DeleteRecordsRequest::default()
             .with_topics(vec![of])
             .with_timeout_ms(self.timeout_ms());
-        let (about, mut retry) = (|| format!("{topic}/{index}"), self.retry());
+        let about = || format!("{topic}/{index}");
+        let mut retry = self.retry();
         loop {
             let leader = self.leaders(topic, &[index]).await?[&index];
             let done =

@@ -57,7 +57,8 @@ pub(crate) fn has_transactions(bytes: &[u8]) -> bool {
 pub(crate) fn listed(bytes: &[u8], mut list: Vec<AbortedTransaction>) -> Outcomes {
     list.sort_by_key(|one| one.first_offset);
     let mut list = list.into_iter().peekable();
-    let (mut producers, mut outcomes) = (BTreeSet::new(), Outcomes::new());
+    let mut producers = BTreeSet::new();
+    let mut outcomes = Outcomes::new();
     for header in transactional(bytes) {
         while let Some(begun) = list.next_if(|one| one.first_offset < header.end().0) {
             producers.insert(begun.producer_id.0);
@@ -101,7 +102,8 @@ impl Markers {
     /// The batches that these markers do not commit.
     pub(crate) fn outcomes(&self, bytes: &[u8]) -> Outcomes {
         let outcome = |header: BatchHeader| {
-            let (producer, offset) = (header.producer_id.0, header.base_offset.0);
+            let producer = header.producer_id.0;
+            let offset = header.base_offset.0;
             match self.endings.range((producer, offset)..=(producer, i64::MAX)).next() {
                 Some((_, Ending::Commit)) => None,
                 Some((_, Ending::Abort)) => Some((offset, Uncommitted::Aborted)),

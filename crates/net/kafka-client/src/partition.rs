@@ -92,7 +92,8 @@ impl Client {
         let request = FetchRequest::default()
             .with_isolation_level((isolation == Isolation::Committed).into())
             .with_topics(vec![of]);
-        let (about, mut retry) = (|| format!("{topic}/{index}"), self.retry());
+        let about = || format!("{topic}/{index}");
+        let mut retry = self.retry();
         loop {
             let node = self.leaders(topic, &[index]).await?[&index];
             let fetched =

@@ -141,8 +141,8 @@ impl<'a> Properties<'a> {
     }
 
     fn login(&self) -> Result<Login, String> {
-        let (user, password) =
-            (self.credential("username"), self.credential("password").map(Secret::new));
+        let user = self.credential("username");
+        let password = self.credential("password").map(Secret::new);
         Ok(match self.get(&["sasl.mechanism", "sasl.mechanisms"]).unwrap_or_default().to_uppercase().as_str() {
             "PLAIN" => Login::Plain(user?, password?),
             "SCRAM-SHA-256" => Login::Scram(Mechanism::ScramSha256, user?, password?),

@@ -212,7 +212,8 @@ impl Fetcher {
         let mut any = false;
         let mut failed = Ok(());
         for data in response.responses.into_iter().flat_map(|topic| topic.partitions) {
-            let (index, mut taken) = (data.partition_index, self.take_partition(node, data).await);
+            let index = data.partition_index;
+            let mut taken = self.take_partition(node, data).await;
             if taken.as_ref().is_err_and(|why| why.code() == Some(ResponseError::OffsetOutOfRange))
             {
                 taken = self.after_deletion(index, taken).await;
@@ -228,7 +229,8 @@ impl Fetcher {
     }
 
     async fn take_partition(&mut self, node: i32, mut data: PartitionData) -> Result<bool, Error> {
-        let (index, is_committed_only) = (data.partition_index, self.is_committed_only());
+        let index = data.partition_index;
+        let is_committed_only = self.is_committed_only();
         let Some(from) = self.places.get(&index).map(|place| place.next) else { return Ok(false) };
         Error::check(data.error_code, None, || format!("{}/{index}", self.topic))?;
         let outcomes = self.outcomes(node, from, &mut data).await?;
@@ -266,7 +268,8 @@ impl Fetcher {
         from: i64,
         data: &mut PartitionData,
     ) -> Result<Outcomes, Error> {
-        let (index, batches) = (data.partition_index, data.records.clone().unwrap_or_default());
+        let index = data.partition_index;
+        let batches = data.records.clone().unwrap_or_default();
         if self.isolation.is_none() || !outcomes::has_transactions(&batches) {
             return Ok(Outcomes::new());
         }

@@ -184,7 +184,8 @@ impl Reset {
     pub fn summary(&self) -> String {
         let sum =
             |count: fn(&Move) -> u64| self.items.iter().map(count).fold(0, u64::saturating_add);
-        let (again, skipped) = (sum(|one| one.again), sum(|one| one.skipped));
+        let again = sum(|one| one.again);
+        let skipped = sum(|one| one.skipped);
         let group = printable(&self.group);
         format!("group {group} will read {again} records again and skip {skipped}")
     }

@@ -72,8 +72,10 @@ impl Session {
         node: i32,
         pace: impl Fn(usize) -> (Duration, i32) + Send + Sync + 'static,
     ) -> Self {
-        let ((wanted, mut queue), ended) = (mpsc::channel(QUEUED_MAX), Arc::new(OnceLock::new()));
-        let (client, reason) = (client.apart(), Arc::clone(&ended));
+        let (wanted, mut queue) = mpsc::channel(QUEUED_MAX);
+        let ended = Arc::new(OnceLock::new());
+        let client = client.apart();
+        let reason = Arc::clone(&ended);
         tokio::spawn(async move {
             // The readers learn of the end when these are dropped.
             let mut partitions = Partitions::default();
@@ -131,9 +133,11 @@ impl Partitions {
         queue: &mut mpsc::Receiver<Wanted>,
         pace: impl Fn(usize) -> (Duration, i32),
     ) -> Result<(), Error> {
-        let (connection, memory) =
-            (client.node(node).await?, Arc::new(Semaphore::new(RESPONSES_MAX)));
-        let (mut bytes, mut swept, mut late) = (0, Instant::now(), Instant::now());
+        let connection = client.node(node).await?;
+        let memory = Arc::new(Semaphore::new(RESPONSES_MAX));
+        let mut bytes = 0;
+        let mut swept = Instant::now();
+        let mut late = Instant::now();
         while !queue.is_closed() {
             let (pause, bytes_max) = pace(bytes);
             if !pause.is_zero() {
@@ -265,10 +269,8 @@ impl Partitions {
             for data in topic.partitions {
                 let key = (topic.topic.clone(), topic.topic_id, data.partition_index);
                 let Some(wanted) = self.all.get_mut(&key) else { continue };
-                let (batches, marks) = (
-                    data.records.unwrap_or_default(),
-                    (Offset(data.log_start_offset), Offset(data.high_watermark)),
-                );
+                let batches = data.records.unwrap_or_default();
+                let marks = (Offset(data.log_start_offset), Offset(data.high_watermark));
                 let checked = Error::check(data.error_code, None, || wanted.of.about());
                 let before = std::mem::replace(&mut wanted.marks, checked.is_ok().then_some(marks));
                 bytes += batches.len();

@@ -140,13 +140,15 @@ impl Worker {
         let response = self.client.ask_node(node, &request, self.client.limits().answer).await?;
         self.check(response.error_code, response.error_message.as_deref())?;
         self.sessions.insert(node, (session_epoch, partitions.to_vec()));
-        let (mut all, mut result, lock) =
-            (Vec::new(), Ok(()), Duration::from_millis(response.lock_ms.unsigned_abs().into()));
+        let mut all = Vec::new();
+        let mut result = Ok(());
+        let lock = Duration::from_millis(response.lock_ms.unsigned_abs().into());
         for it in response.topics.into_iter().flat_map(|it| it.partitions) {
             result = result.and(self.check(it.error_code, it.error_message.as_deref()));
             let batches = Bytes::from(it.records.0.concat());
             all.extend(it.acquired.iter().map(|range| {
-                let (first, end) = (range.first.0, range.last.0.saturating_add(1));
+                let first = range.first.0;
+                let end = range.last.0.saturating_add(1);
                 let page = Page {
                     topic: self.topic.0.clone(),
                     partition: it.index,

@@ -93,7 +93,8 @@ pub fn of_nobody(mechanism: Mechanism, user: &str, cluster_secret: &[u8]) -> Cre
     let made = |what: &str| algorithms.sign(cluster_secret, format!("{what}{user}").as_bytes());
     let mut salt = made("salt of ");
     salt.truncate(SALT_BYTES);
-    let (stored_key, server_key) = (made("stored key of "), made("server key of "));
+    let stored_key = made("stored key of ");
+    let server_key = made("server key of ");
     Credential { salt, iterations: ITERATIONS_DEFAULT, stored_key, server_key }
 }
 

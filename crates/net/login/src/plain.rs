@@ -10,7 +10,9 @@ use crate::Secret;
 /// act for others.
 pub fn read(message: &[u8]) -> Option<(&str, Secret)> {
     let mut parts = std::str::from_utf8(message).ok()?.split('\0');
-    let (acts_as, user, password) = (parts.next()?, parts.next()?, parts.next()?);
+    let acts_as = parts.next()?;
+    let user = parts.next()?;
+    let password = parts.next()?;
     let is_own = acts_as.is_empty() || acts_as == user;
     let is_whole = parts.next().is_none() && !user.is_empty() && !password.is_empty();
     (is_own && is_whole).then(|| (user, Secret::new(password.to_owned())))

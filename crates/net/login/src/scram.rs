@@ -58,7 +58,8 @@ impl Opening {
     pub fn read(mechanism: Mechanism, message: &[u8]) -> Result<Self, ScramError> {
         let text = std::str::from_utf8(message).ok().ok_or(ScramError::Malformed)?;
         let mut parts = text.splitn(3, ',');
-        let (binding, acts_as) = (next(&mut parts)?, next(&mut parts)?);
+        let binding = next(&mut parts)?;
+        let acts_as = next(&mut parts)?;
         let bare = next(&mut parts)?;
         match binding {
             "n" | "y" => {}
@@ -75,7 +76,8 @@ impl Opening {
             return Err(ScramError::OtherIdentity);
         }
         let header = format!("{binding},{acts_as},");
-        let (bare, nonce) = (bare.to_owned(), nonce.to_owned());
+        let bare = bare.to_owned();
+        let nonce = nonce.to_owned();
         Ok(Self { mechanism, user, header, bare, nonce })
     }
 
@@ -112,7 +114,8 @@ impl Challenge {
         let text = std::str::from_utf8(message).ok().ok_or(ScramError::Malformed)?;
         let (without_proof, proof) = text.rsplit_once(",p=").ok_or(ScramError::Malformed)?;
         let mut fields = without_proof.split(',');
-        let (binding, nonce) = (field(fields.next(), "c=")?, field(fields.next(), "r=")?);
+        let binding = field(fields.next(), "c=")?;
+        let nonce = field(fields.next(), "r=")?;
         if BASE64.decode(binding).ok().as_deref() != Some(self.opening.header.as_bytes()) {
             return Err(ScramError::ChannelBinding);
         }

@@ -85,7 +85,8 @@ impl Decoder {
         {
             return Some(Err(why));
         }
-        let ((parsed, label), mut json) = (self.known.get(&tag)?, Vec::with_capacity(256));
+        let (parsed, label) = self.known.get(&tag)?;
+        let mut json = Vec::with_capacity(256);
         let decoded =
             parsed.decode(body, &mut json).map_err(|why| format!("it does not fit {tag}: {why}"));
         Some(decoded.map(|()| Decoded { json, schema: Arc::clone(label) }))

@@ -62,7 +62,8 @@ impl Registry {
     }
 
     pub async fn parsed(&self, subject: &str, schema: &SchemaVersion) -> Result<Parsed, Error> {
-        let (mut imports, mut seen) = (Vec::new(), BTreeSet::new());
+        let mut imports = Vec::new();
+        let mut seen = BTreeSet::new();
         self.imports(subject, schema, (&mut imports, &mut seen), 0).await?;
         let parsed =
             schema.format.parse().and_then(|format| Parsed::new(format, &schema.schema, &imports));
@@ -83,7 +84,8 @@ impl Registry {
             ));
         }
         for reference in &of.references {
-            let (name, subject) = (reference.name.clone(), reference.subject_from(from));
+            let name = reference.name.clone();
+            let subject = reference.subject_from(from);
             if seen.insert((name.clone(), subject.clone(), reference.version)) {
                 let found = self.version(&subject, Some(reference.version)).await?;
                 Box::pin(self.imports(&subject, &found, (all, seen), depth + 1)).await?;
@@ -110,7 +112,9 @@ impl Registry {
             .map(|it| format!(":{it}:"));
         names.extend(scopes.chain([String::new()]));
         names.retain(|it| it.starts_with(prefix));
-        let (mut all, count, bytes) = (Subjects::new(), names.len(), &AtomicUsize::new(0));
+        let mut all = Subjects::new();
+        let count = names.len();
+        let bytes = &AtomicUsize::new(0);
         let read = |name: String| async move {
             self.subject(&name, known.get(&name), bytes).await.map(|it| (name, it))
         };
@@ -145,7 +149,8 @@ impl Registry {
             Ok::<BTreeSet<i32>, Error>(found.unwrap_or_default())
         };
         // In this order, or a version that is added meanwhile would count as deleted.
-        let (all, live) = (numbers("?deleted=true").await?, numbers("").await?);
+        let all = numbers("?deleted=true").await?;
+        let live = numbers("").await?;
         let mut versions = Vec::new();
         for &number in &all {
             let known = known.and_then(|it| it.versions.iter().find(|it| it.version == number));

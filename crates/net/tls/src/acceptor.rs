@@ -81,7 +81,8 @@ impl Acceptor {
     /// # Errors
     /// [`TlsError`] names the file.
     pub fn changed(&self) -> Result<Option<Self>, TlsError> {
-        let (contents, revoked) = (self.files.read()?, Arc::clone(&self.trust.borrow().revoked));
+        let contents = self.files.read()?;
+        let revoked = Arc::clone(&self.trust.borrow().revoked);
         if self.current.read().contents == contents {
             return Ok(None);
         }
@@ -157,7 +158,8 @@ impl Acceptor {
 
     /// For one connection.
     fn config(&self, clients: Clients) -> Arc<ServerConfig> {
-        let (trust, current) = (self.trust(), self.current.read());
+        let trust = self.trust();
+        let current = self.current.read();
         let handshake = Arc::new(Handshake::new(trust, clients, Arc::clone(&current.tickets)));
         let mut config = ServerConfig::builder_with_provider(provider())
             .with_safe_default_protocol_versions()

@@ -16,7 +16,8 @@ const HEAD_START: Duration = Duration::from_millis(250);
 /// # Errors
 /// That of the last address.
 pub async fn dial(to: impl ToSocketAddrs) -> io::Result<TcpStream> {
-    let (mut addresses, mut attempts) = (lookup_host(to).await?, FuturesUnordered::new());
+    let mut addresses = lookup_host(to).await?;
+    let mut attempts = FuturesUnordered::new();
     let mut failure = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
     loop {
         attempts.extend(addresses.next().map(TcpStream::connect));
@@ -37,7 +38,8 @@ mod tests {
 
     #[tokio::test]
     async fn an_address_that_drops_packets_does_not_hide_the_next_one() -> io::Result<()> {
-        let (dead, live) = (TcpSocket::new_v4()?, TcpListener::bind("127.0.0.1:0").await?);
+        let dead = TcpSocket::new_v4()?;
+        let live = TcpListener::bind("127.0.0.1:0").await?;
         dead.bind(([127, 0, 0, 1], 0).into())?;
         let dead = dead.listen(0)?;
         let both = [dead.local_addr()?, live.local_addr()?];

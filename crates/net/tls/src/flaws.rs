@@ -66,7 +66,8 @@ pub(crate) fn of(
     hosts: &[String],
     connects: bool,
 ) -> Vec<Flaw> {
-    let (now, path) = (UnixTime::now(), path(chain, trust));
+    let now = UnixTime::now();
+    let path = path(chain, trust);
     let algorithms = provider().signature_verification_algorithms.all;
     let as_server = ParsedCertificate::try_from(&chain[0]).and_then(|own| {
         verify_server_cert_signed_by_trust_anchor(&own, &trust.roots, &chain[1..], now, algorithms)

@@ -128,7 +128,8 @@ impl Admitted {
 
     /// Fails from the moment at which a new connection would be refused.
     pub(crate) fn check(&mut self) -> io::Result<()> {
-        let (now, was_valid) = (UnixTime::now(), self.until > 0);
+        let now = UnixTime::now();
+        let was_valid = self.until > 0;
         if now.as_secs() <= self.until && !self.trust.has_changed().unwrap_or(false) {
             return Ok(());
         }

@@ -68,7 +68,8 @@ pub fn node(
     let (before, now) = match (before, now) {
         (None, None) => return,
         (None, Some(now)) => {
-            let (life, text) = (now.incarnation, format!("joined the cluster, {}", now.words()));
+            let life = now.incarnation;
+            let text = format!("joined the cluster, {}", now.words());
             let id_of = format!("node/{id}/life/{life}");
             return tell(seen.at_ms, Severity::Info, id_of, Some(life), text);
         }
@@ -260,7 +261,8 @@ pub fn log_start(
         return;
     }
     let why = why.map_or_else(String::new, |why| format!(": {why}"));
-    let (to, from) = (grouped(now.0), grouped(before.0));
+    let to = grouped(now.0);
+    let from = grouped(before.0);
     let text = format!("log start offset moved from {from} to {to}{why}");
     let id = format!("retention/{}/{partition}/{now}", name.key());
     let subject = format!("{}/{partition}", name.name);
@@ -318,7 +320,8 @@ pub fn between(before: &Snapshot, now: &Snapshot) -> Vec<Event> {
     }
     merge(&before.nodes, &now.nodes, node_of, |was, is| {
         let Some(id) = was.or(is).map(node_of) else { return };
-        let (was, is) = (was.map(facts), is.map(facts));
+        let was = was.map(facts);
+        let is = is.map(facts);
         node(seen, id, was.as_ref(), is.as_ref(), &mut out);
     });
     for (was, is) in unshared(before, now) {
@@ -330,7 +333,8 @@ pub fn between(before: &Snapshot, now: &Snapshot) -> Vec<Event> {
         let index_of = |one: &PartitionEntry| one.partition;
         merge(&was.partitions, &is.partitions, index_of, |was, is| {
             let (Some(was), Some(is)) = (was, is) else { return };
-            let (place, before) = ((name, is.partition), (was.epoch, was.leader));
+            let place = (name, is.partition);
+            let before = (was.epoch, was.leader);
             let opened = (was.epoch < is.epoch).then(|| step(is));
             rolls(seen, place, before, opened, &mut out);
             log_start(seen, place, (was.log_start, is.log_start), None, &mut out);
@@ -348,7 +352,8 @@ pub fn between(before: &Snapshot, now: &Snapshot) -> Vec<Event> {
 #[must_use]
 pub fn witnessed(before: &Snapshot, now: &Snapshot) -> Vec<Event> {
     let seen = Seen { version: now.metadata_version, at_ms: now.at_ms };
-    let (me, at) = (now.answered_by, now.at_ms);
+    let me = now.answered_by;
+    let at = now.at_ms;
     let mut out = Vec::new();
     if before.group.leader.is_some() && now.group.leader.is_none() {
         let kind = (EventKind::Raft, Severity::Warn);
@@ -423,7 +428,8 @@ fn merge<'a, T, K: Ord>(
     key: impl Fn(&'a T) -> K,
     mut each: impl FnMut(Option<&'a T>, Option<&'a T>),
 ) {
-    let (mut before, mut now) = (before.iter().peekable(), now.iter().peekable());
+    let mut before = before.iter().peekable();
+    let mut now = now.iter().peekable();
     loop {
         let order = match (before.peek(), now.peek()) {
             (None, None) => return,

@@ -48,7 +48,8 @@ impl Folded {
             self.lines.pop_front();
             self.dropped += 1;
         }
-        let (until, topic) = (event.at_ms, event.topic.clone());
+        let until = event.at_ms;
+        let topic = event.topic.clone();
         self.lines.push_back(Line { first: event.clone(), count: 1, until, topic });
         self.dropped + self.lines.len() - 1
     }
@@ -129,8 +130,8 @@ mod tests {
             folded.push(&Event { reason: Some(reason.into()), from: Some(NodeId(from)), ..event });
         }
         let lines: Vec<String> = folded.lines().map(|line| line.message).collect();
-        let (moved, rolled) =
-            ("n1 failed: 2 partitions moved in 30 ms", "2 segments rolled in 1 min (bytes)");
+        let moved = "n1 failed: 2 partitions moved in 30 ms";
+        let rolled = "2 segments rolled in 1 min (bytes)";
         assert_eq!(lines, [moved, rolled, "40", "50", "51", "60000"]);
     }
 }

@@ -42,7 +42,8 @@ pub fn reported(seen: Seen, before: Option<&PlaybookRun>, now: &PlaybookRun) -> 
             (Verdict::Pass, _) => Severity::Info,
             (Verdict::Open | Verdict::NotProven | Verdict::Other, _) => Severity::Warn,
         };
-        let (state, verdict) = (now.state.name(), now.verdict.words());
+        let state = now.state.name();
+        let verdict = now.verdict.words();
         let text = format!("playbook {name} is {state}, verdict: {verdict} (run {run})");
         let at_ms = now.ended_at_ms.unwrap_or(seen.at_ms);
         add(at_ms, severity, "ended".to_owned(), &[], text);

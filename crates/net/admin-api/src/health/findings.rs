@@ -382,7 +382,8 @@ fn of_quorum(status: &ClusterStatus, checks: &[NodeCheck]) -> Option<Finding> {
         .map(|node| node.node)
         .collect();
     let live = group.voters.saturating_sub(u64::try_from(gone.len()).unwrap_or(u64::MAX));
-    let (voters, quorum) = (group.voters, group.quorum);
+    let voters = group.voters;
+    let quorum = group.quorum;
     let runs = format!("{live} of {voters} voters of the metadata quorum run");
     if live < quorum {
         let names: Vec<String> = gone.iter().map(NodeId::to_string).collect();
@@ -397,7 +398,8 @@ fn of_quorum(status: &ClusterStatus, checks: &[NodeCheck]) -> Option<Finding> {
         );
     }
     if let Some(ms) = group.silent_ms {
-        let (me, silent) = (status.answered_by, lasting(ms));
+        let me = status.answered_by;
+        let silent = lasting(ms);
         let what =
             format!("no quorum has answered {me} for {silent}: no client can write or read there");
         let next =

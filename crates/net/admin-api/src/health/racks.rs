@@ -23,7 +23,8 @@ pub(super) fn of(status: &ClusterStatus) -> Vec<Finding> {
     if voters.len() < 2 {
         return Vec::new();
     }
-    let (all, quorum) = (status.group.voters, status.group.quorum);
+    let all = status.group.voters;
+    let quorum = status.group.quorum;
     let needed = voters.iter().find(|(_, here)| all.saturating_sub(**here) < quorum);
     let of_quorum = needed.map(|(rack, here)| {
         let what =

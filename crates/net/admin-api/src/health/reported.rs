@@ -45,7 +45,8 @@ pub fn unreadable(id: NodeId, all: &[UnreadableSegment]) -> Option<Finding> {
 
 /// What is wrong with one of a node's disks. A node whose disks are all full has `disk_full`.
 pub fn disk(id: NodeId, disk: &NodeDisk) -> Option<Finding> {
-    let (path, why) = (&disk.path, disk.problem.as_deref());
+    let path = &disk.path;
+    let why = disk.problem.as_deref();
     Some(match (disk.state, why) {
         (DiskState::Failed, why) => warning(
             "disk_failed",

@@ -31,7 +31,8 @@ pub(super) fn findings(status: &ClusterStatus) -> Vec<Finding> {
 
 /// Problems that clients have now.
 fn unusable(status: &ClusterStatus) -> [Row<'_>; 3] {
-    let (segments, affected) = (&status.segments, &status.affected);
+    let segments = &status.segments;
+    let affected = &status.affected;
     let start_or = |places: &AffectedTopics, other: &str| match &places.nodes[..] {
         [] => other.to_owned(),
         nodes => start(nodes.iter().copied()),
@@ -78,7 +79,8 @@ fn unusable(status: &ClusterStatus) -> [Row<'_>; 3] {
 
 /// Records that may be lost, and missing replicas.
 fn short_of_copies(status: &ClusterStatus) -> [Row<'_>; 4] {
-    let (segments, affected) = (&status.segments, &status.affected);
+    let segments = &status.segments;
+    let affected = &status.affected;
     let example = affected.losses.example.as_deref().unwrap_or("TOPIC/PARTITION");
     [
         Row {

@@ -75,7 +75,8 @@ fn answered(node: i32, state: &str) -> NodeCheck {
         findings: Vec::new(),
         troubles: Vec::new(),
     };
-    let (answer, admin) = (Some(answer), "h:7071".into());
+    let answer = Some(answer);
+    let admin = "h:7071".into();
     NodeCheck { node: NodeId(node), admin, answer, error: None, relayed: None }
 }
 
@@ -119,7 +120,8 @@ fn a_voter_that_is_silent_leaves_the_quorum_at_its_edge_and_two_lose_it() {
 
 #[test]
 fn a_node_that_only_another_node_reaches_runs() {
-    let (seen, gone) = (|node| relayed(node, None), |node| relayed(node, Some("refused")));
+    let seen = |node| relayed(node, None);
+    let gone = |node| relayed(node, Some("refused"));
     let mut full = seen(3);
     full.relayed.as_mut().unwrap().disk_full = true;
     for (checks, verdict, codes) in [
@@ -291,7 +293,8 @@ fn a_limit_is_a_warning_from_four_fifths_on_and_one_of_the_cluster_is_named_once
 fn told(status: &ClusterStatus, checks: Vec<NodeCheck>) -> (String, String) {
     let health = judge(status, checks);
     let mut worst = health.findings.iter().filter(|finding| finding.severity > Severity::Note);
-    let (first, second) = (worst.next().unwrap(), worst.next());
+    let first = worst.next().unwrap();
+    let second = worst.next();
     assert_eq!(second, None);
     (first.message.clone(), first.next.clone().unwrap())
 }

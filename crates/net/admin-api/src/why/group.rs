@@ -175,7 +175,8 @@ fn obstacle(
 
 /// How a group does that can read.
 fn pace(object: &Object, status: &GroupStatus, now: TimestampMs) -> Finding {
-    let (group, items) = (&status.group, &status.items);
+    let group = &status.group;
+    let items = &status.items;
     let details = format!("walrusctl group get {}", in_shell(&group.group));
     if is_too_slow(status, now) {
         let next = if status.is_share_group() {

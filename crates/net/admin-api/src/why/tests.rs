@@ -17,7 +17,8 @@ fn each_cause_of_a_lag_has_its_own_message() {
     let throttled = json!({"member_list": [{"member": "m", "client_id": "c", "client_host": "h",
         "partitions": 1, "throttled_by": "consumer_byte_rate"}]});
     let rebalances = |last_ms: u64| json!({"rebalances": {"count": 4, "first_ms": last_ms + 9_000, "last_ms": last_ms, "joiner": "c"}});
-    let (same, stuck) = (json!({}), json!({"stuck_ms": 20_000}));
+    let same = json!({});
+    let stuck = json!({"stuck_ms": 20_000});
     let slow = json!({"lag_ms": 20_000, "growing_ms": 9_000});
     #[rustfmt::skip]
     let cases = [

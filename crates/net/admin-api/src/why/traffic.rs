@@ -79,7 +79,8 @@ fn figures<'a>(now: &'a Usage, minutes: &'a Usage) -> impl Iterator<Item = Strin
 
 /// `usage` is that of the last 10 seconds and the last minutes, if the node has responded.
 pub fn node(entry: &NodeEntry, usage: Option<&[Usage; 2]>, health: &ClusterHealth) -> Why {
-    let (object, holding) = (Object::node(entry.node.node), entry.node.holding);
+    let object = Object::node(entry.node.node);
+    let holding = entry.node.holding;
     let mut found = concerning(health, |other| *other == object);
     let well = || match usage {
         Some(_) => object.says(
@@ -147,8 +148,8 @@ fn wrong(
     };
     let unusable = entries.iter().find_map(|entry| {
         let object = ObjectKind::Partition.named(format!("{}/{}", status.topic, entry.partition));
-        let (leader, live) =
-            (entry.leader, entry.members.len() - entry.members.iter().filter(is_down).count());
+        let leader = entry.leader;
+        let live = entry.members.len() - entry.members.iter().filter(is_down).count();
         let found = if !entry.leader_serves {
             object.says(Critical, "leaderless", format!("has no leader: {leader} is down"))
         } else if live < min_insync {
@@ -213,8 +214,8 @@ pub fn topic(
     min_insync: usize,
     health: &ClusterHealth,
 ) -> Why {
-    let (bytes, records) =
-        (status.at_least(Size(status.bytes)), status.at_least(count(status.records, "record")));
+    let bytes = status.at_least(Size(status.bytes));
+    let records = status.at_least(count(status.records, "record"));
     let mut facts = vec![
         format!(
             "{bytes}, {records} in {}; retention: {}",

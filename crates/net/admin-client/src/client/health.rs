@@ -92,7 +92,8 @@ async fn relay(credentials: &Credentials, status: &ClusterStatus, checks: &mut [
             return;
         }
         let asking = there.iter().cloned().map(|at| {
-            let (path, credentials) = (path.clone(), credentials.clone());
+            let path = path.clone();
+            let credentials = credentials.clone();
             async move {
                 let at = crate::AdminPort { at: &at, credentials: &credentials };
                 ask::<Snapshot>(at, Method::GET, &path, None, CHECK_MAX).await.ok()
@@ -193,8 +194,10 @@ mod tests {
 
     #[test]
     fn a_node_runs_when_any_other_has_a_fresh_answer_of_it() {
-        let (seen, gone) = (view(1, None, Some(500)), view(2, Some("refused"), Some(500)));
-        let (stale, unknown) = (view(1, None, Some(60_000)), view(1, None, None));
+        let seen = view(1, None, Some(500));
+        let gone = view(2, Some("refused"), Some(500));
+        let stale = view(1, None, Some(60_000));
+        let unknown = view(1, None, None);
         for (views, expected) in [
             (vec![seen.clone()], Some((1, None))),
             (vec![gone.clone(), seen], Some((1, None))),

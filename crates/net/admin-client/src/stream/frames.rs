@@ -106,7 +106,8 @@ mod tests {
     use super::*;
 
     fn read(pieces: &[&[u8]]) -> Result<Vec<Frame>, TooLong> {
-        let (mut frames, mut out) = (Frames::default(), Vec::new());
+        let mut frames = Frames::default();
+        let mut out = Vec::new();
         for piece in pieces {
             frames.take(piece, &mut out)?;
         }

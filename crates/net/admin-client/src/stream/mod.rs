@@ -63,7 +63,8 @@ impl Following {
         after: Option<u64>,
         (patience, silent_max): (Duration, Duration),
     ) -> Result<Self, ClientError> {
-        let (stream, endpoint) = (port.connect().await?, port.at);
+        let stream = port.connect().await?;
+        let endpoint = port.at;
         let mut request = Request::get(format!("/v1/stream?{query}"))
             .header(header::ACCEPT, "text/event-stream, application/json");
         if let Some(after) = after {

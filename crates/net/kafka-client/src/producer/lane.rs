@@ -160,7 +160,8 @@ impl Lane {
         let Some(sent) = sent else { return Ok(-1) };
         loop {
             retry.pause(why).await?;
-            let (client, topic) = (&self.shared.client, &self.shared.topic);
+            let client = &self.shared.client;
+            let topic = &self.shared.topic;
             let leaders = client.leaders(topic, &[self.partition]).await?;
             self.leader = leaders.get(&self.partition).copied().unwrap_or(self.leader);
             let answered = match self.begin(&sent.records).await {

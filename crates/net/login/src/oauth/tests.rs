@@ -36,7 +36,8 @@ fn message(token: &str) -> String {
 
 /// The seconds for which alice is logged in at second 1000.
 fn checked(message: &str, keys: &KeySet) -> Result<u64, TokenError> {
-    let (audiences, clock_skew) = (&["walrus".to_owned()], Duration::from_secs(30));
+    let audiences = &["walrus".to_owned()];
+    let clock_skew = Duration::from_secs(30);
     let expected = Expected { issuer: "provider", audiences, user_claim: "sub", clock_skew };
     let bearer = check(message.as_bytes(), keys, expected, Duration::from_secs(1000))?;
     assert_eq!(bearer.user, "alice");
@@ -45,7 +46,8 @@ fn checked(message: &str, keys: &KeySet) -> Result<u64, TokenError> {
 
 #[test]
 fn each_algorithm_accepts_the_token_of_another_library_and_no_changed_one() {
-    let (keys, signed) = (KeySet::read(SIGNED).unwrap(), SIGNED.parse::<Value>().unwrap());
+    let keys = KeySet::read(SIGNED).unwrap();
+    let signed = SIGNED.parse::<Value>().unwrap();
     let tokens = signed["tokens"].as_object().unwrap();
     assert_eq!(tokens.len(), 9);
     for (algorithm, token) in tokens {

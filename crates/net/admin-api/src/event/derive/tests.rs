@@ -63,8 +63,8 @@ fn of_a_node_is_told_what_became_of_each_life() {
 
 #[test]
 fn a_fence_is_told_with_its_own_time() {
-    let (before, now) =
-        (facts_of(NodeState::Active, 1, None), facts_of(NodeState::Fenced, 1, Some(7)));
+    let before = facts_of(NodeState::Active, 1, None);
+    let now = facts_of(NodeState::Fenced, 1, Some(7));
     let mut out = Vec::new();
     node(SEEN, NodeId(2), Some(&before), Some(&now), &mut out);
     assert_eq!((out[0].at_ms, out[0].severity), (TimestampMs(7), Severity::Error));
