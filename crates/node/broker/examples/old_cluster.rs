@@ -121,7 +121,8 @@ fn fold(metadata: &mut Metadata, topic: TopicId) -> Vec<Manifest> {
 }
 
 fn bucket(dir: &Path, topics: usize, segments: i32) {
-    let (area, model) = (dir.join(Area::Segments.of(CLUSTER)), dir.join("model"));
+    let area = dir.join(Area::Segments.of(CLUSTER));
+    let model = dir.join("model");
     for folder in [&area, &model.join("0"), &dir.join(Area::Snapshots.of(CLUSTER))] {
         fs::create_dir_all(folder).unwrap();
     }
@@ -187,7 +188,8 @@ fn node(dir: &Path, topics: usize, segments: i32) {
 fn main() {
     const USAGE: &str = "bucket|node DIR PARTITIONS SEGMENTS_OF_EACH";
     let given = |at| std::env::args().nth(at).expect(USAGE);
-    let (dir, partitions) = (PathBuf::from(given(2)), given(3).parse::<usize>().expect(USAGE));
+    let dir = PathBuf::from(given(2));
+    let partitions = given(3).parse::<usize>().expect(USAGE);
     let make = match &*given(1) {
         "bucket" => bucket,
         "node" => node,

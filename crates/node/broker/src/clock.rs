@@ -191,7 +191,8 @@ impl Timekeeper {
 
     /// Compares the clocks. Returns a change of the pause, if there is one.
     pub fn look(&self) -> Option<Change> {
-        let (wall, now) = (wall(), self.clock.uptime());
+        let wall = wall();
+        let now = self.clock.uptime();
         let mut state = self.state.lock();
         let change = state.clock.look(wall, now);
         self.expected.know(&state.clock, since_boot_ms());
@@ -215,7 +216,8 @@ impl Timekeeper {
 
     /// An operator confirmed the wall clock. Returns the pause that this ends.
     pub fn confirm(&self) -> Option<Pause> {
-        let (wall, now) = (wall(), self.clock.uptime());
+        let wall = wall();
+        let now = self.clock.uptime();
         let mut state = self.state.lock();
         let ended = state.clock.confirm(wall, now);
         self.expected.know(&state.clock, since_boot_ms());

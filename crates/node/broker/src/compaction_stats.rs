@@ -80,7 +80,8 @@ impl Compactions {
     }
 
     pub fn read(&self, bytes: usize) {
-        let (mut state, bytes) = (self.0.lock(), u64::try_from(bytes).expect("a length fits"));
+        let mut state = self.0.lock();
+        let bytes = u64::try_from(bytes).expect("a length fits");
         state.read_bytes += bytes;
         if let Some((_, _, done)) = &mut state.running {
             *done += bytes;
@@ -157,7 +158,8 @@ mod tests {
             (&[Some(Fault), Some(Wait), Some(Fault), Some(Fault)], false),
             (&[Some(Fault), Some(Fault), Some(Fault), None], false),
         ] {
-            let (compactions, id) = (Compactions::default(), TopicPartition::default());
+            let compactions = Compactions::default();
+            let id = TopicPartition::default();
             let mut now = Instant::now();
             for run in runs {
                 compactions.queue([(&Arc::from("t"), id)].into_iter());

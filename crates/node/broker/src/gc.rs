@@ -74,7 +74,8 @@ fn kept(broker: &Broker) -> Option<Kept> {
 
 /// Deleted and undeletable files of this broker. May block on the disk.
 pub fn view(broker: &Broker, gone: &DeletionStats, metadata: &Metadata) -> GcView {
-    let (now, name) = (broker.clock.uptime(), |topic| name_of(metadata, topic));
+    let now = broker.clock.uptime();
+    let name = |topic| name_of(metadata, topic);
     let more = |all: usize, told: usize| u64::try_from(all.saturating_sub(told)).unwrap_or(0);
     let held = gone.held.iter().take(HELD_MAX).map(|one| held(one, &name));
     let leftovers = gone.leftovers.iter().take(LEFTOVERS_MAX).map(|one| Leftover {

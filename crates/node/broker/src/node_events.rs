@@ -11,7 +11,8 @@ pub use crate::waiting_events::NodeEvents;
 
 /// Adds an event about this broker.
 pub fn add_own(broker: &Arc<Broker>, severity: Severity, message: String) {
-    let (node, seen) = (broker.identity.node, Seen { version: 0, at_ms: broker.clock.now() });
+    let node = broker.identity.node;
+    let seen = Seen { version: 0, at_ms: broker.clock.now() };
     let kind = (EventKind::Node, severity);
     let event = Event::new(seen, kind, String::new(), node.to_string(), message);
     add(broker, vec![Event { node: Some(node), ..event }]);

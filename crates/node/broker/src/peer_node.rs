@@ -242,7 +242,8 @@ impl PeerHandler for PeerNode {
         body: Bytes,
     ) -> BoxFuture<'static, Bytes> {
         let nothing = || Box::pin(std::future::ready(Bytes::new()));
-        let (group, cluster) = (self.group.get().cloned(), self.links.me().cluster);
+        let group = self.group.get().cloned();
+        let cluster = self.links.me().cluster;
         match subject {
             Subject::Raft => match group.filter(|group| !is_expelled(group, &from)) {
                 Some(group) => Box::pin(async move { group.handle(&body).await }),
@@ -297,7 +298,8 @@ impl PeerHandler for PeerNode {
             }
             // The replicas are not open yet: the leader retries.
             (Subject::Append, Ok(AppendMessage { partition, append, .. })) => {
-                let (epoch, stream) = (append.epoch, append.stream);
+                let epoch = append.epoch;
+                let stream = append.stream;
                 let refusal = Refusal::NotYet { applied: 0 };
                 let answer = AppendAnswer::Refused { epoch, stream, refusal };
                 back.answer(AnswerMessage { partition, answer });

@@ -144,7 +144,9 @@ mod tests {
         for number in (0..1_000_i32).rev() {
             let too_old_from = (number % 2 == 0).then(|| TimestampMs(number.into()));
             let lacking_bytes = u64::try_from(number).ok();
-            let (epoch, bytes, lacking_seals) = (Epoch(1), 1, None);
+            let epoch = Epoch(1);
+            let bytes = 1;
+            let lacking_seals = None;
             let next = retention::Next { epoch, bytes, too_old_from, lacking_bytes, lacking_seals };
             look.partition("t", id(number), Some(next));
         }

@@ -24,7 +24,8 @@ async fn append(wal: &Wal, flush_delay: Duration) -> bool {
     // The worker that watches the timers goes on with the task, and the other one sleeps.
     sleep(Duration::from_millis(1)).await;
     FAULTS.set(DiskFault { flush_delay, ..DiskFault::default() }, Instant::now() + HANG);
-    let ((sender, receiver), me) = (oneshot::channel(), thread::current().id());
+    let (sender, receiver) = oneshot::channel();
+    let me = thread::current().id();
     let entry = Entry { kind: 16, head: EntryHead::new(&[]), body: "x".into() };
     let done = move |result| sender.send((result, thread::current().id() == me)).unwrap();
     wal.append(entry, Box::new(done)).unwrap();

@@ -116,7 +116,8 @@ impl Bucket {
 
     /// Writes an object, and replaces one of that name.
     pub fn put(&self, name: &str, bytes: Vec<Bytes>) -> Begun<()> {
-        let ((store, path), payload) = (self.at(name), PutPayload::from_iter(bytes));
+        let (store, path) = self.at(name);
+        let payload = PutPayload::from_iter(bytes);
         self.begin(async move { store.get().await?.put(&path, payload).await.map(drop) }.boxed())
     }
 
@@ -124,7 +125,8 @@ impl Bucket {
     pub async fn create(&self, name: &str, bytes: Bytes) -> Result<Bytes, BucketError> {
         let mut attempts = 1;
         loop {
-            let ((store, path), payload) = (self.at(name), PutPayload::from(bytes.clone()));
+            let (store, path) = self.at(name);
+            let payload = PutPayload::from(bytes.clone());
             let created = async move {
                 match store
                     .get()
@@ -243,7 +245,8 @@ impl Bucket {
 
     /// Begins an object of any size. Nobody sees it before [`Upload::complete`].
     pub fn upload(&self, name: String) -> Upload {
-        let (bucket, waiting) = (self.clone(), Vec::new());
+        let bucket = self.clone();
+        let waiting = Vec::new();
         Upload { bucket, name, waiting, bytes: 0, parts: None, in_flight: None }
     }
 }

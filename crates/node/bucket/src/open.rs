@@ -141,7 +141,8 @@ impl Access {
         if url.scheme != Scheme::S3 {
             return Err(BucketError::Setup("Walrus reads only those of S3".into()));
         }
-        let (store, client) = (self.s3(url)?, self.connector()?.connect(&default_options())?);
+        let store = self.s3(url)?;
+        let client = self.connector()?.connect(&default_options())?;
         let region = store.get_config_value(&AmazonS3ConfigKey::Region);
         let xml =
             lifecycle::read(&store.build()?, region.as_deref().unwrap_or("us-east-1"), &client)

@@ -30,7 +30,8 @@ impl Prefixed {
     }
 
     async fn choose(&self) -> Result<Path> {
-        let (typed, encoded) = (Path::parse(&self.typed)?, Path::from(self.typed.as_str()));
+        let typed = Path::parse(&self.typed)?;
+        let encoded = Path::from(self.typed.as_str());
         if typed == encoded {
             return Ok(typed);
         }

@@ -163,7 +163,8 @@ fn read(given: &str) -> Result<Vec<ClientListener>, NotAnAddress> {
                 set(&mut last?.login, Logins(logins.ok().ok_or(NotAnAddress)?))?;
             }
             name => {
-                let (name, bind) = (checked(name)?.to_owned(), HostPort::to_bind(at)?);
+                let name = checked(name)?.to_owned();
+                let bind = HostPort::to_bind(at)?;
                 read.push(ClientListener {
                     name,
                     bind,
@@ -215,7 +216,8 @@ pub(super) fn of_file(
         given: None,
         why,
     };
-    let (mut entries, mut problems) = (BTreeMap::<String, Entry>::new(), Vec::new());
+    let mut entries = BTreeMap::<String, Entry>::new();
+    let mut problems = Vec::new();
     for YamlValue { key, value, line } in leaves {
         let (name, field) = key.rsplit_once('.').unwrap_or((&key, ""));
         let entry = entries.entry(name.to_owned()).or_default();

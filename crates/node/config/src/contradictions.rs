@@ -65,9 +65,11 @@ impl Config {
 
     /// Listeners that lack what their TLS or their logins need.
     fn impossible_security(&self) -> Vec<Conflict> {
-        let (mut found, mut takes_tokens) = (Vec::new(), false);
+        let mut found = Vec::new();
+        let mut takes_tokens = false;
         for listener in self.client_listeners() {
-            let (name, (tls, logins)) = (&listener.name, self.security_of(&listener));
+            let name = &listener.name;
+            let (tls, logins) = self.security_of(&listener);
             if tls != Tls::Off && self.security.tls() == Tls::Off {
                 let why = format!(
                     "has tls={tls} for {name}, and the node has no TLS: set security.tls-dir, and \

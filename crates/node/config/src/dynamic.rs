@@ -82,7 +82,8 @@ pub fn reach(key: &str) -> Option<Reach> {
 pub fn key_of(name: &str) -> Result<&'static str, Invalid> {
     // The search for a similar name takes as long as the name is.
     let name = &name[..name.floor_char_boundary(CONFIG_KEY_BYTES_MAX)];
-    let (mut config, lower) = (Config::default(), name.to_ascii_lowercase());
+    let mut config = Config::default();
+    let lower = name.to_ascii_lowercase();
     let found = config.settings().iter().find_map(|one| {
         (one.key == lower || one.kafka.is_some_and(|(kafka, _)| kafka == lower)).then_some(one.key)
     });
@@ -166,8 +167,8 @@ impl Overrides {
 
     /// Each published value of a setting, with the nodes that have it.
     fn values(&self, key: &str) -> BTreeMap<String, BTreeSet<NodeId>> {
-        let (mut values, default) =
-            (BTreeMap::<_, BTreeSet<_>>::new(), Config::default().text_of(key));
+        let mut values = BTreeMap::<_, BTreeSet<_>>::new();
+        let default = Config::default().text_of(key);
         for (node, text) in &self.published {
             let own = text.split(' ').find_map(|pair| pair.strip_prefix(key)?.strip_prefix('='));
             values.entry(own.unwrap_or(&default).to_owned()).or_default().insert(*node);
@@ -197,7 +198,8 @@ pub struct Settings {
 impl Config {
     /// These settings of a node, under those of the metadata.
     pub fn under(&self, overrides: &Overrides) -> Settings {
-        let (mut layer, mut disagreements) = (self.live.reloaded(), Vec::new());
+        let mut layer = self.live.reloaded();
+        let mut disagreements = Vec::new();
         layer.extend(overrides.layer());
         let any_differs = overrides.published.values().collect::<BTreeSet<_>>().len() > 1;
         for (key, reach) in KEYS.iter().filter(|(_, reach)| any_differs && *reach != Reach::Node) {
@@ -302,7 +304,8 @@ mod tests {
 
     #[test]
     fn a_reload_does_not_undo_what_the_metadata_says() {
-        let (config, mut overrides) = (Config::default(), Overrides::default());
+        let config = Config::default();
+        let mut overrides = Overrides::default();
         overrides.cluster.insert("client.idle-ms".into(), "9000".into());
         overrides.node.insert("client.idle-ms".into(), "7000".into());
         config.follow(&overrides);

@@ -125,7 +125,8 @@ mod tests {
     #[test]
     fn each_key_flag_variable_and_kafka_name_belongs_to_one_setting() {
         let config = Config::default();
-        let (mut keys, mut names) = (BTreeSet::new(), BTreeSet::new());
+        let mut keys = BTreeSet::new();
+        let mut names = BTreeSet::new();
         for listed in config.listed() {
             assert!(keys.insert(listed.key), "{} twice", listed.key);
             for name in [listed.flag, listed.env].into_iter().flatten() {

@@ -50,8 +50,10 @@ pub struct Live {
 
 impl Default for Live {
     fn default() -> Self {
-        let (connections_max, connections_per_ip_max) = (AtomicU32::new(0), AtomicU32::new(0));
-        let (idle_ms, stop_ms) = (AtomicU64::new(0), AtomicU64::new(0));
+        let connections_max = AtomicU32::new(0);
+        let connections_per_ip_max = AtomicU32::new(0);
+        let idle_ms = AtomicU64::new(0);
+        let stop_ms = AtomicU64::new(0);
         let live = Self {
             connections_max,
             connections_per_ip_max,

@@ -252,7 +252,8 @@ impl Config {
     }
 
     pub(super) fn listed(&self) -> Vec<Listed> {
-        let (mut values, mut defaults) = (self.clone(), Self::default());
+        let mut values = self.clone();
+        let mut defaults = Self::default();
         let pairs = values.settings().into_iter().zip(defaults.settings());
         pairs
             .map(|(setting, default)| Listed {
@@ -342,7 +343,8 @@ impl Config {
         given: &str,
     ) -> Option<Result<(), Problem>> {
         let mut setting = self.settings().into_iter().find(which)?;
-        let (key, put) = (setting.key, setting.slot.put(settings::value(given)));
+        let key = setting.key;
+        let put = setting.slot.put(settings::value(given));
         drop(setting);
         Some(match put {
             Ok(()) => {

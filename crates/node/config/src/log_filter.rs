@@ -85,7 +85,8 @@ impl FromStr for LogFilter {
 /// # Errors
 /// A level is unknown, or a directive has no target before its `=`.
 fn targets(filter: &str) -> Result<Targets, ParseError> {
-    let (mut kept, mut depth) = (String::new(), 0_usize);
+    let mut kept = String::new();
+    let mut depth = 0_usize;
     let directives = filter.split(|character| {
         match character {
             '[' => depth += 1,

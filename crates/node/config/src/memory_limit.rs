@@ -30,7 +30,8 @@ pub(super) fn of_process() -> Option<u64> {
 fn smallest(own: &str, root: &Path) -> Option<u64> {
     let limits = own.lines().flat_map(|line| {
         let mut fields = line.splitn(3, ':').skip(1);
-        let (kind, path) = (fields.next().unwrap_or(""), fields.next().unwrap_or(""));
+        let kind = fields.next().unwrap_or("");
+        let path = fields.next().unwrap_or("");
         let (folder, file) = match kind {
             "" => (root.to_path_buf(), "memory.max"),
             _ if kind.split(',').any(|one| one == "memory") => {

@@ -24,7 +24,8 @@ fn row(out: &mut String, one: &Listed) {
         value => format!("`{value}`"),
     };
     let kafka = one.kafka.map(|(name, _)| format!("`{name}`")).unwrap_or_default();
-    let (names, allowed) = (names.join("<br>"), cell(&one.allowed));
+    let names = names.join("<br>");
+    let allowed = cell(&one.allowed);
     let dynamic = if crate::dynamic::reach(one.key).is_some() { " **Dynamic.**" } else { "" };
     let meaning = cell(&format!("{}. {}{dynamic}", one.about, one.advice));
     writeln!(out, "| {names} | {default} | {meaning}<br>Values: {allowed} | {kafka} |").unwrap();

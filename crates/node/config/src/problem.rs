@@ -25,7 +25,8 @@ pub struct Problem {
 impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { source, key, given, why } = self;
-        let (key, given) = (printable(key), given.as_deref().map(printable));
+        let key = printable(key);
+        let given = given.as_deref().map(printable);
         match (source, given) {
             (Source::Flag(name) | Source::Env(name), Some(given)) => {
                 write!(f, "{name}={given}: {key} {why}")

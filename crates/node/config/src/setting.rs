@@ -144,7 +144,8 @@ impl<T> WholeNumber<'_, T> {
     }
 
     fn range_text(&self, show: impl Fn(i128) -> String) -> String {
-        let (min, max) = (*self.range.start(), *self.range.end());
+        let min = *self.range.start();
+        let max = *self.range.end();
         if max == i128::from(i64::MAX) {
             format!("{} or more", show(min))
         } else {

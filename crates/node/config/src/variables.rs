@@ -34,7 +34,8 @@ impl Config {
             let Some(given) = env.get(OsStr::new(name)) else { continue };
             let source = Source::Env(name);
             let Some(given) = given.to_str() else {
-                let (given, why) = (Some(given.display().to_string()), "must be UTF-8".into());
+                let given = Some(given.display().to_string());
+                let why = "must be UTF-8".into();
                 problems.push(Problem { source, key: key.into(), given, why });
                 continue;
             };

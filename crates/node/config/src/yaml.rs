@@ -41,7 +41,8 @@ pub(super) fn leaves(path: &Arc<Path>, text: &str) -> Result<Vec<YamlValue>, Con
             ));
         }
     };
-    let (mut leaves, mut seen) = (Vec::new(), BTreeSet::new());
+    let mut leaves = Vec::new();
+    let mut seen = BTreeSet::new();
     for (section, value) in sections {
         let section = name(section);
         let entries: Vec<(Vec<String>, &Value)> = match value {
@@ -53,7 +54,8 @@ pub(super) fn leaves(path: &Arc<Path>, text: &str) -> Result<Vec<YamlValue>, Con
             value => vec![(vec![section.clone()], value)],
         };
         for (place, value) in entries {
-            let (key, line) = (place.join("."), line_of(text, &place));
+            let key = place.join(".");
+            let line = line_of(text, &place);
             let again = !seen.insert(key.clone());
             let value = if again { Err("is given twice".into()) } else { scalar(value) };
             leaves.push(YamlValue { key, value, line });

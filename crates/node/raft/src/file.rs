@@ -129,7 +129,8 @@ fn check(bytes: &[u8], kind: Kind, path: &Path) -> Result<(), FileError> {
     if length != body.len() as u64 {
         return Err(damaged(format!("it has {} of {length} bytes", body.len())));
     }
-    let (stored, computed) = (u32_at(head, CRC_AT), checksum(bytes));
+    let stored = u32_at(head, CRC_AT);
+    let computed = checksum(bytes);
     if stored != computed {
         return Err(damaged(format!(
             "its CRC is {computed:#010x}, the header says {stored:#010x}"

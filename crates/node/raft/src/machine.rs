@@ -97,7 +97,8 @@ impl RaftStateMachine<TypeConfig> for Machine {
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, state: Bytes) -> io::Result<()> {
-        let (snapshots, to_write) = (self.snapshots.clone(), meta.clone());
+        let snapshots = self.snapshots.clone();
+        let to_write = meta.clone();
         self.metadata = blocking(move || {
             let metadata = Metadata::decode(&state)
                 .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
@@ -142,7 +143,8 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
     type SnapshotData = Bytes;
 
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
-        let (meta, metadata) = (self.meta.clone(), self.metadata.clone());
+        let meta = self.meta.clone();
+        let metadata = self.metadata.clone();
         let snapshots = self.snapshots.clone();
         blocking(move || {
             let state = Bytes::from(metadata.encode());

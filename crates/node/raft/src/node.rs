@@ -147,10 +147,12 @@ impl MetadataNode {
             let trims = trim::run(raft.clone(), log.clone(), snapshots.clone(), views.clone());
             let (watcher, signals) = supervise(raft.clone(), log.clone(), trims);
             let (stop, stops) = watch::channel(false);
-            let (handle, stops) = (raft.clone(), StopSignal(stops));
+            let handle = raft.clone();
+            let stops = StopSignal(stops);
             let proposer =
                 Proposer::new(handle, log.clone(), views.clone(), transport, stops, &config);
-            let (candidate, pieces) = (None, Arc::default());
+            let candidate = None;
+            let pieces = Arc::default();
             let mut node = Self {
                 raft,
                 log,
@@ -225,7 +227,8 @@ impl MetadataNode {
     }
 
     pub fn quorum(&self) -> Quorum {
-        let (raft, proposer) = (self.raft.clone(), self.proposer.clone());
+        let raft = self.raft.clone();
+        let proposer = self.proposer.clone();
         Quorum {
             raft,
             proposer,

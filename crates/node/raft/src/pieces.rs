@@ -64,7 +64,8 @@ mod tests {
             (2, 4, "EF", "ABCDEF"),
             (2, 4, "EF", "from 0"),
         ] {
-            let (vote, meta) = (Vote::new(term, RaftId::from(7)), SnapshotMeta::default());
+            let vote = Vote::new(term, RaftId::from(7));
+            let meta = SnapshotMeta::default();
             let part = SnapshotRequest { vote, meta, state: bytes.into() };
             let found = match pieces.add(SnapshotPiece { at, of: 6, part }) {
                 Added::Wanted(from) => format!("from {from}"),

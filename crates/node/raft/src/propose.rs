@@ -179,14 +179,16 @@ impl Proposer {
         until: Instant,
     ) -> Result<Proposed, ProposeError> {
         if proposal.0.len() > self.command_bytes_max {
-            let (bytes, limit) = (proposal.0.len(), self.command_bytes_max);
+            let bytes = proposal.0.len();
+            let limit = self.command_bytes_max;
             return Err(ProposeError::TooLarge { bytes, limit });
         }
         let room = timeout_at(until, self.room(proposal.0.len())).await;
         let permit = room.map_err(|_elapsed| ProposeError::Full)?;
         // In a task, so that it keeps its permit until it is written, even if the caller is gone.
         // It ends with Raft at the latest.
-        let (raft, stops) = (self.raft.clone(), self.stops.clone());
+        let raft = self.raft.clone();
+        let stops = self.stops.clone();
         let writing = tokio::spawn(async move {
             let written = stops.unless(raft.client_write(proposal)).await;
             drop(permit);

@@ -26,7 +26,8 @@ pub struct NotCurrent;
 impl MetadataNode {
     /// The metadata with all that was acknowledged before this call. Calls that wait share a request.
     pub async fn current(&self) -> Result<Arc<Metadata>, NotCurrent> {
-        let (called, quorum) = (Instant::now(), self.quorum());
+        let called = Instant::now();
+        let quorum = self.quorum();
         let read = Box::pin(async {
             let mut last = self.last_read.lock().await;
             while last.is_none_or(|began| began <= called) {

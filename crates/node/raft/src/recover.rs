@@ -35,7 +35,8 @@ pub async fn recover(
 ) -> Result<(), OpenError> {
     let at = |source| OpenError::Io { dir: dir.into(), source };
     let mut files = open_files(disk, dir, identity, &RaftConfig::default())?;
-    let (me, last) = (RaftId::from(identity.storage), files.log.state().last_log_id);
+    let me = RaftId::from(identity.storage);
+    let last = files.log.state().last_log_id;
     assert!(last.is_none_or(|last| last.index < metadata.applied()), "the log ends before it");
     let vote = Vote::new(files.log.vote().map_or(0, |vote| vote.leader_id.term) + TERM_JUMP, me);
     let saved = files.log.save_vote(&vote).await;

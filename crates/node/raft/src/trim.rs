@@ -33,8 +33,10 @@ pub(crate) async fn run(
     snapshots: Snapshots,
     views: watch::Receiver<Arc<Metadata>>,
 ) -> io::Result<Infallible> {
-    let (mut metrics, mut pressure) = (raft.data_metrics(), log.pressure());
-    let (mut purged_for, mut tried) = (None, None::<Instant>);
+    let mut metrics = raft.data_metrics();
+    let mut pressure = log.pressure();
+    let mut purged_for = None;
+    let mut tried = None::<Instant>;
     loop {
         let snapshot = metrics.borrow_watched().snapshot.map(|last| last.index);
         let has_files = views.borrow().features().allows(Feature::LogFiles);

@@ -51,7 +51,8 @@ pub(crate) fn supervise(
     let (tell, fatal) = watch::channel(None);
     let (tell_leadership, leadership) = watch::channel(LeaderAndTerm::default());
     let watcher = tokio::spawn(async move {
-        let (mut metrics, mut trims) = (raft.server_metrics(), pin!(trims));
+        let mut metrics = raft.server_metrics();
+        let mut trims = pin!(trims);
         let why = loop {
             let leads = LeaderAndTerm::of(&metrics.borrow_watched());
             tell_leadership.send_if_modified(|told| std::mem::replace(told, leads) != leads);

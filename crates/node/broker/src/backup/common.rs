@@ -44,7 +44,8 @@ impl<'a> Backup<'a> {
     pub(super) async fn owned(&self) -> Result<Bucket, BucketFailure> {
         let Broker { bucket, config, identity, .. } = &**self.broker;
         let trusted = Duration::from_millis(config.bucket.snapshot_ms.min(CLAIM_MS_MAX));
-        let (bucket, now) = (bucket.store()?, Instant::now());
+        let bucket = bucket.store()?;
+        let now = Instant::now();
         if self.claim_seen.lock().is_none_or(|seen| now - seen >= trusted) {
             if !planted::is("written-without-claim") {
                 super::reclaim::check(self.broker, &bucket, identity.cluster).await?;

@@ -49,7 +49,8 @@ async fn follow(broker: &Broker, id: ClusterId, newest: &mut Newest) -> Result<(
     };
     *newest = Some((name, Arc::clone(&source)));
     let folders = &source.bucket().ok_or(BucketFailure::NoBucket)?.folders;
-    let (purged, own) = (contents::purged(&bucket, folders).await?, broker.metadata());
+    let purged = contents::purged(&bucket, folders).await?;
+    let own = broker.metadata();
     let schemas =
         [own.schemas().surplus(source.schemas()), own.schemas().lacks(source.schemas())].concat();
     let copied = broker.change_schemas(schemas).await.map_err(BucketFailure::local);

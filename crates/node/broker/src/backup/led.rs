@@ -32,9 +32,12 @@ struct Look {
 }
 
 pub(super) async fn run(backup: &Backup<'_>) {
-    let (broker, mut exposures, mut is_first) = (backup.broker, BTreeMap::new(), true);
+    let broker = backup.broker;
+    let mut exposures = BTreeMap::new();
+    let mut is_first = true;
     loop {
-        let (looks, sent) = (Arc::clone(broker), backup.sent.lock().clone());
+        let looks = Arc::clone(broker);
+        let sent = backup.sent.lock().clone();
         let look = spawn_blocking(move || look(&looks, exposures, &sent, is_first));
         let Ok(Look { exposures: next, drops, prunes, to_load }) = look.await else { return };
         (exposures, is_first) = (next, false);
@@ -65,12 +68,15 @@ fn look(
     is_first: bool,
 ) -> Look {
     broker.bucket.reader.set_disk_full(broker.store.first().disk_full());
-    let (metadata, now) = (broker.metadata(), broker.clock.now());
+    let metadata = broker.metadata();
+    let now = broker.clock.now();
     let roll_ms = match broker.config.bucket.roll_ms_max {
         0 => HOUR_MS.max(metadata.partitions_total() as u64 * ROLL_MS_PER_PARTITION),
         given => given,
     };
-    let (mut look, mut exposed, mut lag_bytes) = (Look::default(), Vec::new(), 0);
+    let mut look = Look::default();
+    let mut exposed = Vec::new();
+    let mut lag_bytes = 0;
     for topic in metadata.topics().map(|topic| broker.view(topic)) {
         let mut oldest = None::<TimestampMs>;
         let is_led = |chain: &Chain| chain.open().leader.node == broker.identity.node;
@@ -89,7 +95,8 @@ fn look(
                 missing().for_each(|(_, one)| new.committed(one.end, one.max_timestamp.min(now)));
                 new
             });
-            let (open, stored) = (chain.open().key.of(id), chain.bucket_end());
+            let open = chain.open().key.of(id);
+            let stored = chain.bucket_end();
             exposure.committed(open.base, now);
             if let Some(partition) = &loaded {
                 exposure.committed(partition.high_watermark_seen(), now);
@@ -116,7 +123,8 @@ fn look(
 }
 
 fn roll_if_old(broker: &Broker, partition: &Arc<Partition>, roll_ms: u64) {
-    let (first, now) = (partition.with_leader(|it| it.facts().first_append), broker.clock.uptime());
+    let first = partition.with_leader(|it| it.facts().first_append);
+    let now = broker.clock.uptime();
     if first.is_some_and(|first| now.since(first) >= roll_ms) {
         partition.begin_roll(RollReason::Age, now);
     }
@@ -135,7 +143,8 @@ fn beyond_local_retention(
     if !config.is_tiered {
         return Vec::new();
     }
-    let (now, start) = (broker.time.retention(), chain.local_start());
+    let now = broker.time.retention();
+    let start = chain.local_start();
     let ms = u64::try_from(config.local_retention_ms).ok().filter(|_| now.is_some());
     let keep =
         Keep { ms, bytes: u64::try_from(config.local_retention_bytes).ok(), generations: None };

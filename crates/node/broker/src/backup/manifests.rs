@@ -56,7 +56,8 @@ async fn round(backup: &Backup<'_>) -> Result<(), BucketFailure> {
 }
 
 fn due(broker: &Broker) -> Vec<Step> {
-    let (metadata, mut steps) = (broker.metadata(), Vec::new());
+    let metadata = broker.metadata();
+    let mut steps = Vec::new();
     if !metadata.features().allows(Feature::Manifests) {
         return steps;
     }

@@ -25,7 +25,8 @@ struct Uploaded {
 }
 
 pub(super) async fn run(backup: &Backup<'_>) {
-    let (broker, mut uploaded) = (backup.broker, Uploaded::default());
+    let broker = backup.broker;
+    let mut uploaded = Uploaded::default();
     loop {
         let is_controller = broker.controller.is_controller();
         let result = if is_controller {
@@ -44,7 +45,8 @@ pub(super) async fn run(backup: &Backup<'_>) {
 
 async fn upload(backup: &Backup<'_>, uploaded: &mut Uploaded) -> Result<(), BucketFailure> {
     let Broker { config, identity, .. } = &**backup.broker;
-    let (metadata, now) = (backup.broker.metadata(), Instant::now());
+    let metadata = backup.broker.metadata();
+    let now = Instant::now();
     let is_due = match &uploaded.snapshot {
         Some((old, _, _)) if old.applied() == metadata.applied() => false,
         known => {
@@ -57,10 +59,11 @@ async fn upload(backup: &Backup<'_>, uploaded: &mut Uploaded) -> Result<(), Buck
         }
     };
     if is_due {
-        let (bucket, encoded) = (backup.owned().await?, Arc::clone(&metadata));
+        let bucket = backup.owned().await?;
+        let encoded = Arc::clone(&metadata);
         let bytes = blocking(move || Ok::<_, Infallible>(encoded.encode())).await?;
-        let (name, size) =
-            (Area::Snapshots.numbered(identity.cluster, metadata.applied()), bytes.len());
+        let name = Area::Snapshots.numbered(identity.cluster, metadata.applied());
+        let size = bytes.len();
         bucket.put(&name, vec![bytes.into()]).await?;
         (uploaded.snapshot, uploaded.changed) = (Some((metadata, now, size)), None);
     }

@@ -49,7 +49,8 @@ pub async fn purge(
     broker: &Arc<Broker>,
     topics: &BTreeSet<TopicId>,
 ) -> Result<usize, BucketFailure> {
-    let (bucket, me) = (broker.bucket.store()?, broker.identity.cluster);
+    let bucket = broker.bucket.store()?;
+    let me = broker.identity.cluster;
     check_claim(&bucket, me, me).await?;
     for topic in topics {
         bucket.put(&format!("{}/{topic}", Area::Purged.of(me)), vec!["purged".into()]).await?;
@@ -118,7 +119,8 @@ struct Sweeper<'a> {
 impl Sweeper<'_> {
     /// Returns the number of deleted segments.
     async fn folder(&self, folder: ClusterId) -> Result<usize, BucketFailure> {
-        let (bucket, me) = (self.bucket, self.broker.identity.cluster);
+        let bucket = self.bucket;
+        let me = self.broker.identity.cluster;
         let Some(oldest) = self.snapshots.first() else { return Ok(0) };
         // A restore that chose the wrong time can be repeated for one window.
         let is_kept = folder != me

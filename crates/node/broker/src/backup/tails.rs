@@ -41,18 +41,21 @@ pub(super) async fn run(backup: &Backup<'_>) {
 }
 
 async fn upload(backup: &Backup<'_>) -> Result<(), BucketFailure> {
-    let (Broker { identity, clock, .. }, unsent) = (&**backup.broker, unsent(backup));
+    let Broker { identity, clock, .. } = &**backup.broker;
+    let unsent = unsent(backup);
     if unsent.is_empty() {
         return Ok(());
     }
-    let (bucket, node) = (backup.owned().await?, identity.node);
+    let bucket = backup.owned().await?;
+    let node = identity.node;
     let read = spawn_blocking(move || read_all(&unsent, node)).await;
     let (mut bytes, pieces, sent) = read.map_err(BucketFailure::local)?;
     if pieces.is_empty() {
         return Ok(());
     }
     bytes.push(footer::encode(&pieces).into());
-    let (area, unique) = (Area::Tails.of(identity.cluster), rand::random::<u32>());
+    let area = Area::Tails.of(identity.cluster);
+    let unique = rand::random::<u32>();
     bucket.put(&format!("{area}/{}.{node}.{unique:08x}", clock.now().0), bytes).await?;
     backup.sent.lock().extend(sent.into_iter().map(|sent| (sent.segment.partition, sent)));
     Ok(())
@@ -60,11 +63,13 @@ async fn upload(backup: &Backup<'_>) -> Result<(), BucketFailure> {
 
 /// The partitions with the fewest new bytes, as far as they fit into one tail.
 fn unsent(backup: &Backup<'_>) -> Vec<Unsent> {
-    let (broker, mut all) = (backup.broker, Vec::new());
+    let broker = backup.broker;
+    let mut all = Vec::new();
     let mut known = std::mem::take(&mut *backup.sent.lock());
     for partition in broker.partitions().all() {
         let topic = broker.topic_by_id(partition.id().topic);
-        let (segment, marks) = (partition.open_segment(), partition.marks());
+        let segment = partition.open_segment();
+        let marks = partition.marks();
         let id = segment.id();
         if id.epoch != marks.epoch || !topic.is_some_and(|topic| broker.is_uploaded(&topic)) {
             continue;
@@ -88,7 +93,9 @@ fn unsent(backup: &Backup<'_>) -> Vec<Unsent> {
 
 /// Blocks on the disk.
 fn read_all(all: &[Unsent], leader: NodeId) -> (Vec<Bytes>, Vec<Piece>, Vec<Sent>) {
-    let (mut bytes, mut pieces, mut sent) = (Vec::new(), Vec::<Piece>::new(), Vec::new());
+    let mut bytes = Vec::new();
+    let mut pieces = Vec::<Piece>::new();
+    let mut sent = Vec::new();
     for one in all {
         let Sent { segment, end: from, bytes: before } = one.sent;
         let (batches, to) = match read(one) {
@@ -110,7 +117,8 @@ fn read_all(all: &[Unsent], leader: NodeId) -> (Vec<Bytes>, Vec<Piece>, Vec<Sent
 
 /// Copies the batches: many small ones would be as many writes to the socket.
 fn read(one: &Unsent) -> Result<(Vec<u8>, Offset), ReadError> {
-    let (mut batches, mut next) = (Vec::new(), one.sent.end);
+    let mut batches = Vec::new();
+    let mut next = one.sent.end;
     loop {
         let chunk = one.segment.read(next, one.high_watermark, CHUNK_BYTES_MAX)?;
         if chunk.total == 0 {

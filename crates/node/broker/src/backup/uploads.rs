@@ -41,12 +41,15 @@ struct Waiting {
 }
 
 pub(super) async fn run(backup: &Backup<'_>) {
-    let (broker, tick) = (backup.broker, backup.tick());
+    let broker = backup.broker;
+    let tick = backup.tick();
     let mut waiting: BTreeMap<SegmentId, Waiting> = BTreeMap::new();
-    let (pace, mut pause) = (Mutex::new(Pace::new(AUTOMATIC_RATE_MIN)), tick);
+    let pace = Mutex::new(Pace::new(AUTOMATIC_RATE_MIN));
+    let mut pause = tick;
     let mut stored = (Instant::now(), stored_bytes(broker));
     loop {
-        let (searcher, now) = (Arc::clone(broker), Instant::now());
+        let searcher = Arc::clone(broker);
+        let now = Instant::now();
         let Ok(due) = spawn_blocking(move || search(&searcher)).await else { return };
         let known = |id| waiting.get(id).copied().unwrap_or(Waiting { seen: now, again: now });
         waiting = due.iter().map(|(_, id)| (*id, known(id))).collect();
@@ -149,7 +152,8 @@ async fn upload_one(
     id: SegmentId,
     pace: &Mutex<Pace>,
 ) -> Result<(), BucketFailure> {
-    let (broker, bucket) = (backup.broker, backup.owned().await?);
+    let broker = backup.broker;
+    let bucket = backup.owned().await?;
     let Some((topic, sealed)) = lacking(&broker.metadata(), id) else { return Ok(()) };
     let Sealed { end, bytes, max_timestamp, leader, reason, .. } = sealed;
     if !broker.replicas.is_whole(id).await {
@@ -162,7 +166,8 @@ async fn upload_one(
     if planted::is("recorded-before-upload") {
         record(broker, &bucket, BucketChange::Uploaded { segment: id, digest }).await?;
     }
-    let (mut writer, mut from) = (ObjectWriter::new(&bucket, name), id.base);
+    let mut writer = ObjectWriter::new(&bucket, name);
+    let mut from = id.base;
     while from < end {
         let chunk = read(&held, from, end).await?;
         from = chunk.next;

@@ -79,7 +79,8 @@ impl<K: Copy + Eq + Hash, V: Clone + Send + Sync + 'static> Cache<K, V> {
         let used = slots.uses;
         let slot = slots.remove(&key).unwrap_or_else(|| {
             let task = tokio::spawn(load());
-            let (stop, is_loaded) = (Stop(task.abort_handle()), task.abort_handle());
+            let stop = Stop(task.abort_handle());
+            let is_loaded = task.abort_handle();
             let value = async move {
                 let _stop = stop;
                 task.await.map_err(BucketFailure::local)?
@@ -147,7 +148,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_download_goes_on_after_its_reader_has_given_up() {
-        let (cache, (arrives, arrived)) = (Cache::new(BYTES_MIN), oneshot::channel());
+        let cache = Cache::new(BYTES_MIN);
+        let (arrives, arrived) = oneshot::channel();
         let wanted = cache.want(1, 1, || async { Ok(arrived.await.unwrap()) }.boxed());
         assert_eq!(cache.wait(1, wanted, Some(Instant::now())).await.unwrap(), None);
         arrives.send(7).unwrap();

@@ -48,7 +48,8 @@ impl ClusterBucket {
         {
             let object = Object::in_chain(&self.metadata.borrow(), id, &chain, key, sealed);
             let object = object.ok_or(BucketFailure::NoBucket)?;
-            let (name, store) = (object.name, self.store()?);
+            let name = object.name;
+            let store = self.store()?;
             let read = async move { Ok(read_manifest(&store, name).await?.into()) };
             let wanted = self.manifests.want(name, 0, || Box::pin(read));
             let read = self.manifests.wait(name, wanted, until).await;

@@ -130,7 +130,8 @@ impl Reader {
             index => index?,
         };
         let Some(index) = index else { return Ok(None) };
-        let (name, bytes_max) = (object.name, bytes_max.min(CHUNK_BYTES_MAX));
+        let name = object.name;
+        let bytes_max = bytes_max.min(CHUNK_BYTES_MAX);
         let Located { chunk, part, offset } = index.locate(offsets.start, bytes_max as u64);
         let is_disk_full = self.is_disk_full.load(Ordering::Relaxed);
         let cache = if is_disk_full { &self.in_memory } else { &self.on_disk };
@@ -180,7 +181,8 @@ impl Reader {
     ) -> Result<Option<Arc<Index>>, BucketFailure> {
         let bytes = object.bytes / INDEX_INTERVAL_BYTES * 24;
         let wanted = self.indexes.want(object.name, bytes, || {
-            let (bucket, downloads) = (bucket.clone(), Arc::clone(&self.downloads));
+            let bucket = bucket.clone();
+            let downloads = Arc::clone(&self.downloads);
             Box::pin(async move {
                 let _turn = downloads.acquire().await;
                 Ok(Arc::new(footer(&bucket, object).await?.index))
@@ -198,7 +200,8 @@ impl Reader {
     ) -> Wanted<Arc<Kept>> {
         let cache = if in_memory { &self.in_memory } else { &self.on_disk };
         cache.want((name, chunk.start), chunk.end - chunk.start, || {
-            let (bucket, downloads) = (bucket.clone(), Arc::clone(&self.downloads));
+            let bucket = bucket.clone();
+            let downloads = Arc::clone(&self.downloads);
             let folder = self.folder.clone();
             async move {
                 let _turn = downloads.acquire().await;

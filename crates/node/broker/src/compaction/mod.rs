@@ -58,7 +58,8 @@ async fn look(broker: &Arc<Broker>) {
         if broker.compactions.pauses(id) {
             continue;
         }
-        let (name, partition) = (&topic.topic.name, id.partition);
+        let name = &topic.topic.name;
+        let partition = id.partition;
         match compact(broker, &topic, id).await {
             Ok(Some(done)) => {
                 let run::Done { before_bytes, after_bytes, took_ms } = done;
@@ -109,7 +110,8 @@ fn candidates(broker: &Broker) -> Vec<(TopicView, TopicPartition)> {
     for topic in metadata.topics().filter(|topic| !INTERNAL_TOPICS.contains(&&*topic.name)) {
         let view = broker.view(topic);
         for (index, chain) in topic.partitions().iter().filter(|_| view.config.cleanup.compact) {
-            let (id, open) = (TopicPartition { topic: topic.id, partition: *index }, chain.open());
+            let id = TopicPartition { topic: topic.id, partition: *index };
+            let open = chain.open();
             // Loading the partition seals a segment that was open before a restart.
             let is_late = now.0.saturating_sub(open.opened_at.0)
                 > view.config.compaction_lag_max_ms
@@ -135,7 +137,8 @@ async fn compact(
     let partition = broker.leased(topic, id.partition.0).await?;
     let last_stable = partition.marks().last_stable;
     // The topic as it is now: this partition may have waited for others.
-    let (metadata, now) = (broker.metadata(), broker.time.retention());
+    let metadata = broker.metadata();
+    let now = broker.time.retention();
     let topic = metadata
         .topic(id.topic)
         .map(|topic| broker.view(topic))

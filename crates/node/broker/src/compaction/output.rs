@@ -51,7 +51,8 @@ impl Output {
     ) -> Result<(), PeerError> {
         self.hash.write(&batches);
         self.bytes += u64::try_from(batches.len()).expect("a length fits");
-        let (mut from, mut to) = (0, 0);
+        let mut from = 0;
+        let mut to = 0;
         let headers: Vec<_> =
             batch::batches(&batches).flatten().map(|(header, _)| header).collect();
         for header in headers {

@@ -118,7 +118,8 @@ impl<'a> Run<'a> {
     }
 
     fn joining(&self) -> Joining {
-        let (config, broker) = (&self.topic.config, self.broker);
+        let config = &self.topic.config;
+        let broker = self.broker;
         // The result needs room before its inputs are deleted. On a full disk a run that fails for
         // a large result could free space with small ones.
         let full = broker.controller.node_reports().full_disks;
@@ -142,7 +143,8 @@ impl<'a> Run<'a> {
             usize::try_from(self.broker.settings().config.compaction.memory_mib).unwrap_or(1) << 20;
         let mut marking = Marking::new(&self.plan, memory_bytes, scratch_files(self.broker));
         for at in 0..self.plan.inputs.len() {
-            let (key, end) = (self.plan.inputs[at].0, self.plan.inputs[at].1.end);
+            let key = self.plan.inputs[at].0;
+            let end = self.plan.inputs[at].1.end;
             if marking.records() >= RECORDS_PER_RUN_MAX && key.base > self.plan.before.to {
                 break;
             }
@@ -172,8 +174,10 @@ impl<'a> Run<'a> {
         group: Range<usize>,
         marked: &Arc<Marked>,
     ) -> Result<u64, RunError> {
-        let (id, inputs) = (self.partition.id(), self.plan.inputs[group.clone()].to_vec());
-        let (first, end) = (inputs[0].0, inputs[inputs.len() - 1].1.end);
+        let id = self.partition.id();
+        let inputs = self.plan.inputs[group.clone()].to_vec();
+        let first = inputs[0].0;
+        let end = inputs[inputs.len() - 1].1.end;
         let mut table = self.broker.replicas.fetch_producers(id, end).await?;
         table.begin_segment(end);
         let segment = SegmentId { revision: self.number, ..first.of(id) };

@@ -242,7 +242,8 @@ fn remove_topic(broker: &Arc<Broker>, topic: &Topic) {
     info!(topic = %topic.name, id = %topic.id, "topic deleted");
     broker.forget_topic(topic);
     broker.replicas.forget_topic(topic.id);
-    let (store, id) = (broker.store.clone(), topic.id);
+    let store = broker.store.clone();
+    let id = topic.id;
     spawn_blocking(move || {
         if let Err(why) = store.remove_topic(id) {
             warn!(%id, %why, "cannot remove the files of a deleted topic now; will retry");

@@ -118,8 +118,8 @@ fn moves(
     for topic in metadata.topics() {
         let TopicTerms { min_insync, policy, .. } = terms(topic);
         for (index, chain) in topic.partitions() {
-            let (partition, open) =
-                (TopicPartition { topic: topic.id, partition: *index }, chain.open());
+            let partition = TopicPartition { topic: topic.id, partition: *index };
+            let open = chain.open();
             // A segment that is being sealed stays where it is.
             let stays = (!metadata.is_led(chain)).then_some(open.leader.node);
             segments.push(LedSegment {
@@ -191,7 +191,8 @@ mod tests {
             policy: LeaderPolicy::LeastLoaded,
             lax: false,
         };
-        let (view, unsequenced) = (Arc::new(metadata.clone()), [fake::partition(0)].into());
+        let view = Arc::new(metadata.clone());
+        let unsequenced = [fake::partition(0)].into();
         let loads = PartitionLoads { unsequenced, ..PartitionLoads::default() };
         let moves = balance.look(view, nodes, loads, terms, UptimeMs(now))();
         balance.order(moves, metadata, UptimeMs(now))
@@ -246,7 +247,8 @@ mod tests {
     #[test]
     fn a_reason_of_an_order_is_one_that_leaders_know() {
         assert_eq!(roll_reason(reason(Cause::Widen { have: 1, next: 3 })), RollReason::Reshape);
-        let (from, to) = (NodeId(1), NodeId(2));
+        let from = NodeId(1);
+        let to = NodeId(2);
         assert_eq!(roll_reason(reason(Cause::Lease { from, to })), RollReason::Balance);
     }
 }

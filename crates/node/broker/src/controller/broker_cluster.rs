@@ -58,7 +58,8 @@ pub async fn run(broker: Arc<Broker>) {
 
 /// Transfers leadership of the metadata quorum to the voter with the least lag.
 async fn hand_over(broker: &Broker) {
-    let (group, me) = (broker.raft.quorum(), RaftId::from(broker.identity.storage));
+    let group = broker.raft.quorum();
+    let me = RaftId::from(broker.identity.storage);
     if !group.is_leader() {
         return;
     }
@@ -208,8 +209,10 @@ impl Cluster for BrokerCluster {
 
     async fn beat(&self, leader: RaftId) -> Result<BeatReply, PeerError> {
         let broker = &self.0;
-        let (stats, flush_age) = (broker.store.stats(), broker.flush_age());
-        let (reserve, now) = (broker.config.storage.disk_reserve_bytes, broker.clock.uptime());
+        let stats = broker.store.stats();
+        let flush_age = broker.flush_age();
+        let reserve = broker.config.storage.disk_reserve_bytes;
+        let now = broker.clock.uptime();
         let metadata = broker.metadata();
         let others = metadata.serving_except(broker.identity.node);
         let beat = Heartbeat {
@@ -239,7 +242,8 @@ impl Cluster for BrokerCluster {
         let known = members.into_iter().find(|member| member.id == leader);
         let unknown = || PeerError::not_ready("the leader of the metadata quorum is unknown");
         let peer = known.ok_or_else(unknown)?.peer;
-        let (at, how) = ((peer.host.as_str(), peer.port), (Lane::Control, Subject::Heartbeat));
+        let at = (peer.host.as_str(), peer.port);
+        let how = (Lane::Control, Subject::Heartbeat);
         let storage = Some(StorageId::from(leader));
         let body = |to: PeerIdentity| request.encode(to.level);
         let asked = broker

@@ -21,7 +21,8 @@ const BEAT_AGAIN: Duration = Duration::from_millis(20);
 
 /// Sends heartbeats, each within `limit`, while it is polled. A single broker has no need for them.
 pub(crate) async fn run<C: Cluster>(cluster: Arc<C>, limit: Duration) {
-    let (mut views, mut leadership) = (cluster.views(), cluster.leadership());
+    let mut views = cluster.views();
+    let mut leadership = cluster.leadership();
     // The borrowed view is dropped at once: it would block the next version.
     while views.wait_for(|metadata| !is_alone(metadata)).await.is_ok() {
         let wait = one(&*cluster, &mut leadership, limit).await;

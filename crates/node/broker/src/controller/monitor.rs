@@ -40,7 +40,8 @@ pub async fn run(broker: Arc<Broker>) {
 
 async fn look(broker: &Arc<Broker>) {
     look_at_clock(broker);
-    let (now, uptime) = (broker.time.retention(), broker.clock.uptime());
+    let now = broker.time.retention();
+    let uptime = broker.clock.uptime();
     for partition in broker.partitions().all() {
         partition.look_at_limits(uptime);
         if let Some(now) = now {
@@ -123,7 +124,8 @@ fn look_at_clock(broker: &Arc<Broker>) {
         }
         Some(Change::Paused(Pause { wall, expected, .. })) => {
             let ahead = u64::try_from(wall.0.saturating_sub(expected.0)).unwrap_or(0);
-            let (ahead, wall) = (Span(ahead), Utc::from(wall));
+            let ahead = Span(ahead);
+            let wall = Utc::from(wall);
             let message = format!(
                 "its clock jumped ahead by {ahead} to {wall}: time-based retention is paused until \
                  the clock is corrected, or confirmed with: walrusctl gc resume"

@@ -74,11 +74,13 @@ impl Repair {
         cluster: &C,
         state: &ControllerState,
     ) -> impl FnOnce() -> Survey + use<C> {
-        let (metadata, now) = (Arc::clone(&cluster.views().borrow()), cluster.uptime());
+        let metadata = Arc::clone(&cluster.views().borrow());
+        let now = cluster.uptime();
         self.looked = Some((metadata.applied(), now));
         self.holders = view(cluster, state, &metadata);
         self.decider.rates = rates(&metadata, cluster.repair_config().mib_per_second);
-        let (holders, paused) = (self.holders.clone(), self.decider.paused(now).collect());
+        let holders = self.holders.clone();
+        let paused = self.decider.paused(now).collect();
         move || Survey::take(&metadata, &holders, &paused)
     }
 
@@ -197,7 +199,8 @@ pub fn movable_bytes(metadata: &Metadata, nodes: &Nodes, from: NodeId, enough: u
         let other = node.fullness.min(Fullness::Filling);
         Node { fullness: if node.id == from { Fullness::Tight } else { other }, ..node.clone() }
     };
-    let (holders, mut sum) = (Holders::new(nodes.iter().map(only_it).collect(), u64::MAX), 0);
+    let holders = Holders::new(nodes.iter().map(only_it).collect(), u64::MAX);
+    let mut sum = 0;
     for (id, link) in metadata.held_by(from) {
         let Some(lists) = Lists::of(metadata, link.key().of(id)) else { continue };
         let UnderReplicated { replicas, wish, bytes, .. } = lists.short();
@@ -277,7 +280,8 @@ pub(crate) async fn make<C: Cluster>(
     state: Arc<ControllerState>,
     wanted: CopyWanted,
 ) -> bool {
-    let (segment, to) = (wanted.segment, wanted.to.node);
+    let segment = wanted.segment;
+    let to = wanted.to.node;
     let begun = cluster.uptime();
     let outcome = match copied(&*cluster, &wanted).await {
         Ok((_bytes, digest)) => add(&*cluster, &state, &wanted, digest).await,

@@ -299,7 +299,8 @@ impl<C: Cluster> Seal<C> {
     }
 
     fn copy(&mut self, copying: Copying) {
-        let (cluster, places) = (Arc::clone(&self.cluster), Arc::clone(&self.copies));
+        let cluster = Arc::clone(&self.cluster);
+        let places = Arc::clone(&self.copies);
         self.under_way.spawn(async move {
             let Copying { segment, to_member, .. } = copying;
             // [`ForcedSeal`] measures this time from the request, so waiting for a permit
@@ -326,7 +327,9 @@ impl<C: Cluster> Seal<C> {
         let metadata = self.metadata();
         let at = self.cluster.now();
         let mut nodes = self.take_nodes(&metadata);
-        let (mut proposals, mut at_once, mut nowhere) = (Vec::new(), Vec::new(), None);
+        let mut proposals = Vec::new();
+        let mut at_once = Vec::new();
+        let mut nowhere = None;
         for decision in decisions {
             let id = decision.segment;
             let terms = |topic: &_| self.cluster.terms_of(topic);
@@ -414,7 +417,8 @@ pub(super) fn whole<T>(joined: Result<T, JoinError>) -> T {
 /// Proposes rolls in one command, or in several if one would be too large, and reads each outcome
 /// from the metadata.
 async fn propose_all<C: Cluster>(cluster: Arc<C>, proposals: Vec<(SegmentId, Roll)>) -> Event {
-    let (mut outcomes, mut refused) = (Vec::new(), None);
+    let mut outcomes = Vec::new();
+    let mut refused = None;
     let mut todo = vec![proposals];
     while let Some(mut some) = todo.pop() {
         let command = Command::Roll(some.iter().map(|(_, roll)| roll.clone()).collect());

@@ -258,7 +258,8 @@ impl ControllerState {
         let silent = reply.silent.iter().copied().collect();
         let unreachable = reply.unreachable.iter().cloned().collect();
         let full_disks = reply.full_disks.iter().copied().collect();
-        let (slow_disks, loads) = (BTreeSet::new(), reply.loads.clone());
+        let slow_disks = BTreeSet::new();
+        let loads = reply.loads.clone();
         *self.reports.lock() = NodeReports { silent, unreachable, full_disks, slow_disks, loads };
         self.report_to(reply.term);
         let Lag { own, shown } = &mut *self.lag.lock();
@@ -291,7 +292,8 @@ impl ControllerState {
             None => watch,
         };
         let board = Board::begin(term, now);
-        let (reported, quorum_until) = (Reported::default(), UptimeMs(0));
+        let reported = Reported::default();
+        let quorum_until = UptimeMs(0);
         *self.active.lock() = Some(ActiveTerm { term, watch, board, reported, quorum_until });
     }
 

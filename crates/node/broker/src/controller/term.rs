@@ -305,7 +305,8 @@ impl<C: Cluster> ControllerTerm<C> {
                 continue;
             }
             self.sealing.insert(leader, self.cluster.uptime());
-            let (cluster, state) = (Arc::clone(&self.cluster), Arc::clone(&self.state));
+            let cluster = Arc::clone(&self.cluster);
+            let state = Arc::clone(&self.state);
             let seal = Seal::begin(cluster, state, leader, metadata, unsealed);
             self.under_way.spawn(async move {
                 seal.run().await;
@@ -339,7 +340,8 @@ impl<C: Cluster> ControllerTerm<C> {
             if !known.state.serves() {
                 self.state.settled(node, ended);
             } else if self.probing.insert(broker) {
-                let (cluster, at) = (Arc::clone(&self.cluster), known.addresses.peer.clone());
+                let cluster = Arc::clone(&self.cluster);
+                let at = known.addresses.peer.clone();
                 self.under_way.spawn(async move {
                     let gone = probe(&*cluster, at).await;
                     Event::Probed { broker, ended, gone }

@@ -56,7 +56,8 @@ pub(super) fn checksum(facts: &serde_json::Value) -> String {
 
 /// Replaces a file. After a crash it has the old or the new contents, never a mixture.
 pub(crate) fn replace<T: Serialize>(dir: &Path, name: &str, facts: &T) -> Result<(), DataDirError> {
-    let (path, aside) = (dir.join(name), dir.join(format!("{name}.tmp")));
+    let path = dir.join(name);
+    let aside = dir.join(format!("{name}.tmp"));
     let facts = serde_json::to_value(facts).expect("plain structs are JSON");
     let sealed = Sealed { crc32c: checksum(&facts), facts };
     let mut text = serde_json::to_vec_pretty(&sealed).expect("JSON is text");

@@ -76,7 +76,8 @@ fn a_folder_in_use_is_refused_with_the_pid_of_its_holder() {
 #[test]
 fn a_folder_is_bound_to_one_cluster() {
     let root = tempfile::tempdir().unwrap();
-    let (one, other) = (ClusterId(Uuid::from_u128(1)), ClusterId(Uuid::from_u128(2)));
+    let one = ClusterId(Uuid::from_u128(1));
+    let other = ClusterId(Uuid::from_u128(2));
     let mut dir = open(root.path()).unwrap();
     dir.bind_cluster(one, FeatureLevel::FIRST).unwrap();
     dir.bind_cluster(one, FeatureLevel::FIRST).unwrap();

@@ -65,9 +65,11 @@ impl Disks {
         locks: &mut Locks,
     ) -> Result<String, ApiError> {
         let DiskRequest { node, path: name, change, dry_run, .. } = request;
-        let (path, list) = (absolute(name.as_ref()), self.list());
+        let path = absolute(name.as_ref());
+        let list = self.list();
         let Some(at) = list.find(&path) else { return self.change_unknown(request, &path, locks) };
-        let (entry, members) = (&list.disks[at], self.stores.members());
+        let entry = &list.disks[at];
+        let members = self.stores.members();
         let member = members.iter().find(|one| one.path == path);
         let set = |change: &dyn Fn(&mut Entry)| {
             if *dry_run { Ok(()) } else { self.update(|list| change(&mut list.disks[at])) }

@@ -58,12 +58,15 @@ async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) 
 }
 
 async fn keep_open(broker: &Arc<Broker>) {
-    let (mut open, mut seen, mut has_failed) = (Open::new(), None, false);
+    let mut open = Open::new();
+    let mut seen = None;
+    let mut has_failed = false;
     loop {
         let mib = broker.settings().config.storage.background_mib_per_second_min;
         broker.store.each().for_each(|store| store.set_background_rate_min(u64::from(mib) << 20));
         if broker.store.first().segment_count().is_some() {
-            let (applied, of) = (Some(broker.metadata().applied()), Arc::clone(broker));
+            let applied = Some(broker.metadata().applied());
+            let of = Arc::clone(broker);
             if std::mem::replace(&mut seen, applied) != applied {
                 let Some(placed) = blocking(move || place(&of)).await else { return };
                 open = placed;
@@ -84,7 +87,9 @@ async fn keep_open(broker: &Arc<Broker>) {
 
 /// Gives open segments a file. One without would count as lost with any disk.
 fn place(broker: &Broker) -> Open {
-    let (metadata, me, mut failure) = (broker.metadata(), broker.replica_id(), None);
+    let metadata = broker.metadata();
+    let me = broker.replica_id();
+    let mut failure = None;
     let own = metadata.partitions().filter(|(_, chain)| chain.open().replicas.contains(&me));
     let placed = own.map(|(partition, chain)| {
         let id = chain.open().key.of(partition);
@@ -107,7 +112,8 @@ fn place(broker: &Broker) -> Open {
 }
 
 fn to_roll(broker: &Broker, open: &Open) -> BTreeMap<NodeId, Leave> {
-    let (left, mut all) = (broker.store.to_leave(), BTreeMap::new());
+    let left = broker.store.to_leave();
+    let mut all = BTreeMap::new();
     for (id, (leader, segment)) in open {
         let stores = match left.iter().find(|disk| disk.store.has(*id)) {
             Some(disk) => !disk.store.disk_full(),
@@ -146,7 +152,8 @@ async fn keep_draining(broker: &Arc<Broker>) {
     loop {
         sleep(LOOK_EVERY).await;
         for disk in broker.store.members() {
-            let (of, path) = (Arc::clone(broker), disk.path.clone());
+            let of = Arc::clone(broker);
+            let path = disk.path.clone();
             let drained =
                 if disk.drains { blocking(move || drain(&of, &disk)).await } else { Some(None) };
             let Some(problem) = drained else { return };

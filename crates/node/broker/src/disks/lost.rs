@@ -28,7 +28,9 @@ impl Disks {
     /// # Errors
     /// The first disk has failed.
     pub async fn count_losses(&self, raft: &MetadataNode, me: ReplicaId) -> Result<(), DiskError> {
-        let (metadata, members, mut list) = (raft.state(), self.stores.members(), self.list());
+        let metadata = raft.state();
+        let members = self.stores.members();
+        let mut list = self.list();
         list.given_up.retain(|id| link(&metadata, *id).is_some());
         let missing =
             list.disks.iter_mut().filter(|one| members.iter().all(|it| it.path != one.path));
@@ -62,9 +64,11 @@ fn sort_out(
     me: ReplicaId,
     lacks: impl Fn(SegmentId) -> bool,
 ) -> (Vec<SegmentId>, Vec<SetReplicas>) {
-    let (mut lost, mut sets) = (Vec::new(), Vec::new());
+    let mut lost = Vec::new();
+    let mut sets = Vec::new();
     for (partition, link) in metadata.held_by(me.node) {
-        let (segment, expected) = (link.key(), link.replicas().to_vec());
+        let segment = link.key();
+        let expected = link.replicas().to_vec();
         if !expected.contains(&me) || !lacks(segment.of(partition)) {
             continue;
         }

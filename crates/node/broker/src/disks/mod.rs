@@ -105,7 +105,8 @@ impl Disks {
 
     /// Each disk. Asks the file systems for their space.
     pub fn view(&self) -> Vec<NodeDisk> {
-        let (mut all, members) = (self.states(), self.stores.members());
+        let mut all = self.states();
+        let members = self.stores.members();
         for disk in &mut all {
             let member = members.iter().find(|one| one.path == Path::new(&disk.path));
             if let Some(space) = member.and_then(disk::space_of) {
@@ -118,7 +119,8 @@ impl Disks {
 
     /// The same without the space.
     pub fn states(&self) -> Vec<NodeDisk> {
-        let (members, known) = (self.stores.members(), self.known.lock());
+        let members = self.stores.members();
+        let known = self.known.lock();
         let listed = known.list.disks.iter().map(|entry| {
             let member = members.iter().find(|one| one.path == entry.path);
             NodeDisk {
@@ -162,7 +164,9 @@ fn view(path: &Path, member: Option<&Member>, problem: Option<&String>) -> NodeD
         ..NodeDisk::default()
     };
     let Some(Member { store, drains, .. }) = member else { return disk };
-    let (stats, segments, failed) = (store.stats(), store.segment_count(), store.failed());
+    let stats = store.stats();
+    let segments = store.segment_count();
+    let failed = store.failed();
     NodeDisk {
         state: match (drains, segments) {
             _ if failed.is_some() => DiskState::Failed,

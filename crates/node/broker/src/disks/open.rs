@@ -58,7 +58,8 @@ impl Disks {
         storage: StorageId,
         level: FeatureLevel,
     ) -> Result<Self, DiskError> {
-        let (saved, is_allowed) = (List::read(&dir, storage)?, level.knows(Feature::Disks));
+        let saved = List::read(&dir, storage)?;
+        let is_allowed = level.knows(Feature::Disks);
         let named = config.storage.more_data_dirs.iter().filter(|_| is_allowed);
         let named: Vec<_> = named.map(|path| absolute(path.as_ref())).collect();
         let mut list = saved.clone();
@@ -174,8 +175,9 @@ impl Disks {
     pub fn close(&self) -> Result<(), DiskError> {
         let mut locks = self.changing.lock().take().unwrap_or_default();
         let begin = |Member { path, store, .. }: Member| {
-            let ((sender, receiver), lock, failed) =
-                (mpsc::channel(), locks.remove(&path), store.failed());
+            let (sender, receiver) = mpsc::channel();
+            let lock = locks.remove(&path);
+            let failed = store.failed();
             // It keeps the lock for as long as the disk hangs.
             thread::spawn(move || {
                 let closed = store.close();

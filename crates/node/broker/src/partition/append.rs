@@ -520,7 +520,8 @@ impl Partition {
         let core = self.core.lock();
         let followers = core.followers.as_ref().filter(|_| core.closed.is_none())?;
         let members = followers.behind(self.context.clock.uptime());
-        let (partition, epoch) = (self.id(), core.leader.epoch());
+        let partition = self.id();
+        let epoch = core.leader.epoch();
         (!members.is_empty()).then_some(OutOfSync { partition, epoch, replicas: members })
     }
 

@@ -300,7 +300,8 @@ impl Partition {
             return None;
         }
         core.leader.fenced();
-        let (leader, segment) = (core.leader.clone(), Arc::clone(&core.open));
+        let leader = core.leader.clone();
+        let segment = Arc::clone(&core.open);
         self.close_locked(&mut core, &AppendFailure::NotLeader);
         Some((leader.into_follower(self.context.writer), segment))
     }

@@ -150,7 +150,8 @@ impl Broker {
         if self.failures.failed((id, attempt), why.to_string(), self.clock.uptime())
             && let Some(topic) = self.metadata().topic(id.topic)
         {
-            let (topic, partition) = (&topic.name, id.partition);
+            let topic = &topic.name;
+            let partition = id.partition;
             error!(%topic, %partition, %why, "clients cannot go on: the partition cannot {attempt}");
         }
     }
@@ -159,7 +160,8 @@ impl Broker {
         if self.failures.succeeded((id, attempt))
             && let Some(topic) = self.metadata().topic(id.topic)
         {
-            let (topic, partition) = (&topic.name, id.partition);
+            let topic = &topic.name;
+            let partition = id.partition;
             info!(%topic, %partition, "the partition can {attempt} again");
         }
     }

@@ -209,8 +209,10 @@ impl Partition {
                 self.push(core, (to, stream), end, None, now);
             }
             Effect::ReadFromDisk { to, stream, from, bytes_max } => {
-                let (segment, end) = (Arc::clone(&core.open), core.leader.cursors().log_end());
-                let (partition, epoch) = (Arc::clone(self), core.leader.epoch());
+                let segment = Arc::clone(&core.open);
+                let end = core.leader.cursors().log_end();
+                let partition = Arc::clone(self);
+                let epoch = core.leader.epoch();
                 self.context.runtime.spawn(async move {
                     let read = read_for(segment, from, end, bytes_max).await;
                     partition.was_read(to, stream, epoch, read);

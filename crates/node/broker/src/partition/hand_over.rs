@@ -33,7 +33,8 @@ pub async fn hand_over(broker: &Arc<Broker>, limit: Duration) {
     let announced = Instant::now();
     broker.controller.leave();
     let _held = broker.hold_cursors().await;
-    let (mut handed, mut turn) = (0, 0);
+    let mut handed = 0;
+    let mut turn = 0;
     let left = loop {
         let (left, begun) = roll_away(broker, &mut turn);
         handed += begun;
@@ -53,7 +54,9 @@ pub async fn hand_over(broker: &Arc<Broker>, limit: Duration) {
 /// Loads partitions that no client has asked for, so that they can roll too. Otherwise they would
 /// have no leader until the controller has sealed them. Returns their number.
 async fn load_unused(broker: &Arc<Broker>, until: Instant) -> usize {
-    let (metadata, me, mut loads) = (broker.metadata(), broker.leader(), Vec::new());
+    let metadata = broker.metadata();
+    let me = broker.leader();
+    let mut loads = Vec::new();
     for (id, chain) in metadata.led_by(|leader| leader == me) {
         if broker.partitions().loaded(id).is_none()
             && to_another(&metadata, chain.open(), 0).is_some()
@@ -72,7 +75,8 @@ async fn load_unused(broker: &Arc<Broker>, until: Instant) -> usize {
 /// number of rolls started.
 fn roll_away(broker: &Arc<Broker>, turn: &mut usize) -> (usize, usize) {
     let metadata = broker.metadata();
-    let (mut left, mut begun) = (0, 0);
+    let mut left = 0;
+    let mut begun = 0;
     for partition in broker.partitions().all() {
         let chain = metadata.partition(partition.id());
         let open = chain.map(|chain| chain.open()).filter(|open| open.leader == broker.leader());

@@ -115,7 +115,8 @@ async fn restarted(
         Some(Loss::GivenUp) => return given_up(broker, id, chain).await,
         None => {}
     }
-    let (store, sealed) = (broker.store.clone(), Arc::clone(chain));
+    let store = broker.store.clone();
+    let sealed = Arc::clone(chain);
     // In the background: readers take the end of a sealed segment from the metadata.
     spawn_blocking(move || seal_on_disk(&store, &sealed, id));
     let before = broker.replicas.fetch_producers(id, chain.open().key.base).await;
@@ -136,7 +137,8 @@ async fn restarted(
     let Recovered { sealed, producers, segment } = recovered;
     let open = restart(broker, id, chain, sealed, (Coverage::Quorum, Reason::Restart)).await?;
     if sealed.end > chain.open().key.base {
-        let (state, end) = (producers.encode(), sealed.end);
+        let state = producers.encode();
+        let end = sealed.end;
         spawn_blocking(move || roll::seal_files(&segment, state, end));
     }
     let segment = broker.store.segment(open.key.of(id));

@@ -28,7 +28,8 @@ impl Partition {
     /// # Errors
     /// [`AppendFailure::Busy`] during a roll, [`AppendFailure::NotLeader`] if the batch is late.
     pub fn copy(self: &Arc<Self>, batch: Prepared) -> Result<(), AppendFailure> {
-        let (mut core, now) = (self.core.lock(), self.context.clock.uptime());
+        let mut core = self.core.lock();
+        let now = self.context.clock.uptime();
         self.check_open(&core, now)?;
         core.leader.copy(&batch.header, now)?;
         core.written += batch.bytes.len() as u64;

@@ -62,7 +62,8 @@ pub async fn read_committed(
 
 /// Whether compaction has replaced the segment since it was found.
 fn is_replaced(broker: &Broker, place: &ReadSource) -> bool {
-    let (metadata, id) = (broker.metadata(), place.segment.id());
+    let metadata = broker.metadata();
+    let id = place.segment.id();
     let now = metadata.partition(id.partition).and_then(|chain| chain.segment_at(id.base));
     now.is_some_and(|link| link.key().revision > id.revision)
 }
@@ -106,7 +107,9 @@ pub async fn read_until(
             Err(_none_has_it) => failure,
         },
     };
-    let (metadata, id, bucket) = (broker.metadata(), place.segment.id(), &broker.bucket);
+    let metadata = broker.metadata();
+    let id = place.segment.id();
+    let bucket = &broker.bucket;
     let Some(chain) = metadata.partition(id.partition) else { return Err(failure) };
     let chain = bucket.unfolded_until(id.partition, chain, entry_at(from), until);
     let Some(chain) = Box::pin(chain).await.map_err(from_bucket)? else { return Ok(None) };
@@ -141,7 +144,8 @@ pub async fn search_start(
     place: &ReadSource,
     at: TimestampMs,
 ) -> Result<Offset, FetchFailure> {
-    let (id, bucket) = (place.segment.id(), &broker.bucket);
+    let id = place.segment.id();
+    let bucket = &broker.bucket;
     let metadata = broker.metadata();
     let Some(chain) = metadata.partition(id.partition).filter(|_| place.holders.is_empty()) else {
         return Ok(id.base);
@@ -218,7 +222,8 @@ pub async fn read(
 
 /// Checks that a response has whole batches with the right offsets.
 fn chunk(bytes: Bytes, from: Offset) -> Result<Chunk, PeerError> {
-    let (mut rest, mut next) = (&bytes[..], from);
+    let mut rest = &bytes[..];
+    let mut next = from;
     while !rest.is_empty() {
         let header = BatchHeader::parse(rest).map_err(PeerError::failed)?;
         // The first batch may begin before the requested offset; the others must be contiguous.

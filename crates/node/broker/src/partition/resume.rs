@@ -31,7 +31,8 @@ pub async fn resume(broker: &Broker) {
 }
 
 fn is_recovering(broker: &Broker) -> bool {
-    let (metadata, me) = (broker.metadata(), broker.identity.node);
+    let metadata = broker.metadata();
+    let me = broker.identity.node;
     if is_alone(&metadata) || !metadata.leases().any(|(leader, _)| leader.node == me) {
         return false;
     }

@@ -54,7 +54,8 @@ impl RollWorker {
     }
 
     async fn run(mut self, broker: Arc<Broker>) {
-        let (mut orders, mut logged) = (Vec::new(), LoggedRolls::default());
+        let mut orders = Vec::new();
+        let mut logged = LoggedRolls::default();
         while self.0.recv_many(&mut orders, limits::CHANGES_PER_COMMAND_MAX).await > 0 {
             let mut again = Vec::new();
             let mut placed = Vec::with_capacity(orders.len());
@@ -195,7 +196,8 @@ pub async fn settle(broker: &Arc<Broker>, partition: &Arc<Partition>, expected: 
         partition.deleted();
         return true;
     };
-    let (open, Marks { epoch, high_watermark, .. }) = (chain.open(), partition.marks());
+    let open = chain.open();
+    let Marks { epoch, high_watermark, .. } = partition.marks();
     if open.key.epoch <= expected {
         return false;
     }
@@ -257,7 +259,8 @@ async fn carried(partition: &Partition, end: Offset) -> Result<Vec<Bytes>, ReadE
     }
     let gone = segment.id();
     let reading = spawn_blocking(move || {
-        let (mut from, mut batches) = (end, Vec::new());
+        let mut from = end;
+        let mut batches = Vec::new();
         while from < log_end {
             let chunk = segment.read(from, log_end, CARRIED_AT_ONCE_BYTES)?;
             if chunk.total == 0 {

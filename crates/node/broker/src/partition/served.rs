@@ -77,7 +77,8 @@ impl Served {
             Self::Follower(follower) => follower,
         };
         let marks = follower.look(|replica, _, transactions| {
-            let (high_watermark, epoch) = (replica.readable_end(), replica.epoch());
+            let high_watermark = replica.readable_end();
+            let epoch = replica.epoch();
             let last_stable = transactions.last_stable(high_watermark);
             // The chain has the log start offset.
             let log_start = Offset::ZERO;

@@ -193,7 +193,8 @@ impl AnswerMessage {
         let stream = body.try_get_u32()?;
         let refusal = match body.try_get_u8()? {
             0 => {
-                let (end, durable) = (offset(body)?, offset(body)?);
+                let end = offset(body)?;
+                let durable = offset(body)?;
                 let sent_at = UptimeMs(body.try_get_u64()?);
                 let answer =
                     AppendAnswer::Position(Position { epoch, end, durable, stream, sent_at });

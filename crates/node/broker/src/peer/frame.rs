@@ -261,7 +261,8 @@ impl PeerReader {
         let kind = body.get_u8();
         let kind = Kind::from_code(kind)
             .ok_or_else(|| FrameError::Refused(format!("unknown frame type {kind}")))?;
-        let (number, subject) = (body.get_u64(), body.get_u8());
+        let number = body.get_u64();
+        let subject = body.get_u8();
         Ok(Some(Incoming { kind, number, subject, body, charge }))
     }
 }
@@ -304,7 +305,8 @@ pub(crate) async fn write_frames(
     mut left: impl FnMut(usize),
 ) -> io::Result<()> {
     frames.iter().try_for_each(Outgoing::check)?;
-    let (mut first, mut skip) = (0, 0);
+    let mut first = 0;
+    let mut skip = 0;
     while first < frames.len() {
         let rest = &frames[first..];
         match in_time(poll_fn(|context| write_some(half, context, rest, skip))).await? {
@@ -368,7 +370,8 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let (connected, accepted) = tokio::join!(TcpStream::connect(address), listener.accept());
-        let (here, there) = (connected.unwrap(), accepted.unwrap().0);
+        let here = connected.unwrap();
+        let there = accepted.unwrap().0;
         prepare(&here).unwrap();
         (here, there)
     }
@@ -381,7 +384,8 @@ mod tests {
         SockRef::from(&here).set_send_buffer_size(4 << 10).unwrap();
         let (_read, half) = here.into_split();
         let mut half = half.into();
-        let (mut frames, mut expected) = (Vec::new(), Vec::new());
+        let mut frames = Vec::new();
+        let mut expected = Vec::new();
         for number in 0..600_u32 {
             let sizes = if number % 100 == 7 { 0..300_000 } else { 0..200 };
             let body: Vec<u8> = (0..random.random_range(sizes)).map(|_| random.random()).collect();

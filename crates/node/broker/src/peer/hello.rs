@@ -223,7 +223,8 @@ mod tests {
 
     #[test]
     fn both_ends_learn_the_level_of_the_other_and_a_released_node_has_the_first() {
-        let (newer, first) = (hello(), FeatureLevel::FIRST);
+        let newer = hello();
+        let first = FeatureLevel::FIRST;
         let old = PeerIdentity { level: first, ..newer.from };
         assert_eq!(Hello::decode(released::HELLO), Ok(Hello { from: old, ..newer }));
         assert_eq!(decode_welcome(&released::welcome()), Ok(Ok(old)));

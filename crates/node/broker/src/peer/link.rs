@@ -223,7 +223,8 @@ impl Links {
     /// # Errors
     /// Why it has failed.
     pub async fn probe(&self, node: &Node, other: Option<&PeerTls>) -> Result<(), Unreached> {
-        let (at, tls) = (&node.addresses.peer, other.or(self.tls.as_deref()));
+        let at = &node.addresses.peer;
+        let tls = other.or(self.tls.as_deref());
         // The end of a connection for heartbeats would look like the end of this process.
         let connecting =
             connect(self.me(), Arc::clone(&self.budget), tls, &at.host, at.port, Lane::Copy);
@@ -310,7 +311,8 @@ impl Transport for Links {
         limit: Duration,
     ) -> BoxFuture<'_, Result<Bytes, CallError>> {
         Box::pin(async move {
-            let (host, storage) = (to.peer.host.as_str(), StorageId::from(to.member));
+            let host = to.peer.host.as_str();
+            let storage = StorageId::from(to.member);
             let at = (host, to.peer.port);
             let asked = self.ask(at, Some(storage), (lane, Subject::Raft), request, limit).await;
             asked.map(|(_peer, answer)| answer)

@@ -141,7 +141,8 @@ impl Lost {
 impl ReplicationStreams {
     /// No streams yet.
     pub fn new(links: Arc<Links>) -> Arc<Self> {
-        let (setting, streams) = (Mutex::default(), RwLock::default());
+        let setting = Mutex::default();
+        let streams = RwLock::default();
         Arc::new(Self { links, setting, streams, tasks: Tasks::default() })
     }
 
@@ -188,7 +189,8 @@ impl ReplicationStreams {
                     queue: Queue::default(),
                     socket: Mutex::default(),
                 });
-                let (streams, events) = (Arc::clone(self), Arc::clone(events));
+                let streams = Arc::clone(self);
+                let events = Arc::clone(events);
                 let keeps = Arc::clone(&stream);
                 let mut stopping = self.tasks.stopping();
                 self.tasks.spawn("replication stream", async move {
@@ -252,7 +254,8 @@ impl ReplicationStreams {
     /// Keeps one broker connected until it leaves the cluster.
     async fn keep(&self, stream: &ReplicationStream, events: &Arc<dyn FollowerEvents>) {
         let mut wanted = stream.wanted.subscribe();
-        let (mut pause, mut warned) = (PAUSE_MIN, false);
+        let mut pause = PAUSE_MIN;
+        let mut warned = false;
         loop {
             let Some(peer) = wanted.borrow_and_update().clone() else {
                 if self.forget(stream) {
@@ -338,7 +341,8 @@ async fn read(reader: &mut PeerReader, from: PeerIdentity, events: &dyn Follower
             Err(why) => return Lost::Read(why.to_string()),
         };
         if (frame.kind, frame.subject) != (Kind::Push, Subject::Position.code()) {
-            let (kind, subject) = (frame.kind, frame.subject);
+            let kind = frame.kind;
+            let subject = frame.subject;
             return Lost::Read(format!("unexpected {kind:?} frame with subject {subject}"));
         }
         match decode_answers(&frame.body) {

@@ -182,8 +182,10 @@ async fn accept_all(
                         continue;
                     }
                 };
-                let (handler, budget) = (Arc::clone(&handler), Arc::clone(&budget));
-                let (misdirected, tls) = (Arc::clone(&misdirected), tls.clone());
+                let handler = Arc::clone(&handler);
+                let budget = Arc::clone(&budget);
+                let misdirected = Arc::clone(&misdirected);
+                let tls = tls.clone();
                 tasks.spawn("peer connection", async move {
                     if frame::prepare(&stream).is_err() {
                         return;

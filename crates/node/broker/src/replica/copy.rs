@@ -167,7 +167,8 @@ impl Replicas {
 
     /// Copies the missing part of a sealed segment from any other member.
     pub(super) async fn pull(self: &Arc<Self>, replica: &Arc<Replica>) -> Result<(), PeerError> {
-        let (id, metadata) = (replica.id(), self.state());
+        let id = replica.id();
+        let metadata = self.state();
         let chain = metadata.partition(id.partition).map(|chain| &**chain);
         let SegmentState::Sealed(sealed) = segment_state(chain, id) else {
             return Err(PeerError::failed("the segment is not sealed"));

@@ -80,7 +80,8 @@ impl Replicas {
         let keeps = open.leader.node != self.me.node
             && open.replicas.iter().any(|member| member.storage == self.me.storage);
         if keeps && chain.sealed().last().is_some_and(|(_, sealed)| !self.holds(sealed)) {
-            let (replicas, key) = (Arc::clone(self), open.key);
+            let replicas = Arc::clone(self);
+            let key = open.key;
             debug!(partition = %id, epoch = %key.epoch, "opening a segment before its first append");
             self.jobs.spawn(async move {
                 let segment = key.of(id);
@@ -264,8 +265,8 @@ impl Replicas {
                 Some(table) => Some(table),
                 None => self.table_of_whole(replica, end).await,
             };
-            let (segment, state) =
-                (Arc::clone(replica.segment()), table.map(|table| table.encode()));
+            let segment = Arc::clone(replica.segment());
+            let state = table.map(|table| table.encode());
             let state = state.map(Bytes::from);
             let done = self
                 .store_until_done(replica, "finish", move || {

@@ -202,7 +202,8 @@ mod tests {
     #[test]
     fn a_broker_that_is_not_ready_sends_no_bytes_and_is_asked_again() {
         let busy = || PeerError::not_ready("the store is busy");
-        let (reply, found) = (encode_reply::<FenceReply>(Err(busy())), encode_found(&Err(busy())));
+        let reply = encode_reply::<FenceReply>(Err(busy()));
+        let found = encode_found(&Err(busy()));
         assert!(reply.is_empty() && found.is_empty());
         assert!(matches!(decode_reply::<FenceReply>(&reply), Err(PeerError::NotReady(_))));
         assert!(matches!(decode_found(&found), Err(PeerError::NotReady(_))));

@@ -197,7 +197,8 @@ impl Replicas {
                 // The writer no longer matters: a sealed segment accepts no appends.
                 let writer = Writer { node: sealed.leader, broker_epoch: BrokerEpoch(0) };
                 let replicas = chain.iter().flat_map(|chain| chain.members(id.into())).collect();
-                let (epoch, base) = (id.epoch, id.base);
+                let epoch = id.epoch;
+                let base = id.base;
                 Ok((writer, OpenSegment { epoch, base, replicas, write_quorum: 1 }))
             }
             SegmentState::Sealed(_) | SegmentState::Dropped | SegmentState::Unknown => {

@@ -44,7 +44,8 @@ impl Replicas {
         let SegmentState::Sealed(sealed) = segment_state(chain.as_deref(), id) else {
             return Err(PeerError::Failed(format!("{id} is not sealed yet")));
         };
-        let (end, replicas) = (sealed.end, Arc::clone(self));
+        let end = sealed.end;
+        let replicas = Arc::clone(self);
         let _turn = self.jobs.turn().await;
         let table = blocking(move || replicas.producers_at(id.partition, end)).await?;
         let incomplete = || PeerError::Failed(format!("{id} is incomplete on this broker"));

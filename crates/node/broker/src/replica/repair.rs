@@ -179,7 +179,8 @@ impl Replicas {
     }
 
     async fn make_whole(self: &Arc<Self>, order: &RepairOrder) -> Result<Whole, PeerError> {
-        let (id, began) = (order.segment, Instant::now());
+        let id = order.segment;
+        let began = Instant::now();
         // Before the metadata is read: if the segment is deleted afterwards, this handle becomes
         // invalid and nothing more is written.
         let segment = self.ready(id).await?;
@@ -198,7 +199,8 @@ impl Replicas {
         } else if !is_closed {
             self.fill(&segment, &sealed, order).await?;
         }
-        let (read, turn) = (Arc::clone(&segment), self.jobs.turn().await);
+        let read = Arc::clone(&segment);
+        let turn = self.jobs.turn().await;
         let expected = (sealed.end, sealed.bytes, sealed.digest);
         let found = blocking(move || read_back(&read, expected)).await?;
         drop(turn);
@@ -270,11 +272,13 @@ impl Replicas {
         sealed: &Sealed,
         order: &RepairOrder,
     ) -> Result<(), PeerError> {
-        let (metadata, mut pace) = (self.state(), Pace::new(order.bytes_per_second));
+        let metadata = self.state();
+        let mut pace = Pace::new(order.bytes_per_second);
         let mut failed = "no replica is in the cluster".to_owned();
         for source in &order.sources {
             let Some(at) = peer_address(&metadata, *source) else { continue };
-            let (source, target) = ((*source, at), NewCopy(segment));
+            let source = (*source, at);
+            let target = NewCopy(segment);
             let node = source.0.node;
             match self.copy_from(source, &target, sealed.end, Some(&mut pace)).await {
                 Ok(()) => {
@@ -318,7 +322,8 @@ impl Replicas {
         let table = table.map(|table| Bytes::from(table.encode()));
         let until = Instant::now() + STORE_MAX;
         loop {
-            let (segment, table) = (Arc::clone(segment), table.clone());
+            let segment = Arc::clone(segment);
+            let table = table.clone();
             let turn = self.jobs.turn().await;
             let closed = blocking(move || close(&segment, end, table)).await?;
             drop(turn);
@@ -410,7 +415,9 @@ pub(super) fn read_back(
     segment: &Segment,
     (end, length, known): (Offset, u64, Option<Digest>),
 ) -> Result<Whole, PeerError> {
-    let (mut next, mut bytes, mut hash) = (segment.id().base, 0_u64, Hasher::default());
+    let mut next = segment.id().base;
+    let mut bytes = 0_u64;
+    let mut hash = Hasher::default();
     while next < end {
         let chunk = segment.read(next, end, CHUNK_BYTES_MAX).map_err(PeerError::failed)?;
         if chunk.total == 0 {

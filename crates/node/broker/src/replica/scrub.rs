@@ -158,7 +158,8 @@ impl Replicas {
         source: Source,
         digest: Digest,
     ) -> Result<(), PeerError> {
-        let (mut hasher, mut from) = (Hasher::default(), id.base);
+        let mut hasher = Hasher::default();
+        let mut from = id.base;
         while from < end {
             let batches = self.batches_of(source, id, from..end).await?;
             hasher.write(&batches);

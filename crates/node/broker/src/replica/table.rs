@@ -63,7 +63,8 @@ impl Replicas {
         offsets: Range<Offset>,
     ) -> BoxFuture<'a, Result<ProducerTable, PeerError>> {
         Box::pin(async move {
-            let (replicas, Range { start, end }) = (Arc::clone(self), offsets);
+            let replicas = Arc::clone(self);
+            let Range { start, end } = offsets;
             let suits = |table: &ProducerTable| table.has_aborted_from(start);
             let here = blocking(move || replicas.producers_at(id, end)).await?;
             if let Some(table) = here.filter(suits) {
@@ -136,7 +137,8 @@ impl Replicas {
         if chain.inherited().iter().any(|one| one.end == object.end) {
             table.forget_sequences();
         }
-        let (replicas, chain) = (Arc::clone(self), Arc::clone(chain));
+        let replicas = Arc::clone(self);
+        let chain = Arc::clone(chain);
         blocking(move || replicas.table_on_disk(id, &chain, base, Some(table))).await
     }
 
@@ -223,8 +225,10 @@ impl Replicas {
         replica: &Arc<Replica>,
         end: Offset,
     ) -> Option<ProducerTable> {
-        let (id, base) = (replica.partition(), replica.id().base);
-        let (replicas, fed) = (Arc::clone(self), Arc::clone(replica));
+        let id = replica.partition();
+        let base = replica.id().base;
+        let replicas = Arc::clone(self);
+        let fed = Arc::clone(replica);
         let turn = self.jobs.turn().await;
         let built = blocking(move || {
             if !has_producers(fed.id()) {
@@ -260,7 +264,8 @@ impl Replicas {
     }
 
     async fn search_table(self: Arc<Self>, replica: Arc<Replica>) {
-        let (id, base) = (replica.partition(), replica.id().base);
+        let id = replica.partition();
+        let base = replica.id().base;
         let mut pause = LOOK_AGAIN_MIN;
         while replica.lacks_producers() {
             // The topic may have been deleted.
@@ -275,7 +280,8 @@ impl Replicas {
             if (marks.end == base || marks.readable > base)
                 && let Ok(table) = self.look_for_table(id, base, pause > LOOK_AGAIN_MIN).await
             {
-                let (taught, turn) = (Arc::clone(&replica), self.jobs.turn().await);
+                let taught = Arc::clone(&replica);
+                let turn = self.jobs.turn().await;
                 let is_taught = blocking(move || catch_up(&taught, table)).await;
                 drop(turn);
                 match is_taught {
@@ -307,7 +313,8 @@ impl Replicas {
         if anywhere {
             return self.fetch_producers(id, base).await;
         }
-        let (replicas, _turn) = (Arc::clone(self), self.jobs.turn().await);
+        let replicas = Arc::clone(self);
+        let _turn = self.jobs.turn().await;
         let found = blocking(move || replicas.producers_at(id, base)).await?;
         found.ok_or_else(|| PeerError::not_ready("not on this broker"))
     }

@@ -96,7 +96,8 @@ impl Scrubber<'_> {
     }
 
     fn search(&mut self, is_due: impl Fn(SegmentId) -> bool) {
-        let (metadata, storage) = (self.broker.metadata(), self.broker.identity.storage);
+        let metadata = self.broker.metadata();
+        let storage = self.broker.identity.storage;
         for (partition, chain) in metadata.partitions() {
             let here = chain.sealed().iter().filter(|(key, sealed)| {
                 sealed.replicas.iter().any(|one| one.storage == storage)
@@ -146,13 +147,15 @@ impl Scrubber<'_> {
 
     /// Checks and heals one segment. Returns false when it is not sealed on this disk yet.
     async fn scrub(&mut self, id: SegmentId) -> bool {
-        let (broker, partition) = (self.broker, id.partition.partition);
+        let broker = self.broker;
+        let partition = id.partition.partition;
         let read = |bytes| broker.scrubs.count(|view| view.checked_bytes += bytes);
         // The state comes first, because a leader may be waiting for it.
         let state_damage = self.states.heal(broker, id).await;
         let scrubbed = broker.replicas.scrub(id, &mut self.pace, &read).await;
         let topic = broker.metadata().topic(id.partition.topic).map(|one| one.name.to_string());
-        let (topic, node) = (topic.unwrap_or_default(), broker.identity.node);
+        let topic = topic.unwrap_or_default();
+        let node = broker.identity.node;
         match scrubbed {
             Scrubbed::NotYet => return false,
             Scrubbed::Gone => {
@@ -164,7 +167,8 @@ impl Scrubber<'_> {
             Scrubbed::Healed { offsets, source } => {
                 broker.scrubs.set(id, state_damage);
                 broker.scrubs.count(|view| view.healed += 1);
-                let (from, last) = (offsets.start, offsets.end.plus(-1));
+                let from = offsets.start;
+                let last = offsets.end.plus(-1);
                 let what = format!(
                     "offsets {from} to {last} of {topic}/{partition} were damaged on the disk of \
                      {node} and were healed from {source}"
@@ -173,7 +177,8 @@ impl Scrubber<'_> {
                 node_events::add_own(broker, Severity::Warn, what);
             }
             Scrubbed::Damaged { offsets, why } => {
-                let (from, to) = (offsets.start, offsets.end);
+                let from = offsets.start;
+                let to = offsets.end;
                 let what = format!(
                     "offsets {from} to {} of {topic}/{partition} are damaged on the disk of {node} \
                      and cannot be healed now: {why}",

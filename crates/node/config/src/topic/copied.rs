@@ -25,8 +25,8 @@ pub struct Copied {
 impl Copied {
     /// From the name and the value of each config at the source, and whether the topic itself sets it.
     pub fn of<'a>(theirs: impl Iterator<Item = (&'a str, &'a str, bool)>) -> Self {
-        let (mut copied, defaults) =
-            (Self::default(), TopicConfig::defaults(&crate::Config::default()));
+        let mut copied = Self::default();
+        let defaults = TopicConfig::defaults(&crate::Config::default());
         for (name, value, is_set) in theirs {
             copied.is_of_walrus |= name.starts_with("walrus.");
             // What the topic inherits there must not change with the settings here.

@@ -193,7 +193,8 @@ impl Entry {
             return Err(ConfigRefusal::Invalid { name: self.name, value: value.into(), expected });
         };
         if read.len() > CONFIG_VALUE_BYTES_MAX {
-            let (bytes, limit) = (read.len(), CONFIG_VALUE_BYTES_MAX);
+            let bytes = read.len();
+            let limit = CONFIG_VALUE_BYTES_MAX;
             return Err(ConfigRefusal::TooLong { name: self.name, bytes, limit });
         }
         match self.role {

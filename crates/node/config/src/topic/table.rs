@@ -128,10 +128,8 @@ const fn validation_switch(name: &'static str, field: fn(&mut TopicConfig) -> &m
 }
 
 const fn strategy(name: &'static str, field: WordField) -> Entry {
-    let (role, doc) = (
-        Role::Works(Field::Word(STRATEGIES, field)),
-        "How schema validation finds the subject of a record.",
-    );
+    let role = Role::Works(Field::Word(STRATEGIES, field));
+    let doc = "How schema validation finds the subject of a record.";
     Entry::new(name, KafkaKind::String, Word(STRATEGIES), role, doc).of_some_versions()
 }
 

@@ -176,8 +176,8 @@ fn max_message_bytes_is_limited_by_the_node() {
 #[test]
 fn the_old_timestamp_limit_applies_if_the_new_ones_are_not_set() {
     let old = ("message.timestamp.difference.max.ms", "5");
-    let (before, after) =
-        (("message.timestamp.before.max.ms", "6"), ("message.timestamp.after.max.ms", "7"));
+    let before = ("message.timestamp.before.max.ms", "6");
+    let after = ("message.timestamp.after.max.ms", "7");
     for (given, expected) in [
         (&[][..], (i64::MAX, i64::MAX)),
         (&[old][..], (5, 5)),

@@ -103,7 +103,8 @@ fn bucket_of(value: u64) -> usize {
 
 fn least_in(bucket: usize) -> u64 {
     assert!(bucket < BUCKETS, "{bucket} is no bucket");
-    let (group, within) = (bucket / GROUP, (bucket % GROUP) as u64);
+    let group = bucket / GROUP;
+    let within = (bucket % GROUP) as u64;
     match group.checked_sub(1) {
         None => within,
         Some(shift) => (GROUP as u64 | within) << shift,

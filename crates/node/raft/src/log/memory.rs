@@ -245,8 +245,8 @@ impl Memory {
     /// The records that must outlive any part of the ring.
     pub(super) fn markers(&self) -> Vec<wal::Entry> {
         let purged = self.purged.as_ref().map(records::purge_to);
-        let (filed, vote) =
-            (self.filed.map(records::filed_to), self.vote.as_ref().map(records::vote));
+        let filed = self.filed.map(records::filed_to);
+        let vote = self.vote.as_ref().map(records::vote);
         [purged, filed, vote].into_iter().flatten().collect()
     }
 

@@ -174,7 +174,8 @@ impl LogStore {
     async fn release(&self, change: impl FnOnce(&mut Memory)) -> io::Result<()> {
         let _alone = self.shared.marking.lock().await;
         change(&mut self.shared.memory.lock());
-        let (markers, mut first) = (self.shared.memory.lock().markers(), None);
+        let markers = self.shared.memory.lock().markers();
+        let mut first = None;
         for marker in markers {
             first = first.or(Some(self.write_durably(marker).await?));
         }
@@ -235,7 +236,8 @@ impl LogStore {
         let (sender, receiver) = oneshot::channel();
         let sender = Arc::new(Mutex::new(Some(sender)));
         self.write(record, || {
-            let (sender, shared) = (Arc::clone(&sender), Arc::clone(&self.shared));
+            let sender = Arc::clone(&sender);
+            let shared = Arc::clone(&self.shared);
             Box::new(move |result| {
                 shared.progress.notify_waiters();
                 if let Some(sender) = sender.lock().take() {

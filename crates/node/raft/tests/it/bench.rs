@@ -32,7 +32,8 @@ fn proposals_per_second_alone_and_with_64_under_way() {
         });
         took.sort_unstable();
         let rate = took.len() as f64 / started.elapsed().as_secs_f64();
-        let (p50, p99) = (took[took.len() / 2], took[took.len() * 99 / 100]);
+        let p50 = took[took.len() / 2];
+        let p99 = took[took.len() * 99 / 100];
         println!("{under_way} under way: {rate:.0}/s, p50 {p50:?}, p99 {p99:?}");
     }
     println!("{:?}", life.node.wal_stats());

@@ -66,7 +66,8 @@ impl Transport for Port {
         let target = wires.running.get(&to.member).cloned();
         let distance = wires.distance;
         drop(wires);
-        let (hub, from) = (self.hub.clone(), self.from);
+        let hub = self.hub.clone();
+        let from = self.from;
         Box::pin(async move {
             let Some((service, runtime)) = target else {
                 return Err(CallError::NotSent(format!("{to} is down")));

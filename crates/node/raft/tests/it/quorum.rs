@@ -180,7 +180,8 @@ fn changes_of_members_that_meet_are_made_one_after_the_other() {
     group.life(1).propose(&register(1)).unwrap();
     let leader = group.leader().unwrap();
     let mut others = (1..=5).filter(|member| *member != leader);
-    let (first, second) = (others.next().unwrap(), others.next().unwrap());
+    let first = others.next().unwrap();
+    let second = others.next().unwrap();
     let life = group.life(leader);
     let members = life.node.quorum();
     // Each change is two entries, and these fall between each other's.
@@ -308,7 +309,8 @@ fn a_voter_that_was_restarted_helps_nobody_to_lead_sooner() {
         group.eventually("the topic", |group| (1..=3).all(|at| topics(group, at) == 1));
         let leader = group.leader().unwrap();
         let mut others = (1..=3).filter(|member| *member != leader);
-        let (away, voter) = (others.next().unwrap(), others.next().unwrap());
+        let away = others.next().unwrap();
+        let voter = others.next().unwrap();
         group.isolate(away);
         // It has lost patience: only the voter's word is missing.
         std::thread::sleep(2 * VOTE_LEASE);

@@ -44,7 +44,8 @@ impl Survey {
             let mut judged_here = BTreeMap::new();
             let judged = if assigned.is_empty() { &mut judged } else { &mut judged_here };
             for (key, sealed) in chain.sealed().iter().filter(|(_, it)| !it.replicas.is_empty()) {
-                let (id, replicas) = (key.of(partition), &*sealed.replicas);
+                let id = key.of(partition);
+                let replicas = &*sealed.replicas;
                 let (urgency, kept, tight) =
                     judged.entry((topic.replicas_target, replicas)).or_insert_with(|| {
                         let tight = holders.relief(replicas, wish).map(|(node, _)| node);

@@ -142,7 +142,8 @@ async fn a_segment_that_is_gone_meanwhile_is_let_be() {
 #[tokio::test]
 async fn a_copy_goes_at_the_lowest_throttle_of_its_nodes_or_else_at_the_setting() {
     let [follower, leader] = RATE_CONFIGS;
-    let (all, source) = (ConfigResource::Cluster, ConfigResource::Node(NodeId(1)));
+    let all = ConfigResource::Cluster;
+    let source = ConfigResource::Node(NodeId(1));
     for (configs, expected) in [
         (vec![], 64 << 20),
         (vec![(all, follower, 900_000_000)], 900_000_000),

@@ -48,7 +48,8 @@ async fn settle(seal: &mut Seal<Fake>) {
 
 /// Sends a heartbeat of each running broker.
 fn hear(seal: &Seal<Fake>) {
-    let (cluster, now) = (&seal.cluster, seal.cluster.uptime());
+    let cluster = &seal.cluster;
+    let now = seal.cluster.uptime();
     let metadata = cluster.metadata();
     seal.state.review(&metadata, now);
     for (id, node) in metadata.nodes() {
@@ -303,7 +304,8 @@ async fn an_operator_may_go_on_without_members_that_are_gone_for_good() {
 #[tokio::test]
 async fn a_plan_that_is_stale_is_refused_and_the_new_one_is_shown() {
     let (cluster, mut seal, plan) = one_of_three().await;
-    let (state, segment) = (Arc::clone(&seal.state), plan.blocked.segment);
+    let state = Arc::clone(&seal.state);
+    let segment = plan.blocked.segment;
     let stale = UnsafePlan { end: Offset(3), ..plan.clone() };
     let (agreed, ()) = tokio::join!(state.seal_unsafe(stale), after(&mut seal, &cluster, 50));
     let end = Offset(5);

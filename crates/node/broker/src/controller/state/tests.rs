@@ -137,7 +137,8 @@ fn every_node_reports_lagging_replicas_until_their_leader_is_fenced() {
     let mut metadata = fake::cluster(3, 1);
     let controller = active_controller(&metadata);
     controller.quorum_until(UptimeMs(u64::MAX));
-    let (leader, other) = (state(), state());
+    let leader = state();
+    let other = state();
     let partition = fake::partition(0);
     let behind = || vec![OutOfSync { partition, epoch: Epoch(1), replicas: vec![NodeId(3)] }];
     let goes_round = |broker_epoch: u64, now: u64| {

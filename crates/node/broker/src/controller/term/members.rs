@@ -25,12 +25,14 @@ impl<C: Cluster> ControllerTerm<C> {
             lag_entries: one.lag_entries,
             silent_ms: self.state.silent_ms(one.peer.node, now),
         });
-        let (members, me) = (members.collect::<Vec<_>>(), self.cluster.me());
+        let members = members.collect::<Vec<_>>();
+        let me = self.cluster.me();
         let Some(change) = quorum::next_change(&members, me.storage, &self.metadata()) else {
             return;
         };
         self.membership_at = None;
-        let (cluster, what) = (Arc::clone(&self.cluster), in_words(change, &members));
+        let cluster = Arc::clone(&self.cluster);
+        let what = in_words(change, &members);
         self.under_way.spawn(async move {
             let changed = timeout(CHANGE_MAX, cluster.change_membership(change)).await;
             match &changed {

@@ -333,7 +333,8 @@ async fn nobody_is_answered_before_all_that_was_committed_is_applied() {
 async fn a_controller_knows_whom_it_follows() {
     let cluster = Fake::of(fake::cluster(3, 1));
     let state = ControllerState::new(NodeId(1), Clock::start(), Times::default());
-    let (mut leadership, mut before) = (cluster.leadership(), None);
+    let mut leadership = cluster.leadership();
+    let mut before = None;
     for (leader, term) in [(2, 4), (3, 5), (1, 6)] {
         cluster.leads(leader, term);
         let elected = elected(&*cluster, &state, &mut leadership, &mut before);

@@ -35,7 +35,8 @@ impl<C: Cluster> ControllerTerm<C> {
 
     /// Asks the leaders for these rolls.
     pub(super) fn order(&mut self, moves: Vec<Move>) {
-        let (metadata, now) = (self.metadata(), self.cluster.uptime());
+        let metadata = self.metadata();
+        let now = self.cluster.uptime();
         self.balance_at = Some(UptimeMs(now.0 + BALANCE_EACH_MS));
         for (node, orders) in self.balance.order(moves, &metadata, now) {
             info!(%node, rolls = orders.0.len(), "asking a leader to move partitions for balance");
@@ -81,7 +82,8 @@ impl<C: Cluster> ControllerTerm<C> {
     pub(super) fn make_copies(&mut self) {
         let metadata = self.metadata();
         for wanted in self.repair.next(&metadata, self.cluster.uptime()) {
-            let (cluster, state) = (Arc::clone(&self.cluster), Arc::clone(&self.state));
+            let cluster = Arc::clone(&self.cluster);
+            let state = Arc::clone(&self.state);
             let segment = wanted.segment;
             self.under_way.spawn(async move {
                 let is_made = repair::make(cluster, state, wanted).await;

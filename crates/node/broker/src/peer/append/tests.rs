@@ -48,7 +48,9 @@ fn encoded(answer: &AnswerMessage) -> BytesMut {
 
 fn position(end: i64) -> AnswerMessage {
     let partition = message().partition;
-    let (epoch, end, durable) = (Epoch(5), Offset(end), Offset(6));
+    let epoch = Epoch(5);
+    let end = Offset(end);
+    let durable = Offset(6);
     let position = Position { epoch, end, durable, stream: 8, sent_at: UptimeMs(9) };
     AnswerMessage { partition, answer: AppendAnswer::Position(position) }
 }

@@ -67,7 +67,8 @@ impl Queue {
         if waiting.open != Some((to, message.append.from)) {
             return false;
         }
-        let (bytes, frames) = (self.bytes.load(Relaxed), self.frames.load(Relaxed));
+        let bytes = self.bytes.load(Relaxed);
+        let frames = self.frames.load(Relaxed);
         if frames >= QUEUED_MAX || (frames > 0 && bytes + frame.bytes() > QUEUED_BYTES_MAX) {
             return false;
         }

@@ -53,7 +53,8 @@ fn member() -> ReplicaId {
 }
 
 fn peer(port: u16) -> StreamPeer {
-    let (node, storage) = (NodeId(MEMBER), storage(MEMBER));
+    let node = NodeId(MEMBER);
+    let storage = storage(MEMBER);
     StreamPeer { node, storage, host: "127.0.0.1".into(), port }
 }
 
@@ -79,7 +80,8 @@ fn message(number: i64, batch: impl Into<Bytes>) -> AppendMessage {
 
 fn answer(AppendMessage { partition, append, .. }: &AppendMessage) -> AnswerMessage {
     let Append { epoch, prev_end, stream, sent_at, .. } = *append;
-    let (end, durable) = (prev_end, prev_end);
+    let end = prev_end;
+    let durable = prev_end;
     let position = Position { epoch, end, durable, stream, sent_at };
     AnswerMessage { partition: *partition, answer: AppendAnswer::Position(position) }
 }
@@ -308,10 +310,12 @@ async fn whatever_happens_a_connection_carries_a_beginning_of_what_it_took() {
     let mut node = Node::start(0, 1).await;
     let port = node.port;
     let mut leader = Leader::start(vec![peer(port)]);
-    let (mut number, mut connections) = (0, 0);
+    let mut number = 0;
+    let mut connections = 0;
     while connections < 12 {
         leader.is_connected().await;
-        let (mut taken, mut lost) = (Vec::new(), false);
+        let mut taken = Vec::new();
+        let mut lost = false;
         for _ in 0..random.random_range(1..60) {
             let batch = vec![7; random.random_range(0..100_000)];
             let message = message(number, batch);

@@ -190,7 +190,8 @@ async fn another_broker_epoch_uses_another_connection() {
     let (port, _tasks) = server().await;
     let links = Links::new(identity(2));
     assert_eq!(ask(&links, port, "epoch").await, Ok("1".into()));
-    let (at, how) = (("127.0.0.1", port), (Lane::Control, Subject::Raft));
+    let at = ("127.0.0.1", port);
+    let how = (Lane::Control, Subject::Raft);
     let hangs = links.ask(at, None, how, "wait".into(), Duration::from_millis(300));
     let (hung, asked) = tokio::join!(hangs, async {
         tokio::task::yield_now().await;
@@ -215,7 +216,8 @@ async fn a_port_where_nobody_listens_is_told_from_one_that_cannot_be_reached() {
 
 #[tokio::test]
 async fn answers_wait_for_each_other_up_to_a_bound() {
-    let (epoch, refusal) = (Epoch(1), Refusal::Busy);
+    let epoch = Epoch(1);
+    let refusal = Refusal::Busy;
     let answer = AnswerMessage {
         partition: TopicPartition::default(),
         answer: AppendAnswer::Refused { epoch, stream: 1, refusal },

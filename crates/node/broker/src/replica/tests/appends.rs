@@ -190,7 +190,8 @@ impl Slow {
 #[tokio::test]
 async fn nothing_is_answered_before_the_flush_and_then_on_the_connection_that_there_is() {
     let mut slow = Slow::new(config()).await;
-    let (lost, new) = (ReplySender::default(), ReplySender::default());
+    let lost = ReplySender::default();
+    let new = ReplySender::default();
     slow.push(0, true, &lost);
     slow.push(2, true, &lost);
     assert!(lost.take().unwrap().is_empty(), "accepted is not durable");

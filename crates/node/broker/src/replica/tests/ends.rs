@@ -76,7 +76,8 @@ async fn a_start_opens_only_the_newest_segment_and_those_that_lack_a_file() {
     let mut world = World::new();
     let all = [1, 2, 3, 4].map(|epoch| segment(i64::from(epoch - 1) * 2, epoch));
     for id in all {
-        let (base, old) = (id.base.0, world.metadata.clone());
+        let base = id.base.0;
+        let old = world.metadata.clone();
         world.node(2).feed_in(base, id.epoch.0, base, base + 2, base + 2).await;
         world.planned(base + 2);
         world.tell(2, &old);
@@ -157,7 +158,8 @@ async fn an_empty_segment_leaves_its_table_to_the_next_and_nothing_else() {
     let node = world.node(2);
     // The task that looks for the producer state may be the first to see the seal.
     eventually("the next segment is open", || {
-        let (old, next) = (segment(4, 2), segment(4, 3));
+        let old = segment(4, 2);
+        let next = segment(4, 3);
         node.replicas.opened(old).is_none() && node.replicas.opened(next).is_some()
     })
     .await;

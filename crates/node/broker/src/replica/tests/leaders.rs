@@ -35,7 +35,8 @@ fn lead(store: &Store, lease: &Arc<Lease>, clock: Clock) -> Arc<Partition> {
     );
     let never = u64::MAX;
     let roll = RollLimits { bytes: never, entries: never, age_ms: never, interval_ms: 0, burst: 1 };
-    let (record, limits) = (open(1, &[2, 3]), Limits { min_insync: 1, roll });
+    let record = open(1, &[2, 3]);
+    let limits = Limits { min_insync: 1, roll };
     let producers = ProducerTable::starting_at(Offset::ZERO);
     let leader =
         PartitionLeader::open(member(2), &record, Offset::ZERO, producers, limits, clock.uptime());
@@ -48,7 +49,8 @@ async fn a_broker_that_cannot_copy_uncommitted_batches_to_the_next_segment_fence
         [(true, Ok(Offset::ZERO)), (false, Err(AppendFailure::Overtaken))]
     {
         let world = World::new();
-        let (store, clock) = (&world.nodes[&2].store, Clock::start());
+        let store = &world.nodes[&2].store;
+        let clock = Clock::start();
         let lease = Arc::new(Lease::new(LeaseTimes { ttl_ms: 600_000, ..LeaseTimes::default() }));
         lease.beat_answered(1, clock.uptime(), Answer::Extended);
         let partition = lead(store, &lease, clock);

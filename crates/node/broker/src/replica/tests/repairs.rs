@@ -75,7 +75,8 @@ async fn a_node_that_is_no_member_copies_a_sealed_segment_with_its_table() {
     narrow(&mut world).await;
     // The first source is down.
     let (bytes, digest) = repair(&world, 4, &[3, 2]).await.unwrap();
-    let (from, to) = (world.node(2).store.segment(segment(0, 1)), world.node(4));
+    let from = world.node(2).store.segment(segment(0, 1));
+    let to = world.node(4);
     assert_eq!(bytes, from.bytes().unwrap());
     assert!(to.store.segment(segment(0, 1)).is_sealed().unwrap());
     assert_eq!(to.bases(segment(0, 1)).len(), 20);

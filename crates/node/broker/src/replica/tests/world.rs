@@ -282,7 +282,8 @@ impl World {
 
     /// Updates a broker after a metadata change.
     pub(super) fn tell(&self, number: i32, old: &Metadata) {
-        let (old, new) = (old.partition(P), self.metadata.partition(P));
+        let old = old.partition(P);
+        let new = self.metadata.partition(P);
         self.node(number).replicas.follow(P, old.map(|chain| &**chain), new.map(|chain| &**chain));
     }
 
