@@ -109,7 +109,8 @@ mod tests {
     }
 
     fn fence(metadata: &mut Metadata, number: i32) {
-        let (node, broker_epoch) = (NodeId(number), BrokerEpoch(1));
+        let node = NodeId(number);
+        let broker_epoch = BrokerEpoch(1);
         let fence = Fence { node, broker_epoch, at: TimestampMs(0) };
         metadata.apply(metadata.applied() + 1, &Command::Fence(fence));
     }
@@ -163,7 +164,8 @@ mod tests {
         fence(&mut metadata, 3);
         let all = endpoints(&metadata, reached(1), None, &[NodeId(3)]);
         assert_eq!(shown(&all), ["n1=10.0.0.9:99", "n2=node2:9091", "n3=node3:9091"]);
-        let (node, expected) = (NodeId(3), Some(BrokerEpoch(1)));
+        let node = NodeId(3);
+        let expected = Some(BrokerEpoch(1));
         let remove = SetNodeState { node, expected, change: NodeChange::Remove };
         metadata.apply(metadata.applied() + 1, &Command::SetNodeState(remove));
         assert_eq!(endpoints(&metadata, reached(1), None, &[NodeId(3)]).len(), 2);

@@ -553,8 +553,10 @@ mod tests {
 
     #[test]
     fn no_error_code_denies_a_batch_that_may_be_stored() {
-        let (given, current) = (ProducerEpoch(0), ProducerEpoch(1));
-        let (expected, sequence) = (Sequence(1), Sequence(2));
+        let given = ProducerEpoch(0);
+        let current = ProducerEpoch(1);
+        let expected = Sequence(1);
+        let sequence = Sequence(2);
         let malformed = SequenceError::Malformed {
             producer: ProducerId(1),
             epoch: given,

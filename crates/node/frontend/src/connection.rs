@@ -63,7 +63,8 @@ pub fn accept<'a>(
         loop {
             let (stream, peer, admitted) =
                 listener::accept(port, admission, &frontend.broker.metrics).await;
-            let (frontend, id) = (Arc::clone(frontend), *id);
+            let frontend = Arc::clone(frontend);
+            let id = *id;
             tasks.spawn("connection", async move {
                 let connected = frontend.broker.metrics.connected();
                 serve(frontend, id, stream, peer).await;

@@ -91,7 +91,8 @@ mod tests {
 
     #[test]
     fn a_deleted_topic_returns_for_producers_and_new_clients_only() {
-        let (before, after) = (UptimeMs(10), UptimeMs(30));
+        let before = UptimeMs(10);
+        let after = UptimeMs(30);
         let deleted = Some(UptimeMs(20));
         for (deleted, since, produces, reads, returns) in [
             (deleted, before, true, false, true),

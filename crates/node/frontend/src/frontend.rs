@@ -402,7 +402,8 @@ impl Frontend {
     /// Active nodes that do not have the listener that the client uses.
     pub fn without_listener(&self, local: LocalEndpoint) -> Vec<NodeId> {
         let Some(listener) = self.further_listener(local) else { return Vec::new() };
-        let (metadata, now) = (self.broker.metadata(), self.broker.clock.uptime());
+        let metadata = self.broker.metadata();
+        let now = self.broker.clock.uptime();
         let without_listener =
             cluster_view::without_listener(&metadata, self.broker.identity.node, listener);
         self.missing_listeners.note(listener, &without_listener, now);
@@ -425,14 +426,17 @@ impl Frontend {
     /// The users, for a login.
     pub fn users(&self) -> Users {
         let security = Arc::clone(self.broker.metadata().security());
-        let (provider, now) = (Arc::clone(&self.provider), self.broker.clock.now());
+        let provider = Arc::clone(&self.provider);
+        let now = self.broker.clock.now();
         Users { security, cluster: self.broker.identity.cluster, provider, now }
     }
 
     /// Counts a failed login, and logs it once a minute.
     pub fn login_failed(&self, address: IpAddr, how: &str, why: &LoginError) {
         self.broker.metrics.login_failed();
-        let (address, user, why) = (address.to_canonical(), why.user(), &*why.cause());
+        let address = address.to_canonical();
+        let user = why.user();
+        let why = &*why.cause();
         let what = format!("{address} {how} {user} {why}");
         let Some(count) = self.failed_logins.note(what, self.broker.clock.uptime()) else { return };
         warn!(%address, user, how, why, count, "a login failed");

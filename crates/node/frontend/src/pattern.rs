@@ -60,7 +60,9 @@ impl Pattern {
 /// Rewrites what Java and RE2 have, and `regex_lite` lacks or reads in another way. What is invalid
 /// stays so.
 fn translated(pattern: &str) -> String {
-    let (mut out, mut rest, mut is_in_set) = (String::new(), pattern, false);
+    let mut out = String::new();
+    let mut rest = pattern;
+    let mut is_in_set = false;
     while let Some(next) = rest.chars().next() {
         if next == '\\' {
             rest = translate_escape(&rest[1..], is_in_set, &mut out);
@@ -91,7 +93,8 @@ fn translated(pattern: &str) -> String {
 /// Translates what follows a backslash, and returns the rest.
 fn translate_escape<'a>(text: &'a str, is_in_set: bool, out: &mut String) -> &'a str {
     let mut chars = text.chars();
-    let (kind, mut rest) = (chars.next(), chars.as_str());
+    let kind = chars.next();
+    let mut rest = chars.as_str();
     let literal = |one: char| format!("\\x{{{:x}}}", u32::from(one));
     match (kind, named_class(rest)) {
         (Some('Q'), _) => {

@@ -69,7 +69,8 @@ mod tests {
         let blocks = Arc::new(AtomicI64::new(0));
         let requests: Vec<_> = (0..250)
             .map(|_| {
-                let (ids, blocks) = (Arc::clone(&ids), Arc::clone(&blocks));
+                let ids = Arc::clone(&ids);
+                let blocks = Arc::clone(&blocks);
                 tokio::spawn(async move {
                     let refill = async {
                         tokio::task::yield_now().await;

@@ -181,7 +181,8 @@ impl Throttle {
 
     /// Runs a part of a request, and counts the time that it computes. Waiting is free.
     pub async fn timed<T>(&self, work: impl Future<Output = T>) -> T {
-        let (mut work, mut spent) = (pin!(work), Duration::ZERO);
+        let mut work = pin!(work);
+        let mut spent = Duration::ZERO;
         let done = poll_fn(|context| {
             let began = Instant::now();
             let polled = work.as_mut().poll(context);

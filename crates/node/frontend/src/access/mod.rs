@@ -47,7 +47,8 @@ struct Denials {
 
 impl Authorizer {
     pub fn new(config: &Config, audit: Arc<Audit>) -> Self {
-        let (limit, count) = (LogLimit::default(), AtomicU64::new(0));
+        let limit = LogLimit::default();
+        let count = AtomicU64::new(0);
         Self {
             rules: config.rules(),
             super_users: config.security.super_users.clone(),
@@ -339,7 +340,8 @@ impl Checked {
             ResourceType::Cluster => "cluster".to_owned(),
             other => format!("{other}:{name}"),
         };
-        let (user, quoted) = (in_shell(user), in_shell(&what));
+        let user = in_shell(user);
+        let quoted = in_shell(&what);
         Err(Refusal::new(
             code,
             format!(

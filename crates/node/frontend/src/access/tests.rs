@@ -75,7 +75,9 @@ fn rules_that_are_only_logged_deny_nothing_and_hide_nothing() {
 fn the_operations_in_a_response_are_those_that_are_allowed() {
     let rules = [rule(Operation::Read, ResourceType::Topic, "orders")];
     let access = access(Rules::Applied, &rules, Api::Metadata);
-    let (read, write, describe) = (1 << 3, 1 << 4, 1 << 8);
+    let read = 1 << 3;
+    let write = 1 << 4;
+    let describe = 1 << 8;
     let allowed = access.operations(ResourceType::Topic, "orders", read | write | describe);
     assert_eq!(allowed, read | describe);
 }

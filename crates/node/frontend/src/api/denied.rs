@@ -27,7 +27,8 @@ pub(super) fn check(head: &Head, body: &Body) -> Option<Reply> {
         return None;
     }
     let refusal = &head.access.cluster().err()?;
-    let (code, words) = (refusal.code.code(), refusal.words());
+    let code = refusal.code.code();
+    let words = refusal.words();
     Some(match body {
         Body::DescribeAcls(_) => head.ready(
             &DescribeAclsResponse::default().with_error_code(code).with_error_message(words),

@@ -66,7 +66,9 @@ pub(crate) fn begin(
     client.end_fetch_waits.notify_waiters();
     let tries =
         if kind == GROUP { Library::of(client).coordinator_tries() } else { Tries::Unlimited };
-    let (frontend, local, began) = (Arc::clone(frontend), client.local, Instant::now());
+    let frontend = Arc::clone(frontend);
+    let local = client.local;
+    let began = Instant::now();
     Reply::later(async move {
         let endpoints = frontend.endpoints(local);
         let mut leader_wait = frontend.leader_wait(began).with_tries(tries);

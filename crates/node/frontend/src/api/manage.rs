@@ -51,7 +51,8 @@ pub fn check_topics(
     settings: &Settings,
     topics: &[NewTopic],
 ) -> Vec<Result<(), Refusal>> {
-    let (defaults, mut results) = (&settings.config.topics, Vec::new());
+    let defaults = &settings.config.topics;
+    let mut results = Vec::new();
     for request in requests(settings, topics) {
         let mut planner = Planner::new(metadata, defaults.partitions, 1);
         results.extend(request.iter().map(|topic| {
@@ -80,7 +81,9 @@ fn partitions(topic: &str, count: i32) -> CreatePartitionsTopic {
 
 /// The topics as requests that stay within their limit.
 fn requests(settings: &Settings, topics: &[NewTopic]) -> Vec<Vec<CreatableTopic>> {
-    let (defaults, mut requests, mut sum) = (&settings.config.topics, Vec::<Vec<_>>::new(), 0);
+    let defaults = &settings.config.topics;
+    let mut requests = Vec::<Vec<_>>::new();
+    let mut sum = 0;
     for (name, TopicDefinition { partitions, replication_factor, config }) in topics {
         let partitions = partitions.unwrap_or(defaults.partitions);
         // Only the default may exceed the number of nodes.

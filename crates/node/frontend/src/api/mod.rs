@@ -52,7 +52,8 @@ pub async fn begin(frontend: &Arc<Frontend>, client: &mut Client, frame: Bytes) 
         return sasl::raw_message(frontend, client, &frame).await;
     }
     if !sasl::may_ask(client, &frame) {
-        let (address, now) = (client.peer.ip().to_canonical(), frontend.broker.clock.uptime());
+        let address = client.peer.ip().to_canonical();
+        let now = frontend.broker.clock.uptime();
         if let Some(count) = frontend.failed_logins.note(format!("{address} no login"), now) {
             info!(
                 %address, count,
@@ -71,7 +72,8 @@ pub async fn begin(frontend: &Arc<Frontend>, client: &mut Client, frame: Bytes) 
             if request.api == Api::Produce {
                 throttle.charge(Kind::Produce, bytes);
             }
-            let (api, began) = (request.api, Instant::now());
+            let api = request.api;
+            let began = Instant::now();
             let author = changes::author(client, request.api);
             if !throttle.is_timed() {
                 let reply =

@@ -102,7 +102,8 @@ pub(super) async fn alter(
     head: &Head,
     request: &AlterClientQuotasRequest,
 ) -> Reply {
-    let (mut seen, mut entries) = (BTreeSet::new(), Vec::with_capacity(request.entries.len()));
+    let mut seen = BTreeSet::new();
+    let mut entries = Vec::with_capacity(request.entries.len());
     for entry in &request.entries {
         let done = async {
             head.access.cluster()?;

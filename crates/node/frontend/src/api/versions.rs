@@ -78,7 +78,8 @@ fn respond(
     request: &ApiVersionsRequest,
 ) -> ApiVersionsResponse {
     if version >= SOFTWARE_SINCE {
-        let (name, version) = (&request.client_software_name, &request.client_software_version);
+        let name = &request.client_software_name;
+        let version = &request.client_software_version;
         if !(is_software(name) && is_software(version)) {
             let code = ResponseError::InvalidRequest.code();
             return ApiVersionsResponse::default().with_error_code(code);

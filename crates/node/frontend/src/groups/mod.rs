@@ -49,7 +49,8 @@ impl Coordinates for Shard {
         partition: &'a Arc<Partition>,
     ) -> BoxFuture<'a, Result<Arc<Self>, LoadError>> {
         Box::pin(async move {
-            let (mut loader, metadata) = (Loader::default(), broker.metadata());
+            let mut loader = Loader::default();
+            let metadata = broker.metadata();
             let now = broker.clock.now();
             let mut replay = |stored: log::Stored<'_>| {
                 let place = (partition.id(), stored.header.base_offset);

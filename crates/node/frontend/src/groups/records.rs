@@ -68,7 +68,8 @@ mod tests {
     fn record(partition: i32, words: usize) -> Record {
         let offset = i64::from(partition);
         let metadata = "y".repeat(words);
-        let (leader_epoch, committed_at) = (-1, TimestampMs(7));
+        let leader_epoch = -1;
+        let committed_at = TimestampMs(7);
         let value = CommittedOffset {
             offset,
             leader_epoch,
@@ -93,7 +94,8 @@ mod tests {
 
     #[test]
     fn offsets_of_transactions_and_markers_keep_their_producer() {
-        let (a, b) = (Producer::new(1, 0), Producer::new(2, 7));
+        let a = Producer::new(1, 0);
+        let b = Producer::new(2, 7);
         let marker = marker::Marker { ending: marker::Ending::Commit, coordinator_epoch: 3 };
         let records = [
             record(0, 0),

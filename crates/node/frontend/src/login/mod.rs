@@ -60,7 +60,8 @@ pub async fn new_credentials(
     user: &str,
     password: String,
 ) -> Result<Vec<Change>, tokio::task::JoinError> {
-    let (user, password) = (user.to_owned(), Secret::new(password));
+    let user = user.to_owned();
+    let password = Secret::new(password);
     let made = spawn_blocking(move || {
         let one = |mechanism| {
             let salt: [u8; credential::SALT_BYTES] = rand::random();

@@ -66,7 +66,8 @@ impl Provider {
         message: &[u8],
         now: TimestampMs,
     ) -> Result<Bearer, TokenError> {
-        let (read, began) = (self.read.notified(), std::time::Instant::now());
+        let read = self.read.notified();
+        let began = std::time::Instant::now();
         match self.check_now(message, now) {
             Err(TokenError::UnknownKey) => self.request_refresh(),
             decided => return decided,

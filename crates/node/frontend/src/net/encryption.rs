@@ -50,7 +50,8 @@ pub(crate) async fn begin(
     }
     // Not a byte is sent: the client would read an alert of TLS as the length of a response.
     frontend.broker.metrics.handshake_failed();
-    let (address, now) = (peer.ip().to_canonical(), frontend.broker.clock.uptime());
+    let address = peer.ip().to_canonical();
+    let now = frontend.broker.clock.uptime();
     if let Some(count) = frontend.failed_logins.note(format!("{address} no TLS"), now) {
         info!(
             %address, count,
@@ -65,7 +66,8 @@ pub(crate) async fn begin(
 /// A client that has nothing but this certificate sees only that its connection ends.
 fn note_foreign(frontend: &Frontend, stream: &Stream, peer: SocketAddr) {
     let Some(Certificate { subject, issuer, .. }) = stream.unverified_certificate() else { return };
-    let (address, now) = (peer.ip().to_canonical(), frontend.broker.clock.uptime());
+    let address = peer.ip().to_canonical();
+    let now = frontend.broker.clock.uptime();
     if let Some(count) = frontend.failed_logins.note(format!("{address} foreign"), now) {
         info!(
             %address, subject, issuer, count,
@@ -100,7 +102,8 @@ async fn encrypted(
         Err(_elapsed) => format!("it was not finished within {HANDSHAKE_MAX:?}"),
     };
     frontend.broker.metrics.handshake_failed();
-    let (address, now) = (peer.ip().to_canonical(), frontend.broker.clock.uptime());
+    let address = peer.ip().to_canonical();
+    let now = frontend.broker.clock.uptime();
     if let Some(count) = frontend.failed_logins.note(format!("{address} TLS {why}"), now) {
         info!(%address, why, count, "a TLS handshake failed");
     }

@@ -214,7 +214,8 @@ mod tests {
 
     #[test]
     fn a_closed_connection_frees_its_place() {
-        let (here, there) = (IpAddr::from([127, 0, 0, 1]), IpAddr::from([127, 0, 0, 2]));
+        let here = IpAddr::from([127, 0, 0, 1]);
+        let there = IpAddr::from([127, 0, 0, 2]);
         let file = tempfile::NamedTempFile::new().unwrap();
         let limits = "client:\n  connections-max: 3\n  connections-per-ip-max: 2\n";
         std::fs::write(file.path(), limits).unwrap();

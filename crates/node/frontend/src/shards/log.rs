@@ -72,8 +72,10 @@ pub(crate) async fn read(
 ) -> Result<Read, LoadError> {
     let began = Instant::now();
     let marks = partition.marks();
-    let (mut from, end) = (marks.log_start, marks.log_end);
-    let (mut records, mut unread) = (0_u64, 0_u64);
+    let mut from = marks.log_start;
+    let end = marks.log_end;
+    let mut records = 0_u64;
+    let mut unread = 0_u64;
     let whose: HeldFor = Arc::new("a coordinator, which loads its state");
     while from < end {
         wait_for_commit(partition, from).await?;
@@ -145,7 +147,9 @@ pub(crate) fn batches(
     timestamp: TimestampMs,
 ) -> Vec<Prepared> {
     let encoded: Vec<_> = records.collect();
-    let (mut batches, mut some, mut bytes) = (Vec::new(), Vec::new(), 0);
+    let mut batches = Vec::new();
+    let mut some = Vec::new();
+    let mut bytes = 0;
     for (key, value) in &encoded {
         let more = key.len() + value.as_ref().map_or(0, Vec::len);
         if bytes + more > BATCH_BYTES && !some.is_empty() {

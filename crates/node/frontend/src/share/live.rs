@@ -103,8 +103,9 @@ impl Live {
     ) -> Option<T> {
         let Inner { queue, rules: (version, rules), line, paused_until, .. } =
             &mut *self.inner.lock();
-        let (marks, metadata, clock) =
-            (self.partition.marks(), self.broker.metadata(), self.broker.clock);
+        let marks = self.partition.marks();
+        let metadata = self.broker.metadata();
+        let clock = self.broker.clock;
         if *version != metadata.applied() {
             (*version, *rules) =
                 (metadata.applied(), self.broker.settings.group(&self.group).queues);

@@ -49,7 +49,8 @@ impl Shares {
         group: &Arc<str>,
         partition: Arc<Partition>,
     ) -> Result<(Arc<Live>, bool), Refusal> {
-        let (mut all, key) = (self.queues.lock(), (partition.id(), Arc::clone(group)));
+        let mut all = self.queues.lock();
+        let key = (partition.id(), Arc::clone(group));
         if let Some(known) = all.get(&key).filter(|it| Arc::ptr_eq(&it.partition, &partition)) {
             return Ok((Arc::clone(known), false));
         }
@@ -65,7 +66,8 @@ impl Shares {
     }
 
     pub(crate) fn remove(&self, live: &Arc<Live>) {
-        let (mut all, key) = (self.queues.lock(), (live.partition.id(), Arc::clone(&live.group)));
+        let mut all = self.queues.lock();
+        let key = (live.partition.id(), Arc::clone(&live.group));
         if all.get(&key).is_some_and(|it| Arc::ptr_eq(it, live)) {
             all.remove(&key);
         }

@@ -78,7 +78,8 @@ pub async fn begin(frontend: &Arc<Frontend>, client: &mut Client, frame: Bytes) 
         }
         Command::Get { topic } => {
             let throttle = frontend.throttle(client, None);
-            let (frontend, topic) = (Arc::clone(frontend), topic.to_owned());
+            let frontend = Arc::clone(frontend);
+            let topic = topic.to_owned();
             Reply::later(async move {
                 let frames = get(&frontend, &topic).await;
                 throttle.charge(Kind::Fetch, frames.bytes());

@@ -54,7 +54,8 @@ impl Put {
     /// # Errors
     /// [`RequestError`]. After `Failed` the entry may still be stored.
     pub(super) async fn anywhere(&self, frontend: &Arc<Frontend>) -> Result<(), RequestError> {
-        let (topic, partition) = (self.topic.id(), PartitionIndex(self.partition));
+        let topic = self.topic.id();
+        let partition = PartitionIndex(self.partition);
         loop {
             let metadata = frontend.broker.metadata();
             let chain = metadata.partition(TopicPartition { topic, partition });

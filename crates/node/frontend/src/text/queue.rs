@@ -446,7 +446,8 @@ mod tests {
 
     #[test]
     fn the_cursor_stays_before_entries_whose_delivery_is_unconfirmed() {
-        let (mut queue, now) = (at(5), Instant::now());
+        let mut queue = at(5);
+        let now = Instant::now();
         for offset in [2, 3, 4] {
             queue.lend(&entry(0, offset), now);
         }

@@ -23,7 +23,8 @@ pub(super) fn of(frontend: &Frontend, topic: &TopicView) -> String {
         return "{}".into();
     };
     let id = walrus_types::TopicPartition { topic: topic.id(), partition: *index };
-    let (mut sealed, mut leaders) = (Map::new(), Map::new());
+    let mut sealed = Map::new();
+    let mut leaders = Map::new();
     for link in chain.chain() {
         let epoch = link.key().epoch.to_string();
         leaders.insert(epoch.clone(), Value::from(link.leader().0));

@@ -73,7 +73,8 @@ impl Shards<Shard> {
         places: impl Iterator<Item = usize>,
     ) -> Vec<(usize, Unconfirmed)> {
         let Confirmation { transactional_id, producer, add, partitions } = of;
-        let (mut asked, mut named) = (Vec::new(), Vec::new());
+        let mut asked = Vec::new();
+        let mut named = Vec::new();
         for at in places {
             let (topic, partition) = &partitions[at];
             let log_end = partition.with_leader(|leader| {
@@ -88,7 +89,8 @@ impl Shards<Shard> {
         if asked.is_empty() {
             return Vec::new();
         }
-        let (transactional_id, index) = (transactional_id.to_owned(), broker.metadata().applied());
+        let transactional_id = transactional_id.to_owned();
+        let index = broker.metadata().applied();
         let question = Question { transactional_id, producer, partitions: named, add, index };
         let serials = match self.ask(broker, question).await {
             Ok(serials) => serials,

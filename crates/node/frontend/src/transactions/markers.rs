@@ -79,7 +79,8 @@ pub(super) async fn write_all(
     });
     let mut left: Vec<TopicPartition> = by_id.collect();
     drop(metadata);
-    let (mut pause, mut warn_at) = (PAUSE_MIN, Some(Instant::now() + WARN_AFTER));
+    let mut pause = PAUSE_MIN;
+    let mut warn_at = Some(Instant::now() + WARN_AFTER);
     let mut ends = Vec::new();
     loop {
         let orders = by_leader(broker, &left, *serial);

@@ -126,7 +126,8 @@ impl Coordinates for Shard {
 
 impl Shard {
     fn begin(broker: &Broker, partition: &Arc<Partition>, loader: Loader) -> Arc<Self> {
-        let (clock, mut out) = (broker.clock, Vec::new());
+        let clock = broker.clock;
+        let mut out = Vec::new();
         let Identity { storage, broker_epoch, .. } = broker.identity;
         let process = storage.0.as_u64_pair().1.wrapping_add(broker_epoch.0);
         let may = broker.metadata().features().allows(Feature::ProducerConnections);
@@ -220,7 +221,8 @@ impl Shard {
 
     /// Processes one event; `None` if the shard has resigned.
     fn now<T>(&self, event: impl FnOnce(&mut Coordinator, At, &mut Vec<Effect>) -> T) -> Option<T> {
-        let (mut core, mut out) = (self.core.lock(), Vec::new());
+        let mut core = self.core.lock();
+        let mut out = Vec::new();
         let done = event(core.coordinator.as_mut()?, at(self.clock), &mut out);
         self.carry_out(&mut core, out);
         Some(done)
@@ -272,8 +274,8 @@ impl Shard {
                     let mut core = self.core.lock();
                     let Some(coordinator) = &core.coordinator else { return };
                     let left_ms = coordinator.deadline().map(|at| at.since(self.clock.uptime()));
-                    let (live, spent_max) =
-                        (coordinator.list().len(), broker.config.transactions.spent_records_max);
+                    let live = coordinator.list().len();
+                    let spent_max = broker.config.transactions.spent_records_max;
                     if log::is_spent(&self.partition, core.tried_at, live, spent_max) {
                         jobs.push(self.rewrite(broker, &mut core));
                     }
@@ -349,7 +351,8 @@ impl Shard {
         core.tried_at = from;
         self.partition.begin_roll(RollReason::Operator, self.clock.uptime());
         let state: Vec<Record> = core.coordinator.iter().flat_map(Coordinator::snapshot).collect();
-        let (records, receipts) = (state.len(), self.append(state.into_iter()));
+        let records = state.len();
+        let receipts = self.append(state.into_iter());
         let written = async move {
             for receipt in receipts {
                 receipt.outcome().await.map_err(|_failure| RewriteError::NotCommitted)?;

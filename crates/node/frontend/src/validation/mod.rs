@@ -62,7 +62,9 @@ impl Validator {
         let permit =
             if is_on(topic) { WALKS.acquire().await.ok() } else { WALKS.try_acquire().ok() };
         let Some(_permit) = permit else { return Ok(Verdict::default()) };
-        let (cache, topic, batch) = (Arc::clone(&self.cache), topic.clone(), batch.clone());
+        let cache = Arc::clone(&self.cache);
+        let topic = topic.clone();
+        let batch = batch.clone();
         let walked = spawn_blocking(move || walk(metadata.schemas(), &cache, &topic, &batch)).await;
         walked.map_err(|why| {
             Rejected::Invalid(Refusal::new(ResponseError::UnknownServerError, why.to_string()))
@@ -88,8 +90,9 @@ impl Frontend {
         batch: &Bytes,
         count: impl FnOnce(&Tally),
     ) -> Result<(), Rejected> {
-        let (validator, metadata, name) =
-            (&self.validator, self.broker.metadata(), &*topic.topic.name);
+        let validator = &self.validator;
+        let metadata = self.broker.metadata();
+        let name = &*topic.topic.name;
         let schemas = metadata.schemas();
         let has_subject = || schemas.versions_of(&format!("{name}-value")).next().is_some();
         if topic.topic.mirrored_by().is_some()

@@ -36,7 +36,9 @@ pub(super) fn parts(topic: &TopicView) -> [(Part, Validation); 2] {
 
 pub(super) fn walk(schemas: &Schemas, cache: &Cache, topic: &TopicView, batch: &[u8]) -> Verdict {
     let mut judges = parts(topic).map(|(part, how)| {
-        let (counts, refuses, topic) = (how.counts(), how.refuses(), &*topic.topic.name);
+        let counts = how.counts();
+        let refuses = how.refuses();
+        let topic = &*topic.topic.name;
         Judge {
             schemas,
             cache,
@@ -48,11 +50,12 @@ pub(super) fn walk(schemas: &Schemas, cache: &Cache, topic: &TopicView, batch: &
             last: None,
         }
     });
-    let (is_on, mut verdict) =
-        (judges.iter().any(|it| it.counts > Depth::Nothing), Verdict::default());
+    let is_on = judges.iter().any(|it| it.counts > Depth::Nothing);
+    let mut verdict = Verdict::default();
     let walked = Records::decode(batch, INFLATED_BYTES_MAX).and_then(|records| {
         for (record, at) in records.iter().zip(0..if is_on { i32::MAX } else { 1 }) {
-            let (record, mut is_counted) = (record?, false);
+            let record = record?;
+            let mut is_counted = false;
             for judge in judges.iter_mut().filter(|it| at == 0 || it.counts > Depth::Nothing) {
                 if let Err((depth, why)) = judge.check(&record, &mut verdict) {
                     verdict.add(

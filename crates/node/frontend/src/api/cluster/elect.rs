@@ -166,7 +166,8 @@ fn judge_one(
         return Err(Refusal::new(ResponseError::PreferredLeaderNotAvailable, why));
     }
     let placement = place(id, to)?;
-    let (epoch, reason) = (open.key.epoch, Reason::Operator);
+    let epoch = open.key.epoch;
+    let reason = Reason::Operator;
     let order = Order { partition: id, epoch, reason, placement };
     Ok((order, State::Ordered { id, epoch, now: open.leader.node, to }))
 }
@@ -339,7 +340,9 @@ mod tests {
     fn a_preferred_replica_that_does_not_lead_is_elected() {
         let metadata = cluster();
         let name = metadata.topic(fake::partition(0).topic).unwrap().name.to_string();
-        let (not_needed, unknown, timed_out) = (84, 3, 7);
+        let not_needed = 84;
+        let unknown = 3;
+        let timed_out = 7;
         let all = vec![(-1, unknown), (0, not_needed), (1, timed_out), (7, unknown)];
         let cases: [Case<'_>; 5] = [
             (None, PREFERRED, 1, vec![(1, timed_out)]),
@@ -386,7 +389,8 @@ mod tests {
             let wanted = wanted(metadata, ask(None));
             judge(metadata, wanted, PREFERRED, place).0
         };
-        let (mut won, mut lost) = (elect(&metadata), elect(&metadata));
+        let mut won = elect(&metadata);
+        let mut lost = elect(&metadata);
         let settle_all = |metadata: &Metadata, parts: &mut Vec<PartitionElection>| {
             for part in parts {
                 settle(metadata, part);

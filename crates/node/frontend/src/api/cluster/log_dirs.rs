@@ -212,7 +212,8 @@ mod tests {
     #[test]
     fn the_size_of_a_partition_counts_the_segments_on_this_disk() {
         // Partition 0 of a has a sealed segment of one byte.
-        let (a, b) = (("a".to_owned(), vec![(0, 101), (1, 100)]), ("b".to_owned(), vec![(0, 100)]));
+        let a = ("a".to_owned(), vec![(0, 101), (1, 100)]);
+        let b = ("b".to_owned(), vec![(0, 100)]);
         assert_eq!(shown(None, 1), [a.clone(), b]);
         assert_eq!(shown(None, 2), [], "another disk has no segment");
         assert_eq!(shown(Some(&[]), 1), []);

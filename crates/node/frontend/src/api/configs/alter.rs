@@ -36,7 +36,8 @@ pub(crate) async fn begin(
     head: Head,
     request: AlterConfigsRequest,
 ) -> Reply {
-    let (metadata, settings) = (frontend.broker.metadata(), frontend.broker.settings());
+    let metadata = frontend.broker.metadata();
+    let settings = frontend.broker.settings();
     let names = request.resources.iter().map(|one| (one.resource_type, &one.resource_name));
     let twice = times(names);
     let parts = request.resources.iter().map(|one| {
@@ -66,7 +67,8 @@ pub(crate) async fn begin_incrementally(
     head: Head,
     request: IncrementalAlterConfigsRequest,
 ) -> Reply {
-    let (metadata, settings) = (frontend.broker.metadata(), frontend.broker.settings());
+    let metadata = frontend.broker.metadata();
+    let settings = frontend.broker.settings();
     let names = request.resources.iter().map(|one| (one.resource_type, &one.resource_name));
     let twice = times(names);
     let parts = request.resources.iter().map(|one| {
@@ -175,7 +177,8 @@ async fn carry_out(
     validate_only: bool,
 ) -> Vec<(i8, StrBytes, i16, Option<StrBytes>)> {
     if !validate_only {
-        let (mut sets, mut of_sets) = (Vec::new(), Vec::new());
+        let mut sets = Vec::new();
+        let mut of_sets = Vec::new();
         for part in &mut parts {
             match part.outcome.clone() {
                 Ok(Command::SetConfigs(set)) => {

@@ -66,7 +66,8 @@ fn shown(frontend: &Frontend, resource: &Resource<'_>) -> Result<Vec<ConfigView>
         Resource::Node(Some(id)) => {
             this_node(frontend, *id)?;
             let mut overrides = Overrides::of(&metadata, *id);
-            let (own, cluster) = (take(&mut overrides.node), take(&mut overrides.cluster));
+            let own = take(&mut overrides.node);
+            let cluster = take(&mut overrides.cluster);
             Ok(show::of_node(&frontend.broker.config.under(&overrides).config, &own, &cluster))
         }
         Resource::Loggers(id) => {

@@ -16,10 +16,12 @@ use walrus_testing::docs;
 fn rows(out: &mut String, defaults: &TopicConfig, of: impl Fn(&Entry) -> bool) {
     out.push_str("| Config | Values | Default | What it does |\n|---|---|---|---|\n");
     for entry in ENTRIES.iter().filter(|entry| of(entry)) {
-        let (name, default) = (entry.name, entry.default(defaults));
+        let name = entry.name;
+        let default = entry.default(defaults);
         let default = if default.is_empty() { "empty".into() } else { format!("`{default}`") };
         let setting = entry.setting.map(|key| format!(" (node setting `{key}`)"));
-        let (values, doc) = (entry.values.expected(), entry.doc);
+        let values = entry.values.expected();
+        let doc = entry.doc;
         let setting = setting.unwrap_or_default();
         writeln!(out, "| `{name}` | {values} | {default}{setting} | {doc} |").unwrap();
     }

@@ -24,7 +24,8 @@ pub(super) fn keep_records(chunk: &mut Chunk) {
     }
     let mut kept: Vec<Bytes> = Vec::new();
     for piece in &chunk.bytes {
-        let (mut from, mut at) = (0, 0);
+        let mut from = 0;
+        let mut at = 0;
         for (header, _) in batch::batches(piece).flatten() {
             if header.record_count == 0 {
                 kept.push(piece.slice(from..at));

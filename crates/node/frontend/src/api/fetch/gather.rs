@@ -283,7 +283,8 @@ impl Gathering {
         let (topic, index) = key;
         match self.view(topic) {
             Ok(view) => {
-                let (of, reader) = ((&view, *index), (self.rack.as_str(), from));
+                let of = (&view, *index);
+                let reader = (self.rack.as_str(), from);
                 let opened = Served::open(&self.frontend.broker, of, reader, self.patience).await;
                 (Some(view), opened.map_err(|why| Refusal::from(&why)))
             }
@@ -321,7 +322,8 @@ impl Gathering {
             return Ok((records, None));
         }
         let readable = if self.committed_only { marks.stable_only() } else { marks };
-        let (store, id) = (&self.frontend.broker.store, partition.id());
+        let store = &self.frontend.broker.store;
+        let id = partition.id();
         let Some(mut place) = read::locate(store, chain, id, readable, wanted.from, &self.whose)?
         else {
             return Ok((records, None));

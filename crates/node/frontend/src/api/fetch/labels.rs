@@ -43,7 +43,8 @@ mod tests {
     #[test]
     fn batches_differ_only_in_their_epoch() {
         let batch = |base: i64, epoch: i32, bytes: usize| {
-            let (base_offset, epoch) = (Offset(base), Epoch(epoch));
+            let base_offset = Offset(base);
+            let epoch = Epoch(epoch);
             build(&BatchHeader { base_offset, epoch, ..plain_header(1) }, &vec![7; bytes])
         };
         let all = |epoch: i32| {

@@ -57,9 +57,10 @@ pub(crate) fn begin(
         id_new,
     ) {
         Ok(scope) => {
-            let (frontend, local) = (Arc::clone(frontend), client.local);
-            let (connection, received) =
-                (Arc::clone(&client.connection), tokio::time::Instant::now());
+            let frontend = Arc::clone(frontend);
+            let local = client.local;
+            let connection = Arc::clone(&client.connection);
+            let received = tokio::time::Instant::now();
             let wait_ended = Arc::clone(&client.end_fetch_waits).notified_owned();
             Reply::later(async move {
                 let gathering = Gathering::new(frontend, local, connection, head, &request, scope);

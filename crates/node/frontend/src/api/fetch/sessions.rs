@@ -269,7 +269,8 @@ mod tests {
 
     #[test]
     fn a_session_continues_only_with_the_next_epoch() {
-        let (sessions, now) = (Sessions::new(2, 100), Instant::now());
+        let sessions = Sessions::new(2, 100);
+        let now = Instant::now();
         assert!(matches!(begin(&sessions, now, 7, 2), Scope::New(_)));
         let next = |id, epoch| sessions.scope(id, epoch, vec![], &[], now, 9).map(drop);
         assert_eq!(next(8, 1), Err(SessionError::NotFound));
@@ -281,7 +282,8 @@ mod tests {
 
     #[test]
     fn changes_and_forgotten_partitions_change_the_session() {
-        let (sessions, now) = (Sessions::new(2, 100), Instant::now());
+        let sessions = Sessions::new(2, 100);
+        let now = Instant::now();
         begin(&sessions, now, 7, 3);
         let scope = sessions.scope(7, 1, vec![(key(1), wanted(5))], &[key(0)], now, 9).unwrap();
         let Scope::Incremental(session) = scope else { panic!("the session continues") };
@@ -290,7 +292,8 @@ mod tests {
 
     #[test]
     fn the_next_response_starts_after_the_last_served_partition() {
-        let (sessions, now) = (Sessions::new(2, 100), Instant::now());
+        let sessions = Sessions::new(2, 100);
+        let now = Instant::now();
         let Scope::New(session) = begin(&sessions, now, 7, 3) else {
             panic!("the cache is not full")
         };
@@ -302,7 +305,8 @@ mod tests {
 
     #[test]
     fn unchanged_partitions_are_omitted_but_errors_are_repeated() {
-        let (sessions, now) = (Sessions::new(2, 100), Instant::now());
+        let sessions = Sessions::new(2, 100);
+        let now = Instant::now();
         let Scope::New(session) = begin(&sessions, now, 7, 1) else {
             panic!("the cache is not full")
         };
@@ -328,7 +332,8 @@ mod tests {
 
     #[test]
     fn the_cache_is_bounded_and_evicts_only_idle_sessions() {
-        let (sessions, now) = (Sessions::new(2, 5), Instant::now());
+        let sessions = Sessions::new(2, 5);
+        let now = Instant::now();
         assert!(matches!(begin(&sessions, now, 1, 2), Scope::New(_)));
         assert!(matches!(begin(&sessions, now, 2, 2), Scope::New(_)));
         assert!(matches!(begin(&sessions, now, 3, 1), Scope::Full(_)), "no slot");

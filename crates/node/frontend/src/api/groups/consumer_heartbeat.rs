@@ -119,7 +119,8 @@ async fn ask(
         .map_err(|why| Refusal::from(&why))?;
     // The topics that this member may see, internal ones too, as in Kafka.
     let matching = |pattern: &str| -> BTreeSet<String> {
-        let (metadata, pattern) = (frontend.broker.metadata(), Pattern::new(pattern).ok());
+        let metadata = frontend.broker.metadata();
+        let pattern = Pattern::new(pattern).ok();
         let is_wanted = |name: &&str| pattern.as_ref().is_some_and(|pattern| pattern.matches(name));
         let names = metadata.topics().map(|topic| &*topic.name).filter(is_wanted);
         names.filter(|name| head.access.sees_topic(name)).map(str::to_owned).collect()

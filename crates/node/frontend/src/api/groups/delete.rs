@@ -32,7 +32,8 @@ pub(crate) async fn delete(
     head: Head,
     request: DeleteGroupsRequest,
 ) -> Reply {
-    let (frontend, author) = (Arc::clone(frontend), client.connection.author());
+    let frontend = Arc::clone(frontend);
+    let author = client.connection.author();
     Reply::later(async move {
         let mut results = Vec::with_capacity(request.groups_names.len());
         for group in request.groups_names {
@@ -73,7 +74,8 @@ pub(crate) async fn delete_offsets(
     head: Head,
     request: OffsetDeleteRequest,
 ) -> Reply {
-    let (frontend, author) = (Arc::clone(frontend), client.connection.author());
+    let frontend = Arc::clone(frontend);
+    let author = client.connection.author();
     Reply::later(async move {
         let deleted = match head.access.group(&request.group_id) {
             Ok(()) => forget(&frontend, &head.access, author, &request).await,

@@ -324,7 +324,8 @@ mod tests {
             (9, Library::Librdkafka, Denied, (30, None)),
         ] {
             let head = Head::of_test(Api::OffsetFetch, version);
-            let (wanted, refused) = (Some(vec![(name(), vec![0])]), Err(Refusal::new(error, "")));
+            let wanted = Some(vec![(name(), vec![0])]);
+            let refused = Err(Refusal::new(error, ""));
             let codes = if version < MANY_SINCE {
                 let answer = one(&head, library, wanted, refused);
                 response::encode(1, version, &answer).unwrap();

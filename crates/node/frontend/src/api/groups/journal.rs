@@ -51,7 +51,8 @@ pub(super) fn of_reset(
     if !commit.member.is_empty() {
         return None;
     }
-    let (group, now) = (&commit.group, frontend.broker.clock.uptime());
+    let group = &commit.group;
+    let now = frontend.broker.clock.uptime();
     let moves = commit.offsets.iter().map(|new| {
         (coordinator.offset(group, &new.topic, new.partition).map(|old| old.offset), new)
     });
@@ -62,7 +63,9 @@ pub(super) fn of_reset(
     if !(client_id.starts_with("adminclient-") || (is_rare && (goes_back() || had_members()))) {
         return None;
     }
-    let (mut before, mut after, mut keys) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
+    let mut before = BTreeMap::new();
+    let mut after = BTreeMap::new();
+    let mut keys = Vec::new();
     for (old, new) in moves {
         let key = format!("offset of {}/{}", new.topic, new.partition);
         before.extend(old.map(|old| (key.clone(), old.to_string())));

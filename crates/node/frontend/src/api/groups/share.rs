@@ -26,11 +26,9 @@ pub(crate) async fn heartbeat(
     request: ShareGroupHeartbeatRequest,
 ) -> Reply {
     let done = async {
-        let (group, epoch, names) = (
-            kept(&request.group_id),
-            request.member_epoch,
-            request.subscribed_topic_names.as_ref(),
-        );
+        let group = kept(&request.group_id);
+        let epoch = request.member_epoch;
+        let names = request.subscribed_topic_names.as_ref();
         coordinator::check(frontend, &head, &group)?;
         names.into_iter().flatten().try_for_each(|topic| head.access.topic(topic))?;
         let (client_id, client_host) =
@@ -97,10 +95,8 @@ pub(crate) async fn describe(
 }
 
 async fn find(frontend: &Frontend, head: &Head, group: &str) -> Result<DescribedGroup, Refusal> {
-    let (found, metadata) = (
-        coordinator::look(frontend, head, group, |it| it.describe_share(group)).await?,
-        frontend.broker.metadata(),
-    );
+    let found = coordinator::look(frontend, head, group, |it| it.describe_share(group)).await?;
+    let metadata = frontend.broker.metadata();
     coordinator::check_sees(head, found.members.values().flat_map(|it| &it.own.topics))?;
     let members = found.members.into_iter().map(|(id, seat)| {
         let topics = by_topic(&seat.own.assigned).into_iter().filter_map(|(id, indexes)| {

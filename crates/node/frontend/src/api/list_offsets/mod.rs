@@ -176,8 +176,10 @@ fn log_of(
     chain: &Arc<Chain>,
     Range { start, end }: Range<Offset>,
 ) -> Log {
-    let (broker, runtime) = (Arc::clone(&frontend.broker), Handle::current());
-    let (for_start, its_runtime) = (Arc::clone(&broker), runtime.clone());
+    let broker = Arc::clone(&frontend.broker);
+    let runtime = Handle::current();
+    let for_start = Arc::clone(&broker);
+    let its_runtime = runtime.clone();
     Log {
         read: Box::new(move |place, from, bytes| {
             runtime.block_on(read_anywhere(&broker, place, from, bytes))

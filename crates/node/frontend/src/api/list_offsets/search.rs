@@ -111,7 +111,8 @@ impl Log {
     pub(super) fn youngest(&self) -> Result<Option<FoundOffset>, FetchFailure> {
         // In the segment that contains the log start, the greatest timestamp may belong to a
         // deleted record. So its records are read, if it can have the result at all.
-        let (mut whole, mut cut) = (Vec::new(), None);
+        let mut whole = Vec::new();
+        let mut cut = None;
         for link in self.chain.chain() {
             let Some(youngest) = self.youngest_claimed(link)? else { continue };
             if link.key().base < self.start {
@@ -188,7 +189,8 @@ impl Log {
         {
             return Ok(Some(found));
         }
-        let ((place, from), mut best) = (self.open(link), None::<FoundOffset>);
+        let (place, from) = self.open(link);
+        let mut best = None::<FoundOffset>;
         self.walk(&place, from, &mut |header, batch| {
             if best.is_none_or(|best| header.max_timestamp > best.timestamp)
                 && let Some(found) = youngest_of(batch, header, from)

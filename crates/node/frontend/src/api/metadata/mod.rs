@@ -324,7 +324,9 @@ mod tests {
     fn every_kind_of_request_gets_its_response() {
         let TestCluster { metadata, .. } = TestCluster::with_topics(&[("there", 2)]);
         let there = metadata.topic_named("there").unwrap().id.0;
-        let (lost, lag, without_listener) = (Vec::new(), Shown::default(), Vec::new());
+        let lost = Vec::new();
+        let lag = Shown::default();
+        let without_listener = Vec::new();
         let seen = ClusterView { metadata: Arc::new(metadata), lost, lag, without_listener };
         for version in 0..=12 {
             let request = ask(&["there", "missing", "no/name"], &[there, Uuid::max()]);

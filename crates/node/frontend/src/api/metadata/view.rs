@@ -132,7 +132,8 @@ mod tests {
         let topic = metadata.topic_named("t").unwrap();
         let of = TopicPartition { topic: topic.id, partition: PartitionIndex(0) };
         let open = topic.partition(of.partition).unwrap().open().clone();
-        let (lost, lag) = (Vec::new(), Shown::default());
+        let lost = Vec::new();
+        let lag = Shown::default();
         (
             ClusterView { metadata: Arc::new(metadata), lost, lag, without_listener: Vec::new() },
             of,
@@ -197,7 +198,8 @@ mod tests {
             let edition = Edition { term: 1, number: 1 };
             let mut lag = Shown::default();
             lag.apply(&Published { version: 0, edition, list: Some(vec![lags]) });
-            let (lost, without_listener) = (Vec::new(), Vec::new());
+            let lost = Vec::new();
+            let without_listener = Vec::new();
             let seen = ClusterView { metadata: Arc::clone(&metadata), lost, lag, without_listener };
             let shown = partition(&seen, of, &open);
             let in_sync: Vec<i32> = shown.isr_nodes.iter().map(|node| node.0).collect();

@@ -33,7 +33,8 @@ impl AcksZeroErrors {
         now: UptimeMs,
     ) {
         let Some(others) = self.may_log(now) else { return };
-        let (error, why) = (refusal.code, &refusal.message);
+        let error = refusal.code;
+        let why = &refusal.message;
         warn!(%client, topic, partition, ?error, why, others,
             "a Produce with acks=0 was refused: its connection is closed, so that the client \
              requests metadata and finds the leader");

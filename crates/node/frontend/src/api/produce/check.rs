@@ -74,7 +74,8 @@ pub(super) async fn judge(
     }
     let failed = |why: String| Refusal::new(ResponseError::UnknownServerError, why);
     let _permit = LOOKS.acquire().await.map_err(|closed| failed(closed.to_string()))?;
-    let (bytes, config) = (bytes.clone(), Arc::clone(config));
+    let bytes = bytes.clone();
+    let config = Arc::clone(config);
     let look = spawn_blocking(move || check(&bytes, version, &config, now));
     look.await.map_err(|panicked| failed(panicked.to_string()))?
 }

@@ -104,7 +104,8 @@ pub(crate) async fn begin(
     head: Head,
     request: ProduceRequest,
 ) -> Reply {
-    let (began, acks) = (Instant::now(), acks_of(&request));
+    let began = Instant::now();
+    let acks = acks_of(&request);
     if let Some(id) = &request.transactional_id {
         client.connection.set_transactional_id(id);
     }
@@ -156,9 +157,11 @@ pub(crate) async fn begin(
     if request.acks == 0 {
         return without_response(frontend, client, &answers, parts).await;
     }
-    let (frontend, local) = (Arc::clone(frontend), client.local);
+    let frontend = Arc::clone(frontend);
+    let local = client.local;
     let connection = Arc::clone(&client.connection);
-    let (number, appended) = (connection.request_number(), Instant::now());
+    let number = connection.request_number();
+    let appended = Instant::now();
     Reply::later(async move {
         let (answer, flushed) =
             collect(&frontend, &connection, head.version, local, answers, parts, timeout).await;
@@ -302,8 +305,9 @@ async fn append(
     // While replicas or the disk are too slow, producers wait here, before the batch gets an offset.
     partition.room(patient_until).await;
     partition.open_segment().room().await;
-    let (bytes, batch) = (bytes.len(), Prepared { header, bytes, stamped });
-    let sent = |receipt| Sent { receipt, records: header.record_count, bytes };
+    let batch_bytes = bytes.len();
+    let batch = Prepared { header, bytes, stamped };
+    let sent = |receipt| Sent { receipt, records: header.record_count, bytes: batch_bytes };
     if topic.topic.linked().is_some()
         && (topic.topic.mirrored_by().is_some() || partition.is_mirror())
     {
@@ -322,7 +326,8 @@ async fn forward(
     write: MirrorWrite,
     acks: Acks,
 ) -> Result<Pending, Refusal> {
-    let (partition, origin) = (Arc::clone(&write.partition), write.origin.clone());
+    let partition = Arc::clone(&write.partition);
+    let origin = write.origin.clone();
     Ok(match links.forward(write).await? {
         Forwarded::Sent(task) => Pending::Forwarded(task),
         Forwarded::Promoted(batch) => Pending::Appended(partition.append_from(
@@ -371,7 +376,8 @@ async fn collect(
     timeout: Duration,
 ) -> (ProduceResponse, Option<Instant>) {
     let deadline = Instant::now() + timeout;
-    let (mut endpoints, mut flushed_at) = (false, None);
+    let mut endpoints = false;
+    let mut flushed_at = None;
     for PartitionAppend { topic, partition, receipt } in parts {
         let outcome = match receipt {
             Ok(Sent { receipt, records, bytes }) => receipt

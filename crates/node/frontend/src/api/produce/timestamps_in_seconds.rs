@@ -46,7 +46,8 @@ impl SecondsWarnings {
         if !self.is_first(topic.id(), newest) {
             return;
         }
-        let (topic, client) = (&*topic.topic.name, &client.connection);
+        let topic = &*topic.topic.name;
+        let client = &client.connection;
         let read_as = Utc::from(newest);
         warn!(
             topic, %client, timestamp = newest.0, %read_as,
@@ -69,7 +70,8 @@ mod tests {
     #[test]
     fn each_topic_has_one_warning_and_memory_is_bounded() {
         let warned = SecondsWarnings::default();
-        let (seconds, milliseconds) = (TimestampMs(1_797_831_911), TimestampMs(1_797_831_911_000));
+        let seconds = TimestampMs(1_797_831_911);
+        let milliseconds = TimestampMs(1_797_831_911_000);
         let topic = |number| TopicId(Uuid::from_u128(number));
         for (number, newest, expected) in [
             (1, milliseconds, false),

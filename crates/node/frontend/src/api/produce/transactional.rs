@@ -61,7 +61,8 @@ pub(super) async fn confirm(
     };
     head.access.transactional_id(transactional_id)?;
     transactions::check_available(frontend, Library::Other)?;
-    let (mut partitions, mut headers) = (Vec::new(), Vec::new());
+    let mut partitions = Vec::new();
+    let mut headers = Vec::new();
     for topic in &request.topic_data {
         // The append reports topics and partitions that cannot be written.
         let Ok(view) = topic_of(frontend, head, topic) else { continue };
@@ -88,8 +89,8 @@ pub(super) async fn confirm(
         frontend.transactions.confirm(&frontend.broker, of).await.into_iter().map(|(at, why)| {
             let id = partitions[at].1.id();
             if !matches!(why, Unconfirmed::Refused(_)) {
-                let (refused, now) =
-                    (&frontend.broker.leader_context().refused, frontend.broker.clock.uptime());
+                let refused = &frontend.broker.leader_context().refused;
+                let now = frontend.broker.clock.uptime();
                 refused.note(id, &headers[at], &AppendFailure::Unverified, now);
             }
             (id, transactions::abortable_since(ABORTABLE_SINCE, head.version, Refusal::from(&why)))

@@ -101,8 +101,8 @@ pub(crate) async fn alter(
     head: &Head,
     request: &AlterUserScramCredentialsRequest,
 ) -> Reply {
-    let (config, security) =
-        (&frontend.broker.config.security, Arc::clone(frontend.broker.metadata().security()));
+    let config = &frontend.broker.config.security;
+    let security = Arc::clone(frontend.broker.metadata().security());
     let (names, mut outcomes) = changes(&security, request);
     // An admin port without TLS obeys everybody anyway.
     if config.tls() == Tls::Required && by.role(config, &security) != Some(Role::Admin) {
@@ -177,7 +177,8 @@ fn change(
     };
     let iterations = u32::try_from(given.iterations).ok().filter(|one| ITERATIONS.contains(one));
     let Some(iterations) = iterations else {
-        let (min, max) = (ITERATIONS.start(), ITERATIONS.end());
+        let min = ITERATIONS.start();
+        let max = ITERATIONS.end();
         let why = format!("the number of iterations must be {min} to {max}");
         return refuse(ResponseError::UnacceptableCredential, &why);
     };

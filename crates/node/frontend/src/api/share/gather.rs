@@ -58,7 +58,8 @@ pub(super) struct Gathering<'a> {
 
 impl Gathering<'_> {
     pub(super) async fn run(&mut self, deadline: Instant) -> BTreeMap<TopicPartition, Taken> {
-        let (mut found, mut places) = (BTreeMap::new(), Vec::<Place>::new());
+        let mut found = BTreeMap::new();
+        let mut places = Vec::<Place>::new();
         let partitions = self.session.partitions();
         for ((id, _), opened) in
             partitions.iter().zip(join_all(partitions.iter().map(|it| self.open(*it))).await)
@@ -124,7 +125,8 @@ impl Gathering<'_> {
             queue.tick(now);
             (queue.wanted(now), now.rules.isolation)
         });
-        let (mut failure, (wanted, isolation)) = (None, plan.ok_or(Unavailable::NotLeader)?);
+        let mut failure = None;
+        let (wanted, isolation) = plan.ok_or(Unavailable::NotLeader)?;
         for &from in &wanted {
             let wait = if wanted.last() == Some(&from) && !self.demand.has_some {
                 BUCKET_WAIT_MAX
@@ -171,14 +173,14 @@ impl Gathering<'_> {
         isolation: Isolation,
         wait: Duration,
     ) -> Result<Option<(Read, Vec<Bytes>, OwnedSemaphorePermit)>, FetchFailure> {
-        let (broker, id, has_some) =
-            (&self.frontend.broker, live.partition.id(), self.demand.has_some);
-        let (marks, metadata) = (live.partition.marks(), broker.metadata());
+        let broker = &self.frontend.broker;
+        let id = live.partition.id();
+        let has_some = self.demand.has_some;
+        let marks = live.partition.marks();
+        let metadata = broker.metadata();
         let marks = if isolation == Isolation::Committed { marks.stable_only() } else { marks };
-        let (chain, whose) = (
-            metadata.partition(id).ok_or(Unavailable::Unknown)?,
-            Arc::clone(&self.session.connection) as HeldFor,
-        );
+        let chain = metadata.partition(id).ok_or(Unavailable::Unknown)?;
+        let whose = Arc::clone(&self.session.connection) as HeldFor;
         let Some(place) = locate(&broker.store, chain, id, marks, from, &whose)? else {
             return Ok(None);
         };

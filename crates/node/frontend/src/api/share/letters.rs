@@ -28,7 +28,8 @@ const FAILURES_MAX: u32 = 6;
 type Owed = BTreeMap<Offset, (u8, Cause)>;
 
 pub(super) async fn write(frontend: &Arc<Frontend>, live: &Live) {
-    let (mut changed, mut failures) = (live.changed.subscribe(), 0_u32);
+    let mut changed = live.changed.subscribe();
+    let mut failures = 0_u32;
     loop {
         let owed = live.with(|queue, _| owed(queue)).unwrap_or_default();
         let done = if owed.is_empty() {
@@ -69,15 +70,16 @@ fn owed(queue: &Queue) -> Owed {
 }
 
 async fn write_some(frontend: &Arc<Frontend>, live: &Live, owed: &Owed) -> Result<(), Refusal> {
-    let (broker, id) = (&frontend.broker, live.partition.id());
+    let broker = &frontend.broker;
+    let id = live.partition.id();
     let source = broker.topic_by_id(id.topic).ok_or_else(Refusal::unknown_topic_id)?;
     let rules = broker.settings.group(&live.group).queues;
     let name = rules
         .letters
         .ok_or_else(|| Refusal::invalid("the group has no dead letter topic any more"))?;
     let target = target(frontend, &name, &source).await?;
-    let (first, whose) =
-        (owed.keys().next().copied().unwrap_or_default(), Arc::new("a dead letter") as HeldFor);
+    let first = owed.keys().next().copied().unwrap_or_default();
+    let whose = Arc::new("a dead letter") as HeldFor;
     // One batch is decompressed at a time. A record that is gone from the log gets a letter without it.
     let read = if rules.letters_have_record {
         read_committed(broker, &live.partition, first, 1, &whose).await.map_err(unknown)?
@@ -103,7 +105,9 @@ async fn write_some(frontend: &Arc<Frontend>, live: &Live, owed: &Owed) -> Resul
     let limit = usize::try_from(target.config.batch_bytes_max)
         .unwrap_or(0)
         .saturating_sub(batch::HEADER_BYTES);
-    let (mut body, mut written, mut count) = (Vec::new(), Vec::new(), 0);
+    let mut body = Vec::new();
+    let mut written = Vec::new();
+    let mut count = 0;
     for (offset, fate) in owed.range(..batch.map_or(Offset(i64::MAX), |(header, _)| header.end())) {
         let letter = letter(
             live,
@@ -142,7 +146,8 @@ async fn write_some(frontend: &Arc<Frontend>, live: &Live, owed: &Owed) -> Resul
 }
 
 async fn target(frontend: &Frontend, name: &str, source: &TopicView) -> Result<TopicView, Refusal> {
-    let (broker, settings) = (&frontend.broker, frontend.broker.settings());
+    let broker = &frontend.broker;
+    let settings = frontend.broker.settings();
     check_letters_name(&settings.config, name)?;
     if settings.config.groups.creates_letter_topics {
         find_or_create(broker, name, 1, &[(TAKES_LETTERS, "true")]).await?;
@@ -194,8 +199,8 @@ fn letter(
         .filter(|(name, _)| !name.starts_with(LETTER_HEADER))
         .chain(own.iter().map(|(name, value)| (&**name, Some(value.as_bytes()))))
         .collect();
-    let (mut out, (key, value)) =
-        (Vec::new(), record.map(|it| (it.key, it.value)).unwrap_or_default());
+    let mut out = Vec::new();
+    let (key, value) = record.map(|it| (it.key, it.value)).unwrap_or_default();
     encode_record(
         &mut out,
         index,

@@ -53,7 +53,8 @@ pub(crate) async fn describe(
     head: Head,
     request: DescribeOffsetsRequest,
 ) -> Reply {
-    let (mut groups, mut room) = (Vec::new(), PARTITIONS_MAX);
+    let mut groups = Vec::new();
+    let mut room = PARTITIONS_MAX;
     for WantedGroup { group, topics } in request.groups {
         groups.push(match of_group(frontend, &head, &group, topics, &mut room).await {
             Ok(topics) => GroupOffsets { group, topics, ..GroupOffsets::default() },
@@ -80,8 +81,8 @@ async fn of_group(
     *room = room.checked_sub(count).ok_or_else(|| {
         Refusal::invalid(format!("a request describes {PARTITIONS_MAX} partitions at most"))
     })?;
-    let (statuses, metadata) =
-        (statuses(frontend, group, &queues).await, frontend.broker.metadata());
+    let statuses = statuses(frontend, group, &queues).await;
+    let metadata = frontend.broker.metadata();
     let wanted = wanted.unwrap_or_else(|| {
         let mut all: BTreeMap<String, Vec<i32>> = BTreeMap::new();
         for (id, queue) in queues.iter().filter(|(id, it)| {
@@ -123,7 +124,8 @@ pub(crate) async fn alter(
     head: Head,
     request: AlterShareGroupOffsetsRequest,
 ) -> Reply {
-    let (mut new, mut response) = (BTreeMap::new(), AlterShareGroupOffsetsResponse::default());
+    let mut new = BTreeMap::new();
+    let mut response = AlterShareGroupOffsetsResponse::default();
     for topic in request.topics {
         let view = frontend.topic_for(&head.access, &topic.topic_name);
         let partitions = topic.partitions.iter().map(|it| {
@@ -187,7 +189,8 @@ pub(crate) async fn delete(
     head: Head,
     request: DeleteShareGroupOffsetsRequest,
 ) -> Reply {
-    let (mut ids, mut response) = (BTreeSet::new(), DeleteShareGroupOffsetsResponse::default());
+    let mut ids = BTreeSet::new();
+    let mut response = DeleteShareGroupOffsetsResponse::default();
     for topic in request.topics {
         let deleted = match frontend.topic_for(&head.access, &topic.topic_name) {
             Ok(view) => {

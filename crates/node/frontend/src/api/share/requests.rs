@@ -86,10 +86,8 @@ pub(crate) fn fetch(
     request: ShareFetchRequest,
 ) -> Reply {
     let wait = Duration::from_millis(request.max_wait_ms.try_into().unwrap_or(0)).min(WAIT_MAX);
-    let (deadline, exchange) = (
-        Instant::now() + wait,
-        Exchange { frontend: Arc::clone(frontend), head, local: client.local, request },
-    );
+    let deadline = Instant::now() + wait;
+    let exchange = Exchange { frontend: Arc::clone(frontend), head, local: client.local, request };
     let begun = exchange.session(client).map(|session| (exchange.apply_all(&session), session));
     Reply::later(async move {
         let (response, charges) = match begun {
@@ -125,7 +123,8 @@ impl Exchange {
     }
 
     fn session(&self, client: &Client) -> Result<Arc<Session>, Refusal> {
-        let (request, is_fetch) = (&self.request, self.head.api == Api::ShareFetch);
+        let request = &self.request;
+        let is_fetch = self.head.api == Api::ShareFetch;
         let name = |it: &Option<String>| {
             it.as_deref()
                 .filter(|it| (1..=GROUP_NAME_BYTES_MAX).contains(&it.len()))

@@ -54,7 +54,9 @@ async fn run(frontend: Arc<Frontend>, live: Arc<Live>) {
 
 /// Ends when the claim is void.
 async fn save(frontend: &Arc<Frontend>, live: &Live) -> Option<()> {
-    let (mut changed, id, mut stored) = (live.changed.subscribe(), live.partition.id(), 0);
+    let mut changed = live.changed.subscribe();
+    let id = live.partition.id();
+    let mut stored = 0;
     let claim = loop {
         if let Some(claim) = reported(frontend, live, claim(frontend, live).await).await {
             break claim;
@@ -85,7 +87,8 @@ async fn save(frontend: &Arc<Frontend>, live: &Live) -> Option<()> {
 
 /// Lets clients, the log and health learn of a failure, and pauses after it.
 async fn reported<T>(frontend: &Frontend, live: &Live, done: Result<T, Refusal>) -> Option<T> {
-    let (id, attempt) = (live.partition.id(), Attempt::Queue(hash_64(live.group.as_bytes())));
+    let id = live.partition.id();
+    let attempt = Attempt::Queue(hash_64(live.group.as_bytes()));
     live.progress.send_if_modified(|it| {
         it.unsaved = done.as_ref().err().cloned();
         false
@@ -106,7 +109,9 @@ async fn reported<T>(frontend: &Frontend, live: &Live, done: Result<T, Refusal>)
 }
 
 async fn claim(frontend: &Arc<Frontend>, live: &Live) -> Result<u64, Refusal> {
-    let (broker, id, mut first) = (&frontend.broker, live.partition.id(), None);
+    let broker = &frontend.broker;
+    let id = live.partition.id();
+    let mut first = None;
     let (claim, mut saved): (u64, Saved) = loop {
         let epoch = live.partition.marks().epoch;
         let request = Message::Claim { group: Arc::clone(&live.group), id, epoch, first };
@@ -126,10 +131,12 @@ async fn claim(frontend: &Arc<Frontend>, live: &Live) -> Result<u64, Refusal> {
 
 /// A start by time may need the bucket, which no existing queue must wait for.
 async fn new_queue(frontend: &Arc<Frontend>, live: &Live) -> Result<Saved, Refusal> {
-    let (broker, id) = (&frontend.broker, live.partition.id());
+    let broker = &frontend.broker;
+    let id = live.partition.id();
     let topic = broker.topic_by_id(id.topic).ok_or_else(Refusal::unknown_topic_id)?;
-    let (rules, now, marks) =
-        (broker.settings.group(&live.group).queues, broker.clock.now(), live.partition.marks());
+    let rules = broker.settings.group(&live.group).queues;
+    let now = broker.clock.now();
+    let marks = live.partition.marks();
     // The timestamps of ListOffsets.
     let timestamp = match rules.reset {
         Reset::Latest => -1,
@@ -145,11 +152,13 @@ async fn new_queue(frontend: &Arc<Frontend>, live: &Live) -> Result<Saved, Refus
 
 /// Ends with the leadership, or when nobody needs the queue.
 async fn keep_time(live: &Live) {
-    let (mut changed, news) = (live.changed.subscribe(), Arc::new(Notify::new()));
+    let mut changed = live.changed.subscribe();
+    let news = Arc::new(Notify::new());
     let mut is_watching = false;
     while !live.partition.is_closed() {
         // Without the lease members cannot acknowledge, and their locks do not end.
-        let (leads, end) = (live.leads().is_ok(), live.partition.marks().high_watermark);
+        let leads = live.leads().is_ok();
+        let end = live.partition.marks().high_watermark;
         let next = live.with(|queue, now| {
             let deadline = leads.then(|| {
                 queue.tick(now);

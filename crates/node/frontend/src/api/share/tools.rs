@@ -21,7 +21,8 @@ pub async fn statuses(
     group: &str,
     queues: &BTreeMap<TopicPartition, StoredQueue>,
 ) -> BTreeMap<TopicPartition, Result<QueueStatus, Refusal>> {
-    let (mut by_leader, mut all) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::new());
+    let mut by_leader = BTreeMap::<_, Vec<_>>::new();
+    let mut all = BTreeMap::new();
     for id in queues.keys() {
         match leader(frontend, *id) {
             Ok(node) => by_leader.entry(node).or_default().push(*id),
@@ -58,7 +59,8 @@ pub async fn statuses(
 
 fn status(frontend: &Frontend, group: &str, saved: &Saved, seen: Seen) -> QueueStatus {
     let unfinished = seen.unfinished.unwrap_or_else(|| {
-        let (clock, rules) = (frontend.broker.clock, &frontend.broker.settings.group(group).queues);
+        let clock = frontend.broker.clock;
+        let rules = &frontend.broker.settings.group(group).queues;
         let now = Now {
             uptime: clock.uptime(),
             wall: clock.now(),

@@ -44,7 +44,8 @@ pub(crate) async fn begin(
         *times.entry(topic.name.clone()).or_default() += 1;
     }
     let mut asked = BTreeSet::new();
-    let (mut added, is_strict) = (0, head.version >= QUOTA_ERROR_SINCE);
+    let mut added = 0;
+    let is_strict = head.version >= QUOTA_ERROR_SINCE;
     let may = head.throttle.may_mutate(is_strict);
     let mut results = Vec::with_capacity(times.len());
     for topic in request.topics {

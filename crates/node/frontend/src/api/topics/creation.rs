@@ -316,7 +316,8 @@ mod tests {
         for (name, id) in [("taken", 1), ("new", 2), ("other", 3)] {
             creation.add(&nodes, TopicId(Uuid::from_u128(id)), planned(name));
         }
-        let (node, broker_epoch) = (NodeId(2), BrokerEpoch(1));
+        let node = NodeId(2);
+        let broker_epoch = BrokerEpoch(1);
         world.apply(&Command::Fence(Fence { node, broker_epoch, at: TimestampMs(0) }));
 
         let overtaken = propose(&mut creation, &mut world);
@@ -343,7 +344,8 @@ mod tests {
         let mut world = TestCluster::with_topics(&[]);
         world.register(2);
         let nodes = nodes_of(&world);
-        let (node, broker_epoch) = (NodeId(2), BrokerEpoch(1));
+        let node = NodeId(2);
+        let broker_epoch = BrokerEpoch(1);
         world.apply(&Command::Fence(Fence { node, broker_epoch, at: TimestampMs(0) }));
         let mut creation = Creation::new(TopicConfig::defaults(&walrus_config::Config::default()));
         creation.add(&nodes, TopicId(Uuid::from_u128(1)), planned("new"));

@@ -36,8 +36,10 @@ pub(crate) async fn begin(
     head: Head,
     request: DeleteTopicsRequest,
 ) -> Reply {
-    let (metadata, is_strict) = (frontend.broker.metadata(), head.version >= QUOTA_ERROR_SINCE);
-    let (may, mut partitions) = (head.throttle.may_mutate(is_strict), 0);
+    let metadata = frontend.broker.metadata();
+    let is_strict = head.version >= QUOTA_ERROR_SINCE;
+    let may = head.throttle.may_mutate(is_strict);
+    let mut partitions = 0;
     let mut targets = targets(request, &head, &metadata);
     for target in &mut targets {
         target.outcome = target.outcome.clone().and_then(|id| may.clone().map(|()| id));

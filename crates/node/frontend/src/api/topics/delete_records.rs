@@ -162,7 +162,8 @@ fn respond(names: Vec<TopicName>, parts: Vec<PartitionDeletion>) -> DeleteRecord
     let mut topics: Vec<DeleteRecordsTopicResult> =
         names.into_iter().map(|name| DeleteRecordsTopicResult::default().with_name(name)).collect();
     for part in parts {
-        let (topic, index) = (part.topic, part.index);
+        let topic = part.topic;
+        let index = part.index;
         let (low_watermark, code) = match part.outcome() {
             Ok(log_start) => (log_start.0, 0),
             Err(refusal) => (-1, refusal.code.code()),

@@ -215,7 +215,9 @@ mod tests {
     fn ask(names: &[&str], limit: i32, from: Cut<'_>) -> (String, Option<(String, i32)>) {
         let TestCluster { metadata, .. } =
             TestCluster::with_topics(&[("a", 3), ("b", 1), ("c", 2)]);
-        let (lost, lag, without_listener) = (Vec::new(), Shown::default(), Vec::new());
+        let lost = Vec::new();
+        let lag = Shown::default();
+        let without_listener = Vec::new();
         let seen = ClusterView { metadata: Arc::new(metadata), lost, lag, without_listener };
         let name = |name: &str| TopicName(StrBytes::from_string(name.to_owned()));
         let topics = names.iter().map(|one| TopicRequest::default().with_name(name(one)));

@@ -41,7 +41,8 @@ async fn listed(
 ) -> Result<Vec<Listed>, Refusal> {
     let pattern = request.transactional_id_pattern.as_deref().filter(|pattern| !pattern.is_empty());
     let pattern = pattern.map(Pattern::new).transpose()?;
-    let (now, mut listed) = (frontend.broker.clock.now(), Vec::new());
+    let now = frontend.broker.clock.now();
+    let mut listed = Vec::new();
     for shard in
         frontend.transactions.all(&frontend.broker).await.map_err(|why| Refusal::from(&why))?
     {

@@ -68,7 +68,8 @@ fn under_way(metadata: &Metadata, asked: Option<&[i32]>) -> Vec<String> {
     let topics = response.topics.iter().flat_map(|topic| &topic.partitions);
     topics
         .map(|one| {
-            let (adding, removing) = (ids(&one.adding_replicas), ids(&one.removing_replicas));
+            let adding = ids(&one.adding_replicas);
+            let removing = ids(&one.removing_replicas);
             format!("{}: {} +{adding} -{removing}", one.partition_index, ids(&one.replicas))
         })
         .collect()

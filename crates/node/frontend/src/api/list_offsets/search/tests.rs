@@ -147,7 +147,8 @@ impl Written {
     }
 
     fn prune(&mut self, log_start: i64) {
-        let (partition, expected) = (self.id(), self.chain().open().key.epoch);
+        let partition = self.id();
+        let expected = self.chain().open().key.epoch;
         let prune = Prune { partition, expected, log_start: Offset(log_start) };
         self.world.apply(&Command::Prune(vec![prune]));
     }
@@ -156,7 +157,8 @@ impl Written {
     fn log(&self, end: i64) -> Log {
         let chain = Arc::clone(self.chain());
         let start = chain.log_start();
-        let (store, partition) = (self.store.clone(), self.id());
+        let store = self.store.clone();
+        let partition = self.id();
         let read: Read = Box::new(move |place, from, bytes| {
             let whole = store.segment(walrus_types::SegmentId { partition, ..place.segment.id() });
             Ok(whole.read(from, place.end, bytes)?)

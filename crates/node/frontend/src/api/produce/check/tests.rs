@@ -113,7 +113,8 @@ fn an_invalid_batch_gets_kafka_s_error_code() {
 
 #[test]
 fn timestamps_must_be_within_the_topic_s_limits() {
-    let (late, early) = (NOW.0 + HOUR, NOW.0 - 60_000);
+    let late = NOW.0 + HOUR;
+    let early = NOW.0 - 60_000;
     let appended = TopicConfig { timestamp_type: TimestampType::LogAppendTime, ..config() };
     for (config, times, refused) in [
         (config(), vec![late, early], vec![]),
@@ -149,7 +150,8 @@ fn the_error_of_a_timestamp_shows_its_date_and_names_seconds() {
 
 #[test]
 fn a_compacted_topic_takes_no_record_without_a_key_in_any_codec() {
-    let (some, empty) = (Some(&b"k"[..]), Some(&b""[..]));
+    let some = Some(&b"k"[..]);
+    let empty = Some(&b""[..]);
     for (keys, refused) in [
         (vec![some, empty], vec![]),
         (vec![None], vec![0]),
