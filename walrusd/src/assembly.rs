@@ -56,10 +56,8 @@ pub(crate) fn assemble(
     let me = ReplicaId { node: identity.node, storage: identity.storage };
     let writer = Writer { node: identity.node, broker_epoch: identity.broker_epoch };
     let links = Arc::clone(&peers.links);
-    let (streams, lease) = (
-        ReplicationStreams::new(Arc::clone(&links)),
-        Arc::new(Lease::new(Times(config.failover).lease())),
-    );
+    let streams = ReplicationStreams::new(Arc::clone(&links));
+    let lease = Arc::new(Lease::new(Times(config.failover).lease()));
     // The node has just registered, which counts as a heartbeat.
     lease.contacted(clock.uptime());
     let controller = ControllerState::new(identity.node, clock, Times(config.failover));

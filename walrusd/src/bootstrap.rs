@@ -232,7 +232,9 @@ async fn knock(links: &Links, at: &HostPort, me: &RaftPeer) -> Result<Look, Boot
 async fn meet(links: &Links, peers: &[HostPort], me: &RaftPeer) -> Result<Look, BootstrapError> {
     let met = join_all(peers.iter().map(|at| greet(links, at))).await;
     let mut clusters: BTreeMap<ClusterId, &HostPort> = BTreeMap::new();
-    let (mut silent, mut mine, mut level) = (Vec::new(), None, FeatureLevel::NEWEST);
+    let mut silent = Vec::new();
+    let mut mine = None;
+    let mut level = FeatureLevel::NEWEST;
     for (at, met) in peers.iter().zip(met) {
         match met? {
             Met::Silent(why) => silent.push(format!("{at}: {why}")),
@@ -248,7 +250,8 @@ async fn meet(links: &Links, peers: &[HostPort], me: &RaftPeer) -> Result<Look, 
     let mut clusters = clusters.into_iter();
     match (clusters.next(), clusters.next()) {
         (Some((cluster, at)), Some((other, other_at))) => {
-            let (at, other_at) = (at.clone(), other_at.clone());
+            let at = at.clone();
+            let other_at = other_at.clone();
             return Err(BootstrapError::TwoClusters { at, cluster, other_at, other });
         }
         (Some((_cluster, at)), None) => return Ok(ask_to_join(links, at, me).await),

@@ -66,7 +66,8 @@ impl Reader {
 
     /// Reads the keys, and logs what has changed.
     async fn refresh(&self) {
-        let (read, source) = (self.read().await.map_err(|why| format!("{why:#}")), &self.source);
+        let read = self.read().await.map_err(|why| format!("{why:#}"));
+        let source = &self.source;
         let have_changed = read.as_ref().is_ok_and(|keys| self.provider.set_keys(keys));
         let earlier = self.provider.set_problem(read.as_ref().err().cloned());
         match read {

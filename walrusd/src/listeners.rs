@@ -120,7 +120,8 @@ impl ClientListeners {
         let mut ports = Vec::new();
         let is_default = *config.source("client.host") == Source::Default;
         for (at, one) in config.client_listeners().into_iter().enumerate() {
-            let (id, name) = (ListenerId(at), one.name);
+            let id = ListenerId(at);
+            let name = one.name;
             let first = listener::bind(&name, resolve(&one.bind).await?)?;
             let address = first.local_addr()?;
             let is_localhost = one.bind.host.is_localhost() || name == CLIENT && is_default;

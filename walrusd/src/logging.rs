@@ -211,7 +211,8 @@ mod tests {
                 Ok(())
             }
         }
-        let (kept, name) = (Kept::default(), "a\nb\x1b[2J\u{202e}");
+        let kept = Kept::default();
+        let name = "a\nb\x1b[2J\u{202e}";
         let writer = kept.clone();
         let log = tracing_subscriber::fmt()
             .without_time()

@@ -29,7 +29,8 @@ impl Reloader {
         provider: &Arc<Provider>,
     ) -> Arc<Self> {
         let current = Mutex::new(CurrentSettings::new(config));
-        let (config, provider) = (Arc::clone(config), Arc::clone(provider));
+        let config = Arc::clone(config);
+        let provider = Arc::clone(provider);
         Arc::new(Self { config, current, systemd, certificates, provider })
     }
 

@@ -35,7 +35,8 @@ pub(crate) async fn wait(
 ) -> BootstrapError {
     loop {
         sleep(ASK_EVERY).await;
-        let (metadata, all) = (raft.state(), is_cut_off());
+        let metadata = raft.state();
+        let all = is_cut_off();
         let is_down =
             |peer: &RaftPeer| metadata.node(peer.node).is_some_and(|it| !it.state.serves());
         if let Some(why) = ask(raft, links, |peer| all || is_down(peer)).await {

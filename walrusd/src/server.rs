@@ -90,7 +90,8 @@ async fn lives(config: Arc<Config>, begun: Instant) -> Result<()> {
     let reloader = Reloader::new(&config, systemd.clone(), certificates.clone(), &provider);
     let signals = Signals::install().and_then(|all| all.with_hangup(reloader));
     let mut signals = signals.context("cannot install signal handlers")?;
-    let (metrics, mut begun) = (Metrics::default(), begun);
+    let metrics = Metrics::default();
+    let mut begun = begun;
     exposure::warn_of(&config);
     if let Some(certificates) = certificates.clone() {
         tokio::spawn(certificates.follow());
@@ -167,7 +168,8 @@ async fn serve(
         Startup::new(config, &mut data_dir, &peers, addresses, health.clone(), admin.bootstrap());
     let ended = match open(&mut startup, clock, signals).await {
         Ok(ControlFlow::Continue(opened)) => {
-            let (metrics, admin_port) = (metrics.clone(), admin.address().port());
+            let metrics = metrics.clone();
+            let admin_port = admin.address().port();
             let process =
                 Process { config, metrics, tasks: &tasks, admin_port, certificates, provider };
             let (operator, scheduled) = assemble(process, clock, time, opened, &peers);

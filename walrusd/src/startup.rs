@@ -57,7 +57,8 @@ impl Peers {
         me: PeerIdentity,
         tls: Option<Arc<PeerTls>>,
     ) -> Self {
-        let (links, tasks) = (Links::with_tls(me, tls.clone()), Tasks::default());
+        let links = Links::with_tls(me, tls.clone());
+        let tasks = Tasks::default();
         let node = PeerNode::new(Arc::clone(&links));
         let door = door.and_then(|listener| {
             let address = listener.local_addr()?;
@@ -168,7 +169,8 @@ impl<'a> Startup<'a> {
     /// # Errors
     /// One of them is damaged or cannot be read.
     pub async fn open(&mut self, formed: Bootstrapped) -> Result<Opened> {
-        let (cluster, joins) = (formed.cluster, formed.joins());
+        let cluster = formed.cluster;
+        let joins = formed.joins();
         if !joins {
             // The data directory gets the cluster id first. Metadata without it would look like
             // that of a node which was joining.
@@ -196,12 +198,14 @@ impl<'a> Startup<'a> {
                 ..RaftConfig::default()
             },
         );
-        let (config, dir, level) =
-            (Arc::clone(self.config), self.data_dir.path().to_owned(), self.data_dir.level());
+        let config = Arc::clone(self.config);
+        let dir = self.data_dir.path().to_owned();
+        let level = self.data_dir.level();
         let storage = identity.storage;
         let (disks, raft) =
             tokio::join!(spawn_blocking(move || Disks::open(config, dir, storage, level)), raft);
-        let (disks, (raft, group)) = (Arc::new(disks?.context("cannot open the log")?), raft?);
+        let disks = Arc::new(disks?.context("cannot open the log")?);
+        let (raft, group) = raft?;
         self.peers.node.register_raft(raft.quorum());
         Ok(Opened { identity, raft, disks, joins, founded: group.bootstrapped })
     }

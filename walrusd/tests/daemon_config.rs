@@ -124,8 +124,8 @@ fn what_is_printed_as_yaml_is_read_back_as_the_same() {
     let print_args: Vec<&str> =
         ["config", "print", "-o", "yaml"].into_iter().chain(args.iter().copied()).collect();
     let (_, yaml, _) = Run { args: &print_args, env: &env, file: None }.go();
-    let (first, again) =
-        (print(args, &env, None), print(&["--config", "w.yaml"], &[], Some(&yaml)));
+    let first = print(args, &env, None);
+    let again = print(&["--config", "w.yaml"], &[], Some(&yaml));
     for (one, other) in first.iter().zip(&again) {
         assert_eq!((&one["key"], &one["value"]), (&other["key"], &other["value"]));
         assert_eq!(other["source"]["kind"], "file");

@@ -112,7 +112,8 @@ impl Node {
             }
             thread::sleep(Duration::from_millis(5));
         }
-        let (code, err) = (self.child.wait().unwrap().code(), err.join().unwrap());
+        let code = self.child.wait().unwrap().code();
+        let err = err.join().unwrap();
         (code.unwrap_or_else(|| panic!("the node did not end by itself:\n{err}")), err)
     }
 }

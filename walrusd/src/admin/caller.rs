@@ -116,7 +116,8 @@ impl Remembered {
         (address, port): (IpAddr, &str),
         encoded: &str,
     ) -> Option<String> {
-        let (digest, users) = (login::token_digest(encoded), operator.frontend.users());
+        let digest = login::token_digest(encoded);
+        let users = operator.frontend.users();
         if let Some((at, seen, name)) = self.0.lock().get(&digest)
             && at.elapsed() < REMEMBERED
             && Arc::ptr_eq(seen, &users.security)

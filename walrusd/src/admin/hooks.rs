@@ -40,7 +40,8 @@ pub struct Hooks {
 
 /// Routes that harm the node's tasks, health, store, disk and clock.
 pub(super) fn router(sources: &Sources) -> impl FnOnce(Hooks) -> Router<Sources> {
-    let (health, operator) = (sources.health.clone(), Arc::clone(&sources.operator));
+    let health = sources.health.clone();
+    let operator = Arc::clone(&sources.operator);
     move |Hooks { tasks, disk_reserve_bytes }| {
         let held = tasks.clone();
         let hold =

@@ -98,7 +98,8 @@ impl Bounded {
 
     /// Begins the handshake of a connection.
     fn begin(&self, (stream, address): (TcpStream, SocketAddr), room: OwnedSemaphorePermit) {
-        let (encryption, silent_max) = (self.encryption.clone(), self.silent_max);
+        let encryption = self.encryption.clone();
+        let silent_max = self.silent_max;
         self.begun.push(Box::pin(async move {
             let local = stream.local_addr().ok()?;
             stream.set_nodelay(true).ok()?;

@@ -74,7 +74,8 @@ impl Port {
                 code.because(format_args!("{}; {}", why.message, why.hint.unwrap_or_default()))
             }
         };
-        let ((head, body), address) = (request.into_parts(), caller.address.ip().to_canonical());
+        let (head, body) = request.into_parts();
+        let address = caller.address.ip().to_canonical();
         self.policy
             .check_host(caller, &head.headers)
             .and(check_origin(&head.headers))
@@ -134,7 +135,8 @@ impl Port {
         }
         let (scheme, secret) =
             given.to_str().ok().and_then(|it| it.split_once(' ')).unwrap_or_default();
-        let (secret, address) = (secret.trim(), caller.address.ip());
+        let secret = secret.trim();
+        let address = caller.address.ip();
         let user = match &*scheme.to_ascii_lowercase() {
             "basic" if logins.has(Login::Scram) || logins.has(Login::Plain) => {
                 self.remembered.user(operator, (address, PORT), secret).await

@@ -96,10 +96,8 @@ impl AdminServer {
     }
 
     fn accept(&mut self, listener: TcpListener, connections_max: usize, router: axum::Router) {
-        let (listener, mut stopping) = (
-            Bounded::new(listener, self.encryption.clone(), connections_max),
-            self.stop.subscribe(),
-        );
+        let listener = Bounded::new(listener, self.encryption.clone(), connections_max);
+        let mut stopping = self.stop.subscribe();
         let served = axum::serve(listener, router.into_make_service_with_connect_info::<Caller>());
         self.served.spawn(
             served

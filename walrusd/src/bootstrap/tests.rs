@@ -103,18 +103,21 @@ async fn nobody() -> HostPort {
 
 #[tokio::test]
 async fn a_node_that_was_told_nothing_founds_a_cluster_of_one() {
-    let (one, other) = (founder(1, 0x51).await, founder(2, 0x52).await);
+    let one = founder(1, 0x51).await;
+    let other = founder(2, 0x52).await;
     assert_ne!(one.links.me().cluster, other.links.me().cluster);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_first_of_the_list_founds_once_all_are_there_and_the_others_join_it() {
     let first = Node::start(1, 0x51).await;
-    let (second, third) = (Node::start(2, 0x52).await, nobody().await);
+    let second = Node::start(2, 0x52).await;
+    let third = nobody().await;
     // Named by another of its names, and still itself.
     let renamed: HostPort = format!("localhost:{}", first.me.port).parse().unwrap();
     let list = [&renamed, &second.at, &third];
-    let (of_first, of_second) = (peers(&list), peers(&list));
+    let of_first = peers(&list);
+    let of_second = peers(&list);
     let waited = tokio::time::timeout(A_WHILE, async {
         tokio::select! {
             formed = first.form(&of_first, Folder::Empty) => formed,
@@ -174,7 +177,8 @@ async fn a_node_that_joined_has_the_metadata_and_asks_again_without_harm() {
     let refused = second.form(&config, Folder::Joining(other)).await.unwrap_err();
     names_all(&refused, &[cluster.to_string(), other.to_string()]);
     second.open(Bootstrapped::existing(cluster, Start::Join)).await;
-    let (raft, me) = (second.raft.as_ref().unwrap(), &second.me);
+    let raft = second.raft.as_ref().unwrap();
+    let me = &second.me;
     let came = tokio::time::timeout(A_WHILE, metadata_came(raft, cluster, me)).await;
     assert!(came.is_err(), "nobody has registered, so the metadata names no cluster yet");
     register(&first).await;

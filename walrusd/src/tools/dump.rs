@@ -253,8 +253,8 @@ impl fmt::Display for Line {
             Self::Batch {
                 offset, end, records, bytes, epoch, max_timestamp, attributes, ..
             } => {
-                let (last, at) =
-                    (end.plus(-1), Utc::from(walrus_types::TimestampMs(*max_timestamp)));
+                let last = end.plus(-1);
+                let at = Utc::from(walrus_types::TimestampMs(*max_timestamp));
                 write!(
                     f,
                     "offsets {offset} to {last}: records {records}, bytes {bytes}, epoch {epoch}, "

@@ -84,7 +84,8 @@ impl Folder {
 
     /// Opens the stores, with the recovery of their write-ahead logs in memory.
     pub(super) fn store(&self) -> Result<Opened> {
-        let (mut drivers, mut logs) = (Vec::new(), Vec::new());
+        let mut drivers = Vec::new();
+        let mut logs = Vec::new();
         let mut open = |folders: Result<(PathBuf, PathBuf), String>| -> Result<(PathBuf, Store)> {
             let (own, wal) = folders.map_err(anyhow::Error::msg)?;
             let (store, driver, opened) =

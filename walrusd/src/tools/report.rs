@@ -154,13 +154,16 @@ impl Report {
                 chain.sealed().iter().filter(|(_, sealed)| self.has(sealed) && sealed.bytes > 0);
             ids.extend(own.map(|(key, _)| key.of(partition)));
         }
-        let (mut progress, mut read, mut last) = (Progress::new(), 0, None);
+        let mut progress = Progress::new();
+        let mut read = 0;
+        let mut last = None;
         for (done, id) in ids.iter().enumerate() {
             let topic = metadata.topic(id.partition.topic).map(|topic| topic.name.to_string());
             let topic = topic.unwrap_or_else(|| id.partition.topic.0.to_string());
             let sealed = metadata.partition(id.partition);
             let sealed = sealed.and_then(|chain| chain.sealed().get(&SegmentKey::from(*id)));
-            let (partition, name) = (id.partition.partition.0, Name(&topic, *id).to_string());
+            let partition = id.partition.partition.0;
+            let name = Name(&topic, *id).to_string();
             let has_others = metadata.partition(id.partition).is_some_and(|chain| {
                 let replicas = sealed.map_or(&chain.open().replicas, |sealed| &sealed.replicas);
                 replicas.iter().any(|one| one.storage != self.storage)
@@ -207,10 +210,12 @@ impl Report {
         sealed: Option<&Sealed>,
         step: &mut dyn FnMut(u64),
     ) -> (Option<Segment>, Vec<String>) {
-        let (segment, mut problems) = (store.segment(id), Vec::new());
+        let segment = store.segment(id);
+        let mut problems = Vec::new();
         let mut looked = || -> Result<Segment, ReadError> {
             let extent = segment.load()?;
-            let (end, bytes) = (extent.end, extent.bytes);
+            let end = extent.end;
+            let bytes = extent.bytes;
             if let Some(sealed) = sealed.filter(|sealed| self.has(sealed) && end < sealed.end) {
                 let what = format!("{name}: offsets {end} to {} are missing", sealed.end.plus(-1));
                 // A follower that was behind at the seal looks the same.
@@ -298,7 +303,8 @@ impl fmt::Display for Report {
             )?;
         }
         let all = || self.partitions.iter().flat_map(|partition| &partition.segments);
-        let (count, bytes) = (all().count(), size(all().map(|segment| segment.bytes).sum()));
+        let count = all().count();
+        let bytes = size(all().map(|segment| segment.bytes).sum());
         writeln!(f, "segments         {count} in {} partitions, {bytes}", self.partitions.len())?;
         if !self.verified && count > 0 {
             let name = |one: &Partition| format!("{}/{}", printable(&one.topic), one.partition);
@@ -312,8 +318,8 @@ impl fmt::Display for Report {
                 let (Some(first), Some(last)) = (one.segments.first(), one.segments.last()) else {
                     continue;
                 };
-                let (count, bytes) =
-                    (one.segments.len(), size(one.segments.iter().map(|s| s.bytes).sum()));
+                let count = one.segments.len();
+                let bytes = size(one.segments.iter().map(|s| s.bytes).sum());
                 writeln!(
                     f,
                     "{:width$}  {count:>8}  {:>12}  {:>12}  {bytes:>10}",

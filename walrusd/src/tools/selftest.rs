@@ -89,8 +89,9 @@ pub(super) fn run(config: &Config, time: Duration, bytes_max: u64) -> Result<Rep
         size(free),
         size(needed + 2 * BYTES_MIN)
     );
-    let (limits, mut progress, stop) =
-        (Limits { time, bytes: bytes.min(bytes_max) }, Progress::new(), stop_on_signal()?);
+    let limits = Limits { time, bytes: bytes.min(bytes_max) };
+    let mut progress = Progress::new();
+    let stop = stop_on_signal()?;
     let mut step = |number: usize, what: &str| {
         ensure!(!stop.load(Ordering::Relaxed), "interrupted; the files of the test are deleted");
         progress.now(format_args!("{number} of 6: {what}"));

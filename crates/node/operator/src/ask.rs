@@ -89,7 +89,8 @@ pub(crate) async fn others<T: DeserializeOwned>(
     question: &Question,
     patience: Duration,
 ) -> (Vec<T>, Vec<Missing>) {
-    let (metadata, me) = (operator.broker.metadata(), operator.broker.identity.node);
+    let metadata = operator.broker.metadata();
+    let me = operator.broker.identity.node;
     let nodes: Vec<NodeId> = metadata
         .nodes()
         .iter()
@@ -100,7 +101,8 @@ pub(crate) async fn others<T: DeserializeOwned>(
         .clone()
         .into_iter()
         .map(|id| node(operator, id, NodeRequest::Vitals, question, patience));
-    let (mut answers, mut missing) = (Vec::new(), Vec::new());
+    let mut answers = Vec::new();
+    let mut missing = Vec::new();
     for (answer, node) in join_all(asked).await.into_iter().zip(nodes) {
         match answer {
             Ok(answer) => answers.push(answer),
@@ -117,7 +119,8 @@ impl Operator {
     /// The controller does not respond, or this node does not catch up.
     pub async fn current_metadata(&self) -> Result<Arc<Metadata>, ApiError> {
         self.need_quorum()?;
-        let (own, controller) = (self.broker.metadata(), self.controller());
+        let own = self.broker.metadata();
+        let controller = self.controller();
         // An older controller does not know the question.
         if controller == Some(self.broker.identity.node)
             || !own.features().allows(Feature::Settings)

@@ -94,7 +94,9 @@ impl Certificates {
     /// Applies the revocations of this broker's cluster now; the result goes on until it stops.
     pub fn attach(&self, broker: &Arc<Broker>) -> impl Future<Output = ()> + use<> {
         *self.shared.broker.lock() = Arc::downgrade(broker);
-        let (this, broker, mut views) = (self.clone(), Arc::clone(broker), broker.raft.watch());
+        let this = self.clone();
+        let mut views = broker.raft.watch();
+        let broker = Arc::clone(broker);
         let mut known = Arc::clone(views.borrow().security());
         self.revoke(&known);
         async move {
@@ -148,7 +150,8 @@ impl Certificates {
             return Ok(false);
         };
         // A node that listens on all addresses does not know which names its clients use.
-        let (mut hosts, earlier) = (self.shared.hosts.clone(), self.server.path().remove(0).names);
+        let mut hosts = self.shared.hosts.clone();
+        let earlier = self.server.path().remove(0).names;
         if hosts.is_empty() && !earlier.iter().any(|name| new.path()[0].is_for(name)) {
             hosts = earlier;
         }
@@ -161,7 +164,8 @@ impl Certificates {
         let old = self.peers.acceptor();
         let Some(new) = old.changed().map_err(|why| why.to_string())? else { return Ok(false) };
         check_no_worse(old, &new, &peer_names())?;
-        let (new, broker) = (self.peers.with(new), self.shared.broker.lock().upgrade());
+        let new = self.peers.with(new);
+        let broker = self.shared.broker.lock().upgrade();
         if let Some(broker) = broker {
             check_others_accept(&broker, &new).await?;
         }

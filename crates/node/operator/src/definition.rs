@@ -84,7 +84,8 @@ fn is_broker_config(key: &str) -> bool {
 }
 
 fn left_out(metadata: &Metadata) -> Vec<String> {
-    let (cluster, security) = (metadata.cluster_configs(), metadata.security());
+    let cluster = metadata.cluster_configs();
+    let security = metadata.security();
     let mut all: Vec<String> = cluster
         .iter()
         .filter(|(key, _)| is_broker_config(key))
@@ -128,7 +129,8 @@ pub async fn settings(operator: &Arc<Operator>) -> SettingList {
 }
 
 pub(crate) async fn settings_here(operator: &Operator) -> SettingList {
-    let (config, me) = (&operator.broker.config, operator.broker.identity.node);
+    let config = &operator.broker.config;
+    let me = operator.broker.identity.node;
     let reading = Arc::clone(config);
     let next = spawn_blocking(move || reading.read_again().ok()).await.ok().flatten();
     let why = "its settings file is invalid now, so it could not start again: run walrusd config print there";

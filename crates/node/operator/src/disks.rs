@@ -64,7 +64,8 @@ pub async fn change(
     operator: &Arc<Operator>,
     request: DiskRequest,
 ) -> Result<DiskChanged, ApiError> {
-    let (node, metadata) = (request.node, operator.broker.metadata());
+    let node = request.node;
+    let metadata = operator.broker.metadata();
     if metadata.node(node).is_none_or(|it| it.state == NodeState::Removed) {
         return Err(ApiError::new(Code::NotFound, format!("{node} is not in the cluster"))
             .hint("walrusctl node list"));
@@ -93,7 +94,8 @@ async fn change_here(
     let broker = &operator.broker;
     let gives_up = request.change == DiskChange::Remove && request.accept_data_loss;
     let cuts = if gives_up { cuts::disks::planned(operator).await } else { Vec::new() };
-    let (of, dry_run) = (Arc::clone(broker), request.dry_run);
+    let of = Arc::clone(broker);
+    let dry_run = request.dry_run;
     let changed =
         spawn_blocking(move || of.disks.change(&request, &of.metadata(), of.replica_id()));
     let effect = changed.await.map_err(|why| broken_off(&why))??;
@@ -106,7 +108,8 @@ async fn change_here(
 
 /// What health says of this node's disks.
 pub(crate) fn findings(broker: &Broker) -> Vec<Finding> {
-    let (node, mut disks) = (broker.identity.node, broker.disks.states());
+    let node = broker.identity.node;
+    let mut disks = broker.disks.states();
     disks.retain(|disk| disk.state != DiskState::Full || !broker.store.disk_full());
     let lost = broker.store.lost().into_iter().map(|(id, _)| id);
     let only = only_replicas(&broker.metadata(), broker.replica_id(), lost);

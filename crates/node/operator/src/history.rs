@@ -58,7 +58,8 @@ pub async fn catch_up(operator: &Operator) {
 }
 
 async fn record(operator: &Arc<Operator>) {
-    let (mut writer, files) = (Writer::default(), &operator.history);
+    let mut writer = Writer::default();
+    let files = &operator.history;
     for number in 1_u64.. {
         sleep(PAUSE_MIN).await;
         let is_wanted = timeout(

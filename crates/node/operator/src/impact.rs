@@ -69,8 +69,8 @@ pub async fn of(
         .filter(|it| it.votes)
         .map(|it| it.peer.node)
         .collect();
-    let (outage, operator) =
-        (Outage { gone, down, voters, accepts_unreplicated }, Arc::clone(operator));
+    let outage = Outage { gone, down, voters, accepts_unreplicated };
+    let operator = Arc::clone(operator);
     spawn_blocking(move || outage.judge(&metadata, |topic| min_insync(&operator, topic)))
         .await
         .map_err(|why| broken_off(&why))
@@ -98,8 +98,8 @@ impl Outage {
     fn judge(&self, metadata: &Metadata, min_insync: impl Fn(&Arc<Topic>) -> usize) -> NodeImpact {
         let mut impact =
             NodeImpact { nodes: self.gone.iter().copied().collect(), ..NodeImpact::default() };
-        let (left, voters) =
-            (self.voters.iter().filter(|it| self.stays(**it)).count(), self.voters.len());
+        let left = self.voters.iter().filter(|it| self.stays(**it)).count();
+        let voters = self.voters.len();
         if left <= voters / 2 {
             impact.stops.push(format!(
                 "the metadata quorum would have {left} of {}: no client could write or read",
@@ -114,7 +114,8 @@ impl Outage {
             .iter()
             .filter(|(id, it)| it.state == NodeState::Active && self.stays(**id))
             .count();
-        let (mut found, mut moves) = (BTreeMap::<Trouble, Vec<String>>::new(), 0);
+        let mut found = BTreeMap::<Trouble, Vec<String>>::new();
+        let mut moves = 0;
         for topic in metadata.topics() {
             let lacks_nodes = active < min_insync(topic);
             for (index, chain) in topic.partitions() {

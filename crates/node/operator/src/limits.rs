@@ -18,8 +18,10 @@ const REACHED_PERCENT: u64 = 93;
 
 /// Each limit with what is used and what is allowed.
 fn uses(operator: &Operator) -> Vec<(Limit, u64, u64)> {
-    let (broker, frontend) = (&operator.broker, &operator.frontend);
-    let (metadata, me) = (broker.metadata(), broker.identity.node);
+    let broker = &operator.broker;
+    let frontend = &operator.frontend;
+    let metadata = broker.metadata();
+    let me = broker.identity.node;
     let ProcessFacts { open_files, open_files_max, .. } = ProcessFacts::read();
     let (connections_max, _) = broker.config.live.connections_max();
     let groups = frontend.groups.loaded().into_iter().map(|shard| shard.group_count());

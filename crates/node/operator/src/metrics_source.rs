@@ -127,10 +127,12 @@ fn led(operator: &Operator) -> Vec<PartitionFacts> {
     let loaded = operator.broker.partitions().all();
     let facts = loaded.iter().filter_map(|partition| {
         let TopicPartition { topic, partition: index } = partition.id();
-        let (topic, live, min_insync) = (metadata.topic(topic)?, partition.live_replicas(), {
+        let live = partition.live_replicas();
+        let min_insync = {
             let view = operator.broker.view(metadata.topic(topic)?);
             usize::try_from(view.config.min_insync_replicas).unwrap_or(1)
-        });
+        };
+        let topic = metadata.topic(topic)?;
         let in_sync = partition.in_sync().into_iter();
         let in_sync = in_sync.filter(|member| is_up(&metadata, *member)).count();
         Some(PartitionFacts {

@@ -53,7 +53,8 @@ impl Reach {
     }
 
     pub(crate) fn finding(&self, broker: &Broker) -> Option<Finding> {
-        let (metadata, known) = (broker.metadata(), self.0.lock());
+        let metadata = broker.metadata();
+        let known = self.0.lock();
         let lasting = known.iter().filter(|((id, epoch), (count, _))| {
             *count >= FAILURES_MIN
                 && metadata

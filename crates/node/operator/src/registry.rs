@@ -85,7 +85,9 @@ async fn decide(
     request: &Arc<Request>,
     rights: &SharedRights,
 ) -> Result<(Outcome, u64), Error> {
-    let (is_quick, request, rights) = (request.is_quick(), Arc::clone(request), Arc::clone(rights));
+    let is_quick = request.is_quick();
+    let request = Arc::clone(request);
+    let rights = Arc::clone(rights);
     let decide = move || {
         let registry =
             Registry { state: metadata.schemas(), rights: &*rights, frozen: &|| frozen(&metadata) };

@@ -93,7 +93,8 @@ pub(crate) async fn here(
 
 /// Opens the partitions that an earlier run of this node has left open, and measures the groups.
 async fn refresh(operator: Arc<Operator>, ids: Vec<TopicId>) -> Option<Arc<Statuses>> {
-    let (broker, me) = (&operator.broker, operator.broker.leader());
+    let broker = &operator.broker;
+    let me = operator.broker.leader();
     for id in ids {
         let Some(view) = broker.topic_by_id(id) else { continue };
         let is_left =

@@ -27,7 +27,8 @@ pub async fn run(operator: Arc<Operator>) {
             () = tokio::time::sleep(EVERY) => {}
             () = operator.broker.draining() => return,
         }
-        let (now, of) = (operator.broker.clock.uptime(), Arc::clone(&operator));
+        let now = operator.broker.clock.uptime();
+        let of = Arc::clone(&operator);
         let ms = now.since(std::mem::replace(&mut last, now));
         if spawn_blocking(move || sample(&of, ms)).await.is_err() {
             return;
@@ -37,7 +38,8 @@ pub async fn run(operator: Arc<Operator>) {
 
 fn sample(operator: &Operator, ms: u64) {
     let broker = &operator.broker;
-    let (stats, metadata) = (broker.store.stats(), broker.metadata());
+    let stats = broker.store.stats();
+    let metadata = broker.metadata();
     let (free, total_bytes) =
         disk::space(broker).map_or((0, 0), |it| (it.free_bytes, it.total_bytes));
     let disk = Disk {
@@ -63,8 +65,10 @@ pub async fn clients(operator: &Operator, only: Option<&str>) -> (Vec<ClientUsag
 }
 
 pub(crate) fn clients_here(operator: &Operator, only: Option<&str>) -> Vec<ClientUsage> {
-    let (metadata, windows) = (operator.broker.metadata(), operator.windows.lock());
-    let (mut seconds, minutes) = (windows.clients(Window::Now), windows.clients(Window::Minutes));
+    let metadata = operator.broker.metadata();
+    let windows = operator.windows.lock();
+    let mut seconds = windows.clients(Window::Now);
+    let minutes = windows.clients(Window::Minutes);
     let wanted = minutes.0.iter().filter(|(client, _)| only.is_none_or(|only| *only == ***client));
     let usage = wanted.map(|(client, tally)| {
         let topics = |is: fn(&Flow) -> bool| {

@@ -38,8 +38,8 @@ pub fn role_changes(
     name: &str,
     role: Option<Role>,
 ) -> Result<Vec<Change>, ApiError> {
-    let (security, issued) =
-        (Arc::clone(operator.broker.metadata().security()), login::issued_role(name));
+    let security = Arc::clone(operator.broker.metadata().security());
+    let issued = login::issued_role(name);
     let by_settings = login::role_of(
         &operator.broker.config.security,
         &Security::default(),

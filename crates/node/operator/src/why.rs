@@ -72,7 +72,8 @@ async fn with_links(
     if *kind == ObjectKind::Node || operator.broker.metadata().links().by_name.is_empty() {
         return Ok(why);
     }
-    let (is_group, topic) = (*kind == ObjectKind::Group, name.split('/').next());
+    let is_group = *kind == ObjectKind::Group;
+    let topic = name.split('/').next();
     for link in crate::links::status::list(operator).await?.items {
         for group in
             link.groups.iter().filter(|it| is_group && it.group == *name && it.works_at == "source")
@@ -122,7 +123,8 @@ async fn topic(
     index: Option<&str>,
 ) -> Option<Why> {
     let topic = look.metadata.topic_named(name)?;
-    let (status, least) = (topics::one(operator, topic).await, min_insync(operator, topic));
+    let status = topics::one(operator, topic).await;
+    let least = min_insync(operator, topic);
     let entry = topic_of(&look.metadata, topic, topic.partitions().iter(), Keep::default());
     Some(match index {
         None => why::topic(&status, &entry.partitions, least, &look.health),

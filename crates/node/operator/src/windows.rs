@@ -234,7 +234,8 @@ mod tests {
 
     #[test]
     fn a_slow_disk_shows_after_any_number_of_quick_flushes_and_goes_again() {
-        let (mut windows, mut disk) = (Windows::default(), Disk::default());
+        let mut windows = Windows::default();
+        let mut disk = Disk::default();
         for (seconds, us, expected) in
             [(400, 1_000, None), (2, 500_000, None), (1, 500_000, Some(500_000)), (8, 1_000, None)]
         {

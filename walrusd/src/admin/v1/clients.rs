@@ -84,7 +84,9 @@ type Joined = (Vec<Client>, Option<String>, Vec<Missing>);
 
 /// Merges the responses of the nodes into one page.
 fn joined(pages: Vec<(NodeId, Result<ClientPage, Unavailable>)>, limit: usize) -> Joined {
-    let (mut items, mut missing, mut more) = (Vec::new(), Vec::new(), false);
+    let mut items = Vec::new();
+    let mut missing = Vec::new();
+    let mut more = false;
     for (node, page) in pages {
         match page {
             Ok(page) => {

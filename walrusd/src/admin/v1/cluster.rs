@@ -89,7 +89,8 @@ pub(super) async fn join(
             .hint("give the peer port of a node of the cluster, like node1:6001")
     })?;
     if let Ok(operator) = live(&sources) {
-        let (node, cluster) = (operator.broker.identity.node, operator.broker.identity.cluster);
+        let node = operator.broker.identity.node;
+        let cluster = operator.broker.identity.cluster;
         let what = format!("{node} already belongs to cluster {cluster}");
         let next = format!(
             "to join another cluster, start it with an empty data directory: walrusd --data-dir DIR --join {at}"

@@ -125,7 +125,8 @@ pub(super) fn partition_of(
     index: PartitionIndex,
 ) -> Result<&Arc<Partition>, ApiError> {
     topic.partition(index).ok_or_else(|| {
-        let (name, count) = (&topic.name, topic.partitions().len());
+        let name = &topic.name;
+        let count = topic.partitions().len();
         ApiError::new(
             Code::NotFound,
             format!("{name} has no partition {index}: it has {count} partitions"),

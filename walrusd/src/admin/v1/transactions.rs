@@ -20,7 +20,8 @@ pub(super) async fn list(Live(operator): Live, uri: Uri) -> Answer<TransactionLi
     let given = parameters(&uri, &["all", "after", "limit"])?;
     let all = parameter::<u8>(&given, "all")?.is_some_and(|all| all > 0);
     let limit = parameter(&given, "limit")?.unwrap_or(TRANSACTIONS_PAGE_MAX);
-    let (after, limit) = (given.get("after").cloned(), limit.clamp(1, TRANSACTIONS_PAGE_MAX));
+    let after = given.get("after").cloned();
+    let limit = limit.clamp(1, TRANSACTIONS_PAGE_MAX);
     Ok(Reply(transactions::list(&operator, all, after, limit).await))
 }
 
@@ -46,8 +47,10 @@ pub(super) async fn abort_hanging(
     place: Result<Path<(String, String)>, PathRejection>,
     Sent(AbortHangingRequest { first_offset }): Sent<AbortHangingRequest>,
 ) -> Answer<HangingTransaction> {
-    let ((name, index), metadata) = (named(place)?, operator.broker.metadata());
-    let (partition, topic) = (index_of(&index)?, topic_of(&metadata, &name)?);
+    let (name, index) = named(place)?;
+    let metadata = operator.broker.metadata();
+    let partition = index_of(&index)?;
+    let topic = topic_of(&metadata, &name)?;
     let leader = partition_of(topic, partition)?.open().leader.node;
     let id = TopicPartition { topic: topic.id, partition };
     Ok(Reply(transactions::abort_hanging(&operator, leader, id, first_offset).await?))

@@ -118,7 +118,8 @@ pub(super) async fn delete(
 }
 
 fn token(name: &str, known: &security::Token) -> Token {
-    let (role, expires_ms) = (known.role.to_string(), known.expires_at);
+    let role = known.role.to_string();
+    let expires_ms = known.expires_at;
     Token { name: name.to_owned(), role, expires_ms, token: None }
 }
 

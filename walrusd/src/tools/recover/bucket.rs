@@ -20,7 +20,8 @@ pub(super) async fn restorable(
     cluster: ClusterId,
 ) -> Result<RestorePlan> {
     let bucket = open_uncached(config, url)?;
-    let (task, mut progress) = (Task::default(), Progress::new());
+    let task = Task::default();
+    let mut progress = Progress::new();
     let mut planned = pin!(rehearse(&task, &bucket, cluster));
     loop {
         if let Ok(plan) = timeout(SHOW_EVERY, &mut planned).await {

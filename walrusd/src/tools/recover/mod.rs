@@ -31,11 +31,13 @@ const CONNECT_MAX: Duration = Duration::from_secs(2);
 /// # Errors
 /// The recovery is refused or not confirmed, or the folder cannot be read or written.
 pub fn run(command: &RecoverCommand, config: &Config, out: &mut dyn io::Write) -> Result<()> {
-    let (folder, now) = (Folder::lock(config)?, Clock::start().now());
+    let folder = Folder::lock(config)?;
+    let now = Clock::start().now();
     let stored =
         folder.metadata()?.context("this node has no metadata\n  next: use another one")?;
     let own = Survivor::of(&folder, &stored, now)?;
-    let (me, cluster) = (own.replica, own.cluster);
+    let me = own.replica;
+    let cluster = own.cluster;
     if let Some(path) = &command.export {
         own.write(path)?;
         let next = "copy it to the survivor that recovers, and name it there with --with";
@@ -71,7 +73,8 @@ pub fn run(command: &RecoverCommand, config: &Config, out: &mut dyn io::Write) -
     }
     confirm(me.node, command.confirm)?;
     folder.lock_alone()?;
-    let (disk, dir) = (Arc::new(RealDisk::new(Backend::Blocking)), folder.dir.join("raft_meta"));
+    let disk = Arc::new(RealDisk::new(Backend::Blocking));
+    let dir = folder.dir.join("raft_meta");
     let identity = walrus_raft::Identity { storage: me.storage, cluster };
     runtime.block_on(walrus_raft::recover(disk, &dir, identity, &recovery.metadata))?;
     let next =
@@ -83,7 +86,8 @@ pub fn run(command: &RecoverCommand, config: &Config, out: &mut dyn io::Write) -
 fn with_others(own: Survivor, command: &RecoverCommand) -> Result<Vec<Survivor>> {
     let mut all = vec![own];
     for path in &command.with {
-        let (other, ours) = (Survivor::read(path)?, all[0].cluster);
+        let other = Survivor::read(path)?;
+        let ours = all[0].cluster;
         ensure!(other.cluster == ours, "{path:?} is of cluster {}, not of {ours}", other.cluster);
         if all.iter().all(|known| known.replica != other.replica) {
             all.push(other);

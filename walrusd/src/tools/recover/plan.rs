@@ -48,7 +48,8 @@ impl Plan {
             let topic = old.topic(id.topic).expect("a partition has a topic");
             topics.entry(topic.name.to_string()).or_default().push(*kept);
         }
-        let (metadata_version, warnings) = (all[0].last_entry.1, warnings(old, all, recovery));
+        let metadata_version = all[0].last_entry.1;
+        let warnings = warnings(old, all, recovery);
         Self { survivors, removed, metadata_version, topics, only_by_restore: None, cuts, warnings }
     }
 
@@ -60,7 +61,8 @@ impl Plan {
                 return self.warnings.push(format!("{url} was not read, and may have more or fewer records than this plan says: {why}"));
             }
         };
-        let (mut more, mut fewer) = (BTreeMap::new(), 0);
+        let mut more = BTreeMap::new();
+        let mut fewer = 0;
         for topic in restored {
             let kept = self.topics.get(&topic.name).map_or(&[][..], Vec::as_slice);
             let length = |start: Offset, end: Offset| end.max(start).since(start);
@@ -121,8 +123,10 @@ impl fmt::Display for Plan {
         writeln!(f, "{:width$}  PARTITIONS  OFFSETS KEPT  ONLY IN BUCKET  LOST AT LEAST", "TOPIC")?;
         for (name, all) in &self.topics {
             let sum = |of: fn(&Kept) -> u64| all.iter().map(of).sum::<u64>();
-            let (count, kept) = (all.len(), sum(|it| it.end.since(it.start)));
-            let (bucket, lost) = (sum(|it| it.from_bucket), sum(|it| it.lost));
+            let count = all.len();
+            let kept = sum(|it| it.end.since(it.start));
+            let bucket = sum(|it| it.from_bucket);
+            let lost = sum(|it| it.lost);
             writeln!(f, "{name:width$}  {count:>10}  {kept:>12}  {bucket:>14}  {lost:>13}")?;
         }
         for sentence in cut::sentences(&self.cuts) {

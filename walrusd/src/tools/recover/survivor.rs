@@ -32,8 +32,10 @@ impl Survivor {
         }
         let opened = folder.store()?;
         let store = &opened.store;
-        let (ids, mut progress) = (segments_on_disk(store)?, Progress::new());
-        let (mut segments, mut damaged) = (Vec::new(), opened.missing.clone());
+        let ids = segments_on_disk(store)?;
+        let mut progress = Progress::new();
+        let mut segments = Vec::new();
+        let mut damaged = opened.missing.clone();
         for (done, id) in ids.iter().enumerate() {
             progress.sometimes(format_args!("segment {} of {}", done + 1, ids.len()));
             let segment = store.segment(*id);

@@ -155,7 +155,8 @@ impl<'a> Adopter<'a> {
                 .map(move |read| (number, read))
         };
         let mut downloads = stream::iter(numbers).map(get).buffered(DOWNLOADS_MAX).boxed();
-        let (mut positions, mut end) = (BTreeMap::new(), 0);
+        let mut positions = BTreeMap::new();
+        let mut end = 0;
         while let Some((number, read)) = downloads.next().await {
             task.advance();
             let Some(bytes) = usable(task, read.map_err(BucketFailure::from))? else { continue };
@@ -216,14 +217,18 @@ impl<'a> Adopter<'a> {
             table.all_committed();
         }
         let segment = SegmentId { partition: TopicPartition { topic, ..id.partition }, ..id };
-        let (digest, bytes, key) = (summary.digest(), summary.bytes(), id.into());
+        let digest = summary.digest();
+        let bytes = summary.bytes();
+        let key = id.into();
         let name = ObjectName { folder: self.broker.identity.cluster, segment, digest };
-        let (mut writer, mut from) = (ObjectWriter::new(&self.survey.reader.bucket, name), id.base);
+        let mut writer = ObjectWriter::new(&self.survey.reader.bucket, name);
+        let mut from = id.base;
         for (number, piece) in &plan.tail {
             writer.write(self.read(*number, piece, from).await?).await?;
             from = piece.to;
         }
-        let (end, reason) = (plan.end, Reason::Created);
+        let end = plan.end;
+        let reason = Reason::Created;
         let max_timestamp = believed(summary.max_timestamp(), self.broker.clock.now());
         let archived = Archived { key, end, bytes, max_timestamp, leader, reason, digest, folder };
         writer.complete(archived, topic_name, table.encode()).await?;

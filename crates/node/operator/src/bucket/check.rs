@@ -54,7 +54,8 @@ pub(super) async fn add(operator: &Arc<Operator>, task: &Task, url: &str) -> Res
         ));
     }
     Bucket::create_folder(&url)?;
-    let (bucket, me) = (operator.broker.bucket.open(url)?, operator.broker.identity.cluster);
+    let bucket = operator.broker.bucket.open(url)?;
+    let me = operator.broker.identity.cluster;
     try_all(operator, task, &bucket).await?;
     reclaim::take(&operator.broker, &bucket, me).await?;
     if operator.broker.metadata().bucket().is_none() {
@@ -72,7 +73,8 @@ pub(super) async fn check(
     url: Option<&str>,
 ) -> Result<(), Failed> {
     let Some(url) = url else {
-        let (bucket, me) = (operator.broker.bucket.store()?, operator.broker.identity.cluster);
+        let bucket = operator.broker.bucket.store()?;
+        let me = operator.broker.identity.cluster;
         try_all(operator, task, &bucket).await?;
         return Ok(reclaim::take(&operator.broker, &bucket, me).await.map(drop)?);
     };
@@ -129,10 +131,8 @@ async fn try_store(
 ) -> Result<(), Failed> {
     let unfit = |why: &str| Failed::new(Code::Refused, why, "use another store");
     bucket.create(name, "first".into()).await?;
-    let (listed, now) = (
-        bucket.list(name.rsplit_once('/').map_or(name, |it| it.0)).await?,
-        operator.broker.clock.now(),
-    );
+    let listed = bucket.list(name.rsplit_once('/').map_or(name, |it| it.0)).await?;
+    let now = operator.broker.clock.now();
     let listed = listed.into_iter().find(|one| one.name == name);
     let listed =
         listed.ok_or_else(|| unfit("the store does not list an object that it has just stored"))?;
@@ -151,7 +151,8 @@ async fn try_store(
     });
     let large: Bytes =
         (0..=u8::MAX).cycle().take(251).collect::<Vec<_>>().repeat(LARGE_BYTES / 251).into();
-    let (mut upload, began) = (bucket.upload(name.into()), Instant::now());
+    let mut upload = bucket.upload(name.into());
+    let began = Instant::now();
     upload.write(large.clone()).await?;
     upload.complete().await?;
     let ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);

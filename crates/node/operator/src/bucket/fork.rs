@@ -43,8 +43,9 @@ pub(super) async fn run(
 ) -> Result<(), Failed> {
     let broker = &operator.broker;
     let Wanted { source, name, deleted, at, only_plan } = wanted;
-    let (bucket, me, current) =
-        (broker.bucket.store()?, broker.identity.cluster, broker.metadata());
+    let bucket = broker.bucket.store()?;
+    let me = broker.identity.cluster;
+    let current = broker.metadata();
     let known = current.bucket().ok_or(BucketFailure::NoBucket)?;
     check_names(&current, &source, &name)?;
     claims::check(&bucket, me, me).await?;
@@ -121,7 +122,8 @@ fn check_names(current: &Metadata, source: &str, name: &str) -> Result<(), Faile
 }
 
 pub(super) async fn purge(broker: &Arc<Broker>, task: &Task, name: &str) -> Result<(), Failed> {
-    let (bucket, mut ids) = (broker.bucket.store()?, BTreeSet::new());
+    let bucket = broker.bucket.store()?;
+    let mut ids = BTreeSet::new();
     let collect = |snapshot: &Metadata| {
         ids.extend(snapshot.topic_named(name).map(|topic| topic.id));
         false

@@ -78,8 +78,8 @@ impl Reader {
         id: TopicPartition,
         chain: &Chain,
     ) -> Result<(BTreeMap<ObjectName, Listed>, Manifests), BucketFailure> {
-        let (manifests, mut objects) =
-            (self.manifests(metadata, id, chain).await?, BTreeMap::new());
+        let manifests = self.manifests(metadata, id, chain).await?;
+        let mut objects = BTreeMap::new();
         for folder in names::folders_of(metadata, id, chain) {
             let all = self.bucket.list(&folder).await?.into_iter();
             objects.extend(all.filter_map(|one| Some((ObjectName::parse(&one.name)?, one))));
@@ -191,7 +191,8 @@ pub(super) async fn read(bucket: &Bucket, object: Object) -> Result<(), BucketFa
     if object.name.is_manifest() {
         return bucket::read_manifest(bucket, object.name).await.map(drop);
     }
-    let (name, damage) = (object.name.to_string(), BucketFailure::of(&object.name));
+    let name = object.name.to_string();
+    let damage = BucketFailure::of(&object.name);
     if bucket.head(&name).await?.bytes <= object.bytes {
         return Err(damage(Damage("it is too short")));
     }

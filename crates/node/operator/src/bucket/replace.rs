@@ -35,7 +35,8 @@ pub(super) async fn run(
     discard: bool,
     only_plan: bool,
 ) -> Result<(), Failed> {
-    let (broker, metadata) = (&operator.broker, operator.broker.metadata());
+    let broker = &operator.broker;
+    let metadata = operator.broker.metadata();
     let known = metadata.bucket().ok_or(BucketFailure::NoBucket)?;
     let url: Option<Url> = url.map(str::parse).transpose()?;
     plan(operator, task, url.as_ref(), discard)?;
@@ -84,7 +85,8 @@ pub(super) async fn run(
 }
 
 fn plan(operator: &Operator, task: &Task, url: Option<&Url>, discard: bool) -> Result<(), Failed> {
-    let (metadata, status) = (operator.broker.metadata(), status::of(operator));
+    let metadata = operator.broker.metadata();
+    let status = status::of(operator);
     let refuse = |why: String, next| Err(Failed::new(Code::Refused, why, next));
     if !metadata.features().allows(Feature::OtherBucket) {
         return Err(Failed::new(
@@ -142,7 +144,8 @@ async fn copy_all(
 ) -> Result<(), BucketFailure> {
     let Some(new) = new else { return Ok(()) };
     // That the new bucket lacks a manifest is no finding here.
-    let (metadata, reader) = (broker.metadata(), Reader::new(&Task::default(), new));
+    let metadata = broker.metadata();
+    let reader = Reader::new(&Task::default(), new);
     let turns = tokio::sync::Semaphore::new(COPIES_MAX);
     task.step("copying partitions", metadata.partitions_total());
     for (id, chain) in metadata.partitions() {
@@ -178,8 +181,10 @@ async fn copy(
         Err(BucketFailure::Store(BucketError::NotFound(_)) | BucketFailure::Damaged { .. }) => {}
         found => return found,
     }
-    let (old, name) = (old.clone()?, object.name.to_string());
-    let (size, mut upload) = (old.head(&name).await?.bytes, new.upload(name.clone()));
+    let old = old.clone()?;
+    let name = object.name.to_string();
+    let size = old.head(&name).await?.bytes;
+    let mut upload = new.upload(name.clone());
     for piece in 0..size.div_ceil(PIECE_BYTES) {
         let range = piece * PIECE_BYTES..size.min((piece + 1) * PIECE_BYTES);
         upload.write(old.get(&name, Part::Range(range)).await?).await?;

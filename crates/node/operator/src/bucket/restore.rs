@@ -159,7 +159,8 @@ async fn copy_schemas(
     source: &Metadata,
     jumps: i32,
 ) -> Result<(), BucketFailure> {
-    let (own, theirs) = (operator.broker.metadata(), source.schemas());
+    let own = operator.broker.metadata();
+    let theirs = source.schemas();
     let skip = SchemaChange::Skip(theirs.id_max().saturating_add(ID_JUMP.saturating_mul(jumps)));
     let skip = own.features().allows(Feature::Schemas).then_some(skip);
     let changes = skip.into_iter().chain(own.schemas().lacks(theirs)).collect();
@@ -232,7 +233,8 @@ async fn carry_out(
     survey: Survey,
     hold_ms: u64,
 ) -> Result<(), BucketFailure> {
-    let (me, snapshot) = (operator.broker.identity.cluster, Arc::clone(&survey.snapshot));
+    let me = operator.broker.identity.cluster;
+    let snapshot = Arc::clone(&survey.snapshot);
     let mut folders = snapshot.bucket().ok_or(BucketFailure::NoBucket)?.folders.clone();
     // Every restore from the source has taken a claim, and its clients have seen its epochs.
     let mut restores = 0;
@@ -287,9 +289,11 @@ async fn serve(
 ) -> Result<(), BucketFailure> {
     let mut folders = survey.snapshot.bucket().ok_or(BucketFailure::NoBucket)?.folders.clone();
     folders.push(operator.broker.identity.cluster);
-    let (url, read_only) = (survey.reader.bucket.url().to_string(), Some(read_only));
+    let url = survey.reader.bucket.url().to_string();
+    let read_only = Some(read_only);
     let bucket = walrus_metadata::Bucket { url, folders, hold_until: None, read_only };
-    let (how, same) = ((follow::ADOPTION, 0), |topic: &Topic| (topic.id, topic.name.to_string()));
+    let how = (follow::ADOPTION, 0);
+    let same = |topic: &Topic| (topic.id, topic.name.to_string());
     let snapshot = Arc::clone(&survey.snapshot);
     let mut topics = adopt(&operator.broker, task, (survey, &Copy::Restore), how, same).await?;
     for adopted in &mut topics {

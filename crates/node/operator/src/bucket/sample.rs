@@ -51,13 +51,15 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 
 /// A store that is down is reported by the uploads, which use it every minute.
 async fn sample(broker: &Broker) -> Option<()> {
-    let (bucket, metadata) = (broker.bucket.store().ok()?, broker.metadata());
+    let bucket = broker.bucket.store().ok()?;
+    let metadata = broker.metadata();
     let led = metadata.led_by(|leader| leader.node == broker.identity.node);
     let uploaded =
         led.filter(|(_, chain)| chain.sealed().first().is_some_and(|(_, it)| it.folder > 0));
     let (id, _) = uploaded.choose(&mut rand::rng())?;
     let chain = metadata.partition(id)?;
-    let (start, end) = (chain.log_start(), chain.bucket_end());
+    let start = chain.log_start();
+    let end = chain.bucket_end();
     for offset in [start, Offset(rand::random_range(start.0..end.0.max(start.0 + 1)))] {
         let chain = broker.bucket.unfolded(id, chain, entry_at(offset)).await.ok()?;
         let object = Object::at(&metadata, id, &chain, offset)?;
@@ -74,8 +76,8 @@ async fn follow_up(
     Unreadable { partition, object, why }: &Unreadable,
     damaged: &mut BTreeMap<ObjectName, Listed>,
 ) -> Result<(), BucketFailure> {
-    let (bucket, id) =
-        (broker.bucket.store()?, SegmentId { partition: *partition, ..object.name.segment });
+    let bucket = broker.bucket.store()?;
+    let id = SegmentId { partition: *partition, ..object.name.segment };
     let mut outcome = touch(&bucket, *object).await;
     if outcome.is_ok() && matches!(why, BucketFailure::Damaged { .. }) {
         let version = bucket.head(&object.name.to_string()).await?;

@@ -31,7 +31,8 @@ pub(super) async fn run(
     to: Option<Offset>,
 ) -> Result<(), Failed> {
     let broker = &operator.broker;
-    let (bucket, metadata) = (broker.bucket.store()?, broker.metadata());
+    let bucket = broker.bucket.store()?;
+    let metadata = broker.metadata();
     let id = metadata.topic_named(topic).map(|it| TopicPartition { topic: it.id, partition });
     let (id, chain) = id.and_then(|id| Some((id, metadata.partition(id)?))).ok_or_else(|| {
         Failed::new(
@@ -56,7 +57,8 @@ pub(super) async fn run(
     }
     // Credentials may have expired since.
     check_access().await?;
-    let (start, to) = (chain.log_start(), lost.iter().map(|(one, _)| one.end).max());
+    let start = chain.log_start();
+    let to = lost.iter().map(|(one, _)| one.end).max();
     let to = to.ok_or_else(|| {
         Failed::new(
             Code::Refused,

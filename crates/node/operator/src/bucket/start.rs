@@ -25,7 +25,8 @@ pub fn start(operator: &Arc<Operator>, request: TaskRequest) -> Result<BucketTas
         let why = "this cluster is read-only, and changes nothing in the bucket";
         return Err(ApiError::new(Code::Refused, why).hint("run the command on its source"));
     }
-    let (task, runs) = (operator.bucket_tasks.add()?, Arc::clone(operator));
+    let task = operator.bucket_tasks.add()?;
+    let runs = Arc::clone(operator);
     let shown = task.shown();
     let author = walrus_raft::author().name;
     operator.tasks.spawn("bucket task", async move {

@@ -45,7 +45,8 @@ pub(super) async fn newest_snapshot(
 ) -> Result<Option<(Arc<Metadata>, TimestampMs)>, Failed> {
     let mut all = contents::snapshots(bucket, folder).await?;
     if let Some((first, at)) = all.first().zip(at).filter(|(first, at)| first.at > *at) {
-        let (first, at) = (Utc::from(first.at), Utc::from(at));
+        let first = Utc::from(first.at);
+        let at = Utc::from(at);
         let why = format!("the bucket has cluster {folder} from {first} on, and not at {at}");
         return Err(Failed::new(Code::NotFound, why, "choose a later time"));
     }

@@ -32,7 +32,8 @@ impl BucketTasks {
             let ended = all.iter().position(|task| task.0.lock().ended).ok_or_else(busy)?;
             all.remove(ended);
         }
-        let (id, step) = (rand::random(), "waiting for other tasks".into());
+        let id = rand::random();
+        let step = "waiting for other tasks".into();
         let task = Task(Arc::new(Mutex::new(BucketTask { id, step, ..BucketTask::default() })));
         all.push_back(task.clone());
         Ok(task)

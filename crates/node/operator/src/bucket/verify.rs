@@ -21,26 +21,32 @@ const SAMPLE_MAX: usize = 16;
 
 pub(super) async fn run(broker: &Arc<Broker>, task: &Task, all: bool) -> Result<(), Failed> {
     // Before the list: every object that it records is in the bucket by then.
-    let (bucket, metadata, began) = (broker.bucket.store()?, broker.metadata(), Instant::now());
+    let bucket = broker.bucket.store()?;
+    let metadata = broker.metadata();
+    let began = Instant::now();
     task.set_plan(rehearse(task, &bucket, broker.identity.cluster).await?);
     let ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
     task.note(format!("Planning a restore took {}.", Span(ms)));
 
-    let (mut parts, mut total) = (Vec::new(), 0);
+    let mut parts = Vec::new();
+    let mut total = 0;
     for (id, chain) in metadata.partitions() {
         parts.push((id, chain, total));
         let uploaded = chain.sealed().iter().filter(|(_, sealed)| sealed.folder > 0);
         total += uploaded.map(|(_, sealed)| sealed.segments()).sum::<usize>();
     }
     let every = if all { 1 } else { total.div_ceil(SAMPLE_MAX).max(1) };
-    let (reader, first) = (Reader::new(task, &bucket), rand::random_range(0..every));
+    let reader = Reader::new(task, &bucket);
+    let first = rand::random_range(0..every);
     let check = Check { broker, reader, metadata: &metadata, every };
     task.step("comparing segments with their digests", total);
     let found =
         for_all(parts, |(id, chain, before)| check.partition(id, chain, first + before).boxed());
     let found = found.await?;
     let sum = |of: fn(&Found) -> u64| found.iter().map(of).sum::<u64>();
-    let (read, bytes, lost) = (sum(|it| it.read), Size(sum(|it| it.bytes)), sum(|it| it.lost));
+    let read = sum(|it| it.read);
+    let bytes = Size(sum(|it| it.bytes));
+    let lost = sum(|it| it.lost);
     task.note(format!("{read} of {total} objects were checked: {bytes}."));
     if lost == 0 {
         return Ok(());
@@ -78,7 +84,8 @@ impl Check<'_> {
         mut number: usize,
     ) -> Result<Found, BucketFailure> {
         let (listed, manifests) = self.reader.partition(self.metadata, id, chain).await?;
-        let (mut found, mut chosen) = (Found::default(), Vec::new());
+        let mut found = Found::default();
+        let mut chosen = Vec::new();
         for (entry, object) in Object::all_in(self.metadata, id, chain) {
             for one in manifests.with_listed(object) {
                 let is_missing = !listed.contains_key(&one.name);

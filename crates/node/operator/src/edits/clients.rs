@@ -43,7 +43,8 @@ pub(super) fn effects(
     both @ [before, after]: [&Metadata; 2],
     survey: &Survey,
 ) -> Vec<String> {
-    let (mut clients, mut effects) = (Clients::new(), Vec::new());
+    let mut clients = Clients::new();
+    let mut effects = Vec::new();
     for one in &survey.connections {
         if let (Some(principal), Ok(address)) = (&one.user, one.address.parse::<SocketAddr>()) {
             let id = one.client_id.as_deref().unwrap_or_default();
@@ -142,7 +143,8 @@ fn denials(
 
 fn throttles(both: [&Metadata; 2], usage: &[ClientUsage], clients: &Clients<'_>) -> Vec<String> {
     // Each node measures by itself, and all client ids under one quota share it.
-    let (mut meters, mut affected) = (BTreeMap::new(), BTreeSet::new());
+    let mut meters = BTreeMap::new();
+    let mut affected = BTreeSet::new();
     for (client, nodes) in clients {
         let who =
             walrus_quotas::Client { user: client.user(), client_id: client.id, ip: client.host };

@@ -70,7 +70,8 @@ impl Draft {
             danger: Danger::Low,
             losses: BTreeMap::new(),
         };
-        let (after, settings) = (Metadata::clone(&before), broker.settings.under(&before));
+        let after = Metadata::clone(&before);
+        let settings = broker.settings.under(&before);
         let mut draft = Self { before, after, settings, actions: Vec::new(), plan };
         let about =
             |subject: &str, why: ApiError| ApiError { message: format!("{subject}: {why}"), ..why };

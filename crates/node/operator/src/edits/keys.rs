@@ -25,7 +25,8 @@ pub(crate) struct Sample {
 }
 
 pub(crate) async fn here(operator: &Operator, topic: TopicId) -> Result<Sample, Unavailable> {
-    let (broker, mut sample) = (&operator.broker, Sample::default());
+    let broker = &operator.broker;
+    let mut sample = Sample::default();
     let whose: HeldFor = Arc::new("a plan");
     let view = broker
         .topic_by_id(topic)

@@ -47,7 +47,8 @@ async fn draft(operator: &Arc<Operator>, edits: Vec<Edit>) -> Result<Draft, ApiE
     if settings.sum::<usize>() > SETTINGS_MAX {
         return Err(refusal(format!("a request can change {SETTINGS_MAX} settings at most")));
     }
-    let (metadata, operator) = (operator.current_metadata().await?, Arc::clone(operator));
+    let metadata = operator.current_metadata().await?;
+    let operator = Arc::clone(operator);
     spawn_blocking(move || Draft::of(&operator, metadata, edits))
         .await
         .map_err(|why| broken_off(&why))

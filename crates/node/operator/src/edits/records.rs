@@ -45,7 +45,8 @@ pub(super) fn touched(
     defaults: [&TopicConfig; 2],
     edits: &[Edit],
 ) -> Vec<Touched> {
-    let (mut partitions, mut starts) = (BTreeMap::new(), BTreeMap::new());
+    let mut partitions = BTreeMap::new();
+    let mut starts = BTreeMap::new();
     for edit in edits {
         if let Edit::Partitions { topic, to } = edit {
             partitions.insert(topic.as_str(), u64::from(to.unsigned_abs()));
@@ -117,7 +118,8 @@ impl Touched {
 
     /// Adds the effects on this topic to the plan.
     pub(super) fn judge(&self, survey: &Survey, now: TimestampMs, plan: &mut EditPlan) {
-        let (name, none) = (&*self.topic.name, Positions::new());
+        let name = &*self.topic.name;
+        let none = Positions::new();
         let status = survey.topics.get(name).expect("the survey has each touched topic");
         let groups = survey.positions.get(name).unwrap_or(&none);
         let unknown = self
@@ -132,7 +134,8 @@ impl Touched {
                 count(unknown, "partition")
             ));
         }
-        let (mut effects, mut is_severe) = (Vec::new(), self.then.is_none());
+        let mut effects = Vec::new();
+        let mut is_severe = self.then.is_none();
         if self.deletes() {
             let (loss, unread_bytes) = self.loss(status, groups, now);
             effects.push(loss_text(&loss, &unread_bytes, unknown > 0));
@@ -176,9 +179,11 @@ impl Touched {
         groups: &Positions,
         now: TimestampMs,
     ) -> (RecordLoss, BTreeMap<String, u64>) {
-        let (mut loss, mut unread_bytes) = (RecordLoss::default(), BTreeMap::new());
+        let mut loss = RecordLoss::default();
+        let mut unread_bytes = BTreeMap::new();
         for (index, chain) in self.topic.partitions() {
-            let (mut segments, from) = (sealed_of(chain), chain.log_start());
+            let mut segments = sealed_of(chain);
+            let from = chain.log_start();
             let open = open_of(chain, status.partition(*index));
             let mut to = self.starts.get(index).copied().unwrap_or(from);
             if self.keeps_less() {
@@ -206,7 +211,8 @@ impl Touched {
 
 /// The open segment; empty if its leader has not reported it.
 fn open_of(chain: &Partition, status: Option<&PartitionStatus>) -> Segment {
-    let (key, opened_at) = (chain.open().key, chain.open().opened_at);
+    let key = chain.open().key;
+    let opened_at = chain.open().opened_at;
     let sealed: u64 = chain.sealed().iter().map(|(_, it)| it.bytes).sum();
     Segment {
         epoch: key.epoch,
@@ -271,7 +277,8 @@ fn moved_percent(old: u64, new: u64) -> u64 {
 }
 
 fn copies_text(then: &Topic, status: &TopicStatus) -> String {
-    let (mut copied, mut freed) = (0, 0);
+    let mut copied = 0;
+    let mut freed = 0;
     for (index, chain) in then.partitions() {
         let Some(assignment) = chain.assignment() else { continue };
         let mut add = |replicas: &[ReplicaId], bytes: u64| {

@@ -35,7 +35,8 @@ pub(super) fn between(
         match difference {
             Difference::Node(id) => of_node(old, new, id, seen, &mut out),
             Difference::ClusterConfigs => {
-                let (old, new) = (old.cluster_configs(), new.cluster_configs());
+                let old = old.cluster_configs();
+                let new = new.cluster_configs();
                 settings(seen, "cluster", None, None, old, new, &mut out);
             }
             // Only the journal has these changes.
@@ -48,11 +49,13 @@ pub(super) fn between(
             }
             Difference::TopicAdded(id) => {
                 let Some(made) = new.topic(id) else { continue };
-                let (id, count) = (made.id.to_string(), made.partitions().len());
+                let id = made.id.to_string();
+                let count = made.partitions().len();
                 topic(seen, name(made, &id), (None, Some(count)), &mut out);
             }
             Difference::TopicRemoved(gone) => {
-                let (id, count) = (gone.id.to_string(), gone.partitions().len());
+                let id = gone.id.to_string();
+                let count = gone.partitions().len();
                 topic(seen, name(&gone, &id), (Some(count), None), &mut out);
             }
             Difference::TopicConfigs(id) => {
@@ -143,10 +146,12 @@ fn of_partition(
         // The partition may have been rolled since it was created.
         let epoch =
             if of.first_epoch < Epoch::FIRST { is.open().key.epoch } else { of.first_epoch };
-        let (first, steps) = ((epoch, is.open().leader.node), since(is, epoch));
+        let first = (epoch, is.open().leader.node);
+        let steps = since(is, epoch);
         return rolls(seen, (name, place.partition), first, steps, out);
     };
-    let (epoch, leader) = (was.open().key.epoch, was.open().leader.node);
+    let epoch = was.open().key.epoch;
+    let leader = was.open().leader.node;
     rolls(seen, (name, place.partition), (epoch, leader), since(is, epoch), out);
     let moved = (was.log_start(), is.log_start());
     let why = (moved.0 < moved.1).then(|| why_pruned(was, moved.1, &keeps(of), seen.at_ms));

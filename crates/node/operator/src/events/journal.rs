@@ -21,8 +21,8 @@ pub(super) fn merged(
 ) -> Vec<Event> {
     let mut events = Vec::new();
     for (number, Entry { version: own, author, change }) in journal.since(from) {
-        let (seen, first) =
-            (Seen { version: version.unwrap_or(*own), at_ms: author.at }, events.len());
+        let seen = Seen { version: version.unwrap_or(*own), at_ms: author.at };
+        let first = events.len();
         match change {
             Change::Node { id, old, new } => {
                 derive::node(

@@ -52,7 +52,8 @@ pub async fn run(operator: Arc<Operator>) {
     operator.events.begin(past.unwrap_or_default(), &known);
     let mut term = leadership.borrow_and_update().term;
     let mut elects = None;
-    let (mut unlogged, mut log_at) = (Folded::new(LOGGED_MAX), None);
+    let mut unlogged = Folded::new(LOGGED_MAX);
+    let mut log_at = None;
     loop {
         tokio::select! {
             changed = views.changed() => if changed.is_err() { return },
@@ -124,7 +125,9 @@ async fn differences(
         let keeps = |topic: &Arc<Topic>| keeps(operator, topic);
         return Some(derive::between(old, new, differences, seen, &keeps));
     }
-    let (operator, old, new) = (Arc::clone(operator), Arc::clone(old), Arc::clone(new));
+    let operator = Arc::clone(operator);
+    let old = Arc::clone(old);
+    let new = Arc::clone(new);
     let look = move || {
         let keeps = |topic: &Arc<Topic>| keeps(&operator, topic);
         derive::between(&old, &new, differences, seen, &keeps)

@@ -51,7 +51,8 @@ impl Ring {
         // Routine that has more than half of the room goes first, so that it cannot displace the journal.
         let over = self.events.len().saturating_sub(self.max);
         let mut routine = over.min(self.routine.saturating_sub(self.max / 2));
-        let (mut other, mut stay) = (over - routine, Vec::new());
+        let mut other = over - routine;
+        let mut stay = Vec::new();
         self.routine -= routine;
         while routine + other > 0
             && let Some(oldest) = self.events.pop_front()

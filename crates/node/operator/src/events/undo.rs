@@ -14,7 +14,8 @@ pub(super) fn command(Value { of, name, key, old, new }: &Value) -> Option<Strin
     if is_cut || name.starts_with('-') || OWN_CONFIGS.contains(&key.as_str()) {
         return None;
     }
-    let (values, name) = ([(key.clone(), old.clone())].into(), name.clone());
+    let values = [(key.clone(), old.clone())].into();
+    let name = name.clone();
     let edit = match of {
         Subject::ClusterConfig => Edit::Settings { node: None, values },
         Subject::NodeConfig(node) => Edit::Settings { node: Some(*node), values },
@@ -27,8 +28,8 @@ pub(super) fn command(Value { of, name, key, old, new }: &Value) -> Option<Strin
         Subject::Acl if new.is_some() => Edit::RemoveAcl { rule: rule(&name, key)? },
         Subject::Acl => Edit::AddAcl { rule: rule(&name, key)? },
         Subject::Group => {
-            let (place, offset) =
-                (in_shell(key.strip_prefix("offset of ")?), old.as_ref()?.parse::<u64>().ok()?);
+            let place = in_shell(key.strip_prefix("offset of ")?);
+            let offset = old.as_ref()?.parse::<u64>().ok()?;
             return Some(format!(
                 "walrusctl group reset {} --topic={place} --to {offset}",
                 in_shell(&name)

@@ -85,7 +85,8 @@ mod tests {
 
     #[test]
     fn the_newest_version_that_is_not_newer_is_given() {
-        let (views, all) = (Views::default(), versions(9));
+        let views = Views::default();
+        let all = versions(9);
         let now = &all[8];
         assert_eq!(found(&views, 5, now), None, "nothing is remembered");
         // Older views may arrive later.
@@ -102,7 +103,8 @@ mod tests {
 
     #[test]
     fn versions_in_between_are_remembered_once_in_a_while() {
-        let (views, all) = (Views::default(), versions(6));
+        let views = Views::default();
+        let all = versions(6);
         let times = [0, 400, 999, 1_000, 1_500, 2_600];
         for (view, at_ms) in all.iter().zip(times) {
             views.passed(view, UptimeMs(50 + at_ms));
@@ -114,7 +116,8 @@ mod tests {
 
     #[test]
     fn as_many_versions_are_remembered_as_there_is_room_for() {
-        let (views, all) = (Views::default(), versions(VIEWS_MAX + 1));
+        let views = Views::default();
+        let all = versions(VIEWS_MAX + 1);
         for view in &all {
             views.sent(view);
             views.sent(view);

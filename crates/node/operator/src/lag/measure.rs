@@ -105,7 +105,8 @@ pub(super) async fn measure(
             break;
         }
     }
-    let (metadata, now) = (operator.broker.metadata(), operator.broker.clock.now());
+    let metadata = operator.broker.metadata();
+    let now = operator.broker.clock.now();
     let look = Measurements { metadata, found, reads, spots, now };
     let places = |group: &GroupOffsets| {
         group.places.iter().map(|(key, place)| look.see(operator, group, key, place)).collect()
@@ -169,7 +170,8 @@ fn next(
     place: &Position,
     outlook: &Outlook,
 ) -> (Option<Offset>, Offset) {
-    let (now, end) = (operator.broker.clock.uptime(), outlook.high_watermark());
+    let now = operator.broker.clock.uptime();
+    let end = outlook.high_watermark();
     let committed =
         place.offset().map(|at| operator.lags.rates().past_markers(id, at, now).min(end).max(at));
     (committed, consumer_lag::next_of(committed, outlook.log_start(), end))
@@ -215,7 +217,8 @@ async fn find(
                     Err(Rolls) if look < LOOKS_MAX => left.push(id),
                     Err(Rolls) => {
                         let why = || Arc::<str>::from("the partition is being rolled");
-                        let (outlook, growth) = (Err(why()), Err(why()));
+                        let outlook = Err(why());
+                        let growth = Err(why());
                         found.insert(id, Arc::new(PartitionState { leader, outlook, growth }));
                     }
                     Ok((outlook, growth)) => {
@@ -294,7 +297,8 @@ fn reads(
     groups: &[GroupOffsets],
     found: &HashMap<TopicPartition, Arc<PartitionState>>,
 ) -> HashMap<(Arc<str>, TopicPartition), Known<Rate>> {
-    let (metadata, now) = (operator.broker.metadata(), operator.broker.clock.uptime());
+    let metadata = operator.broker.metadata();
+    let now = operator.broker.clock.uptime();
     let mut paces = operator.lags.rates();
     let mut rates = HashMap::new();
     for group in groups {

@@ -79,7 +79,9 @@ pub async fn list(operator: &Arc<Operator>, after: Option<&str>, limit: usize) -
     for node in nodes {
         asking.push(list_of(operator, node, after, limit).boxed());
     }
-    let (mut groups, mut missing, mut more) = (BTreeMap::new(), Vec::new(), false);
+    let mut groups = BTreeMap::new();
+    let mut missing = Vec::new();
+    let mut more = false;
     for (node, list) in join_all(asking).await {
         match list {
             Ok(list) => {
@@ -151,7 +153,8 @@ pub async fn redeliver(
     status: &GroupStatus,
     what: &Redelivery,
 ) -> Result<(), ApiError> {
-    let (group, Redelivery { topic, partition, offsets, .. }) = (&status.group.group, what);
+    let group = &status.group.group;
+    let Redelivery { topic, partition, offsets, .. } = what;
     if offsets.len() > OFFSETS_MAX {
         return Err(ApiError::new(
             Code::TooLarge,

@@ -92,7 +92,8 @@ impl Group {
             }
             self.members_max = self.members_max.max(status.group.members);
         }
-        let (first, last) = (*self.rebalances.front()?, *self.rebalances.back()?);
+        let first = *self.rebalances.front()?;
+        let last = *self.rebalances.back()?;
         Some(Rebalances {
             count: self.rebalances.len() as u64,
             first_ms: now.since(first),
@@ -116,7 +117,8 @@ mod tests {
             ("and then stops", &[(0, 1, 5), (30, 9, 5), (90, 9, 9)], Some(60_000)),
             ("it goes on", &[(0, 1, 5), (20, 1, 5), (21, 2, 4)], None),
         ] {
-            let (mut place, mut found) = (Place::default(), None);
+            let mut place = Place::default();
+            let mut found = None;
             for (seconds, committed, records) in steps {
                 let lag = serde_json::json!({"topic": "t", "partition": 0, "state": "behind",
                     "committed": committed, "lag_records": records});

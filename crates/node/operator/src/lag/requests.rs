@@ -246,7 +246,8 @@ async fn end_here(operator: &Arc<Operator>, id: TopicPartition) -> Result<End, U
         operator.broker.leased(&topic, id.partition.0).await.map_err(Unavailable::because)?;
     let now = operator.broker.clock.uptime();
     Ok(partition.with_leader(|leader| {
-        let (facts, cursors) = (leader.facts(), leader.cursors());
+        let facts = leader.facts();
+        let cursors = leader.cursors();
         End {
             epoch: leader.epoch(),
             log_start: cursors.log_start(),
@@ -261,7 +262,8 @@ async fn end_here(operator: &Arc<Operator>, id: TopicPartition) -> Result<End, U
 /// The positions of records in segments that this node has. Searches the index and reads one batch
 /// for each, on a thread that may block.
 async fn spots_here(operator: &Arc<Operator>, at: Vec<RecordAt>) -> Vec<Result<Spot, Unavailable>> {
-    let (store, count) = (operator.broker.store.clone(), at.len().min(ITEMS_MAX));
+    let store = operator.broker.store.clone();
+    let count = at.len().min(ITEMS_MAX);
     let found = spawn_blocking(move || {
         let find = |RecordAt { segment, offset, end }: RecordAt| {
             let stored = store.segment_for(segment, Purpose::Lookup, None);

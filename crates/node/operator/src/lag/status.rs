@@ -45,7 +45,8 @@ pub(super) async fn measured(operator: &Arc<Operator>, groups: &[GroupOffsets]) 
         .collect();
     join_all(each).await;
     statuses.sort_by(|one, other| one.group.group.cmp(&other.group.group));
-    let (uptime, now) = (operator.broker.clock.uptime(), operator.broker.clock.now());
+    let uptime = operator.broker.clock.uptime();
+    let now = operator.broker.clock.now();
     for status in &mut statuses {
         operator.lags.progress.lock().observe(status, uptime);
     }
@@ -111,7 +112,8 @@ fn explain(operator: &Operator, status: &mut GroupStatus, obstacles: &Obstacles,
 
 /// The groups of these partitions of the offsets topic, with [`PLACES_MAX`] partitions in total.
 pub(super) async fn groups_of(shards: &[Arc<Shard>]) -> Vec<GroupOffsets> {
-    let (mut groups, mut room) = (Vec::new(), PLACES_MAX);
+    let mut groups = Vec::new();
+    let mut room = PLACES_MAX;
     for shard in shards {
         let some = shard.ask_now(|coordinator, _, _| all_of(coordinator, &mut room)).await;
         // A shard that moved to another node is reported by that node.
@@ -158,7 +160,8 @@ fn places_of<'a>(
     members: &[DescribedMember],
     room: &mut usize,
 ) -> (Positions, u64) {
-    let (mut places, mut left_out) = (Positions::new(), 0);
+    let mut places = Positions::new();
+    let mut left_out = 0;
     let mut add = |topic: &str, partition: i32, change: &dyn Fn(&mut Position)| {
         let key = (topic.to_owned(), partition);
         if let Some(known) = places.get_mut(&key) {
@@ -342,7 +345,8 @@ fn set_backlog(lag: &mut PartitionLag, backlog: &ConsumerLag) {
         DeletionTime::Never => {}
         DeletionTime::Unknown(why) => unknown("deleted", why),
     }
-    let (topic, partition) = (lag.topic.clone(), lag.partition);
+    let topic = lag.topic.clone();
+    let partition = lag.partition;
     match risk {
         consumer_lag::Risk::None => {}
         consumer_lag::Risk::Loses { in_ms, from, cause } => {
@@ -353,7 +357,8 @@ fn set_backlog(lag: &mut PartitionLag, backlog: &ConsumerLag) {
     }
     if let State::Lost { records } = state {
         lag.lost_records = Some(*records);
-        let (topic, partition) = (lag.topic.clone(), lag.partition);
+        let topic = lag.topic.clone();
+        let partition = lag.partition;
         let from = lag.committed.unwrap_or(*next);
         lag.risk = Some(Risk { topic, partition, in_ms: 0, from, setting: None });
     }

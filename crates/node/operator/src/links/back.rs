@@ -44,7 +44,8 @@ struct Sending<'a> {
 
 pub(super) async fn run(worker: &Worker) -> Result<(), Halt> {
     sleep(SETTLE).await;
-    let (partition, (contact, to)) = (worker.partition().await?, worker.locate().await?);
+    let partition = worker.partition().await?;
+    let (contact, to) = worker.locate().await?;
     let cut = worker.chain()?.linked().and_then(|it| it.cut.clone());
     let cut =
         cut.ok_or_else(|| Halt::Other("the partition was added after the promotion".into()))?;
@@ -64,7 +65,8 @@ pub(super) async fn run(worker: &Worker) -> Result<(), Halt> {
     };
     sending.resume().await?;
     loop {
-        let (partition, next) = (Arc::clone(&sending.partition), sending.next);
+        let partition = Arc::clone(&sending.partition);
+        let next = sending.next;
         let marks = partition.marks();
         partition.set_sent_back(next);
         // A request that keeps failing is a problem until one succeeds.
@@ -96,7 +98,9 @@ impl Sending<'_> {
 
     /// Goes on at the end of the source, if the last batch there is one of the way back.
     async fn resume(&mut self) -> Result<(), Halt> {
-        let (cut, end, marks) = (self.next, self.offset(At::End).await?, self.partition.marks());
+        let cut = self.next;
+        let end = self.offset(At::End).await?;
+        let marks = self.partition.marks();
         if !(cut..=marks.high_watermark).contains(&end) {
             return Err(Stop::OtherWriter(cut).into());
         }
@@ -149,8 +153,8 @@ impl Sending<'_> {
             .fold((0, self.next, false), |(bytes, _, has), it| {
                 (bytes + it.batch_bytes, it.end(), has || it.is_transactional())
             });
-        let (broker, served) =
-            (&self.worker.operator.broker, Served::Leader(Arc::clone(&self.partition)));
+        let broker = &self.worker.operator.broker;
+        let served = Served::Leader(Arc::clone(&self.partition));
         let aborted = if has_transactions {
             aborted_in(broker, &served, self.next..end).await?
         } else {

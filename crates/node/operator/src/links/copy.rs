@@ -53,13 +53,14 @@ pub(super) async fn run(worker: &Worker) -> Result<(), Halt> {
 impl Copying<'_> {
     async fn run(&self) -> Result<(), Halt> {
         let Self { worker, partition, contact, located } = self;
-        let (session, promotes) =
-            (worker.source.session(contact, located.leader), worker.stage == Stage::Promoted);
+        let session = worker.source.session(contact, located.leader);
+        let promotes = worker.stage == Stage::Promoted;
         // No batch is forwarded after this one.
         if promotes {
             drop(worker.shared.forwarding.lock().await);
         }
-        let (mut unchecked, mut at_once) = (self.last_batch().await?, true);
+        let mut unchecked = self.last_batch().await?;
+        let mut at_once = true;
         loop {
             if worker.operator.links.is_disk_short.load(Ordering::Relaxed) {
                 return Err(Halt::Other("the disk of its leader is nearly full".into()));
@@ -83,7 +84,8 @@ impl Copying<'_> {
                 self.append(&answer.batches).await?;
             }
             drop(answer);
-            let (before, end) = (end, partition.marks().log_end);
+            let before = end;
+            let end = partition.marks().log_end;
             if unchecked.is_none() {
                 worker.works((contact, located), high_watermark, high_watermark.since(end));
                 self.follow_start(log_start.min(end)).await?;
@@ -102,7 +104,8 @@ impl Copying<'_> {
 
     /// The last batch here, from the first offset on that the source may have too.
     async fn last_batch(&self) -> Result<Option<(Offset, Vec<u8>)>, Halt> {
-        let (marks, progress) = (self.partition.marks(), &self.worker.shared.progress);
+        let marks = self.partition.marks();
+        let progress = &self.worker.shared.progress;
         let start = progress
             .lock()
             .source_start
@@ -122,8 +125,8 @@ impl Copying<'_> {
 
     /// Fails if the source ends before the mirror.
     fn check_end(&self, theirs: Offset) -> Result<(), Halt> {
-        let (ours, mut progress) =
-            (self.partition.marks().log_end, self.worker.shared.progress.lock());
+        let ours = self.partition.marks().log_end;
+        let mut progress = self.worker.shared.progress.lock();
         if theirs >= ours {
             progress.shorter_since = None;
             Ok(())
@@ -140,8 +143,9 @@ impl Copying<'_> {
 
     async fn append(&self, response: &[u8]) -> Result<(), Halt> {
         let Self { worker, partition, .. } = self;
-        let (topic, marks, now) =
-            (worker.topic()?, partition.marks(), worker.operator.broker.clock.now());
+        let topic = worker.topic()?;
+        let marks = partition.marks();
+        let now = worker.operator.broker.clock.now();
         let linked = topic.topic.linked().ok_or(Halt::Gone)?;
         let complete_at = {
             let progress = worker.shared.progress.lock();
@@ -218,7 +222,8 @@ impl Copying<'_> {
     async fn out_of_range(&self) -> Result<(), Halt> {
         let Self { worker, partition, contact, located } = self;
         let offset = |at| contact.client.offset(&located.topic, located.index, at);
-        let (start, end) = (offset(At::Beginning).await?, partition.marks().log_end);
+        let start = offset(At::Beginning).await?;
+        let end = partition.marks().log_end;
         let known = worker.shared.progress.lock().source_start.replace(start);
         if start <= end {
             self.check_end(offset(At::End).await?)?;
@@ -229,8 +234,8 @@ impl Copying<'_> {
             };
         }
         let missed = Stop::Missed(end..start);
-        let (ours, is_unchecked) =
-            (partition.marks().log_start, worker.shared.progress.lock().complete_at.is_none());
+        let ours = partition.marks().log_start;
+        let is_unchecked = worker.shared.progress.lock().complete_at.is_none();
         // Clients may have written these records, and the source may never have had them.
         if ours < end
             && is_unchecked
@@ -252,8 +257,10 @@ impl Copying<'_> {
 
 /// Whether the last record of a source that ends at `end` is a copy of ours.
 async fn is_ours(worker: &Worker, contact: &Contact, end: Offset) -> Result<bool, Halt> {
-    let (partition, last) = (worker.partition().await?, end.plus(-1));
-    let (marks, place) = (partition.marks(), (&*worker.name, worker.id.partition.0));
+    let partition = worker.partition().await?;
+    let last = end.plus(-1);
+    let marks = partition.marks();
+    let place = (&*worker.name, worker.id.partition.0);
     let start = contact.client.offset(place.0, place.1, At::Beginning).await?;
     if !(marks.log_start.max(start)..marks.high_watermark).contains(&last) {
         return Ok(end == marks.high_watermark);
@@ -271,7 +278,8 @@ pub(super) async fn watch(worker: &Worker) -> Result<(), Halt> {
     let (contact, located) = worker.locate().await?;
     let session = worker.source.session(&contact, located.leader);
     let cut = worker.chain()?.link_cut().unwrap_or(Offset::ZERO);
-    let (mut end, mut at_once) = (cut, true);
+    let mut end = cut;
+    let mut at_once = true;
     loop {
         let now = match session
             .fetch(&located, end, std::mem::take(&mut at_once))

@@ -31,14 +31,16 @@ pub(super) async fn begin(
     operator: Arc<Operator>,
     write: MirrorWrite,
 ) -> Result<Forwarded, Refusal> {
-    let (broker, id) = (&operator.broker, write.partition.id());
+    let broker = &operator.broker;
+    let id = write.partition.id();
     while Instant::now() < write.until && !write.partition.is_closed() {
         let shared = operator.links.partitions.lock().get(&id).cloned().unwrap_or_default();
         let Ok(turn) = timeout_at(write.until, Arc::clone(&shared.forwarding).lock_owned()).await
         else {
             break;
         };
-        let (metadata, is_mirror) = (broker.metadata(), write.partition.is_mirror());
+        let metadata = broker.metadata();
+        let is_mirror = write.partition.is_mirror();
         match metadata.topic(id.topic).and_then(|topic| topic.mirrored_by()) {
             None if !is_mirror => return Ok(Forwarded::Promoted(write.batch)),
             None => {}
@@ -72,7 +74,8 @@ fn check(
     link: &str,
     write: &MirrorWrite,
 ) -> Result<(), Refusal> {
-    let (header, now) = (&write.batch.header, operator.broker.clock.uptime());
+    let header = &write.batch.header;
+    let now = operator.broker.clock.uptime();
     let why = if !operator.links.source(metadata, link).is_some_and(|it| it.settings.forwards) {
         "write to its source until walrusctl link promote"
     } else if metadata
@@ -103,7 +106,8 @@ fn check(
 
 /// The later batches of its producer must not overtake this one.
 fn refuse_next(operator: &Operator, write: &MirrorWrite) {
-    let (why, now) = (AppendFailure::NotLeader, operator.broker.clock.uptime());
+    let why = AppendFailure::NotLeader;
+    let now = operator.broker.clock.uptime();
     operator.broker.leader_context().refused.note(
         write.partition.id(),
         &write.batch.header,
@@ -138,7 +142,8 @@ async fn send(
         )
     })?;
     drop(turn);
-    let (partition, end) = (&write.partition, base.plus(records.into()));
+    let partition = &write.partition;
+    let end = base.plus(records.into());
 
     committed(partition, end, COPIED_WITHIN).await.map_err(|why| Refusal::from(&why))?;
     let cut =

@@ -85,8 +85,8 @@ impl<'a> Group<'a> {
             .map_err(|why| Refusal::from(&why))?;
         let metadata = operator.broker.metadata();
         let known = |(topic, index, commit): (&str, i32, &CommittedOffset)| {
-            let (id, offset) =
-                (place(&metadata, &source.name, topic, index)?, Offset(commit.offset));
+            let id = place(&metadata, &source.name, topic, index)?;
+            let offset = Offset(commit.offset);
             let of_client = Here::of_client(
                 metadata.topic(id.topic)?.linked()?,
                 metadata.partition(id)?,
@@ -141,7 +141,9 @@ impl<'a> Group<'a> {
         theirs: &BTreeMap<TopicPartition, &GroupOffset>,
         ends: &Ends,
     ) -> Result<bool, Halt> {
-        let (mut offsets, mut seen, mut is_current) = (Vec::new(), Vec::new(), true);
+        let mut offsets = Vec::new();
+        let mut seen = Vec::new();
+        let mut is_current = true;
         for (id, GroupOffset { topic, partition, offset, metadata, .. }) in
             theirs.iter().filter(|_| !self.has_moved())
         {
@@ -250,7 +252,8 @@ impl<'a> Group<'a> {
         theirs: &BTreeMap<TopicPartition, &GroupOffset>,
         ends: &Ends,
     ) -> (Vec<GroupOffset>, bool) {
-        let (mut back, mut is_all) = (Vec::new(), true);
+        let mut back = Vec::new();
+        let mut is_all = true;
         for (id, (_, ours)) in
             self.offsets.iter().filter(|(_, (here, _))| !matches!(here, Here::Copied(_)))
         {
@@ -261,10 +264,8 @@ impl<'a> Group<'a> {
             else {
                 continue;
             };
-            let (offset, known) = (
-                ends.get(id).map_or(-1, |end| end.0.min(ours.offset)),
-                theirs.get(id).map_or(-1, |it| it.offset),
-            );
+            let offset = ends.get(id).map_or(-1, |end| end.0.min(ours.offset));
+            let known = theirs.get(id).map_or(-1, |it| it.offset);
             is_all &= offset.max(known) >= ours.offset;
             if offset > known {
                 back.push(GroupOffset {
@@ -289,8 +290,8 @@ fn lock<'a>(operator: &'a Operator, group: &str) -> &'a tokio::sync::Mutex<()> {
 pub(crate) fn ends_here(operator: &Operator) -> Vec<(TopicPartition, Offset)> {
     let metadata = operator.broker.metadata();
     let end = |id: &TopicPartition| {
-        let (partition, chain) =
-            (operator.broker.partitions().loaded(*id)?, metadata.partition(*id)?);
+        let partition = operator.broker.partitions().loaded(*id)?;
+        let chain = metadata.partition(*id)?;
         let end =
             if chain.is_mirror() { partition.high_watermark_seen() } else { partition.sent_back() };
         (chain.link_cut() <= Some(end)).then_some((*id, end))
@@ -310,8 +311,9 @@ pub(super) async fn copy_all(
     source: &Source,
     listed: &mut Vec<LinkGroup>,
 ) -> Result<(), Halt> {
-    let (broker, groups, metadata) =
-        (&operator.broker, &operator.frontend.groups, operator.broker.metadata());
+    let broker = &operator.broker;
+    let groups = &operator.frontend.groups;
+    let metadata = operator.broker.metadata();
     let topics = metadata.topics_of_link(&source.name);
     for group in &mut *listed {
         group.is_current = false;
@@ -367,8 +369,8 @@ async fn copy_one(
     if theirs.is_empty() && group.offsets.is_empty() {
         return Ok(None);
     }
-    let (is_taken, (back, is_all)) =
-        (group.take(&theirs, ends).await?, group.to_send_back(&theirs, ends));
+    let is_taken = group.take(&theirs, ends).await?;
+    let (back, is_all) = group.to_send_back(&theirs, ends);
     let is_there = is_there && contact.client.has_members(name).await?;
     if !is_there && !back.is_empty() {
         contact.client.commit(name, &back).await?;
@@ -430,8 +432,8 @@ async fn take_over(
 ) -> Result<(), Halt> {
     let contact = source.contact(&operator.broker).await?;
     let _alone = lock(operator, name).lock().await;
-    let (group, is_there) =
-        (Group::find(operator, source, name).await?, contact.client.has_members(name).await?);
+    let group = Group::find(operator, source, name).await?;
+    let is_there = contact.client.has_members(name).await?;
     let all = contact.client.group_offsets(name).await?;
     *is_linked |= (is_there && all.is_empty()) || !group.linked(&contact, &all).is_empty();
     if is_there {

@@ -36,7 +36,8 @@ impl From<Halt> for ApiError {
 
 /// The settings as they are stored.
 pub(crate) fn checked(given: &Values) -> Result<Values, ApiError> {
-    let (mut stored, wrong) = (Values::new(), |why| ApiError::new(Code::BadRequest, why));
+    let mut stored = Values::new();
+    let wrong = |why| ApiError::new(Code::BadRequest, why);
     for (name, value) in given {
         stored.extend(
             settings::check(name, value).map_err(wrong)?.map(|value| (name.clone(), value)),
@@ -75,7 +76,8 @@ pub async fn change(operator: &Operator, request: &LinkRequest) -> Result<LinkPl
     }
     let mut asked = Asked { operator, metadata: &metadata, request, plan: LinkPlan::default() };
     let change = Box::pin(asked.change()).await?;
-    let (command, mut plan) = (Command::Link(request.link.clone(), Box::new(change)), asked.plan);
+    let command = Command::Link(request.link.clone(), Box::new(change));
+    let mut plan = asked.plan;
     manage::accepted(Metadata::clone(&metadata).apply(metadata.applied() + 1, &command))
         .map_err(refused)?;
     if !request.dry_run && plan.waits_for.is_empty() {
@@ -87,8 +89,8 @@ pub async fn change(operator: &Operator, request: &LinkRequest) -> Result<LinkPl
 
 impl<'a> Asked<'a> {
     async fn change(&mut self) -> Result<LinkChange, ApiError> {
-        let (LinkRequest { link, action, topics, .. }, at) =
-            (self.request, self.operator.broker.clock.now());
+        let LinkRequest { link, action, topics, .. } = self.request;
+        let at = self.operator.broker.clock.now();
         let source = self.operator.links.source(self.metadata, link);
         let source = source.ok_or_else(|| {
             ApiError::new(Code::NotFound, format!("there is no link {link:?}"))
@@ -159,8 +161,8 @@ impl<'a> Asked<'a> {
     }
 
     async fn set(&mut self, given: &Values) -> Result<LinkChange, ApiError> {
-        let (name, is_new) =
-            (&self.request.link, matches!(self.request.action, LinkAction::Create { .. }));
+        let name = &self.request.link;
+        let is_new = matches!(self.request.action, LinkAction::Create { .. });
         let old = self.metadata.link(name).map(|it| it.settings.clone()).unwrap_or_default();
         let settings =
             checked(&old.clone().into_iter().filter(|_| !is_new).chain(given.clone()).collect())?;
@@ -266,7 +268,8 @@ impl<'a> Asked<'a> {
 
     /// Returns whether the source is Walrus.
     async fn demote(&mut self, source: &Source) -> Result<bool, ApiError> {
-        let (contact, mut is_of_walrus) = (source.contact(&self.operator.broker).await?, false);
+        let contact = source.contact(&self.operator.broker).await?;
+        let mut is_of_walrus = false;
         for ours in self.topics()? {
             let theirs =
                 contact.topic(ours).map_err(|why| refusal(format!("{}: {why}", ours.name)))?;
@@ -291,10 +294,8 @@ impl<'a> Asked<'a> {
         diverged: std::ops::Range<Offset>,
     ) -> Result<LinkChange, ApiError> {
         let [ours] = self.topics()?[..] else { return Err(refusal("name one topic")) };
-        let (id, broker) = (
-            TopicPartition { topic: ours.id, partition: PartitionIndex(index) },
-            &self.operator.broker,
-        );
+        let id = TopicPartition { topic: ours.id, partition: PartitionIndex(index) };
+        let broker = &self.operator.broker;
         let status = self.status().await?;
         let is_same = status
             .topics
@@ -310,7 +311,8 @@ impl<'a> Asked<'a> {
         let is_compacted = broker.topic_by_id(ours.id).is_some_and(|it| it.config.cleanup.compact);
         let from =
             if is_compacted { chain.log_start().min(diverged.start) } else { diverged.start };
-        let (end, contact) = (chain.rewound_end(from), source.contact(broker).await?);
+        let end = chain.rewound_end(from);
+        let contact = source.contact(broker).await?;
         let start = contact
             .client
             .offset(&contact.topic(ours)?.name, index, At::Beginning)

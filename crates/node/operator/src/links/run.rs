@@ -75,9 +75,10 @@ struct Order {
 
 /// Runs until the node stops.
 pub(crate) async fn run(operator: Arc<Operator>) {
-    let (mut views, mut tasks) = (operator.broker.raft.watch(), JoinSet::new());
-    let (mut running, mut subjects) =
-        (BTreeMap::<Subject, (Order, AbortHandle)>::new(), HashMap::new());
+    let mut views = operator.broker.raft.watch();
+    let mut tasks = JoinSet::new();
+    let mut running = BTreeMap::<Subject, (Order, AbortHandle)>::new();
+    let mut subjects = HashMap::new();
     loop {
         let metadata = views.borrow_and_update().clone();
         let orders = orders(&operator, &metadata);
@@ -126,7 +127,8 @@ fn orders(operator: &Operator, metadata: &Metadata) -> BTreeMap<Subject, Order> 
     for source in
         metadata.links().by_name.keys().filter_map(|name| operator.links.source(metadata, name))
     {
-        let (mut mirrors, mut led) = (0, 0);
+        let mut mirrors = 0;
+        let mut led = 0;
         for (topic, linked) in metadata.topics_of_link(&source.name) {
             for (index, chain) in topic.partitions() {
                 mirrors += u64::from(chain.is_mirror());
@@ -164,7 +166,8 @@ async fn work(operator: Arc<Operator>, subject: Subject, Order { source, of_part
         return Box::pin(rounds(&operator, &source)).await;
     };
     let shared = Arc::clone(operator.links.partitions.lock().entry(id).or_default());
-    let (worker, mut pause) = (Worker { operator, source, id, name, stage, shared }, PAUSE_MIN);
+    let worker = Worker { operator, source, id, name, stage, shared };
+    let mut pause = PAUSE_MIN;
     let mut problem = None;
     loop {
         {
@@ -216,7 +219,8 @@ async fn attempt(worker: &Worker, job: Job) -> Result<(), Halt> {
 
 /// Copies what is not records.
 async fn rounds(operator: &Operator, source: &Source) {
-    let (mut configs_at, mut schemas_at) = (Instant::now(), Instant::now());
+    let mut configs_at = Instant::now();
+    let mut schemas_at = Instant::now();
     loop {
         let broker = Arc::clone(&operator.broker);
         let is_short = spawn_blocking(move || {

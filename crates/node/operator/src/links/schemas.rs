@@ -19,7 +19,8 @@ use crate::{
 
 /// Returns when all is here that the source had at this call. Calls that wait share one pass.
 pub(super) async fn copy(operator: &Operator, source: &Source) -> Result<(), Halt> {
-    let (called, broker) = (Instant::now(), &operator.broker);
+    let called = Instant::now();
+    let broker = &operator.broker;
     if broker.metadata().schema_link() != Some(&source.name) {
         return Ok(());
     }
@@ -27,7 +28,8 @@ pub(super) async fn copy(operator: &Operator, source: &Source) -> Result<(), Hal
     if last.is_some_and(|began| began > called) {
         return Ok(());
     }
-    let (began, ours) = (Instant::now(), broker.metadata().schemas().clone());
+    let began = Instant::now();
+    let ours = broker.metadata().schemas().clone();
     let (known, ours) = spawn_blocking(move || (subjects(&ours), ours)).await.map_err(failed)?;
     let theirs = connect(source).await?.all("", &known, |_, _| {}).await.map_err(failed)?;
     let (changes, refused) =
@@ -76,7 +78,8 @@ fn plan(
     for subject in theirs.values_mut() {
         subject.config.retain(|key, _| settings::is_known(key));
     }
-    let (mut all, mut result) = (Vec::new(), Ok(()));
+    let mut all = Vec::new();
+    let mut result = Ok(());
     for edit in schema::edits(&theirs, known) {
         match planned(&state, &edit)
             .and_then(|(changes, _)| Ok((state.changed(None, &changes)?, changes)))

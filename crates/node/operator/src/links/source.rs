@@ -145,11 +145,13 @@ impl Source {
     }
 
     pub(super) fn session(&self, contact: &Contact, node: i32) -> Session {
-        let (rate, paid_at) = (Arc::clone(&self.rate), Arc::clone(&self.paid_at));
+        let rate = Arc::clone(&self.rate);
+        let paid_at = Arc::clone(&self.paid_at);
         let pace = move |bytes: usize| match rate.load(Ordering::Relaxed) {
             0 => (Duration::ZERO, i32::MAX),
             rate => {
-                let (mut paid_at, now) = (paid_at.lock(), Instant::now());
+                let mut paid_at = paid_at.lock();
+                let now = Instant::now();
                 *paid_at = now.max(*paid_at) + Duration::from_secs_f64(bytes as f64 / rate as f64);
                 (*paid_at - now, i32::try_from(rate.div_ceil(10)).unwrap_or(i32::MAX))
             }

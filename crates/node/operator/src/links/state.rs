@@ -77,8 +77,8 @@ pub(super) struct Progress {
 
 impl LinkWork {
     pub(super) fn source(&self, metadata: &Metadata, name: &str) -> Option<Arc<Source>> {
-        let (settings, mut all) =
-            (Settings::of(&metadata.link(name)?.settings), self.sources.lock());
+        let settings = Settings::of(&metadata.link(name)?.settings);
+        let mut all = self.sources.lock();
         if all.get(name).is_none_or(|known| known.settings != settings) {
             all.insert(name.to_owned(), Arc::new(Source::new(name, settings)));
         }

@@ -47,8 +47,8 @@ pub(crate) fn here(operator: &Operator) -> Vec<Part> {
 
 fn part(operator: &Operator, metadata: &Metadata, link: &str, is_paused: bool) -> Part {
     let round = operator.links.rounds.lock().get(link).cloned().unwrap_or_default();
-    let (mut part, topics) =
-        (Part { link: link.to_owned(), ..Part::default() }, metadata.topics_of_link(link));
+    let mut part = Part { link: link.to_owned(), ..Part::default() };
+    let topics = metadata.topics_of_link(link);
     for (topic, linked) in &topics {
         let led = topic.partitions().iter().filter_map(|(index, chain)| {
             let id = TopicPartition { topic: topic.id, partition: *index };
@@ -100,7 +100,8 @@ fn state(
         (false, Stage::Promoted) => LinkState::Promoted,
         (false, Stage::FailedOver) => LinkState::FailedOver,
     };
-    let (one, is_watched) = (chain.linked(), usual <= LinkState::FailedOver);
+    let one = chain.linked();
+    let is_watched = usual <= LinkState::FailedOver;
     let past_cut =
         chain.link_cut().zip(progress.source_end).filter(|_| is_watched && progress.has_foreign);
     let (state, why) =
@@ -143,8 +144,10 @@ fn figures(
     chain: &Chain,
     progress: &Progress,
 ) -> LinkPartition {
-    let (loaded, now) = (operator.broker.partitions().loaded(id), operator.broker.clock.now());
-    let (end, is_mirror) = (loaded.as_ref().map(|it| it.high_watermark_seen()), chain.is_mirror());
+    let loaded = operator.broker.partitions().loaded(id);
+    let now = operator.broker.clock.now();
+    let end = loaded.as_ref().map(|it| it.high_watermark_seen());
+    let is_mirror = chain.is_mirror();
     let age =
         |at: walrus_types::TimestampMs| u64::try_from(now.0.saturating_sub(at.0)).unwrap_or(0);
     let both = end.zip(progress.source_end).filter(|_| progress.route.is_some());
@@ -250,8 +253,8 @@ pub async fn list(operator: &Operator) -> Result<LinkList, ApiError> {
                     reported.get(&index.0).copied().cloned().unwrap_or(unknown)
                 },
             );
-            let (partitions, (verified_at_ms, is_equal)) =
-                (each.collect::<Vec<_>>(), linked.verified.unzip());
+            let partitions = each.collect::<Vec<_>>();
+            let (verified_at_ms, is_equal) = linked.verified.unzip();
             LinkTopic {
                 sum: sum(name, &topic.name, &partitions),
                 verified_at_ms,

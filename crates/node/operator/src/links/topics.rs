@@ -23,7 +23,9 @@ pub(super) fn chosen<'a>(
     source: &Source,
     contact: &'a Contact,
 ) -> (Vec<&'a walrus_kafka_client::Topic>, Vec<String>) {
-    let (mut chosen, mut left_out, link) = (Vec::new(), Vec::new(), &source.name);
+    let mut chosen = Vec::new();
+    let mut left_out = Vec::new();
+    let link = &source.name;
     for (name, theirs) in &contact.topics {
         match metadata.topic_named(name) {
             Some(ours) if ours.linked().is_some_and(|it| it.link == *link) => {
@@ -51,11 +53,13 @@ pub(super) async fn copy(
     source: &Source,
     with_configs: bool,
 ) -> Result<Vec<String>, Halt> {
-    let (contact, metadata) = (source.contact(&operator.broker).await?, operator.broker.metadata());
+    let contact = source.contact(&operator.broker).await?;
+    let metadata = operator.broker.metadata();
     if metadata.link(&source.name).is_some_and(|link| link.cluster.is_none()) {
         source.propose(&operator.broker, LinkChange::Pin(contact.cluster.clone())).await?;
     }
-    let ((chosen, mut left_out), mut failed) = (chosen(&metadata, source, &contact), None);
+    let (chosen, mut left_out) = chosen(&metadata, source, &contact);
+    let mut failed = None;
     for theirs in chosen {
         match copy_one(operator, (source, &contact), theirs, with_configs).await {
             Ok(refused) => left_out
@@ -78,7 +82,8 @@ pub(super) async fn copy_one(
     theirs: &walrus_kafka_client::Topic,
     with_configs: bool,
 ) -> Result<Vec<String>, Halt> {
-    let (broker, count) = (&operator.broker, theirs.partitions.len());
+    let broker = &operator.broker;
+    let count = theirs.partitions.len();
     let ours = broker.metadata().topic_named(&theirs.name).cloned();
     let has = ours.as_ref().map_or(0, |it| it.partitions().len());
     if count <= has && !with_configs {

@@ -136,7 +136,8 @@ pub(super) async fn committed(
     end: Offset,
     within: Duration,
 ) -> Result<(), AppendFailure> {
-    let (until, moved) = (Instant::now() + within, Arc::new(Notify::new()));
+    let until = Instant::now() + within;
+    let moved = Arc::new(Notify::new());
     while partition.watch(end.plus(-1), &moved) {
         timeout_at(until, moved.notified()).await.map_err(|_elapsed| AppendFailure::Unknown)?;
     }

@@ -19,13 +19,15 @@ fn row(out: &mut String, family: &Family) {
         Kind::Gauge => "gauge",
         Kind::Histogram => "histogram",
     };
-    let (unit, help) = (family.unit().unwrap_or(""), family.help());
+    let unit = family.unit().unwrap_or("");
+    let help = family.help();
     writeln!(out, "| `{name}{labels}` | {kind} | {unit} | {help} |").unwrap();
 }
 
 #[test]
 fn the_docs_have_every_metric() {
-    let (mut current, mut old) = (String::new(), String::new());
+    let mut current = String::new();
+    let mut old = String::new();
     for (subject, families) in SUBJECTS {
         writeln!(current, "### {subject}\n\n| Metric | Type | Unit | Value |\n|---|---|---|---|")
             .unwrap();

@@ -56,7 +56,8 @@ mod tests {
     fn names_follow_prometheus_conventions_and_do_not_clash() {
         let mut seen = BTreeSet::new();
         for family in families() {
-            let (name, help) = (family.name, family.help());
+            let name = family.name;
+            let help = family.help();
             assert!(seen.insert(family.base_name()), "{name} is there twice");
             assert_eq!(name.ends_with("_total"), family.kind == Kind::Counter, "{name}");
             let letter = |one: char| one.is_ascii_lowercase() || one.is_ascii_digit() || one == '_';

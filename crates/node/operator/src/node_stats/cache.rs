@@ -82,7 +82,8 @@ mod tests {
     #[test]
     fn stats_are_requested_once_for_all_clients_at_the_same_time() {
         let cache = StatsCache::default();
-        let (one, now) = (NodeId(1), UptimeMs(5_000));
+        let one = NodeId(1);
+        let now = UptimeMs(5_000);
         assert!(cache.is_due(one, now));
         assert!(!cache.is_due(one, UptimeMs(now.0 + FRESH_MS - 1)));
         assert!(cache.is_due(one, UptimeMs(now.0 + FRESH_MS)));

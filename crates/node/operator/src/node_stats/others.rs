@@ -57,7 +57,8 @@ pub async fn gather(operator: &Arc<Operator>, patience: Duration) {
         others.map(|(id, _)| *id).filter(|id| operator.node_stats.is_due(*id, now)).collect();
 
     for node in due {
-        let (asks, mut stopping) = (Arc::clone(operator), operator.tasks.stopping());
+        let asks = Arc::clone(operator);
+        let mut stopping = operator.tasks.stopping();
         // A task of its own, so that a response is cached even if it comes too late for this call.
         operator.tasks.spawn("node stats", async move {
             tokio::select! {
@@ -84,7 +85,8 @@ pub async fn open_at(operator: &Operator, leader: NodeId, id: TopicPartition) ->
 pub(crate) fn open_here(operator: &Operator, id: TopicPartition) -> Option<Open> {
     let led = operator.broker.partitions().loaded(id)?;
     let (epoch, facts) = led.with_leader(|leader| (leader.epoch(), leader.facts()));
-    let (bytes, max_timestamp) = (facts.bytes, facts.max_timestamp);
+    let bytes = facts.bytes;
+    let max_timestamp = facts.max_timestamp;
     Some(Open { epoch, end: led.high_watermark_seen(), bytes, max_timestamp })
 }
 
@@ -106,7 +108,8 @@ pub async fn clients_of(
 
 pub(crate) fn clients_here(operator: &Operator, after: Option<u64>, limit: usize) -> ClientPage {
     let (page, more) = operator.frontend.clients.page(after, limit.min(CLIENTS_PAGE_MAX));
-    let (node, now) = (operator.broker.identity.node, operator.broker.clock.uptime());
+    let node = operator.broker.identity.node;
+    let now = operator.broker.clock.uptime();
     ClientPage { items: page.iter().map(|one| one.statistics(node, now)).collect(), more }
 }
 

@@ -26,7 +26,8 @@ pub fn bare(state: &State) -> SelfStatus {
 }
 
 pub fn of(operator: &Operator, state: &State) -> SelfStatus {
-    let (broker, me) = (&operator.broker, &operator.broker.identity);
+    let broker = &operator.broker;
+    let me = &operator.broker.identity;
     let disk_full = broker.store.stats().disk_full;
     let (throttled, full_in_ms, slow_flush_us) = {
         let windows = operator.windows.lock();
@@ -80,7 +81,8 @@ pub fn of(operator: &Operator, state: &State) -> SelfStatus {
 }
 
 fn findings(operator: &Operator) -> Vec<Finding> {
-    let (broker, mut all) = (&operator.broker, limits::near(operator));
+    let broker = &operator.broker;
+    let mut all = limits::near(operator);
     let refusal =
         operator.certificates.as_ref().and_then(crate::certificates::Certificates::refusal);
     all.extend(refusal.map(|why| reported::certificate_refused(broker.identity.node, &why)));

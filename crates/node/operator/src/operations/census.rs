@@ -78,7 +78,8 @@ struct NodeStatuses {
 impl NodeStatuses {
     fn take(metadata: &Metadata) -> Self {
         let state = |(id, node): (&NodeId, &Arc<Node>)| {
-            let (serves, active) = (node.state.serves(), node.state == NodeState::Active);
+            let serves = node.state.serves();
+            let active = node.state == NodeState::Active;
             (*id, NodeStatus { storage: node.storage, serves, active })
         };
         let of: Vec<(NodeId, NodeStatus)> = metadata.nodes().iter().map(state).collect();
@@ -128,10 +129,12 @@ fn take_with(
     min_insync: impl Fn(&Arc<Topic>) -> usize,
 ) -> Census {
     tally.update(metadata);
-    let (mut census, mut racks) = (Census::default(), Racks::of(metadata));
+    let mut census = Census::default();
+    let mut racks = Racks::of(metadata);
     let states = NodeStatuses::take(metadata);
     for topic in metadata.topics() {
-        let (target, least) = (usize::from(topic.replicas_target), min_insync(topic));
+        let target = usize::from(topic.replicas_target);
+        let least = min_insync(topic);
         let mut found = TopicDeficits::default();
         for (index, chain) in topic.partitions() {
             for rack in racks.needed_by(chain.open(), least) {
@@ -258,9 +261,11 @@ fn count(
     target: usize,
     min_insync: usize,
 ) -> Needs {
-    let (serves, active) = (|member: &ReplicaId| states.serves(*member), states.active);
+    let serves = |member: &ReplicaId| states.serves(*member);
+    let active = states.active;
     let live = members.iter().filter(|member| serves(member)).count();
-    let (is_open, segments) = (matches!(kind, Kind::Open), kind.segments());
+    let is_open = matches!(kind, Kind::Open);
+    let segments = kind.segments();
     let all_if = |holds: bool| segments * u64::from(holds);
     for member in members {
         let holding = census.holdings.entry(member.node).or_default();

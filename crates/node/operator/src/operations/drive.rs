@@ -122,7 +122,8 @@ pub(super) async fn movable_bytes(
     node: NodeId,
     enough: u64,
 ) -> Result<u64, ApiError> {
-    let (metadata, nodes) = (Arc::clone(&look.metadata), operator.broker.nodes());
+    let metadata = Arc::clone(&look.metadata);
+    let nodes = operator.broker.nodes();
     let counted = spawn_blocking(move || repair::movable_bytes(&metadata, &nodes, node, enough));
     counted.await.map_err(|why| broken_off(&why))
 }

@@ -55,7 +55,8 @@ impl Look {
     /// The count was aborted because the node is stopping.
     pub async fn take(operator: &Arc<Operator>) -> Result<Self, ApiError> {
         let metadata = operator.broker.metadata();
-        let (counting, counted) = (Arc::clone(operator), Arc::clone(&metadata));
+        let counting = Arc::clone(operator);
+        let counted = Arc::clone(&metadata);
         let count = move || census_of(&counting, &counted);
         let census = spawn_blocking(count).await.map_err(|why| broken_off(&why))?;
         let group = operator.broker.raft.quorum();

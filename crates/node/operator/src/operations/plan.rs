@@ -242,7 +242,8 @@ fn rollover(facts: Facts<'_>, which: &Which, per_minute: u32) -> Result<Judged, 
     }
     let mut judged = Judged::default();
     let mut leaders: BTreeMap<NodeId, usize> = BTreeMap::new();
-    let (mut targets, mut left_open) = (Vec::with_capacity(found.len()), 0);
+    let mut targets = Vec::with_capacity(found.len());
+    let mut left_open = 0;
     for partition in found {
         let Some(chain) = metadata.partition(partition) else { continue };
         let open = chain.open();
@@ -416,7 +417,8 @@ fn unsafe_seal(known: Known<'_>, topic: &str, index: PartitionIndex) -> Result<J
     }
     judged.segments = 1;
     judged.impact.segments_roll = 1;
-    let (epoch, end) = (blocked.segment.epoch, *end);
+    let epoch = blocked.segment.epoch;
+    let end = *end;
     judged.work = Some(Work::UnsafeSeal { partition, epoch, end });
     Ok(judged)
 }

@@ -125,7 +125,8 @@ async fn judge(
         _ => None,
     };
     let look = Look::take(operator).await?;
-    let (mut movable_bytes, mut obstacle) = (0, None);
+    let mut movable_bytes = 0;
+    let mut obstacle = None;
     if let Wanted::Relieve { node, bytes } = wanted {
         movable_bytes = drive::movable_bytes(operator, &look, *node, *bytes).await?;
     }
@@ -133,7 +134,8 @@ async fn judge(
         let id = plan::partition_of(&look.metadata, topic, *partition)?;
         obstacle = operator.broker.place_led_by(id, *to).err().map(|why| why.to_string());
     }
-    let (blocked, obstacle) = (&operator.broker.controller.unsafe_plans(), obstacle.as_deref());
+    let blocked = &operator.broker.controller.unsafe_plans();
+    let obstacle = obstacle.as_deref();
     let mut gaps = Vec::new();
     let mut lost = None;
     if let Wanted::GiveUpSegments { topic, partition } = wanted {
@@ -178,7 +180,8 @@ async fn make(operator: &Arc<Operator>, wanted: Wanted) -> Result<Plan, ApiError
     let cuts = cuts::describe(operator, &sketches).await;
     // Not warnings: a plan cannot be run after a warning has changed, and positions change all the time.
     judged.effects.extend(walrus_admin_api::cut::sentences(&cuts));
-    let (id, now) = (PlanId::of(rand::random()), operator.broker.clock.now());
+    let id = PlanId::of(rand::random());
+    let now = operator.broker.clock.now();
     let Judged { changes, effects, warnings, refusals, impact, work, segments } = judged;
     let plan = Plan {
         id,
@@ -225,7 +228,8 @@ async fn run(
         segments,
         at: operator.broker.clock.now(),
     };
-    let (author, command) = (begin.actor.clone(), Command::BeginOperation(begin));
+    let author = begin.actor.clone();
+    let command = Command::BeginOperation(begin);
     match walrus_raft::on_behalf_of(author, operator.broker.raft.propose(&command)).await {
         Ok(Reply::Operation(Ok(operation))) => {
             info!(%operation, plan = %id, actor, reason, "operation started");

@@ -56,8 +56,9 @@ mod tests {
 
     #[test]
     fn the_sums_follow_rolls_and_deletions() {
-        let (mut metadata, mut tally, id) =
-            (fake::cluster(3, 1), Tally::default(), fake::partition(0));
+        let mut metadata = fake::cluster(3, 1);
+        let mut tally = Tally::default();
+        let id = fake::partition(0);
         for (holders, expected) in [
             (&[1, 2, 3][..], &[(3, 1, 100)][..]),
             (&[1], &[(1, 1, 100), (3, 1, 100)]),

@@ -47,7 +47,8 @@ pub(crate) fn subjects(state: &Schemas) -> Subjects {
             .into_iter()
             .map(|Reference { name, subject, version }| SchemaReference { name, subject, version })
             .collect();
-        let (id, guid) = (Some(it.id), Some(Uuid::from_bytes(guid).to_string()));
+        let id = Some(it.id);
+        let guid = Some(Uuid::from_bytes(guid).to_string());
         let shown = SchemaVersion {
             version: *version,
             id,
@@ -73,10 +74,8 @@ pub(crate) fn planned(state: &Schemas, edit: &Edit) -> Result<Planned, Error> {
         },
         Edit::SchemaConfig { subject, config } => {
             check_subject(subject, true)?;
-            let (old, new) = (
-                state.settings().get(subject).cloned().unwrap_or_default(),
-                settings::with(Settings::new(), config)?,
-            );
+            let old = state.settings().get(subject).cloned().unwrap_or_default();
+            let new = settings::with(Settings::new(), config)?;
             let lines = differences(
                 &if subject.is_empty() {
                     "registry".to_owned()
@@ -118,7 +117,8 @@ fn decide(state: &Schemas, method: &str, path: &str, body: Vec<u8>) -> Result<Ou
 }
 
 fn register(state: &Schemas, subject: &str, wanted: &SchemaVersion) -> Result<Planned, Error> {
-    let (number, mut body) = (wanted.version, wanted.body());
+    let number = wanted.version;
+    let mut body = wanted.body();
     let refused =
         |why: &str| Err(Code::NotPermitted.because(format_args!("version {number} {why}")));
     if wanted.deleted {

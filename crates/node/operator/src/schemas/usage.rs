@@ -22,7 +22,8 @@ pub(crate) fn add(
 ) {
     for (topic, part, id) in &tally.schemas {
         let Some(status) = topics.get_mut(topic) else { continue };
-        let (usual, id) = (format!("{}-{}", status.topic, part.name()), SchemaId::new("", *id));
+        let usual = format!("{}-{}", status.topic, part.name());
+        let id = SchemaId::new("", *id);
         let place = state
             .version_with(&usual, &id)
             .map(|it| (usual.into(), it))
@@ -45,8 +46,8 @@ pub(crate) fn findings(operator: &Operator) -> Vec<Finding> {
     if operator.frontend.validator.invalid() == 0 {
         return Vec::new();
     }
-    let (metadata, clients) =
-        (operator.broker.metadata(), operator.windows.lock().clients(Window::Now));
+    let metadata = operator.broker.metadata();
+    let clients = operator.windows.lock().clients(Window::Now);
     let all = clients.0.iter().flat_map(|(client, it)| {
         it.invalid.iter().map(move |(topic, (_, why))| (topic, (client, why)))
     });

@@ -61,7 +61,8 @@ pub fn hanging(operator: &Operator) -> Vec<HangingTransaction> {
 
 /// The transactions that have held a partition of this node back for at least this time.
 pub fn holds(operator: &Operator, ms_min: u64) -> Vec<Hold> {
-    let (metadata, now) = (operator.broker.metadata(), operator.broker.clock.uptime());
+    let metadata = operator.broker.metadata();
+    let now = operator.broker.clock.uptime();
     let held = operator.held.0.lock();
     let old = held.iter().filter(|(_, one)| now.since(one.since) >= ms_min).take(SUSPECTS_MAX);
     let holds = old.filter_map(|(id, one)| {

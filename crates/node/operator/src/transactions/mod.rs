@@ -98,7 +98,8 @@ pub async fn list(
     after: Option<String>,
     limit: usize,
 ) -> TransactionList {
-    let (metadata, mut list) = (operator.broker.metadata(), TransactionList::default());
+    let metadata = operator.broker.metadata();
+    let mut list = TransactionList::default();
     if metadata.topic_named(TRANSACTIONS_TOPIC).is_none() {
         return list;
     }

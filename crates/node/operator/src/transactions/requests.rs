@@ -149,7 +149,8 @@ fn status(
 }
 
 async fn open(operator: &Arc<Operator>, producers: &BTreeSet<i64>) -> Result<Open, ApiError> {
-    let (mut open, metadata) = (Open::default(), operator.broker.metadata());
+    let mut open = Open::default();
+    let metadata = operator.broker.metadata();
     for shard in operator.frontend.transactions.all(&operator.broker).await.map_err(unavailable)? {
         let looked = shard.look(|coordinator| {
             let asked =

@@ -13,7 +13,8 @@ use crate::{events::node_state as state, operations::census::Census, operator::O
 pub fn all(operator: &Operator, metadata: &Metadata, census: &Census) -> Vec<Node> {
     let stale_ms = operator.silent_ms();
     let group = operator.broker.raft.quorum();
-    let (members, leader) = (group.members(), group.leader().filter(|_| stale_ms.is_none()));
+    let members = group.members();
+    let leader = group.leader().filter(|_| stale_ms.is_none());
     let of = |(id, node): (&NodeId, &Arc<walrus_metadata::Node>)| {
         let member = members.iter().find(|member| member.id == RaftId::from(node.storage));
         Node {

@@ -156,7 +156,8 @@ fn operations(
         return None;
     }
     let group = operator.broker.raft.quorum();
-    let (members, leader) = (group.members(), group.leader());
+    let members = group.members();
+    let leader = group.leader();
     let facts = Facts { metadata, census, members: &members, leader };
     let mut operations = documents::all(facts, operator.broker.clock.now());
     let mut ended = 0;

@@ -58,7 +58,9 @@ impl Route {
     }
 
     fn new(method: &'static str, path: &'static str, summary: &'static str) -> Self {
-        let (query, takes, returns) = (Vec::new(), None, Returns::Nothing);
+        let query = Vec::new();
+        let takes = None;
+        let returns = Returns::Nothing;
         Self { method, path, summary, query, takes, returns, schemas: Schemas::new() }
     }
 
@@ -328,7 +330,9 @@ fn what_is_served_is_what_the_models_say() {
 fn the_docs_have_every_route() {
     let mut table = "| Request | What it does | Parameters |\n|---|---|---|\n".to_owned();
     for route in routes() {
-        let (method, path, summary) = (route.method.to_uppercase(), route.path, route.summary);
+        let method = route.method.to_uppercase();
+        let path = route.path;
+        let summary = route.summary;
         let query: Vec<String> =
             route.query.iter().map(|query| format!("`{}`", query.name)).collect();
         table += &format!("| `{method} {path}` | {summary} | {} |\n", query.join(", "));

@@ -60,7 +60,8 @@ impl Kept {
     /// Writes the runs to the file, in the background. A run that is lost this way is reported
     /// again.
     fn save(&self) {
-        let (runs, file) = (self.runs.lock().all(), Arc::clone(&self.file));
+        let runs = self.runs.lock().all();
+        let file = Arc::clone(&self.file);
         drop(spawn_blocking(move || file.write(&runs)));
     }
 }

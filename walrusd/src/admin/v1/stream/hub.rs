@@ -128,7 +128,8 @@ impl Hub {
         let version = look.version();
         let since = known.as_ref().map(|known| known.version);
         let key = (What::Snapshot(version, since, in_full), only.key());
-        let (look, only) = (Arc::clone(look), only.clone());
+        let look = Arc::clone(look);
+        let only = only.clone();
         let operator = Arc::clone(operator);
         self.made(key, move || {
             let mut snapshot = look.snapshot(&operator, known.as_ref());
@@ -150,7 +151,9 @@ impl Hub {
         only: &Only,
         in_full: bool,
     ) -> Result<Bytes, ApiError> {
-        let (by, of, only_of) = (Arc::clone(operator), Arc::clone(look), only.clone());
+        let by = Arc::clone(operator);
+        let of = Arc::clone(look);
+        let only_of = only.clone();
         self.made((What::NodeStats(look.at, in_full), only.key()), move || {
             let mut list = of.node_stats(&by);
             only_of.of_vitals(&mut list);
@@ -176,7 +179,8 @@ impl Hub {
         if !page.truncated && !page.events.iter().any(|event| only.wants(event)) {
             return Ok((None, through));
         }
-        let (by, only_of) = (Arc::clone(operator), only.clone());
+        let by = Arc::clone(operator);
+        let only_of = only.clone();
         let made = self.made((What::Events(after, through, names), only.key()), move || {
             let list = events::page(&by, page, |event| only_of.wants(event));
             frame("events", names.then_some(through), &list)

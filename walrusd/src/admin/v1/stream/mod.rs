@@ -255,7 +255,8 @@ impl Watcher {
         operator: &Arc<Operator>,
         look: Arc<Look>,
     ) -> Result<Option<Bytes>, ApiError> {
-        let (hub, only) = (&self.hub, &self.subscription.only);
+        let hub = &self.hub;
+        let only = &self.subscription.only;
         if self.subscription.events && self.events_after < look.version() {
             let (message, through) = hub.events(operator, self.events_after, false, only).await?;
             self.events_after = through;

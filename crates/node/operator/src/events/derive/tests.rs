@@ -194,7 +194,8 @@ fn who_goes_on_at_a_node_that_took_other_batches_is_spared_nothing() {
             views.push(next);
         }
         let mut node = |batch_max: u64| {
-            let (mut events, mut looks) = (Vec::new(), vec![views[0].applied()]);
+            let mut events = Vec::new();
+            let mut looks = vec![views[0].applied()];
             let mut at = 0;
             while at + 1 < views.len() {
                 let next = at + usize::try_from(chance.between(1, batch_max)).unwrap();
@@ -206,7 +207,8 @@ fn who_goes_on_at_a_node_that_took_other_batches_is_spared_nothing() {
             (events, looks)
         };
         let (truth, _) = node(1);
-        let ((one, looks), (other, _)) = (node(4), node(4));
+        let (one, looks) = node(4);
+        let (other, _) = node(4);
         let numbered = |event: &&Event| {
             // A change that is undone within one batch has no event, like two restarts of a node.
             matches!(event.kind, EventKind::Lease | EventKind::Topic)

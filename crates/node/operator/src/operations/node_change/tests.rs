@@ -90,7 +90,8 @@ impl World {
     }
 
     pub(in super::super) fn fence(mut self, node: i32) -> Self {
-        let (node, broker_epoch) = (NodeId(node), BrokerEpoch(1));
+        let node = NodeId(node);
+        let broker_epoch = BrokerEpoch(1);
         self.apply(&Command::Fence(Fence { node, broker_epoch, at: TimestampMs(1) }));
         self
     }
@@ -137,7 +138,8 @@ impl World {
 
     fn plan(&self, node: i32, change: Change) -> Result<Plan, ApiError> {
         let census = census::take(&self.metadata, |_| 1);
-        let (members, leader) = (&self.members[..], self.leader);
+        let members = &self.members[..];
+        let leader = self.leader;
         let facts = Facts { metadata: &self.metadata, census: &census, members, leader };
         plan(facts, NodeId(node), change)
     }

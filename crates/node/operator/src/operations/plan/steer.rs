@@ -17,7 +17,8 @@ use crate::operations::{
 const NAMED_MAX: usize = 1_000;
 
 fn planned(work: Steer, segments: u64, effect: String) -> Judged {
-    let (work, effects) = (Some(Work::Steer(work)), vec![effect]);
+    let work = Some(Work::Steer(work));
+    let effects = vec![effect];
     Judged { changes: true, effects, work, segments, ..Judged::default() }
 }
 

@@ -154,7 +154,8 @@ fn what_is_given_up_is_told_before_a_segment_is_sealed_without_votes() {
     let seen = Some(Offset(12));
     let plan = UnsafePlan { blocked, end: Offset(5), seen };
     let census = census::take(&lost.metadata, |_| 1);
-    let (metadata, members) = (&lost.metadata, &lost.members[..]);
+    let metadata = &lost.metadata;
+    let members = &lost.members[..];
     let facts = Facts { metadata, census: &census, members, leader: lost.leader };
     let known = Known {
         facts,

@@ -18,7 +18,8 @@ pub(super) fn progress(
     facts: Facts<'_>,
     now: TimestampMs,
 ) -> Progress {
-    let (total, metadata) = (operation.segments, facts.metadata);
+    let total = operation.segments;
+    let metadata = facts.metadata;
     let (left, what, next) = match work {
         Steer::DrainLeaders(node) => {
             let (free, bound) = leaders_of(metadata, *node);

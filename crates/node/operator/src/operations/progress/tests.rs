@@ -175,7 +175,8 @@ fn an_unsafe_seal_is_asked_for_until_the_segment_has_a_successor() {
 
 #[test]
 fn a_node_that_comes_back_with_an_empty_disk_is_not_removed() {
-    let (node, broker_epoch) = (NodeId(4), BrokerEpoch(1));
+    let node = NodeId(4);
+    let broker_epoch = BrokerEpoch(1);
     let mut world = begun(World::of(4), removal(4), 0);
     world.apply(&Command::Fence(Fence { node, broker_epoch, at: TimestampMs(1) }));
     world = world.set(4, NodeChange::Remove);

@@ -164,7 +164,8 @@ fn what_changed_on_top_of_what_was_known_is_all() {
 
 #[test]
 fn segments_are_counted_once_for_all_who_ask_for_a_version() {
-    let (latest, mut metadata) = (Latest::default(), cluster(1, 1, 1));
+    let latest = Latest::default();
+    let mut metadata = cluster(1, 1, 1);
     let first = latest.of(&metadata, |_| 2);
     assert!(Arc::ptr_eq(&first, &latest.of(&metadata, |_| unreachable!("it is known"))));
     let rolled = roll(&metadata, 1, 0..1);
@@ -184,7 +185,8 @@ fn of_a_node_that_changed_what_it_leads_is_told() {
     }
     apply(&mut before, &command);
     let mut now = before.clone();
-    let (node, broker_epoch) = (second.node, second.broker_epoch);
+    let node = second.node;
+    let broker_epoch = second.broker_epoch;
     apply(&mut now, &Command::Fence(Fence { node, broker_epoch, at: TimestampMs(1) }));
     let changed = changes::since(&now, &before).unwrap();
     let sent: Vec<_> = changed.topics.into_iter().collect();
@@ -221,7 +223,8 @@ fn what_changed_since_an_earlier_version_goes_on_top_of_any_later_one() {
         for (known_at, known) in versions[..=at].iter().enumerate() {
             for earlier in &versions[..=known_at] {
                 let changed = changes::since(now, earlier).unwrap();
-                let (since, gone) = (Some(known.applied()), changed.gone.clone());
+                let since = Some(known.applied());
+                let gone = changed.gone.clone();
                 let sent = whole(now, Some(&changed), since, gone);
                 let all = whole(now, None, None, BTreeSet::new());
                 assert_eq!(sent.onto(&whole(known, None, None, BTreeSet::new())), Some(all));
