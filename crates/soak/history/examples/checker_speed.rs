@@ -57,13 +57,17 @@ fn write(mut file: impl Write, records: u64, span: u64) -> io::Result<()> {
     }
     let lines = records.div_ceil(span);
     let one = |line: u64| {
-        let (turn, p) = (line / PARTITIONS, line % PARTITIONS);
-        let (w, s, o) = (turn % WRITERS, turn / WRITERS * span, turn * span);
+        let turn = line / PARTITIONS;
+        let p = line % PARTITIONS;
+        let w = turn % WRITERS;
+        let s = turn / WRITERS * span;
+        let o = turn * span;
         let n = span.min(records - line * span);
         format!(r#""w":{w},"p":{p},"s":{s},"n":{n},"o":{o}"#)
     };
     for line in 0..lines {
-        let (t, one) = (line * span * 10, one(line));
+        let t = line * span * 10;
+        let one = one(line);
         writeln!(file, r#"{{"acked":{{"t":{t},{one}}}}}"#)?;
         writeln!(file, r#"{{"read":{{"t":{t},"r":1,{one}}}}}"#)?;
     }

@@ -55,7 +55,8 @@ pub fn run(FloorSettings { listen, file: path }: &FloorSettings) -> Result<()> {
         file.write_all_at(aligned(&mut zeros), at)?;
     }
     file.sync_all()?;
-    let (listener, written) = (TcpListener::bind(listen)?, AtomicU64::new(0));
+    let listener = TcpListener::bind(listen)?;
+    let written = AtomicU64::new(0);
     writeln!(std::io::stderr(), "listening on {listen}")?;
     thread::scope(|threads| {
         loop {
@@ -74,8 +75,11 @@ fn aligned(memory: &mut [u8]) -> &mut [u8] {
 
 fn serve(mut stream: TcpStream, file: &File, written: &AtomicU64) -> Result<()> {
     stream.set_nodelay(true)?;
-    let (mut memory, me) = (vec![0; BUFFER_BYTES + PAGE_BYTES], stream.local_addr()?);
-    let (buffer, mut filled, mut responses) = (aligned(&mut memory), 0, Vec::new());
+    let mut memory = vec![0; BUFFER_BYTES + PAGE_BYTES];
+    let me = stream.local_addr()?;
+    let buffer = aligned(&mut memory);
+    let mut filled = 0;
+    let mut responses = Vec::new();
     while let read @ 1.. = stream.read(&mut buffer[filled..])? {
         filled += read;
         let mut rest = &buffer[..filled];
@@ -104,8 +108,10 @@ fn serve(mut stream: TcpStream, file: &File, written: &AtomicU64) -> Result<()> 
 }
 
 fn respond(mut request: &[u8], me: SocketAddr) -> Result<Vec<u8>> {
-    let (request, mut out) = (&mut request, Vec::with_capacity(128));
-    let (key, version) = (request.try_get_i16()?, request.try_get_i16()?);
+    let request = &mut request;
+    let mut out = Vec::with_capacity(128);
+    let key = request.try_get_i16()?;
+    let version = request.try_get_i16()?;
     out.put_i32(request.try_get_i32()?);
     let _client_id = text(request)?;
     match key {

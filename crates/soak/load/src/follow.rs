@@ -71,7 +71,8 @@ pub fn run(cluster: &Cluster, settings: &FollowSettings) -> Result<FollowReport>
     let mut place = TopicPartitionList::new();
     place.add_partition_offset(&settings.topic, 0, Offset::Beginning)?;
     consumer.assign(&place)?;
-    let (start, done) = (Instant::now(), AtomicBool::new(false));
+    let start = Instant::now();
+    let done = AtomicBool::new(false);
     thread::scope(|scope| {
         let writing = scope.spawn(|| write(&producer, settings, start, &done));
         let read = read(&consumer, start, warmup, measured);
@@ -129,7 +130,8 @@ fn read(
     warmup: Duration,
     measured: Duration,
 ) -> Result<Read> {
-    let (mut read, mut last) = (Read::default(), start);
+    let mut read = Read::default();
+    let mut last = start;
     loop {
         let polled = consumer.poll(Duration::from_millis(100));
         let now = Instant::now();

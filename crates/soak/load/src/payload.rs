@@ -48,8 +48,9 @@ mod tests {
     #[test]
     fn records_have_the_configured_size_and_follow_the_seed() {
         for size in [0, 1, 100, 1024, 3_000_000] {
-            let (mut a, mut b, mut c) =
-                (Payloads::new(size, 7), Payloads::new(size, 7), Payloads::new(size, 8));
+            let mut a = Payloads::new(size, 7);
+            let mut b = Payloads::new(size, 7);
+            let mut c = Payloads::new(size, 8);
             let first = a.next_value().to_vec();
             assert_eq!(first.len(), size);
             assert_eq!(first, b.next_value());

@@ -101,7 +101,8 @@ impl Meter {
         let sampler = std::thread::Builder::new()
             .name("rss sampler".to_owned())
             .spawn({
-                let (peak_kib, stop) = (Arc::clone(&peak_kib), Arc::clone(&stop));
+                let peak_kib = Arc::clone(&peak_kib);
+                let stop = Arc::clone(&stop);
                 let pids = pids.to_vec();
                 move || {
                     while !stop.load(Ordering::Relaxed) {
@@ -175,8 +176,10 @@ mod tests {
     #[test]
     fn several_processes_are_added_up() {
         let pid = std::process::id();
-        let (one, two) = (usage_of_all(&[pid]), usage_of_all(&[pid, pid]));
-        let (one, two) = (one.expect("it is running"), two.expect("it is running"));
+        let one = usage_of_all(&[pid]);
+        let two = usage_of_all(&[pid, pid]);
+        let one = one.expect("it is running");
+        let two = two.expect("it is running");
         assert!(two.rss_kib > one.rss_kib * 3 / 2, "{one:?} {two:?}");
         assert!(Meter::start(&[]).expect("no process is measured").is_none());
     }

@@ -56,7 +56,9 @@ fn section(keys: &[Key], about: &str) -> Value {
 /// One of these verbs, with its keys and the common ones.
 fn one_of(verbs: &[Verb], common: &[Key]) -> Value {
     let described = |verb: &Verb| {
-        let (name, kind, about) = (verb.name, verb.kind, verb.about);
+        let name = verb.name;
+        let kind = verb.kind;
+        let about = verb.about;
         let own = Key { name, kind, about, without: Without::Refused };
         let keys: Vec<Key> = common.iter().chain([&own]).chain(verb.keys).copied().collect();
         let mut described = section(&keys, about);

@@ -52,7 +52,8 @@ impl Timeline {
     /// Walrus.
     #[must_use]
     pub fn new(playbook: &Playbook, seed: u64) -> Self {
-        let (mut phases, mut actions) = (Vec::new(), Vec::new());
+        let mut phases = Vec::new();
+        let mut actions = Vec::new();
         let mut begins = Duration::ZERO;
         for (index, phase) in playbook.phases.iter().enumerate() {
             let ends = begins.saturating_add(phase.lasts);
@@ -64,7 +65,8 @@ impl Timeline {
             for (at, action, is_random) in planned {
                 let left = phase.lasts.saturating_sub(at);
                 let lasts = action.lasts.map(|lasts| lasts.min(left));
-                let (at, seed) = (begins.saturating_add(at), draws.draw());
+                let at = begins.saturating_add(at);
+                let seed = draws.draw();
                 actions.push(Scheduled { at, phase: index, action, lasts, seed, is_random });
             }
             phases.push(Span { name: phase.name.clone(), begins, ends });

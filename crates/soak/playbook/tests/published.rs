@@ -48,7 +48,8 @@ fn actions(phase: &Phase) -> impl Iterator<Item = &'static str> {
 
 #[test]
 fn every_playbook_of_the_library_is_valid_and_names_its_schema() {
-    let (mut names, mut faults) = (Vec::new(), BTreeSet::new());
+    let mut names = Vec::new();
+    let mut faults = BTreeSet::new();
     for (name, path) in library() {
         let playbook = load(&path, &[].into()).unwrap_or_else(|mistakes| panic!("{mistakes}"));
         assert_eq!(playbook.name, name);

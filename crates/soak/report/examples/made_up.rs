@@ -32,7 +32,8 @@ fn main() -> Result<(), Failure> {
     let (Some(folder), Some(seconds)) = (given.next(), given.next()) else {
         return Err("usage: made_up FOLDER SECONDS [PICTURE.svg]".into());
     };
-    let (folder, seconds) = (Path::new(&folder), seconds.parse()?);
+    let folder = Path::new(&folder);
+    let seconds = seconds.parse()?;
     fs::create_dir_all(folder)?;
     let mut log = BufWriter::new(File::create(folder.join(walrus_report::RUN_LOG))?);
     let faults = run(&mut log, seconds)?;
@@ -89,8 +90,11 @@ fn run(log: &mut impl io::Write, seconds: u64) -> Result<u64, Failure> {
         "again": "walrusctl playbook run playbooks/failover.yaml --seed 42", "playbook": playbook,
     }}))?;
     let mut chance = Chance::seeded(42);
-    let (warm, quiet) = (seconds / 8, seconds - seconds / 8);
-    let (mut next, mut id, mut fault) = (warm + 2, 0_u32, None);
+    let warm = seconds / 8;
+    let quiet = seconds - seconds / 8;
+    let mut next = warm + 2;
+    let mut id = 0_u32;
+    let mut fault = None;
     for second in 0..seconds {
         let t = second * 1_000;
         for (begin, name) in [(0, "warm-up"), (warm, "faults"), (quiet, "quiet")] {
@@ -101,8 +105,8 @@ fn run(log: &mut impl io::Write, seconds: u64) -> Result<u64, Failure> {
         if second == next && second + 20 < quiet {
             let (kind, what, proof, lasts, outage) = FAULTS[id as usize % FAULTS.len()];
             id += 1;
-            let (end, healthy) =
-                (t + lasts * 1_000, t + lasts * 1_000 + chance.between(600, 4_000));
+            let end = t + lasts * 1_000;
+            let healthy = t + lasts * 1_000 + chance.between(600, 4_000);
             write(json!({"began": {"t": t, "id": id, "kind": kind, "what": what, "nodes": [2]}}))?;
             write(json!({"took": {"t": t + 140, "id": id, "proof": proof}}))?;
             write(json!({"ended": {"t": end, "id": id}}))?;
@@ -142,7 +146,8 @@ fn sample(
         _ => (steady, 1, 12),
     };
     let base = chance.between(1_700, 2_600) + if reads { 1_500 } else { 0 };
-    let (p99, max) = (base * (3 + slow), base * (8 + slow * 2));
+    let p99 = base * (3 + slow);
+    let max = base * (8 + slow * 2);
     let side = if reads { "read" } else { "acked" };
     let sample = json!({
         "sent": if reads { 0 } else { steady }, "acked": 0, "refused": 0, "unknown": 0, "read": 0,

@@ -43,7 +43,8 @@ impl Axis {
     pub(crate) fn of_values(scale: Scale, least: u64, most: u64) -> Self {
         let (values, form): (Vec<u64>, fn(u64) -> String) = match scale {
             Scale::Latency => {
-                let (bottom, top) = (least.max(1).ilog10(), (most - 1).max(1).ilog10() + 1);
+                let bottom = least.max(1).ilog10();
+                let top = (most - 1).max(1).ilog10() + 1;
                 let powers = bottom..=top.max(bottom + 1);
                 (powers.map(|power| 10_u64.saturating_pow(power)).collect(), micros)
             }

@@ -112,8 +112,11 @@ impl Plot<'_> {
         svg: &mut String,
         size: Size,
     ) -> Result<(), DrawingAreaErrorKind<std::io::Error>> {
-        let (times, values) = (Axis::of_time(self.end, size.times), self.values());
-        let (end, bottom, top) = (times.to, values.from, values.to);
+        let times = Axis::of_time(self.end, size.times);
+        let values = self.values();
+        let end = times.to;
+        let bottom = values.from;
+        let top = values.to;
         let labels = (times.len(), values.len());
         let root = SVGBackend::with_string(svg, (size.width * SCALE, size.height * SCALE))
             .into_drawing_area();

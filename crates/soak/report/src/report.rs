@@ -195,7 +195,8 @@ fn summary(lasted_ms: u64, totals: &Totals, faults: &[Fault]) -> String {
     let mut text = format!("In {}, {acked} records were acknowledged", span(lasted_ms));
     let errors = totals.refused.saturating_add(totals.unknown);
     if errors > 0 {
-        let (refused, unknown) = (whole(totals.refused), whole(totals.unknown));
+        let refused = whole(totals.refused);
+        let unknown = whole(totals.unknown);
         text += &format!(", {refused} refused, and {unknown} had an unknown outcome");
     }
     text += ". ";

@@ -149,7 +149,8 @@ impl Series {
             .filter(|before| *before < to && to - before <= GAP_MS)
             .unwrap_or_else(|| to.saturating_sub(1_000));
         let last = (to - 1) / 1_000;
-        let (mut acked, mut read) = (0, 0);
+        let mut acked = 0;
+        let mut read = 0;
         for second in from / 1_000..=last {
             let until = to.min((second + 1).saturating_mul(1_000)) - from;
             let share = |count: u64| {
@@ -167,7 +168,9 @@ impl Series {
                 };
                 let mut median = Mean::default();
                 median.add(sample.p50_us, records);
-                let (p99, max, pause_ms) = (sample.p99_us, sample.max_us, sample.pause_ms);
+                let p99 = sample.p99_us;
+                let max = sample.max_us;
+                let pause_ms = sample.pause_ms;
                 latency.merge(Latency { median, p99, max, pause_ms });
             }
         }
@@ -235,7 +238,8 @@ impl Points {
 
     /// At most `most` points, each with the time of its middle in milliseconds.
     pub(crate) fn at_most(&self, most: usize) -> Vec<(u64, Point)> {
-        let (mut width, mut points) = (self.width, self.points.clone());
+        let mut width = self.width;
+        let mut points = self.points.clone();
         while points.len() > most.max(1) {
             (width, points) = (width * 2, pairs(&points));
         }

@@ -136,7 +136,8 @@ fn rounds(page: &mut Page, verdict: &Verdict) {
         return;
     }
     let others = verdict.rounds.iter().filter(|round| round.outcome != Outcome::Pass);
-    let (all, passed) = (verdict.rounds.len(), verdict.rounds.len() - others.clone().count());
+    let all = verdict.rounds.len();
+    let passed = verdict.rounds.len() - others.clone().count();
     page.heading(&format!("Rounds: {passed} of {all} passed"));
     for round in others.clone() {
         let label = format!("{} {}", round.number, outcome(Some(round.outcome)));

@@ -52,11 +52,13 @@ pub(crate) fn bytes(number: u64) -> String {
 }
 
 fn scaled(number: u64, step: u64, units: &[&str]) -> String {
-    let (mut unit, mut one) = (0, 1);
+    let mut unit = 0;
+    let mut one = 1;
     while number / one >= step && unit + 1 < units.len() {
         (unit, one) = (unit + 1, one * step);
     }
-    let (whole, tenth) = (number / one, number % one * 10 / one);
+    let whole = number / one;
+    let tenth = number % one * 10 / one;
     let is_exact = unit == 0 || whole >= 100 || tenth == 0;
     let rest = if is_exact { String::new() } else { format!(".{tenth}") };
     tight(&format!("{whole}{rest}{}", units[unit]))

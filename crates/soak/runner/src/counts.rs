@@ -102,7 +102,8 @@ mod tests {
 
     #[test]
     fn counters_of_a_node_that_was_started_again_go_on() {
-        let (a, b) = ("a:1".parse().unwrap(), "b:1".parse().unwrap());
+        let a = "a:1".parse().unwrap();
+        let b = "b:1".parse().unwrap();
         let mut tally = Tally::default();
         for (node, term, rolled) in [(&a, 3, 10), (&b, 3, 0), (&a, 4, 12), (&a, 5, 1), (&b, 5, 7)] {
             tally.update(

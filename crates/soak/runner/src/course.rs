@@ -209,7 +209,8 @@ async fn check_all(run: &Run, clients: &mut Clients) -> Result<(), Error> {
         let Ok(mut process) = member.process.try_lock() else { continue };
         let NodeProcess::Local(node) = &mut *process else { continue };
         if let Some(status) = node.has_ended() {
-            let (t, how) = (run.log.now(), how(status));
+            let t = run.log.now();
+            let how = how(status);
             run.log.write(&RunEntry::Crashed { t, node: member.id, how });
             if run.crashes.fetch_add(1, Ordering::Relaxed) >= CRASHES_MAX {
                 let what = format!("{} crashes repeatedly", member.id);

@@ -103,7 +103,8 @@ impl Disk<'_> {
     }
 
     async fn change(&self, change: DiskChange) -> Result<(), Error> {
-        let (node, path) = (self.node, self.path.clone());
+        let node = self.node;
+        let path = self.path.clone();
         let request = DiskRequest { node, path, change, accept_data_loss: false, dry_run: false };
         repeated(async || self.admin.send::<DiskChanged>(ROUTE, &request).await).await?;
         Ok(())

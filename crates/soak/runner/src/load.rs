@@ -88,9 +88,11 @@ impl Clients {
             let made = std::fs::create_dir_all(folder.join(name));
             made.map_err(|why| Error::failed("cannot create the folder of the clients", why))?;
         }
-        let (bootstrap, folder) = (cluster.bootstrap.join(","), folder.to_path_buf());
+        let bootstrap = cluster.bootstrap.join(",");
+        let folder = folder.to_path_buf();
         let login = login::of(cluster.admin.as_ref());
-        let (password, running) = (cluster.password.clone(), BTreeMap::new());
+        let password = cluster.password.clone();
+        let running = BTreeMap::new();
         Ok(Self { program, bootstrap, login, password, folder, log, running, started: 0 })
     }
 
@@ -101,8 +103,8 @@ impl Clients {
     pub fn declare_topics(&self, playbook: &Playbook) -> Result<(), Error> {
         let entries = playbook.topics.iter().filter_map(|topic| sparse(topic, &playbook.workloads));
         let line = |entry| serde_json::to_string(&entry).expect("it has only plain data") + "\n";
-        let (lines, path): (String, _) =
-            (entries.map(line).collect(), self.folder.join("history/00-topics.jsonl"));
+        let lines: String = entries.map(line).collect();
+        let path = self.folder.join("history/00-topics.jsonl");
         if lines.is_empty() {
             return Ok(());
         }
@@ -171,7 +173,8 @@ impl Clients {
         command.env("RUST_LIB_BACKTRACE", "0");
         command.stderr(File::create(&stderr_file).map_err(failed)?);
         let mut child = command.process_group(0).spawn().map_err(failed)?;
-        let (log, output) = (Arc::clone(&self.log), child.stdout.take());
+        let log = Arc::clone(&self.log);
+        let output = child.stdout.take();
         let reader = output.map(|output| thread::spawn(move || pass_on(output, &log)));
         Ok(Client { child, stderr_file, history, reader })
     }

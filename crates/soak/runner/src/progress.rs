@@ -48,7 +48,8 @@ impl<'p> Wait<'p> {
     /// # Errors
     /// The time is over, and a client has not gone on.
     pub async fn is_over(&mut self, run: &Run) -> Result<bool, Error> {
-        let (t, stalled) = (run.log.now(), self.stalled(&run.log.state().last));
+        let t = run.log.now();
+        let stalled = self.stalled(&run.log.state().last);
         let waited = t - self.since;
         if !stalled.is_empty() && waited < self.allowed_ms {
             if waited >= self.allowed_ms / 2 {

@@ -37,7 +37,8 @@ pub(crate) async fn run(
         options.view.note(&note);
         whole.log.note(note);
     }
-    let (mut proof, mut how) = (Proof::new(rounds), How::Finished);
+    let mut proof = Proof::new(rounds);
+    let mut how = How::Finished;
     let mut draws = Draws::new(rounds, options.seed);
     while let Some(round) = draws.next() {
         let time = if proof.needs_more() { rounds.limit.max(rounds.lasts) } else { rounds.lasts };
@@ -67,7 +68,8 @@ pub(crate) async fn run(
             break;
         }
     }
-    let (verdict, was_stopped) = (proof.verdict(Some(&how)), how == How::Stopped);
+    let verdict = proof.verdict(Some(&how));
+    let was_stopped = how == How::Stopped;
     whole.log.write(&RunEntry::Over { t: whole.log.now(), how });
     write_json(&report.join(walrus_report::VERDICT), &verdict)?;
     let page = judge::report(&report)?.text;
@@ -94,7 +96,8 @@ async fn one(
     let options =
         Options { playbook, seed: round.seed, again: again(&report), report, ..whole.clone() };
     // A round that fails stops only itself.
-    let (own, mut stopped) = (watch::Sender::new(false), stop.subscribe());
+    let own = watch::Sender::new(false);
+    let mut stopped = stop.subscribe();
     let forward = async {
         // Cannot fail: the caller has the sender.
         drop(stopped.wait_for(|stop| *stop).await);
@@ -152,7 +155,9 @@ impl Whole {
     }
 
     fn add(&mut self, number: u32, entries: Vec<RunEntry>) {
-        let (mut later_ms, actions, before) = (0, self.actions, self.counts.clone());
+        let mut later_ms = 0;
+        let actions = self.actions;
+        let before = self.counts.clone();
         for entry in entries {
             let entry = match entry.later(later_ms, actions) {
                 RunEntry::Begun(round) => {

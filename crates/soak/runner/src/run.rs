@@ -196,7 +196,8 @@ async fn prepare(options: Options, stop: watch::Sender<bool>) -> Result<Ready, E
     for note in notes {
         log.note(note);
     }
-    let (random, crashes) = (Mutex::new(()), AtomicU32::new(0));
+    let random = Mutex::new(());
+    let crashes = AtomicU32::new(0);
     let run = Arc::new(Run { log, cluster, undos, random, stop, crashes });
     Ok(Ready { run, begun, report, load, cleanup, view })
 }

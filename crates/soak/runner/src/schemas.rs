@@ -15,7 +15,9 @@ const SCHEMAS_MAX: usize = 10_000;
 
 /// Returns only when the registry has broken its promise. `checked` counts the ids that were read.
 pub(crate) async fn register(admin: &Client, checked: &mut u64) -> Error {
-    let (mut known, mut turn, nodes) = (VecDeque::<(Value, String)>::new(), 0, admin.endpoints());
+    let mut known = VecDeque::<(Value, String)>::new();
+    let mut turn = 0;
+    let nodes = admin.endpoints();
     loop {
         turn += 1;
         let send = async |node: usize, method: &str, path: String, body: Value| {

@@ -236,7 +236,8 @@ pub async fn topics(cluster: &Cluster, undos: &Undos, playbook: &Playbook) -> Re
         match cluster.kafka.create_topic(&new, false).await {
             // Saved only after the creation: a topic that existed before must never be deleted.
             Ok(()) if cluster.place.is_none() => {
-                let (bootstrap, topic) = (cluster.bootstrap.clone(), name.clone());
+                let bootstrap = cluster.bootstrap.clone();
+                let topic = name.clone();
                 undos.add(Undo::Topic { bootstrap, topic })?;
             }
             Ok(()) => {}

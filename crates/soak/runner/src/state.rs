@@ -70,7 +70,8 @@ impl State {
                 if self.faults.len() == FAULTS_MAX {
                     self.faults.pop_first();
                 }
-                let (kind, nodes) = (kind.clone(), nodes.clone());
+                let kind = kind.clone();
+                let nodes = nodes.clone();
                 let fault =
                     Fault { kind, what: what.clone(), nodes, began: *t, ..Fault::default() };
                 self.faults.insert(*id, fault);

@@ -203,7 +203,8 @@ mod tests {
     #[test]
     fn an_action_with_two_proofs_has_taken_effect_once() {
         let mut state = State::default();
-        let (kind, what) = ("replace".into(), String::new());
+        let kind = "replace".into();
+        let what = String::new();
         state.update(&RunEntry::Began { t: 0, id: 1, kind, what, nodes: Vec::new() });
         for proof in ["n4 has joined", "n1 has left"] {
             state.update(&RunEntry::Took { t: 1, id: 1, proof: proof.into() });

@@ -21,7 +21,8 @@ pub(crate) struct Client {
 
 impl Client {
     pub(crate) fn new(id: i64, part: usize) -> Self {
-        let (next, in_flight) = (Sequence(0), VecDeque::new());
+        let next = Sequence(0);
+        let in_flight = VecDeque::new();
         let pipeline = Pipeline::new();
         Self { part, id: ProducerId(id), next, in_flight, sent_to: None, pipeline }
     }

@@ -32,8 +32,10 @@ impl World {
             Some(before) => watch.after(self.nodes[before].id, SILENT_BEFORE_MS),
             None => watch,
         };
-        let (term, quorum_at) = (self.term, self.now);
-        let (seals, decided_at) = (BTreeMap::new(), BTreeMap::new());
+        let term = self.term;
+        let quorum_at = self.now;
+        let seals = BTreeMap::new();
+        let decided_at = BTreeMap::new();
         let controller = Controller { term, quorum_at, watch, seals, decided_at };
         self.nodes[at].memory.controller = Some(controller);
         self.control(at);
@@ -44,7 +46,8 @@ impl World {
         let newest = self.term;
         let deposed =
             !self.rules.votes && self.reaches_raft(at) && (self.quiet || self.rng.one_in(3));
-        let (now, up) = (self.clock(at), self.nodes[at].is_up());
+        let now = self.clock(at);
+        let up = self.nodes[at].is_up();
         let memory = &mut self.nodes[at].memory;
         let applied = memory.applied;
         memory.controller.take_if(|controller| !up || deposed && controller.term < newest);
@@ -253,7 +256,8 @@ impl World {
             flush_age_ms: node.flush_age(self.now),
             ..Heartbeat::default()
         };
-        let (to, sent) = (self.nodes[raft_leader].id, self.clock(at));
+        let to = self.nodes[raft_leader].id;
+        let sent = self.clock(at);
         self.send(at, to, Body::Heartbeat { beat, sent });
     }
 
@@ -266,7 +270,9 @@ impl World {
         beat: Heartbeat,
         sent: walrus_replication::UptimeMs,
     ) {
-        let (now, newest, sure) = (self.clock(at), self.term, self.reaches_raft(at));
+        let now = self.clock(at);
+        let newest = self.term;
+        let sure = self.reaches_raft(at);
         let Some(controller) = &mut self.nodes[at].memory.controller else {
             return;
         };
@@ -321,7 +327,8 @@ impl World {
     /// The cluster as a node knows it when it places a segment.
     pub(crate) fn view(&self, at: usize) -> placement::Nodes {
         let memory = &self.nodes[at].memory;
-        let (state, now) = (self.raft.at(memory.applied), self.clock(at));
+        let state = self.raft.at(memory.applied);
+        let now = self.clock(at);
         let watch = memory.controller.as_ref().map(|controller| &controller.watch);
         let seen = |(id, node): (&NodeId, &std::sync::Arc<walrus_metadata::Node>)| {
             let availability = match node.state {

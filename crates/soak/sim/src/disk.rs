@@ -66,7 +66,8 @@ impl Disk {
     }
 
     pub(crate) fn store(&mut self, part: usize, batch: BatchHeader) {
-        let (seg, end) = (Seg { part, epoch: batch.epoch }, batch.end());
+        let seg = Seg { part, epoch: batch.epoch };
+        let end = batch.end();
         let base = batch.base_offset;
         let new = || Log { batches: Vec::new(), durable: base, checked: base };
         let log = self.logs.entry(seg).or_insert_with(new);
@@ -88,7 +89,8 @@ impl Disk {
 
     /// Writes the producer table of a segment that is sealed and complete.
     pub(crate) fn store_table(&mut self, seg: Seg, table: &ProducerTable) {
-        let (end, table) = (table.end(), table.encode());
+        let end = table.end();
+        let table = table.encode();
         if let Some(engine) = &mut self.engine {
             engine.finish(seg, end, &table);
         }

@@ -25,7 +25,9 @@ impl World {
         order.sort_by_key(|node| &node.rack);
         let mut members: Vec<Member> = Vec::new();
         for node in order {
-            let (node, id, votes) = (node.id, node.member().storage, members.is_empty());
+            let id = node.member().storage;
+            let node = node.id;
+            let votes = members.is_empty();
             members.push(Member {
                 node,
                 id,

@@ -85,7 +85,8 @@ impl Engine {
     }
 
     pub(crate) fn append(&mut self, seg: Seg, header: &BatchHeader) {
-        let (segment, batch) = (self.segment(seg, header.base_offset), bytes_of(header));
+        let segment = self.segment(seg, header.base_offset);
+        let batch = bytes_of(header);
         self.submit(|engine| match segment.append(batch.clone(), engine.done()) {
             Err(AppendError::Busy) => Ok(false),
             other => other.map(|_end| true),
@@ -116,7 +117,8 @@ impl Engine {
 
     /// Seals a complete segment, and writes its producer table beside it.
     pub(crate) fn finish(&mut self, seg: Seg, end: Offset, table: &[u8]) {
-        let (segment, table) = (self.segment(seg, end), Bytes::copy_from_slice(table));
+        let segment = self.segment(seg, end);
+        let table = Bytes::copy_from_slice(table);
         self.submit(|_| is_cut(segment.seal(end)));
         self.submit(|engine| match segment.write_state(table.clone(), engine.done()) {
             Err(StateError::Busy) => Ok(false),
@@ -188,7 +190,8 @@ impl Engine {
 
     fn read(&self, seg: Seg) -> Recovered {
         let segment = self.store().segment(self.ids[&seg]);
-        let (mut batches, mut from) = (Vec::new(), segment.id().base);
+        let mut batches = Vec::new();
+        let mut from = segment.id().base;
         let end = segment.end().unwrap();
         while from < end {
             let chunk = segment.read(from, end, READ_BYTES).unwrap();

@@ -20,7 +20,8 @@ impl World {
             return;
         }
         let total = self.nodes.len();
-        let (at, other) = (self.rng.index(total), self.rng.index(total));
+        let at = self.rng.index(total);
+        let other = self.rng.index(total);
         match self.rng.index(24) {
             0..=4 => self.crash(at),
             5 if self.rng.one_in(3) => {
@@ -82,7 +83,8 @@ impl World {
     fn reassign(&mut self, at: usize) {
         let part = 0;
         let chain = &self.raft.chains[part];
-        let (partition, target) = (chain.id, chain.target);
+        let partition = chain.id;
+        let target = chain.target;
         let expected = self.raft.assignment(part).cloned();
         let mut to: Vec<_> = self.nodes.iter().map(|node| node.id).collect();
         while to.len() > target {
@@ -118,7 +120,8 @@ impl World {
     /// Cuts the links of a node, in both directions or in one.
     fn isolate(&mut self, at: usize) {
         self.counts.partitions += 1;
-        let (ms, way) = (self.rng.between(100, 4000), self.rng.index(4));
+        let ms = self.rng.between(100, 4000);
+        let way = self.rng.index(4);
         self.note(|| format!("{at} is cut off for {ms} ms, {way}"));
         for other in (0..self.nodes.len()).filter(|other| *other != at) {
             if way != 0 {
@@ -134,7 +137,8 @@ impl World {
     fn suspect(&mut self) {
         let Writer { node, broker_epoch } = self.raft.open(0).writer;
         let at = TimestampMs(i64::try_from(self.now).unwrap());
-        let (from, cut) = (self.rng.index(self.nodes.len()), self.rng.one_in(2));
+        let from = self.rng.index(self.nodes.len());
+        let cut = self.rng.one_in(2);
         if let Some(slot) = self.slot_of(node).filter(|slot| cut && *slot != from) {
             self.isolate(slot);
         }
@@ -261,7 +265,8 @@ impl World {
         node.disk.crash();
         node.memory = Memory::new(node.memory.writer, &node.disk);
         node.process = Process::Down;
-        let (id, ms) = (node.id, self.rng.between(1, 20));
+        let id = node.id;
+        let ms = self.rng.between(1, 20);
         self.note(|| format!("{at} has the node id {id} from now on"));
         self.after(ms, Event::Start(at));
     }

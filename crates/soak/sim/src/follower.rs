@@ -27,7 +27,8 @@ impl World {
         append: &Append,
         batch: Option<BatchHeader>,
     ) {
-        let (me, full) = (self.member(at), !self.quiet && self.rng.one_in(40));
+        let me = self.member(at);
+        let full = !self.quiet && self.rng.one_in(40);
         let seg = Seg { part, epoch: append.epoch };
         let Node { disk, memory, .. } = &mut self.nodes[at];
         let applied = u64::try_from(memory.applied).unwrap();
@@ -52,7 +53,8 @@ impl World {
                 }
             }
         };
-        let (from, stream) = (me, append.stream);
+        let from = me;
+        let stream = append.stream;
         let body = match answer {
             Ok(Taken::Store { .. }) => return,
             Ok(Taken::Known(position)) => Body::Position { part, from, position },
@@ -117,7 +119,8 @@ impl World {
     /// Responds to fence requests as soon as every fence and everything before it is on disk (M7).
     pub(crate) fn answer_fences(&mut self, at: usize) {
         for fence in std::mem::take(&mut self.nodes[at].memory.pending_fences) {
-            let (memory, raft) = (&self.nodes[at].memory, &self.raft);
+            let memory = &self.nodes[at].memory;
+            let raft = &self.raft;
             let report = |id: &SegmentId| match memory.replicas.get(&raft.seg(id)) {
                 Some(replica) if replica.writer() == fence.writer => {
                     Ok((*id, Report::from(replica.answer_fence(&memory.fences)?)))
@@ -128,7 +131,8 @@ impl World {
             match reports {
                 Ok(reports) => {
                     let (slot, term) = fence.controller;
-                    let (to, from) = (self.nodes[slot].id, self.nodes[at].id);
+                    let to = self.nodes[slot].id;
+                    let from = self.nodes[at].id;
                     let body = Body::FenceAnswer { term, fenced: fence.writer, from, reports };
                     self.send(at, to, body);
                 }
@@ -156,13 +160,16 @@ impl World {
             self.copy_ended(at, order, None);
             return;
         }
-        let (from, upto, order) = (from.node, order.upto, Some(order));
+        let from = from.node;
+        let upto = order.upto;
+        let order = Some(order);
         self.send(at, from, Body::Read { seg, from: lacks, upto, to, order });
         self.settle_orders(at);
     }
 
     fn copy_ended(&mut self, at: usize, order: CopyOrder, held: Option<Held>) {
-        let (from, to) = (self.nodes[at].id, self.nodes[order.controller.0].id);
+        let from = self.nodes[at].id;
+        let to = self.nodes[order.controller.0].id;
         self.send(at, to, Body::Copied { order, from, held });
     }
 
@@ -246,7 +253,9 @@ impl World {
         let Some((seg, replica)) = self.nodes[at].memory.replicas.iter().find(short) else {
             return;
         };
-        let (seg, from, upto) = (*seg, replica.end(), replica.sealed_end().unwrap());
+        let seg = *seg;
+        let from = replica.end();
+        let upto = replica.sealed_end().unwrap();
         let source = self.nodes[self.rng.index(self.nodes.len())].id;
         self.send(at, source, Body::Read { seg, from, upto, to: me, order: None });
     }

@@ -32,7 +32,8 @@ impl World {
             // A lost message means a lost connection, so all connections are made again.
             self.reset_all(at);
         }
-        let (begun, mut looked) = (self.now, self.now);
+        let begun = self.now;
+        let mut looked = self.now;
         while self.now < begun + HEALED_AFTER_MS {
             self.step();
             if self.hole {
@@ -53,7 +54,8 @@ impl World {
         let stuck: Vec<usize> = self.clients.iter().map(|client| client.in_flight.len()).collect();
         let mut told = format!("{stuck:?} in flight\n");
         for (chain, truth) in self.raft.chains.iter().zip(&self.truths) {
-            let (open, visible) = (chain.open(), truth.visible_end());
+            let open = chain.open();
+            let visible = truth.visible_end();
             told += &format!("open {open:?}, visible {visible}\n");
         }
         for (at, node) in self.nodes.iter().enumerate() {
@@ -62,7 +64,8 @@ impl World {
             let leads: Vec<_> = leads.collect();
             told += &format!("{at} is {:?}, {:?}, leads {leads:?}", writer, node.process);
             for (Seg { part, epoch }, replica) in replicas {
-                let (end, upto) = (replica.end(), replica.readable_end());
+                let end = replica.end();
+                let upto = replica.readable_end();
                 told += &format!(", {part}/{epoch}: {end} {upto} {:?}", replica.sealed_end());
             }
             told.push('\n');
@@ -73,7 +76,8 @@ impl World {
     fn is_well(&self) -> bool {
         let up = self.nodes.iter().all(|node| node.process == Process::Up && !node.memory.ends);
         let is_led = |chain: &Chain| {
-            let (part, epoch) = (chain.open().part, chain.open().open.epoch);
+            let part = chain.open().part;
+            let epoch = chain.open().open.epoch;
             let mut leads = self.nodes.iter().filter_map(|node| node.memory.leads.get(&part));
             leads.any(|lead| lead.leader.epoch() == epoch)
         };
@@ -93,7 +97,8 @@ impl World {
 
     /// Whether every replica that must have the segment has all committed batches of it.
     fn is_whole(&self, record: &Record) -> bool {
-        let (seg, visible) = (record.seg(), self.truths[record.part].visible_end());
+        let seg = record.seg();
+        let visible = self.truths[record.part].visible_end();
         let must: Vec<ReplicaId> =
             if record.end.is_some() { self.must_have(seg) } else { record.open.replicas.clone() };
         self.nodes.iter().all(|node| {

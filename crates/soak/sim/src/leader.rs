@@ -33,19 +33,22 @@ impl World {
     /// Node `at` leads a segment that was just opened.
     pub(crate) fn lead(&mut self, at: usize, seg: Seg, table: Option<ProducerTable>) {
         let record = self.raft.record(seg).unwrap();
-        let (open, base) = (&record.open, record.open.base);
+        let open = &record.open;
+        let base = record.open.base;
         // A leader that was not a replica of the previous segment fetches the table from one.
         let table = table.unwrap_or_else(|| self.truths[seg.part].table(base));
         // Encoded and decoded, as if it came from a file or from another node.
         let table = ProducerTable::decode(&table.encode()).unwrap();
         let roll = RollLimits { bytes: 0, entries: 0, age_ms: 0, interval_ms: 0, burst: 1 };
         let limits = Limits { min_insync: 1, roll };
-        let (me, now) = (self.member(at), self.clock(at));
+        let me = self.member(at);
+        let now = self.clock(at);
         let leader = PartitionLeader::open(me, open, Offset::ZERO, table, limits, now);
         let senders = Senders::open(me, open, base, LIMITS, now);
         let others = open.replicas.iter().filter(|member| **member != me);
         let lease = PartitionLease::open(open.write_quorum, others.map(|member| member.node));
-        let (parked, proposed_at) = (VecDeque::new(), None);
+        let parked = VecDeque::new();
+        let proposed_at = None;
         let lead = Lead { leader, senders, lease, parked, proposed_at, probed_at: now };
         self.nodes[at].memory.leads.insert(seg.part, lead);
         self.connect_all(at, seg.part);
@@ -205,7 +208,8 @@ impl World {
             };
             match effect {
                 Effect::Send { to, stream } => {
-                    let (seg, end) = (lead.seg(part), lead.leader.cursors().log_end());
+                    let seg = lead.seg(part);
+                    let end = lead.leader.cursors().log_end();
                     let all = self.nodes[at].disk.batches(seg, Offset::ZERO, end);
                     let last = all.last().copied();
                     self.send_append(at, part, (to, stream), last);
@@ -240,7 +244,8 @@ impl World {
             lead.senders.not_sent(to, now);
             return;
         }
-        let (seg, mut bytes) = (lead.seg(part), 0);
+        let seg = lead.seg(part);
+        let mut bytes = 0;
         let mut read: Vec<BatchHeader> = Vec::new();
         for batch in node.disk.batches(seg, from, lead.leader.cursors().log_end()) {
             let more = u64::try_from(batch.batch_bytes).unwrap();
@@ -538,7 +543,8 @@ impl World {
         seg: Seg,
         end: Offset,
     ) -> Option<ProducerTable> {
-        let (me, now) = (self.member(at), self.clock(at));
+        let me = self.member(at);
+        let now = self.clock(at);
         let node = &mut self.nodes[at];
         let mut lead = node.memory.leads.remove(&seg.part).unwrap();
         let next = self.raft.record(seg.next()).unwrap();

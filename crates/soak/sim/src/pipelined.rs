@@ -82,7 +82,8 @@ impl World {
     /// Sends the batches in flight from index `first` on.
     fn on_the_wire(&mut self, client: usize, at: usize, first: usize) {
         let state = &mut self.clients[client];
-        let (part, mut batches) = (state.part, Vec::new());
+        let part = state.part;
+        let mut batches = Vec::new();
         for batch in state.in_flight.iter_mut().skip(first) {
             batch.crc = state.pipeline.connection;
             state.pipeline.awaited.insert(number(batch));
@@ -90,8 +91,8 @@ impl World {
         }
         for batch in batches {
             self.note(|| {
-                let (number, BatchHeader { producer_id, producer_epoch, .. }) =
-                    (number(&batch), batch);
+                let number = number(&batch);
+                let BatchHeader { producer_id, producer_epoch, .. } = batch;
                 let sequence = batch.base_sequence;
                 format!("{producer_id} sends {number} to {at}: {producer_epoch}, {sequence}")
             });

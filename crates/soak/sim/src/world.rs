@@ -352,7 +352,8 @@ impl World {
         let reply = self.raft.apply(&proposed.command);
         self.note(|| format!("applied {:?}: {reply:?}", proposed.command));
         if self.raft.sealed_by(self.raft.len() - 1).is_some() {
-            let (roll, before) = (rolls.unwrap(), before.unwrap());
+            let roll = rolls.unwrap();
+            let before = before.unwrap();
             let narrow = matches!(roll.coverage, walrus_metadata::Coverage::Narrow(_));
             if narrow && !Truth::is_kept(&self.nodes, &before, roll.sealed.end) {
                 // The holders reported a moment ago that they have it. The controller could not know.

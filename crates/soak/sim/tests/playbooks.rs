@@ -62,7 +62,9 @@ fn held(result: &SimulationResult, parameters: &Parameters) {
 
 #[test]
 fn every_invariant_holds_under_every_playbook() {
-    let (plan, mut kinds, mut seen) = (mixed(), BTreeSet::new(), (0, 0, 0));
+    let plan = mixed();
+    let mut kinds = BTreeSet::new();
+    let mut seen = (0, 0, 0);
     for parameters in (1..=6).map(seed) {
         let result = play(&plan, &parameters, false);
         held(&result, &parameters);
@@ -100,13 +102,14 @@ const FAILOVER_MS_MAX: u64 = 4_000;
 fn the_loss_of_a_zone_stops_no_partition_for_longer_than_a_failover() {
     walrus_testing::seeds::each(9, |number| {
         let pick = |of: [&'static str; 3], by: u64| of[usize::try_from(by % 3).unwrap()];
-        let (how, zone) =
-            (pick(["kill", "isolate", "pause"], number / 3), pick(["a", "b", "c"], number));
+        let how = pick(["kill", "isolate", "pause"], number / 3);
+        let zone = pick(["a", "b", "c"], number);
         let when = format!("{}ms", 8_000 + number % 1_999 * 733 % 1_999);
         let text = ZONES.replace("WHEN", &when).replace("FAULT", &format!("{how}: rack {zone}"));
         let result = play(&Plan::new(&read(&text), false).unwrap(), &seed(number), false);
         held(&result, &seed(number));
-        let (pause, forced) = (result.longest_pause_ms, result.counts.forced);
+        let pause = result.longest_pause_ms;
+        let forced = result.counts.forced;
         println!("{how} {zone}: longest pause {pause} ms, {forced} forced seals");
         assert!(pause <= FAILOVER_MS_MAX && forced > 0, "{pause} ms\n{result}");
     });
@@ -114,7 +117,8 @@ fn the_loss_of_a_zone_stops_no_partition_for_longer_than_a_failover() {
 
 #[test]
 fn a_recorded_run_replays_identically() {
-    let (plan, parameters) = (mixed(), seed(7));
+    let plan = mixed();
+    let parameters = seed(7);
     let once = || {
         let result = play(&plan, &parameters, false);
         (result.happened, result.counts, result.seen)

@@ -114,7 +114,8 @@ impl Clients {
     }
 
     pub(super) fn add_writer(&mut self, writer: Writer) -> Result<(), EntryError> {
-        let (number, id) = (self.writer(writer.id)?, writer.id);
+        let number = self.writer(writer.id)?;
+        let id = writer.id;
         let known = &mut self.writers[number as usize];
         if known.is_some() {
             return Err(EntryError::DeclaredTwice { kind: "writer", id });

@@ -199,8 +199,8 @@ impl Intake {
         }
         if let InQueue::Acquired { writer, seq, .. } = what {
             self.seen.acquired += 1;
-            let (span, writer) =
-                (Span { writer, partition: p, seq, count: 1 }, self.clients.writer(writer)?);
+            let span = Span { writer, partition: p, seq, count: 1 };
+            let writer = self.clients.writer(writer)?;
             checked(span, None)?;
             self.sparse.read(place, writer, span, t, at, reader)?;
             records::add(&mut self.records, writer, span, What::Read, Some(at), t)?;
@@ -275,7 +275,8 @@ impl Intake {
     ) -> Result<(), Refusal> {
         let offset = checked(span, o)?;
         let (number, writer) = self.clients.declared_writer(span.writer)?;
-        let (topic, promise) = (writer.topic, writer.promise);
+        let topic = writer.topic;
+        let promise = writer.promise;
         let place = Place::new(topic, span.partition);
         match what {
             What::Refused => self.seen.refused += span.count,

@@ -41,7 +41,8 @@ fn acked_or_read(line: &[u8]) -> Option<Entry> {
         }
     }
     let [t, r, writer, partition, seq, count, o] = numbers;
-    let (t, partition) = (t?, i32::try_from(partition?).ok()?);
+    let t = t?;
+    let partition = i32::try_from(partition?).ok()?;
     let span = Span { writer: writer?, partition, seq: seq?, count: count.unwrap_or(1) };
     let o = o.map(i64::try_from).transpose().ok()?;
     Some(if is_read { Entry::Read { t, r: r?, span, o } } else { Entry::Acked { t, span, o } })

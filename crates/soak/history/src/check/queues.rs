@@ -55,13 +55,13 @@ impl Queues {
                 });
             };
             // The greatest start, and when a greater one than the offset at hand was first seen.
-            let (mut start, mut passed_at) = (0, u64::MAX);
+            let mut start = 0;
+            let mut passed_at = u64::MAX;
             for (&offset, events) in offsets.iter().rev() {
                 let of = |what| events.iter().filter(move |it| it.1 == what).map(|it| &it.0);
                 for (during, what) in events {
-                    let (t, before) = (Some(during.end), |what| {
-                        of(what).filter(|it| it.end < during.start).count()
-                    });
+                    let t = Some(during.end);
+                    let before = |what| of(what).filter(|it| it.end < during.start).count();
                     match *what {
                         InQueue::Start if passed_at < during.start => report(
                             Kind::CommitWentBack,

@@ -166,7 +166,8 @@ impl Records<'_> {
             && let Some(end) = front.covers.iter().map(|cover| cover.end).min()
         {
             let end = end.min(seq);
-            let (stream, count) = (front.stream, end - front.seq);
+            let stream = front.stream;
+            let count = end - front.seq;
             let piece = Piece { stream, seq: front.seq, count, covers: &front.covers };
             self.outcome(&piece);
             self.copies(&piece);
@@ -340,7 +341,8 @@ impl Records<'_> {
             let Some(offset) = piece.offset(cover).filter(|_| counts(&cover) && !is_known) else {
                 continue;
             };
-            let (seq, count) = (piece.seq, piece.count);
+            let seq = piece.seq;
+            let count = piece.count;
             self.offsets.add(offsets::Seen { place, offset, count, writer, seq })?;
         }
         Ok(())

@@ -179,7 +179,8 @@ impl<const N: usize> Reader<N> {
             return Ok(None);
         }
         for above in &mut self.above {
-            let (mut number, mut shift) = (0_u64, 0);
+            let mut number = 0_u64;
+            let mut shift = 0;
             loop {
                 let Some(&byte) = self.file.fill_buf()?.first() else {
                     return Err(io::ErrorKind::UnexpectedEof.into());
@@ -215,7 +216,8 @@ mod tests {
                 expected.push(item);
             }
             expected.sort_unstable();
-            let (mut sorted, mut found) = (sorter.finish().unwrap(), Vec::new());
+            let mut sorted = sorter.finish().unwrap();
+            let mut found = Vec::new();
             while let Some(item) = sorted.next().unwrap() {
                 found.push(item);
             }

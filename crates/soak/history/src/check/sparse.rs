@@ -148,7 +148,8 @@ impl Sparse {
         reader: u32,
     ) -> Result<(), EntryError> {
         for seq in self.numbers(place, span)? {
-            let (at, record) = ((place, first + (seq - span.seq)), (place, writer, seq));
+            let at = (place, first + (seq - span.seq));
+            let record = (place, writer, seq);
             self.log.entry(at).or_insert(record);
             self.reads.insert((reader, at), (t, record));
         }
@@ -202,7 +203,8 @@ impl<'a> Judge<'a> {
     ) -> Self {
         let committed = sparse.reads.iter().filter(|((by, _), _)| !sparse.uncommitted.contains(by));
         let visible = committed.filter_map(|(_, (_, record))| sparse.about(record).transaction);
-        let (visible, keys) = (visible.collect(), BTreeMap::new());
+        let visible = visible.collect();
+        let keys = BTreeMap::new();
         let undecided = divided::undecided(sparse, transactions, cuts);
         let mut judge =
             Self { sparse, clients, partitions, transactions, cuts, undecided, visible, keys };
@@ -256,7 +258,8 @@ impl<'a> Judge<'a> {
             let is_aborted = self.fate(self.sparse.about(record).transaction) == Ending::Aborted;
             if is_aborted && !self.sparse.uncommitted.contains(&reader) {
                 self.report(tally, Kind::AbortedRead, (place, offset), *t, || {
-                    let (who, record) = (self.clients.who_reads(reader), self.name(record));
+                    let who = self.clients.who_reads(reader);
+                    let record = self.name(record);
                     format!("{who} received {record}, whose transaction was aborted")
                 });
             }
@@ -271,7 +274,8 @@ impl<'a> Judge<'a> {
             match self.absence(jump, at.1, sent) {
                 Absence::Allowed => {}
                 Absence::KeyIsBack(older) => self.report(tally, Kind::Resurrected, at, t, || {
-                    let (who, record) = (who(), self.name(record));
+                    let who = who();
+                    let record = self.name(record);
                     format!(
                         "{who} received the key at offset {older}, but not its tombstone, {record}"
                     )
@@ -287,7 +291,8 @@ impl<'a> Judge<'a> {
                     });
                 }
                 Absence::Wrong => self.report(tally, Kind::Skipped, at, t, || {
-                    let (who, Range { start, end }) = (who(), over);
+                    let who = who();
+                    let Range { start, end } = over;
                     format!(
                         "{who} was at offset {start} and went on at {end}, without {}",
                         self.name(record)
@@ -348,7 +353,8 @@ impl<'a> Judge<'a> {
         }
         for ((_, place), mut inputs) in groups {
             inputs.sort_by_key(|input| (input.at, input.t));
-            let (mut next, mut before) = (self.partitions.get(place).log_start, None);
+            let mut next = self.partitions.get(place).log_start;
+            let mut before = None;
             for &Input { t, reader, at, transaction } in inputs {
                 // A restore may keep the offsets of a recent transaction without its records, or
                 // its records without its offsets.

@@ -52,7 +52,8 @@ fn writer(name: char) -> Entry {
 
 fn reader(name: char) -> Entry {
     let group = matches!(name, 'g' | 'h').then(|| "group".to_owned());
-    let (workload, topic) = ("read".to_owned(), "t".to_owned());
+    let workload = "read".to_owned();
+    let topic = "t".to_owned();
     Entry::Reader { t: 0, id: id(name), workload, topic, group, last: name == 'z' }
 }
 
@@ -60,14 +61,18 @@ fn entry(t: u64, words: &[&str]) -> Entry {
     let name = |at: usize| id(words[at].chars().next().unwrap());
     let number = |at: usize| words[at].parse().unwrap();
     // A client sends its request shortly before the response.
-    let (p, r, asked, why) = (0, name(1), Some(t - 1_000), String::new());
+    let p = 0;
+    let r = name(1);
+    let asked = Some(t - 1_000);
+    let why = String::new();
     let span = |at: usize| {
         let (numbers, o) = match words[at].split_once('@') {
             Some((numbers, offset)) => (numbers, Some(offset.parse().unwrap())),
             None => (words[at], None),
         };
         let (seq, count) = numbers.split_once('+').unwrap_or((numbers, "1"));
-        let (seq, count) = (seq.parse().unwrap(), count.parse().unwrap());
+        let seq = seq.parse().unwrap();
+        let count = count.parse().unwrap();
         (Span { writer: name(at - 1), partition: p, seq, count }, o)
     };
     match words[0] {
@@ -80,14 +85,15 @@ fn entry(t: u64, words: &[&str]) -> Entry {
         "foreign" => Entry::Foreign { t, r, p, o: number(2) },
         "bounds" => {
             let (start, end) = words[2].split_once("..").unwrap();
-            let (start, end) = (start.parse().unwrap(), end.parse().unwrap());
+            let start = start.parse().unwrap();
+            let end = end.parse().unwrap();
             Entry::Bounds { t, r, p, start, end, asked }
         }
         "commit" => Entry::Committed { t, r, p, o: number(2), asked },
         "fetch" => Entry::Fetched { t, r, p, o: words[2].parse().ok(), asked },
         "restore" => {
-            let (topic, safe_until) =
-                ("t".to_owned(), words[2].parse::<u64>().unwrap() * 1_000_000);
+            let topic = "t".to_owned();
+            let safe_until = words[2].parse::<u64>().unwrap() * 1_000_000;
             Entry::Restored { t, topic, p, start: 0, end: number(1), safe_until, lost_at: None }
         }
         "queue" => {
@@ -159,7 +165,8 @@ fn a_share_group_forgets_no_answer_and_passes_over_no_record() {
 #[test]
 fn a_restore_takes_what_its_plan_cuts_off_and_nothing_else() {
     use Kind::*;
-    let (cut, after) = ("50: restore 2 10", "60: start z 0, bounds z 0..3, read z o 0+2@0");
+    let cut = "50: restore 2 10";
+    let after = "60: start z 0, bounds z 0..3, read z o 0+2@0";
     let cases: &[(_, _, &[_])] = &[
         ("20: ack o 0+4@0", "read z o 4@2", &[]),
         ("20: ack o 0+4@0, 55: ack o 4@2", "read z o 4@2", &[]),
@@ -290,7 +297,9 @@ fn shared(seconds: u64) -> String {
 fn responses_to_earlier_requests_prove_nothing() {
     // The first answer was on its way while a record was acknowledged and the log's start moved.
     let entries = history("ack o 0+3@0, bounds d 2..3, commit g 3");
-    let (t, p, asked) = (5_000_000, 0, Some(500_000));
+    let t = 5_000_000;
+    let p = 0;
+    let asked = Some(500_000);
     let late = [
         Entry::Bounds { t, r: id('c'), p, start: 0, end: 0, asked },
         Entry::Fetched { t, r: id('h'), p, o: None, asked },
@@ -366,11 +375,13 @@ fn of_transaction(line: &str) -> Entry {
         "abort" => Ending::Aborted,
         "unknown" => Ending::Unknown,
         reader => {
-            let (r, (x, n)) = (id(reader.chars().next().unwrap()), record(&words[1]));
+            let r = id(reader.chars().next().unwrap());
+            let (x, n) = record(&words[1]);
             return Entry::ReadCommitted { t: 1, r, p: 0, o: words[2].parse().unwrap(), x, n };
         }
     };
-    let (x, records) = (words[1].parse().unwrap(), words[2].parse().unwrap());
+    let x = words[1].parse().unwrap();
+    let records = words[2].parse().unwrap();
     let inputs = words[3..].iter().map(record).collect();
     Entry::Transaction { t: 1, x, topic: "t".into(), p: 0, ending, records, inputs }
 }

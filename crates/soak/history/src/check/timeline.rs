@@ -63,7 +63,8 @@ struct At {
 impl Timeline<'_> {
     pub(super) fn judge(mut self, sorter: Sorter<7>) -> io::Result<()> {
         let mut sorted = sorter.finish()?;
-        let (mut place, mut scene) = (Place(0), Scene::default());
+        let mut place = Place(0);
+        let mut scene = Scene::default();
         while let Some(item) = sorted.next()? {
             let (key, t, reader, event) = event::read(item);
             if place != key {

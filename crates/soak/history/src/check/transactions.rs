@@ -122,8 +122,9 @@ impl Transactions {
 
     /// Each record has one offset, each offset one record, and each reader gets them in order.
     fn judge_reads(&self, log: Option<&BTreeMap<Position, Record>>, findings: &mut Findings<'_>) {
-        let (mut offsets, mut records, mut positions) =
-            (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+        let mut offsets = BTreeMap::new();
+        let mut records = BTreeMap::new();
+        let mut positions = BTreeMap::new();
         for read in &self.reads {
             let Read { reader, at: (place, offset), record, .. } = *read;
             match self.all.get(&record.0) {

@@ -99,7 +99,8 @@ pub fn run(cluster: &Cluster, settings: &CommittingSettings) -> Result<Committin
     });
     let threads: Vec<_> = (0..settings.members)
         .map(|_| {
-            let (all, config) = (Arc::clone(&all), config.clone());
+            let all = Arc::clone(&all);
+            let config = config.clone();
             thread::spawn(move || member(&all, &config))
         })
         .collect();
@@ -140,7 +141,9 @@ fn member(all: &All, config: &ClientConfig) -> Result<MemberReport> {
     consumer.subscribe(&[&all.settings.topic])?;
     let places = until_shared(all, &consumer)?;
     let mut report = MemberReport::default();
-    let (mut offset, mut ready, mut before) = (0, false, None);
+    let mut offset = 0;
+    let mut ready = false;
+    let mut before = None;
     while !all.ended.load(Ordering::Acquire)
         && all.start.elapsed().as_secs_f64() < all.settings.seconds
     {

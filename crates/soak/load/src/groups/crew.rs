@@ -69,7 +69,9 @@ impl Crew {
             let group = &ways.groups[number / ways.members];
             let finder = Finder::new(&ways.bootstrap, number);
             let mut member = Member::new(finder, group, ways.session_timeout_ms);
-            let (lives, joining, ways) = (Arc::clone(&lives), Arc::clone(&joining), ways.clone());
+            let lives = Arc::clone(&lives);
+            let joining = Arc::clone(&joining);
+            let ways = ways.clone();
             // Spread the heartbeats of all members evenly over the interval.
             let phase = ways.every * u32::try_from(number).unwrap_or(0)
                 / u32::try_from(all).unwrap_or(u32::MAX);

@@ -40,7 +40,8 @@ impl Link {
         let stream = stream
             .with_context(|| format!("no connection to {address} within {CONNECT_MAX:?}"))??;
         stream.set_nodelay(true)?;
-        let (out, read) = (BytesMut::with_capacity(256), BytesMut::with_capacity(4096));
+        let out = BytesMut::with_capacity(256);
+        let read = BytesMut::with_capacity(4096);
         Ok(Self { stream, correlation_id: 0, out, read })
     }
 

@@ -199,7 +199,8 @@ impl Group<'_> {
 
     /// Changes the group, and waits until the partitions are evenly assigned, plus [`AFTER`].
     fn observe(&mut self, deed: impl FnOnce(&mut Self) -> Result<()>) -> Result<Watched> {
-        let (began, rebalances) = (Instant::now(), self.rebalances());
+        let began = Instant::now();
+        let rebalances = self.rebalances();
         let from_us = nanos(self.start.elapsed()) / 1000;
         deed(self)?;
         let seconds = self.until_shared(began)?;
@@ -224,7 +225,8 @@ struct Watched {
 
 impl Watched {
     fn phase(self, arrivals: &[Vec<Arrival>]) -> Phase {
-        let (mut stayed, mut moved) = (Vec::new(), Vec::new());
+        let mut stayed = Vec::new();
+        let mut moved = Vec::new();
         for records in arrivals {
             let (gap_us, one_reader) = longest_gap(records, self.from_us, self.to_us);
             if one_reader { stayed.push(gap_us) } else { moved.push(gap_us) }
@@ -288,7 +290,8 @@ struct Reader {
 
 impl Reader {
     fn start(number: usize, config: ClientConfig, topic: &str, start: Instant) -> Result<Self> {
-        let (stop, share) = (Arc::<AtomicBool>::default(), Arc::<AtomicUsize>::default());
+        let stop = Arc::<AtomicBool>::default();
+        let share = Arc::<AtomicUsize>::default();
         let rebalances = Arc::<AtomicU64>::default();
         let of_thread = (Arc::clone(&stop), Arc::clone(&share), Arc::clone(&rebalances));
         let topic = topic.to_owned();
@@ -353,7 +356,8 @@ impl Production {
         let producer: ThreadedProducer<DefaultProducerContext> =
             cluster.producer(&producing)?.create()?;
         let stop = Arc::<AtomicBool>::default();
-        let (of_thread, settings) = (Arc::clone(&stop), settings.clone());
+        let of_thread = Arc::clone(&stop);
+        let settings = settings.clone();
         let thread = thread::Builder::new()
             .name("producer".into())
             .spawn(move || produce(&producer, &settings, start, &of_thread));

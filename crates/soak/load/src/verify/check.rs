@@ -105,7 +105,9 @@ pub(super) fn check(history: &History, logs: &[Log]) -> Result<Verdict> {
 }
 
 fn entries<'a>(history: &'a History, logs: &'a [Log]) -> impl Iterator<Item = Entry> + 'a {
-    let (t, r, name) = (0, READER, || "verify".to_owned());
+    let t = 0;
+    let r = READER;
+    let name = || "verify".to_owned();
     let span =
         |it: ValueId| Span { writer: it.run, partition: it.partition, seq: it.seq, count: 1 };
     let reader =
@@ -139,7 +141,8 @@ fn entries<'a>(history: &'a History, logs: &'a [Log]) -> impl Iterator<Item = En
 
 /// Looks up the records that an example is about.
 fn details(kind: Kind, example: &Example, history: &History, logs: &[Log]) -> Option<Anomaly> {
-    let (partition, offset) = (example.partition, example.offset?);
+    let partition = example.partition;
+    let offset = example.offset?;
     let log = logs.get(usize::try_from(partition).ok()?)?;
     let mut records = log.records.iter();
     let read = records.clone().find(|it| it.0 == offset).and_then(|it| it.1);

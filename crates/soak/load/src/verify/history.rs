@@ -74,7 +74,8 @@ impl History {
     }
 
     pub fn push(&mut self, sent: Sent) -> Result<()> {
-        let (p, s) = (sent.value.partition, sent.value.seq);
+        let p = sent.value.partition;
+        let s = sent.value.seq;
         self.write(&match &sent.outcome {
             Outcome::Acked { offset } => Line::Acked { p, s, o: *offset },
             Outcome::Refused { why } => Line::Refused { p, s, why: why.clone() },
@@ -107,7 +108,9 @@ impl History {
         let file = File::open(path)
             .with_context(|| format!("cannot open the history file {}", path.display()))?;
         let mut reader = BufReader::new(file);
-        let (mut history, mut text, mut number) = (Self::default(), String::new(), 0);
+        let mut history = Self::default();
+        let mut text = String::new();
+        let mut number = 0;
         loop {
             text.clear();
             number += 1;

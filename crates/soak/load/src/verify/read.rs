@@ -46,7 +46,8 @@ pub fn read_back(
     while !left.is_empty() {
         match consumer.poll(Duration::from_millis(100)) {
             Some(Ok(message)) => {
-                let (partition, offset) = (message.partition(), message.offset());
+                let partition = message.partition();
+                let offset = message.offset();
                 let index = usize::try_from(partition).context("a negative partition")?;
                 logs[index].records.push((offset, message.payload().and_then(ValueId::decode)));
                 if offset + 1 >= logs[index].bounds.end {

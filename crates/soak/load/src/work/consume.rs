@@ -59,13 +59,16 @@ fn assigned(work: &Arc<Work>, consume: &Consume, partitions: &[i32]) -> Result<(
     let mut config = work.cluster.with(&consume.client_config).consumer()?;
     followers::watch(&mut config);
     let create = || config.create_with_context::<_, BaseConsumer<_>>(Followers::new(work));
-    let (topic, reader, mut consumer) = (&consume.topic, Reader::of(work, consume), create()?);
+    let topic = &consume.topic;
+    let reader = Reader::of(work, consume);
+    let mut consumer = create()?;
     for &partition in partitions {
         let Some((start, _)) = bounds(work, &consumer, partition, &reader) else { return Ok(()) };
         reader.starts(partition, start);
     }
     into_range(work, &consumer, topic, &reader)?;
-    let (began, mut at_end) = (Instant::now(), BTreeSet::new());
+    let began = Instant::now();
+    let mut at_end = BTreeSet::new();
     while !work.ending.has_begun() {
         match poll(work, &consumer, topic, &reader) {
             Ok(Polled::End(partition)) => drop(at_end.insert(partition)),

@@ -45,7 +45,8 @@ impl Journal {
         let mut file = open_whole(path).with_context(name)?;
         let journal =
             Arc::new(Self { clock, books: Mutex::default(), ended: AtomicBool::new(false) });
-        let (ours, place) = (Arc::clone(&journal), name());
+        let ours = Arc::clone(&journal);
+        let place = name();
         let thread = thread::Builder::new()
             .name("history".to_owned())
             .spawn(move || ours.write_to(&mut file).context(place))
@@ -66,7 +67,8 @@ impl Journal {
     }
 
     fn write_to(&self, file: &mut File) -> Result<()> {
-        let (mut lines, mut text) = (Vec::new(), Vec::new());
+        let mut lines = Vec::new();
+        let mut text = Vec::new();
         loop {
             let is_last = self.ended.load(Ordering::Acquire);
             let until_us = self.clock.now_us();
@@ -284,7 +286,8 @@ mod tests {
         let text = std::fs::read_to_string(&path).expect("it is there");
         let mut lines = text.lines();
         assert_eq!(lines.next(), Some("{}"), "{text}");
-        let (mut before, mut seen) = (0, [0; 2]);
+        let mut before = 0;
+        let mut seen = [0; 2];
         for line in lines {
             let Ok(Entry::Acked { t, span, .. }) = serde_json::from_str(line) else {
                 panic!("{line}");

@@ -35,10 +35,13 @@ pub(super) fn produce(work: &Arc<Work>, produce: &Produce, source: &mut Source<'
     let child = start(work, ["produce", &produce.topic], produce.client_config.clone())?;
     let outcomes = Outcomes::start(work, &produce.topic, Promise::Once);
     let send = |input: &mut ChildStdin| {
-        let (mut next_seq, mut value) = (BTreeMap::new(), Vec::new());
+        let mut next_seq = BTreeMap::new();
+        let mut value = Vec::new();
         while source.wait(u64::MAX) {
             let record = source.take();
-            let (partition, due_us, client) = (record.partition, record.due_us, record.client);
+            let partition = record.partition;
+            let due_us = record.due_us;
+            let client = record.client;
             let next: &mut u64 = next_seq.entry(partition).or_default();
             let seq = std::mem::replace(next, *next + 1);
             let id = ValueId { run: outcomes.id, partition, seq };
@@ -63,7 +66,8 @@ pub(super) fn produce(work: &Arc<Work>, produce: &Produce, source: &mut Source<'
         let [seq, due_us, client] = token.split(',').collect::<Vec<_>>()[..] else {
             bail!("it has another token than was sent")
         };
-        let (partition, seq) = (partition.parse()?, seq.parse()?);
+        let partition = partition.parse()?;
+        let seq = seq.parse()?;
         match (*verb, rest) {
             ("acked", [offset]) => {
                 let sent =

@@ -89,7 +89,9 @@ pub(super) fn connector(config: &ClientConfig) -> Result<Option<Connector>> {
     Ok(Some(match config.get("ssl.certificate.location").zip(config.get("ssl.key.location")) {
         None => Connector::trusting(ca.as_ref())?,
         Some((certificate, key)) => {
-            let (certificate, key, authority) = (certificate.into(), key.into(), ca.into());
+            let certificate = certificate.into();
+            let key = key.into();
+            let authority = ca.into();
             Connector::load(&Files { certificate, key, authority })?
         }
     }))

@@ -48,7 +48,8 @@ pub(super) fn run(work: &Arc<Work>, consume: &Consume, group: &str, number: u32)
         };
         let consumer: BaseConsumer<Membership> = config.create_with_context(membership)?;
         consumer.subscribe(&[&consume.topic])?;
-        let (membership, mut committed) = (consumer.context(), Instant::now());
+        let membership = consumer.context();
+        let mut committed = Instant::now();
         // A member that leaves while it joins stays in the group until its session ends. If each
         // did, no rebalance would ever complete.
         let is_joining = || membership.is_joining.load(Ordering::Relaxed);
@@ -290,7 +291,8 @@ mod tests {
 
     #[test]
     fn an_assignment_without_a_revocation_drops_what_was_not_copied() -> Result<()> {
-        let (folder, clock) = (tempfile::tempdir()?, RunClock::new(None)?);
+        let folder = tempfile::tempdir()?;
+        let clock = RunClock::new(None)?;
         let (journal, writing) = Journal::appending_to(&folder.path().join("history"), clock)?;
         let work = Arc::new(Work {
             name: "w".into(),

@@ -159,7 +159,8 @@ fn start(work: &Arc<Work>, does: &Does) -> Result<Vec<Client>> {
         }),
         Does::Text(text) => {
             let putting = Arc::new(AtomicU32::new(text.clients));
-            let (more, also) = (text.clone(), Arc::clone(&putting));
+            let more = text.clone();
+            let also = Arc::clone(&putting);
             let mut clients = spawn(work, "PUT", text.clients, move |work, number| {
                 text::put(work, &text, number, &putting)
             })?;
@@ -184,7 +185,8 @@ fn spawn(
 ) -> Result<Vec<Client>> {
     let run = Arc::new(run);
     let client = |number| {
-        let (work, run) = (Arc::clone(work), Arc::clone(&run));
+        let work = Arc::clone(work);
+        let run = Arc::clone(&run);
         let thread = thread::Builder::new().name(name.to_owned());
         thread.spawn(move || run(&work, number)).context("cannot start a thread for a client")
     };

@@ -57,7 +57,9 @@ pub(super) fn client(work: &Work) -> Result<Client> {
 
 pub(super) fn run(work: &Work, consume: &Consume, group: &str) -> Result<()> {
     let client = client(work)?;
-    let (r, book, mut configs) = (fresh_run(), work.journal.book(), consume.client_config.clone());
+    let r = fresh_run();
+    let book = work.journal.book();
+    let mut configs = consume.client_config.clone();
     configs.extend(CONFIGS.map(|(name, value)| (name.to_owned(), value.to_owned())));
     book.note(|t| Entry::Reader {
         t,
@@ -89,7 +91,8 @@ pub(super) fn run(work: &Work, consume: &Consume, group: &str) -> Result<()> {
 
 impl Member<'_> {
     async fn run(&mut self, client: &Client, worker: &mut Worker, group: &str) -> Result<()> {
-        let (work, mut looked) = (self.work, Instant::now());
+        let work = self.work;
+        let mut looked = Instant::now();
         while !work.ending.has_begun() {
             let asked = work.clock.now_us();
             for one in worker.fetch(RECORDS_MAX).await? {
@@ -116,11 +119,14 @@ impl Member<'_> {
     }
 
     fn received(&mut self, one: &Delivered, asked: u64) -> Result<()> {
-        let (p, count, tally) = (one.page.partition, one.count, &self.work.tally);
+        let p = one.page.partition;
+        let count = one.count;
+        let tally = &self.work.tally;
         Ok(one.page.visit(|record, _| {
             let header =
                 || record.headers().flatten().find(|it| it.0 == TOMBSTONE_HEADER.as_bytes())?.1;
-            let (o, r) = (record.offset.0, self.r);
+            let o = record.offset.0;
+            let r = self.r;
             match record
                 .value
                 .or_else(header)

@@ -109,12 +109,14 @@ pub(super) fn read(
         }
     }
     consumer.assign(&assignment)?;
-    let (mut records, mut progress) = (0, Instant::now());
+    let mut records = 0;
+    let mut progress = Instant::now();
     while !left.is_empty() && !work.ending.has_begun() {
         let at_end = match consumer.poll(POLL) {
             Some(Ok(message)) => {
                 progress = Instant::now();
-                let (partition, next) = (message.partition(), message.offset() + 1);
+                let partition = message.partition();
+                let next = message.offset() + 1;
                 let Some(end) = left.get(&partition) else { continue };
                 if next <= *end {
                     reader.received(&message);
@@ -150,7 +152,8 @@ pub(super) fn read(
 /// Checks that a partition has no open transaction.
 fn stable(consumers: [&BaseConsumer; 2], topic: &str, partition: i32) -> Result<()> {
     let [all, committed] = consumers.map(|one| watermarks(one, topic, partition, METADATA_TIMEOUT));
-    let (end, stable) = (all?.1, committed?.1);
+    let end = all?.1;
+    let stable = committed?.1;
     ensure!(
         stable >= end,
         "partition {partition} ends at offset {end}, but its last stable offset is {stable}"

@@ -63,7 +63,8 @@ pub(super) enum Kind<'a> {
 
 impl Reader {
     pub(super) fn start(work: &Arc<Work>, topic: &str, kind: Kind<'_>) -> Self {
-        let (id, book) = (fresh_run(), work.journal.book());
+        let id = fresh_run();
+        let book = work.journal.book();
         let group = match kind {
             Kind::Member(group) => Some(group.to_owned()),
             Kind::Assigned | Kind::Last => None,
@@ -76,7 +77,8 @@ impl Reader {
             group,
             last: matches!(kind, Kind::Last),
         });
-        let (work, topic) = (Arc::clone(work), topic.to_owned());
+        let work = Arc::clone(work);
+        let topic = topic.to_owned();
         let is_member = matches!(kind, Kind::Member(_));
         Self { work, id, topic, book, places: Mutex::default(), is_member, lag: None }
     }
@@ -184,7 +186,9 @@ impl Reader {
 
     /// Takes a record. A consumer with a lag waits until the record is old enough.
     pub(super) fn take(&self, record: Received<'_>) {
-        let (p, o, r) = (record.partition, record.offset, self.id);
+        let p = record.partition;
+        let o = record.offset;
+        let r = self.id;
         if let Some(lag) = self.lag {
             self.work.ending.wait(lag.saturating_sub(age(record.made_ms)));
             self.work.tally.count(counts::LATE_READS, 1);

@@ -35,11 +35,14 @@ pub(super) fn put(work: &Work, text: &Text, number: u32, putting: &AtomicU32) ->
 fn put_until_end(work: &Work, text: &Text, number: u32) -> Result<()> {
     let Some(mut link) = register(work, text, number)? else { return Ok(()) };
     let book = work.journal.book();
-    let (began_us, pace) = (work.clock.now_us(), Pace::PerSecond(text.rate.max(1)));
+    let began_us = work.clock.now_us();
+    let pace = Pace::PerSecond(text.rate.max(1));
     let mut filling = Payloads::new(VALUE_BYTES, 1);
     let mut writer = new_writer(work, text, &book);
-    let (mut seq, mut index) = (0, u64::from(number));
-    let (mut value, mut command) = (Vec::new(), Vec::new());
+    let mut seq = 0;
+    let mut index = u64::from(number);
+    let mut value = Vec::new();
+    let mut command = Vec::new();
     while !work.ending.has_begun() {
         let due_us = began_us + pace.due_ns(index).unwrap_or_default() / 1000;
         let wait_us = due_us.saturating_sub(work.clock.now_us());
@@ -82,8 +85,10 @@ fn put_until_end(work: &Work, text: &Text, number: u32) -> Result<()> {
 /// Reads records until the workload has ended and the queue is empty.
 pub(super) fn get(work: &Work, text: &Text, number: u32, putting: &AtomicU32) -> Result<()> {
     let Some(mut link) = register(work, text, number)? else { return Ok(()) };
-    let (r, book) = (fresh_run(), work.journal.book());
-    let (workload, topic) = (work.name.clone(), text.topic.clone());
+    let r = fresh_run();
+    let book = work.journal.book();
+    let workload = work.name.clone();
+    let topic = text.topic.clone();
     book.note(|t| Entry::Reader { t, id: r, workload, topic, group: None, last: false });
     let command = format!("GET {}", text.topic).into_bytes();
     let mut until: Option<Instant> = None;
@@ -128,7 +133,8 @@ fn received(work: &Work, book: &Book, r: u64, value: &[u8]) {
 
 fn new_writer(work: &Work, text: &Text, book: &Book) -> u64 {
     let id = fresh_run();
-    let (workload, topic) = (work.name.clone(), text.topic.clone());
+    let workload = work.name.clone();
+    let topic = text.topic.clone();
     book.note(|t| Entry::Writer { t, id, workload, topic, promise: Promise::Once });
     id
 }

@@ -143,7 +143,9 @@ impl Writer {
     /// Records the result of the open transaction.
     pub(super) fn ended(&mut self, ending: Ending) {
         let Some(Open { id: x, first, .. }) = self.transaction.take() else { return };
-        let (topic, p, inputs) = (self.topic.clone(), first.unwrap_or(0), Vec::new());
+        let topic = self.topic.clone();
+        let p = first.unwrap_or(0);
+        let inputs = Vec::new();
         let entry = |t| Entry::Transaction { t, x, topic, p, ending, records: 0, inputs };
         self.producer.context().book.note(entry);
     }
@@ -249,8 +251,10 @@ pub(super) struct Outcomes {
 impl Outcomes {
     /// Adds a writer to the history.
     pub(super) fn start(work: &Arc<Work>, topic: &str, promise: Promise) -> Self {
-        let (id, book) = (fresh_run(), work.journal.book());
-        let (workload, topic) = (work.name.clone(), topic.to_owned());
+        let id = fresh_run();
+        let book = work.journal.book();
+        let workload = work.name.clone();
+        let topic = topic.to_owned();
         book.note(|t| Entry::Writer { t, id, workload, topic, promise });
         Self { work: Arc::clone(work), id, book }
     }

@@ -80,7 +80,8 @@ fn produce(produce: &Produce) -> String {
         0 => "as many records as possible".to_owned(),
         rate => format!("{rate} records per second"),
     };
-    let (least, most) = (produce.value_bytes.least, produce.value_bytes.most);
+    let least = produce.value_bytes.least;
+    let most = produce.value_bytes.most;
     let size = bytes(most.into());
     let size = if least == most { size } else { format!("{} to {size}", bytes(least.into())) };
     let verb = if produce.clients == 1 { "writes" } else { "write" };
@@ -112,8 +113,8 @@ fn produce(produce: &Produce) -> String {
 fn transactions(
     Transactions { lasts, aborts_per_million, deaths_per_million }: Transactions,
 ) -> String {
-    let (aborts, deaths) =
-        (share(aborts_per_million, "aborted"), share(deaths_per_million, "left open"));
+    let aborts = share(aborts_per_million, "aborted");
+    let deaths = share(deaths_per_million, "left open");
     format!(", in transactions of {}{aborts}{deaths}", span(lasts))
 }
 

@@ -54,7 +54,8 @@ impl Explained {
     #[must_use]
     pub fn new(playbook: Playbook, seed: u64, seed_is_drawn: bool) -> Self {
         if let Some(rounds) = &playbook.rounds {
-            let (lasts_ms, timeline) = (rounds.lasts.as_millis(), of_rounds(rounds, seed));
+            let lasts_ms = rounds.lasts.as_millis();
+            let timeline = of_rounds(rounds, seed);
             return Self { seed, seed_is_drawn, lasts_ms, timeline, playbook };
         }
         let timeline = Timeline::new(&playbook, seed);
@@ -122,10 +123,13 @@ impl Explained {
 
 /// The rounds that fit into the run if none of them has to wait.
 fn of_rounds(rounds: &Rounds, seed: u64) -> Vec<Event> {
-    let (mut events, mut at) = (Vec::new(), Duration::ZERO);
+    let mut events = Vec::new();
+    let mut at = Duration::ZERO;
     for round in Draws::new(rounds, seed).take(ROUNDS_MAX) {
-        let (phase, lasts) = (format!("round {}", round.number), round.lasts());
-        let (what, lasts_ms) = (format!("{phase}: {}", round.words()), Some(lasts.as_millis()));
+        let phase = format!("round {}", round.number);
+        let lasts = round.lasts();
+        let what = format!("{phase}: {}", round.words());
+        let lasts_ms = Some(lasts.as_millis());
         events.push(Event {
             at_ms: at.as_millis(),
             phase,
@@ -155,7 +159,9 @@ fn section(text: &mut String, head: &str, lines: impl Iterator<Item = String>) {
 
 /// `1:02:03`, with milliseconds unless they are 0.
 fn clock(ms: u128) -> String {
-    let (hours, minutes, seconds) = (ms / 3_600_000, ms / 60_000 % 60, ms / 1_000 % 60);
+    let hours = ms / 3_600_000;
+    let minutes = ms / 60_000 % 60;
+    let seconds = ms / 1_000 % 60;
     let part = if ms.is_multiple_of(1_000) { String::new() } else { format!(".{:03}", ms % 1_000) };
     if hours == 0 {
         format!("{minutes}:{seconds:02}{part}")

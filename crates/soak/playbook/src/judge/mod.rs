@@ -73,7 +73,8 @@ pub fn judge(
 }
 
 pub(crate) fn not_proven(code: &str, what: String, next: &str) -> Finding {
-    let (code, next) = (code.to_owned(), next.to_owned());
+    let code = code.to_owned();
+    let next = next.to_owned();
     Finding { outcome: Outcome::NotProven, code, what, next, examples: Vec::new() }
 }
 
@@ -101,7 +102,8 @@ fn anomaly(found: &Anomaly, story: &Story) -> Finding {
 /// Crashes without a fault.
 fn crashes(story: &Story) -> Option<Finding> {
     let (t, first) = story.crashes.first()?;
-    let (at, meanwhile) = (Unit::Ms.words(*t), story.meanwhile(*t));
+    let at = Unit::Ms.words(*t);
+    let meanwhile = story.meanwhile(*t);
     Some(Finding {
         outcome: Outcome::Fail,
         code: "crashed".to_owned(),

@@ -20,7 +20,8 @@ pub(super) fn judged(playbook: &Playbook, story: &Story) -> (Vec<Invariant>, Vec
             (0, 0) => Outcome::NotProven,
             (0, _) => Outcome::Pass,
         };
-        let (exercised, broken) = (story.progress.len() as u64, broken as u64);
+        let exercised = story.progress.len() as u64;
+        let broken = broken as u64;
         Invariant { what: what.to_owned(), outcome, exercised, broken, wanted: true }
     };
     let invariants = vec![

@@ -76,7 +76,8 @@ fn history() -> Checked {
 }
 
 fn anomalies(kind: Kind) -> Vec<Anomaly> {
-    let (topic, what) = ("orders".to_owned(), "record 7 of sell/1".to_owned());
+    let topic = "orders".to_owned();
+    let what = "record 7 of sell/1".to_owned();
     let example = Example { topic, partition: 0, offset: Some(9), t: Some(1_200_000), what };
     vec![Anomaly { kind, count: 3, examples: vec![example] }]
 }
@@ -146,7 +147,9 @@ fn a_run_passes_only_if_everything_held_and_was_exercised() {
         }),
     ];
     for (codes, outcome, change) in cases {
-        let (mut playbook, mut log, mut history) = (playbook(), log(), history());
+        let mut playbook = playbook();
+        let mut log = log();
+        let mut history = history();
         change(&mut playbook, &mut log, &mut history);
         let verdict = judge(&playbook, &log, Ok(&history));
         let found: Vec<_> = verdict.findings.iter().map(|found| found.code.as_str()).collect();

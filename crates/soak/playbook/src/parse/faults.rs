@@ -43,7 +43,8 @@ pub(super) fn phases(reading: &mut Reading, node: Option<&Node>, file: Place) ->
         let lasts = fields.value(reading, "lasts", values::duration);
         let steps = fields.node("steps").map(|node| steps(reading, node, lasts));
         let random = fields.node("random").and_then(|node| random(reading, node, lasts));
-        let (lasts, steps) = (lasts.unwrap_or_default(), steps.unwrap_or_default());
+        let lasts = lasts.unwrap_or_default();
+        let steps = steps.unwrap_or_default();
         let quiet = fields.value(reading, "quiet", values::flag).unwrap_or_default();
         let until = fields.value(reading, "until", values::until);
         if quiet && until == Some(Until::Progress) {

@@ -36,7 +36,8 @@ pub(super) fn read(
     let text = match files(path) {
         Ok(text) => text,
         Err(error) => {
-            let (file, found) = (path.display().to_string(), unreadable(&error));
+            let file = path.display().to_string();
+            let found = unreadable(&error);
             let expected = "a playbook".to_owned();
             reading.add(Mistake { file, at: None, found, expected, nearest: None });
             return nothing;
@@ -236,9 +237,11 @@ fn replaced(
     text: &str,
     values: &BTreeMap<String, String>,
 ) -> String {
-    let (mut whole, mut rest) = (String::new(), text);
+    let mut whole = String::new();
+    let mut rest = text;
     while let Some(at) = rest.find("${") {
-        let (before, after) = (&rest[..at], &rest[at + 2..]);
+        let before = &rest[..at];
+        let after = &rest[at + 2..];
         if let Some(before) = before.strip_suffix('$') {
             whole += before;
             whole += "${";

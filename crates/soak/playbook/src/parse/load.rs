@@ -18,7 +18,8 @@ use crate::{
 };
 
 pub(super) fn workloads(reading: &mut Reading, node: Option<&Node>) -> Vec<Workload> {
-    let (mut workloads, mut names) = (Vec::new(), BTreeSet::new());
+    let mut workloads = Vec::new();
+    let mut names = BTreeSet::new();
     let Some(node) = node else { return workloads };
     for (key, node) in reading.entries(node, Kind::Workloads) {
         let Some(name) = key.text().and_then(values::text) else {

@@ -66,7 +66,8 @@ impl Reading {
         if self.unknown.contains(&place) {
             return;
         }
-        let (found, expected) = (found.into(), expected.into());
+        let found = found.into();
+        let expected = expected.into();
         let file = self.files.get(place.file).map(|(path, _)| path.display().to_string());
         let file = file.unwrap_or_else(|| SET.into());
         self.found.push((place, Mistake { file, at: None, found, expected, nearest }));

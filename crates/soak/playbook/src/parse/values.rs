@@ -39,7 +39,8 @@ pub(super) fn since(given: &str) -> Option<Duration> {
 /// `10s`, or `10s to 30s`.
 pub(super) fn durations(given: &str) -> Option<(Duration, Duration)> {
     let (least, most) = range(given);
-    let (least, most) = (duration(least)?, duration(most)?);
+    let least = duration(least)?;
+    let most = duration(most)?;
     (least <= most).then_some((least, most))
 }
 
@@ -235,7 +236,8 @@ mod tests {
         {
             assert_eq!(duration(given), None, "{given}");
         }
-        let (ten, thirty) = (Duration::from_secs(10), Duration::from_secs(30));
+        let ten = Duration::from_secs(10);
+        let thirty = Duration::from_secs(30);
         assert_eq!(durations("10s to 30s"), Some((ten, thirty)));
         assert_eq!(durations("10s"), Some((ten, ten)));
         assert_eq!(durations("30s to 10s"), None);

@@ -39,7 +39,8 @@ impl Proof {
         log: &[RunEntry],
         (folder, playbook): (String, String),
     ) -> Vec<(&'r str, &'r str)> {
-        let (all, number) = (&mut self.0, round.number);
+        let all = &mut self.0;
+        let number = round.number;
         let mut unseen = Vec::new();
         let mut reached = Vec::new();
         for event in round.all_events() {
@@ -98,7 +99,8 @@ impl Proof {
     #[must_use]
     pub fn verdict(&self, how: Option<&How>) -> Verdict {
         let mut verdict = self.0.clone();
-        let (rounds, again) = (verdict.rounds.len(), "run the playbook again until it ends");
+        let rounds = verdict.rounds.len();
+        let again = "run the playbook again until it ends";
         verdict.findings.extend(match how {
             Some(How::Finished) => None,
             Some(How::Stopped) => {
@@ -156,7 +158,10 @@ impl Window {
         let is_phase =
             |entry: &RunEntry| matches!(entry, RunEntry::Phase { name, .. } if name == phase);
         let rest = &log[log.iter().position(is_phase)? + 1..];
-        let (mut own, mut took, mut next, mut is_over) = (None, None, u64::MAX, false);
+        let mut own = None;
+        let mut took = None;
+        let mut next = u64::MAX;
+        let mut is_over = false;
         for entry in rest {
             match (entry, own) {
                 (RunEntry::Phase { .. }, _) => is_over = true,
@@ -172,7 +177,9 @@ impl Window {
 
     /// Whether a count rose before the event, and again between its effect and the next event.
     fn shows(self, evidence: &Evidence, log: &[RunEntry]) -> bool {
-        let (mut before, mut after, mut known) = (false, false, &BTreeMap::new());
+        let mut before = false;
+        let mut after = false;
+        let mut known = &BTreeMap::new();
         for entry in log {
             let t = match (entry, &evidence.workload) {
                 (RunEntry::Sample { t, workload, sample }, Some(wanted))

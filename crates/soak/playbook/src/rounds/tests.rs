@@ -171,7 +171,9 @@ fn log(words: &str) -> Vec<RunEntry> {
     let entry = |(t, word): (u64, &str)| match word {
         "kill" | "after" => RunEntry::Phase { t, name: word.into() },
         "began" | "next" => {
-            let (id, kind, what) = (u32::from(word == "next"), "kill".into(), String::new());
+            let id = u32::from(word == "next");
+            let kind = "kill".into();
+            let what = String::new();
             RunEntry::Began { t, id, kind, what, nodes: Vec::new() }
         }
         "took" => RunEntry::Took { t, id: 0, proof: String::new() },

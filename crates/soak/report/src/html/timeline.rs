@@ -190,7 +190,9 @@ impl Plots<'_> {
 
     /// A plot for each screen size, of which CSS shows one.
     fn figure(&self, figure: &Figure<'_>, marks: impl Fn(&[(u64, Point)]) -> Vec<Mark>) -> Markup {
-        let (scale, budget, end) = (figure.scale, figure.budget, self.report.lasted_ms);
+        let scale = figure.scale;
+        let budget = figure.budget;
+        let end = self.report.lasted_ms;
         html! {
             figure {
                 figcaption {

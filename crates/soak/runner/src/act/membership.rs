@@ -60,7 +60,8 @@ pub(super) async fn drain(act: &mut Act<'_>, members: &[Arc<Member>]) -> Result<
     let mut undos = Vec::new();
     let mut done = Ok(());
     for member in members {
-        let (node, endpoints) = (member.id, endpoints.clone());
+        let node = member.id;
+        let endpoints = endpoints.clone();
         undos.push((node, remember(act, Undo::Undrain { endpoints, node })?));
         let drained = act.unless_stopped(carry_out(admin, Wanted::Drain { node }, REASON)).await;
         match drained {

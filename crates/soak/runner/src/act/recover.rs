@@ -23,7 +23,8 @@ pub(super) fn cannot(why: impl std::fmt::Display) -> Error {
 }
 
 pub(super) fn recover(Setup { id, program, data_dir, flags, .. }: &Setup) -> Result<Plan, Error> {
-    let (id, mut command) = (id.0.to_string(), crate::programs::without_settings(program));
+    let id = id.0.to_string();
+    let mut command = crate::programs::without_settings(program);
     command.args(flags).args(["recover", "-o", "json", "--node-id", &id, "--confirm", &id]);
     let ran = command.arg("--data-dir").arg(data_dir).output().map_err(cannot)?;
     if !ran.status.success() {

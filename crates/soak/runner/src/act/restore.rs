@@ -42,9 +42,11 @@ const LAG_MS_MAX: u64 = 5_000;
 const POLL_EVERY: Duration = Duration::from_millis(250);
 
 pub(super) async fn carry_out(act: &mut Act<'_>, case: RestoreCase) -> Result<(), Error> {
-    let (run, members) = (act.run, act.run.cluster.members());
+    let run = act.run;
+    let members = act.run.cluster.members();
     let not_local = || Error::failed("cannot restore the cluster", "it has no local bucket");
-    let (client, place) = (run.cluster.admin()?, run.cluster.place.as_ref().ok_or_else(not_local)?);
+    let client = run.cluster.admin()?;
+    let place = run.cluster.place.as_ref().ok_or_else(not_local)?;
     let mut processes = act.lock_processes(&members).await?;
     let cluster = client.get::<ClusterStatus>("/v1/cluster").await?.cluster;
     let mut safe_until_ms = safe_until_ms(run.log.now(), &client.get("/v1/bucket").await?);
@@ -104,7 +106,8 @@ pub(super) async fn carry_out(act: &mut Act<'_>, case: RestoreCase) -> Result<()
 
 /// Loses all nodes but the chosen one, and recovers the cluster from it.
 pub(super) async fn from_survivor(act: &mut Act<'_>, chosen: &[Arc<Member>]) -> Result<(), Error> {
-    let (run, members) = (act.run, act.run.cluster.members());
+    let run = act.run;
+    let members = act.run.cluster.members();
     let [chosen] = chosen else { return Err(cannot("name one node that survives")) };
     let place = run.cluster.place.as_ref().ok_or_else(|| cannot("it is not local"))?;
     let mut processes = act.lock_processes(&members).await?;
@@ -174,7 +177,8 @@ fn replace(
     if stay && place.net.is_some() {
         return Err(cannot("`old-cluster` does not work in a playbook with network faults"));
     }
-    let (mut old, mut new) = (Vec::new(), Vec::new());
+    let mut old = Vec::new();
+    let mut new = Vec::new();
     for node in nodes.iter_mut() {
         let setup = node.setup.clone();
         // Dropping a node kills it.
@@ -188,8 +192,10 @@ fn replace(
             fs::remove_dir_all(&setup.data_dir).map_err(failed)?;
             continue;
         }
-        let (name, free) = (format!("{}-before-{action}", setup.id), place.ports.node()?);
-        let (data_dir, log) = (place.data().join(&name), setup.log.with_file_name(name + ".log"));
+        let name = format!("{}-before-{action}", setup.id);
+        let free = place.ports.node()?;
+        let data_dir = place.data().join(&name);
+        let log = setup.log.with_file_name(name + ".log");
         fs::rename(&setup.data_dir, &data_dir).map_err(failed)?;
         let addresses = Addresses { peer: setup.addresses.peer, ..free };
         old.push(Setup { addresses, data_dir, log, pids: Default::default(), ..setup.clone() });

@@ -103,7 +103,8 @@ impl Secured {
     /// The cluster refuses that.
     pub async fn create_user(&self, admin: &Client) -> Result<(), Error> {
         let request = UserRequest { password: Some(self.password.expose().to_owned()), role: None };
-        let (at, path) = (&admin.endpoints()[0], format!("/v1/users/{USER}"));
+        let at = &admin.endpoints()[0];
+        let path = format!("/v1/users/{USER}");
         crate::admin::repeated(async || admin.put_at::<User>(at, &path, &request).await).await?;
         Ok(())
     }

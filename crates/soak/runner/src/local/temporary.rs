@@ -41,7 +41,8 @@ impl TemporaryNode {
         let folder = Folder(path);
         let settings = BTreeMap::from([("storage.wal-ring-bytes".into(), "64MiB".into())]);
         let local = Local { settings, ..Local::new(1) };
-        let (program, ports) = (programs::find("walrusd")?, Ports::usual());
+        let program = programs::find("walrusd")?;
+        let ports = Ports::usual();
         let mut place = Place::new(&folder.0, &local, program, ports, Needs::default())?;
         let (id, addresses) = place.one_more()?;
         let peers = ["--peers".to_owned(), place.advertised(addresses)];

@@ -77,7 +77,8 @@ fn read(pids: &BTreeMap<NodeId, u32>) -> HashMap<SocketAddr, NodeId> {
     let table = fs::read_to_string("/proc/self/net/tcp").unwrap_or_default();
     let sockets = table.lines().skip(1).filter_map(|line| {
         let mut fields = line.split_ascii_whitespace();
-        let (local, inode) = (fields.nth(1)?, fields.nth(7)?);
+        let local = fields.nth(1)?;
+        let inode = fields.nth(7)?;
         Some((address(local)?, *owners.get(inode)?))
     });
     sockets.collect()

@@ -175,9 +175,11 @@ impl Way<'_> {
             Direction::ToSource => (target, source),
         };
         let share = chance.below(1_000);
-        let (mut throttled, mut stalled): (Option<Instant>, Option<Duration>) = (None, None);
+        let mut throttled: Option<Instant> = None;
+        let mut stalled: Option<Duration> = None;
         loop {
-            let (mut is_cut, mut due) = (false, at);
+            let mut is_cut = false;
+            let mut due = at;
             for active in self.rules.borrow_and_update().iter() {
                 match active.between(from, to) {
                     Some(NetworkFault::Cut(_)) => {

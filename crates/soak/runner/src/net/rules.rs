@@ -57,7 +57,8 @@ impl Active {
         let is_inside = |id| self.nodes.contains(&id);
         let is_other =
             |id| self.others.as_ref().map_or_else(|| !is_inside(id), |others| others.contains(&id));
-        let (leaves, arrives) = (is_inside(from) && is_other(to), is_other(from) && is_inside(to));
+        let leaves = is_inside(from) && is_other(to);
+        let arrives = is_other(from) && is_inside(to);
         let hits = match self.fault {
             NetworkFault::Cut(Direction::In) => arrives,
             NetworkFault::Cut(Direction::Out) => leaves,
@@ -147,7 +148,9 @@ mod tests {
 
     #[test]
     fn a_throttled_node_sends_and_receives_its_bytes_one_after_the_other() {
-        let (a, b, now) = (NodeId(1), NodeId(2), Instant::now());
+        let a = NodeId(1);
+        let b = NodeId(2);
+        let now = Instant::now();
         let active = Active::new(NetworkFault::Throttle(1_000), &[a], None);
         let second = Duration::from_secs(1);
         assert_eq!(active.turn(a, b, 2_000, now), now);

@@ -162,7 +162,8 @@ fn many(arguments: &Arguments, plan: &Plan, first: u64) -> io::Result<ExitCode> 
     };
     let mut out = io::stdout();
     writeln!(out, "seeds from {first} on")?;
-    let (first, mut line) = (arguments.parameters(first), ProgressLine::stderr());
+    let first = arguments.parameters(first);
+    let mut line = ProgressLine::stderr();
     let (progress, found) = search(plan, &first, limit, threads, &mut |so_far| line.show(so_far));
     line.end();
     writeln!(out, "{progress}")?;

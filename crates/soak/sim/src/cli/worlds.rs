@@ -30,7 +30,9 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     let threads = if trace { 1 } else { thread::available_parallelism().map_or(1, usize::from) };
     let next = AtomicU64::new(0);
     let work = || {
-        let (mut passed, mut failed, mut counts) = (0_u64, 0_u64, Counts::default());
+        let mut passed = 0_u64;
+        let mut failed = 0_u64;
+        let mut counts = Counts::default();
         loop {
             let at = next.fetch_add(1, Ordering::Relaxed);
             if at >= seeds {
@@ -48,7 +50,9 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
             }
         }
     };
-    let (mut passed, mut failed, mut counts) = (0, 0, Counts::default());
+    let mut passed = 0;
+    let mut failed = 0;
+    let mut counts = Counts::default();
     thread::scope(|scope| {
         let workers: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
         for worker in workers {

@@ -25,7 +25,8 @@ impl World {
             !node.is_some_and(hangs)
         });
         let is_member = record.open.replicas.iter().any(|member| member.node == fence.node);
-        let (works, needed) = (works.count(), record.fences_needed());
+        let works = works.count();
+        let needed = record.fences_needed();
         must!(
             !is_member || works >= needed,
             "{} is fenced for its disk, and only {works} of {needed} others work",

@@ -12,7 +12,8 @@ impl Truth {
                 .is_some_and(|node| !node.disk.fences.covers_durably(record.writer))
         };
         let open = record.open.replicas.iter().filter(takes).count();
-        let (epoch, w) = (record.open.epoch, record.open.write_quorum);
+        let epoch = record.open.epoch;
+        let w = record.open.write_quorum;
         must!(open < w, "I4: {open} replicas still accept appends of {epoch}");
     }
 }

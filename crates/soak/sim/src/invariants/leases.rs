@@ -5,7 +5,8 @@ use crate::world::World;
 
 impl World {
     pub(crate) fn check_lease(&mut self, at: usize) {
-        let (now, memory) = (self.clock(at), &self.nodes[at].memory);
+        let now = self.clock(at);
+        let memory = &self.nodes[at].memory;
         for (part, lead) in &memory.leads {
             if !memory.lease.may_read(&lead.lease, now) {
                 continue;

@@ -15,7 +15,8 @@ impl Truth {
     }
 
     pub(super) fn check_served(&self, record: &Record, replica: &ReplicaSegment) {
-        let (epoch, upto) = (replica.epoch(), replica.readable_end());
+        let epoch = replica.epoch();
+        let upto = replica.readable_end();
         let end = record.end.unwrap_or(self.visible_end());
         must!(upto <= end, "I8: {upto} is served of {epoch}, which ends at {end}");
     }

@@ -22,7 +22,8 @@ impl World {
         }
         let Node { disk, memory, .. } = &mut self.nodes[at];
         for (seg, replica) in &memory.replicas {
-            let (record, truth) = (self.raft.record(*seg).unwrap(), &self.truths[seg.part]);
+            let record = self.raft.record(*seg).unwrap();
+            let truth = &self.truths[seg.part];
             truth.check_served(record, replica);
             let served = disk.unchecked(*seg, replica.readable_end());
             if let Some(first) = served.first() {

@@ -11,7 +11,8 @@ use crate::{node::Node, raft::Record};
 
 impl Truth {
     pub(super) fn check_sealed(nodes: &[Node], record: &Record, roll: &Roll) {
-        let (epoch, end) = (record.open.epoch, roll.sealed.end);
+        let epoch = record.open.epoch;
+        let end = roll.sealed.end;
         let narrow = matches!(roll.coverage, Coverage::Narrow(_));
         let needed = if narrow { 1 } else { record.open.write_quorum };
         let holders = Self::holders(nodes, record, end);

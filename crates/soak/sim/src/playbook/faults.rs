@@ -79,7 +79,8 @@ impl World {
     fn fault_begins(&mut self, number: usize) {
         let playbook = self.playbook.as_ref().unwrap();
         let Scheduled { action, lasts, seed, .. } = playbook.actions[number].clone();
-        let (now, begun_at) = (self.now, playbook.begun_at);
+        let now = self.now;
+        let begun_at = playbook.begun_at;
         let on = action.on.as_ref().map_or_else(Vec::new, |who| self.chosen(who, seed));
         let until = lasts.map_or(playbook.ends, |lasts| now + ms(lasts));
         let whom = self.whom(&on, action.on.as_ref());
@@ -100,7 +101,8 @@ impl World {
             Fault::Join => self.join(),
             Fault::TransferController => self.hand_over(),
             Fault::Rollover { per_second } => {
-                let (left, per_second) = (self.raft.chains.len(), u64::from(*per_second).max(1));
+                let left = self.raft.chains.len();
+                let per_second = u64::from(*per_second).max(1);
                 let left = match lasts {
                     Some(lasts) => usize::try_from(ms(lasts) * per_second / 1000).unwrap(),
                     None => left,
@@ -219,7 +221,8 @@ impl World {
         let up = |node: &Node| node.process == Process::Up && !node.memory.ends;
         self.nodes.iter().all(up)
             && self.raft.chains.iter().all(|chain| {
-                let (seg, members) = (chain.open().seg(), &chain.open().open.replicas);
+                let seg = chain.open().seg();
+                let members = &chain.open().open.replicas;
                 let led = |node: &Node| {
                     let lead = node.memory.leads.get(&seg.part);
                     lead.is_some_and(|lead| lead.seg(seg.part) == seg)

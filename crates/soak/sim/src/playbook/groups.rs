@@ -82,7 +82,8 @@ impl World {
         if cursors.high_watermark() < end {
             return;
         }
-        let (mut loader, mut from) = (Loader::default(), Offset::ZERO);
+        let mut loader = Loader::default();
+        let mut from = Offset::ZERO;
         while from < end {
             let near =
                 (0..self.nodes.len()).filter(|other| *other == at || self.linked(at, *other));
@@ -94,7 +95,8 @@ impl World {
                 loader.replay(record.clone());
             }
         }
-        let (now, mut out) = (self.groups_at(at), Vec::new());
+        let now = self.groups_at(at);
+        let mut out = Vec::new();
         let limits = GroupLimits { initial_delay_ms: 500, ..GroupLimits::default() };
         let coordinator = loader.finish(limits, now, &mut out);
         self.nodes[at].memory.groups = Some(Box::new(Shard {
@@ -128,7 +130,8 @@ impl World {
     }
 
     pub(crate) fn may_coordinate(&self, at: usize) -> bool {
-        let (memory, now) = (&self.nodes[at].memory, self.clock(at));
+        let memory = &self.nodes[at].memory;
+        let now = self.clock(at);
         let lead = self.offsets_part().and_then(|part| memory.leads.get(&part));
         lead.is_some_and(|lead| memory.lease.may_read(&lead.lease, now))
     }
@@ -193,7 +196,8 @@ impl World {
     /// This node is no longer the coordinator.
     pub(crate) fn resign_groups(&mut self, at: usize) {
         let Some(shard) = self.nodes[at].memory.groups.take() else { return };
-        let (mut out, mut waiting) = (Vec::new(), shard.waiting);
+        let mut out = Vec::new();
+        let mut waiting = shard.waiting;
         shard.coordinator.resign(&mut out);
         for effect in out {
             if let Effect::Answer { waiter, answer } = effect

@@ -12,7 +12,8 @@ use crate::world::World;
 impl World {
     /// A producer receives the acknowledgement of a batch.
     pub(crate) fn saw_ack(&mut self, part: usize, batch: &BatchHeader, base: Option<Offset>) {
-        let (t, p) = (self.now * 1000, self.partition(part));
+        let t = self.now * 1000;
+        let p = self.partition(part);
         if let Some(playbook) = &mut self.playbook {
             let pause = playbook.acked_at.insert(part, self.now).map_or(0, |last| self.now - last);
             playbook.longest_pause_ms = playbook.longest_pause_ms.max(pause);
@@ -23,7 +24,8 @@ impl World {
 
     /// A consumer receives batches.
     pub(crate) fn saw_read(&mut self, part: usize, reader: u64, batches: &[BatchHeader]) {
-        let (t, p) = (self.now * 1000, self.partition(part));
+        let t = self.now * 1000;
+        let p = self.partition(part);
         if let Some(playbook) = &mut self.playbook {
             playbook.history.read(t, reader, p, batches);
         }
@@ -67,7 +69,8 @@ impl World {
         let t = self.now * 1000;
         let offsets = self.offsets_part();
         for part in (0..self.raft.chains.len()).filter(|part| Some(*part) != offsets) {
-            let (p, topic) = (self.partition(part), self.raft.chains[part].topic);
+            let p = self.partition(part);
+            let topic = self.raft.chains[part].topic;
             let commits = self.nodes.iter().filter_map(|node| node.memory.leads.get(&part));
             let end = commits.map(|lead| lead.leader.cursors().high_watermark()).max();
             let Some(playbook) = &mut self.playbook else { return };

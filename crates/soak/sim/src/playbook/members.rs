@@ -144,14 +144,16 @@ impl World {
         });
         if let (Some(offset), Some(seg)) = (offset, offsets) {
             let writer = self.nodes[from].memory.writer;
-            let (asked, at) = (self.clock(from), self.now);
+            let asked = self.clock(from);
+            let at = self.now;
             let fetch = Fetch { from, writer, seg, asked, at, offset };
             self.group_member(client).fetches.insert(part, fetch);
         }
     }
 
     fn is_confirmed(&self, fetch: &Fetch) -> bool {
-        let (node, part) = (&self.nodes[fetch.from], fetch.seg.part);
+        let node = &self.nodes[fetch.from];
+        let part = fetch.seg.part;
         let lead = node.memory.leads.get(&part).filter(|lead| lead.seg(part) == fetch.seg);
         node.runs(self.now)
             && node.memory.writer == fetch.writer
@@ -258,7 +260,8 @@ impl World {
         asked: u64,
     ) {
         let member = self.group_member(client);
-        let (reader, start) = (member.reader, member.parts.start);
+        let reader = member.reader;
+        let start = member.parts.start;
         for (part, offset) in offsets {
             if member.generation == generation
                 && let Some(Some(position)) = member.reads.get_mut(part)
@@ -289,7 +292,8 @@ impl World {
 
     fn stop_reading(&mut self, client: usize) {
         let member = self.group_member(client);
-        let (reader, start) = (member.reader, member.parts.start);
+        let reader = member.reader;
+        let start = member.parts.start;
         member.fetches.clear();
         for (part, position) in std::mem::take(&mut member.reads) {
             if position.is_some() {
@@ -309,8 +313,11 @@ impl World {
             });
         }
         let member = self.group_member(client);
-        let (names, parts) = ((member.group.clone(), member.topic.clone()), member.parts.clone());
-        let (reader, churn_ms, restarts) = (member.reader, member.churn_ms, member.restarts + 1);
+        let names = (member.group.clone(), member.topic.clone());
+        let parts = member.parts.clone();
+        let reader = member.reader;
+        let churn_ms = member.churn_ms;
+        let restarts = member.restarts + 1;
         *member = GroupMember {
             restarts,
             ..GroupMember::new(&names.0, &names.1, parts, reader, churn_ms)

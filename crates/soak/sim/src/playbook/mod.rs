@@ -141,7 +141,8 @@ fn finish(mut world: World, as_clients: bool) -> Option<SimulationResult> {
     let World { now, counts, trace, playbook, .. } = world;
     let PlaybookState { begun_at, happened, history, longest_pause_ms, .. } =
         *playbook.expect("it was made for a playbook");
-    let (verdict, invariant) = (history.verdict(), ended.err());
+    let verdict = history.verdict();
+    let invariant = ended.err();
     let broken = (invariant.is_some() || !verdict.is_clean()).then(|| Broken {
         invariant,
         anomalies: verdict.anomalies,

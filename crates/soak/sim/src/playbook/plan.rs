@@ -44,7 +44,8 @@ impl Plan {
     /// load is left.
     pub fn new(playbook: &Playbook, leave_out: bool) -> Result<Self, Unplayable> {
         let mut playbook = playbook.clone();
-        let (mut what, mut missing) = (BTreeSet::new(), Vec::new());
+        let mut what = BTreeSet::new();
+        let mut missing = Vec::new();
         let (nodes, racks) = match &playbook.cluster {
             Target::Local(local) => (local.nodes, local.racks.clone()),
             Target::Existing(_) | Target::Kafka(_) => (NODES, Vec::new()),

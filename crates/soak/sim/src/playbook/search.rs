@@ -56,7 +56,8 @@ pub fn search(
     threads: usize,
     report: &mut dyn FnMut(&Progress) -> ControlFlow<()>,
 ) -> (Progress, Option<Found>) {
-    let (began, next) = (Instant::now(), AtomicU64::new(0));
+    let began = Instant::now();
+    let next = AtomicU64::new(0);
     let stop = Arc::new(AtomicBool::new(false));
     let (send, results) = mpsc::channel();
     let work = |send: mpsc::Sender<Found>| {
@@ -74,10 +75,12 @@ pub fn search(
             }
         }
     };
-    let (mut progress, mut found) = (Progress::default(), None::<Found>);
+    let mut progress = Progress::default();
+    let mut found = None::<Found>;
     thread::scope(|scope| {
         for _ in 0..threads.max(1) {
-            let (send, work) = (send.clone(), &work);
+            let send = send.clone();
+            let work = &work;
             scope.spawn(move || work(send));
         }
         drop(send);

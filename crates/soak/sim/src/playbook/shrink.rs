@@ -51,7 +51,8 @@ impl Shrinking<'_> {
                 return None;
             }
             self.tries += 1;
-            let (chance, only) = (Some(chance), only.clone());
+            let chance = Some(chance);
+            let only = only.clone();
             let parameters = Parameters { chance, only, from, ..parameters.clone() };
             let result = play(self.plan, &parameters, false);
             if result.broken.as_ref().is_some_and(|broken| broken.kind() == self.kind) {
@@ -70,7 +71,8 @@ pub fn shrink(plan: &Plan, found: &Found, time: Duration) -> Shrunk {
     let at = Duration::from_millis(broken.map_or(0, |broken| broken.at_ms));
     let mut shrinking = Shrinking { plan, kind, until: Instant::now() + time, tries: 0 };
     let before = found.result.happened.len();
-    let (mut parameters, mut result) = (found.parameters.clone(), found.result.clone());
+    let mut parameters = found.parameters.clone();
+    let mut result = found.result.clone();
     let mut left: Vec<usize> = result.happened.iter().map(|one| one.number).collect();
     // Faults after the failure are not needed.
     let short = Parameters { until: Some(at + MARGIN), ..parameters.clone() };
@@ -81,7 +83,8 @@ pub fn shrink(plan: &Plan, found: &Found, time: Duration) -> Shrunk {
     while !left.is_empty() {
         let size = left.len().div_ceil(parts);
         let without = |at: usize| -> Vec<usize> {
-            let (from, upto) = (at * size, (at + 1) * size);
+            let from = at * size;
+            let upto = (at + 1) * size;
             let all = left.iter().enumerate();
             all.filter(|(at, _)| !(from..upto).contains(at)).map(|(_, number)| *number).collect()
         };

@@ -112,7 +112,8 @@ impl World {
     /// stopped.
     pub(crate) fn play_playbook(&mut self) -> bool {
         let playbook = self.playbook.as_ref().expect("it was made for a playbook");
-        let (ends, stop) = (playbook.ends, playbook.stop.clone());
+        let ends = playbook.ends;
+        let stop = playbook.stop.clone();
         let is_stopped = || stop.as_ref().is_some_and(|stop| stop.load(Ordering::Relaxed));
         while self.now < ends {
             self.step();
@@ -200,7 +201,8 @@ impl PlaybookState {
             for _ in 0..consume.clients.clamp(1, READERS_MAX) {
                 let topic = &consume.topic;
                 let reader = self.history.reader(workload, topic, Some(group));
-                let (parts, churn) = (parts_of(topics, topic), consume.churn.map(ms));
+                let parts = parts_of(topics, topic);
+                let churn = consume.churn.map(ms);
                 self.members.push(GroupMember::new(group, topic, parts, reader, churn));
             }
         }

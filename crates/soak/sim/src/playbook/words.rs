@@ -38,7 +38,8 @@ impl Parameters {
 impl fmt::Display for Progress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { seeds, simulated, faults, acked, took } = self;
-        let (simulated, took) = (span(*simulated), span(Duration::from_secs(took.as_secs())));
+        let simulated = span(*simulated);
+        let took = span(Duration::from_secs(took.as_secs()));
         write!(
             f,
             "{seeds} seeds, {simulated} simulated in {took}, {faults} faults, {acked} records"

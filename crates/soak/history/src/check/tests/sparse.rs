@@ -18,9 +18,12 @@ pub(super) fn sparse(tombstone_ms: Option<u64>, words: &str) -> Vec<Entry> {
     for line in words.split(", ") {
         let (time, line) = line.split_once(": ").unwrap_or(("", line));
         seconds = time.parse().unwrap_or(seconds + 1);
-        let (t, words) = (seconds * 1_000_000, line.split(' ').collect::<Vec<_>>());
+        let t = seconds * 1_000_000;
+        let words = line.split(' ').collect::<Vec<_>>();
         let ended = |ending| {
-            let (x, topic, inputs) = (words[1].parse().unwrap(), "t".into(), Vec::new());
+            let x = words[1].parse().unwrap();
+            let topic = "t".into();
+            let inputs = Vec::new();
             Entry::Transaction { t, x, topic, p: 0, ending, records: 0, inputs }
         };
         match words[..] {
@@ -28,7 +31,9 @@ pub(super) fn sparse(tombstone_ms: Option<u64>, words: &str) -> Vec<Entry> {
                 let acked = entry(t, &["ack", writer, record]);
                 let Entry::Acked { span, o, .. } = acked else { panic!("{line}") };
                 let number = |sign| more.iter().find_map(|it| it.strip_prefix(sign)?.parse().ok());
-                let (k, x, tombstone) = (number('k'), number('x'), verb == "delete");
+                let k = number('k');
+                let x = number('x');
+                let tombstone = verb == "delete";
                 entries.push(Entry::Sent { t, span, k, tombstone, x });
                 entries.extend(o.map(|_| acked));
             }
@@ -37,7 +42,9 @@ pub(super) fn sparse(tombstone_ms: Option<u64>, words: &str) -> Vec<Entry> {
             ["aborted", _] => entries.push(ended(Ending::Aborted)),
             ["unsure", _] => entries.push(ended(Ending::Unknown)),
             ["consumed", r, o, x] => {
-                let (r, o, x) = (id(r.parse().unwrap()), o.parse().unwrap(), x.parse().unwrap());
+                let r = id(r.parse().unwrap());
+                let o = o.parse().unwrap();
+                let x = x.parse().unwrap();
                 entries.push(Entry::Consumed { t, r, p: 0, o, x });
             }
             _ => entries.push(entry(t, &words)),

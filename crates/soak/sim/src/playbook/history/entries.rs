@@ -53,7 +53,8 @@ impl History {
         last: bool,
     ) -> u64 {
         self.readers += 1;
-        let (workload, topic) = (workload.to_owned(), topic.to_owned());
+        let workload = workload.to_owned();
+        let topic = topic.to_owned();
         let group = group.map(str::to_owned);
         self.push(Entry::Reader { t, id: self.readers, workload, topic, group, last });
         self.readers
@@ -66,7 +67,8 @@ impl History {
     pub(super) fn read(&mut self, t: u64, r: u64, p: i32, batches: &[BatchHeader]) {
         let mut run: Option<(Span, i64)> = None;
         for batch in batches {
-            let (span, o) = (span(batch, p), batch.base_offset.0);
+            let span = span(batch, p);
+            let o = batch.base_offset.0;
             match &mut run {
                 Some((last, _))
                     if last.writer == span.writer && last.seq + last.count == span.seq =>
