@@ -80,7 +80,8 @@ impl Environment {
 
     /// Combines them with the flags, which come first.
     fn asked<'a>(&'a self, endpoints: &'a [Endpoint], context: Option<&'a str>) -> Asked<'a> {
-        let (env_endpoints, env_context) = (self.endpoints.as_deref(), self.context.as_deref());
+        let env_endpoints = self.endpoints.as_deref();
+        let env_context = self.context.as_deref();
         Asked { endpoints, context, env_endpoints, env_context }
     }
 }

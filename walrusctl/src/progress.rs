@@ -48,7 +48,8 @@ impl<'a> Progress<'a> {
     /// Updates the line. `total` grows if `done` exceeds it.
     pub fn at(&mut self, done: u64, detail: &str) {
         self.total = self.total.max(done);
-        let (total, detail) = (self.total, printable(detail));
+        let total = self.total;
+        let detail = printable(detail);
         if let Some(bar) = &self.bar {
             bar.set_length(total);
             bar.set_position(done);

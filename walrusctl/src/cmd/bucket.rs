@@ -122,9 +122,11 @@ pub(super) async fn restore(
     console: &Console,
 ) -> Result<(), Failure> {
     let Restore { url, cluster, verify, take_over, read_only, hold_retention, how } = what;
-    let (at_ms, hold_ms) = (how.at, u64::try_from(hold_retention.as_millis()).unwrap_or(u64::MAX));
+    let at_ms = how.at;
+    let hold_ms = u64::try_from(hold_retention.as_millis()).unwrap_or(u64::MAX);
     let request = |only_plan| {
-        let (url, cluster) = (url.clone(), cluster.clone());
+        let url = url.clone();
+        let cluster = cluster.clone();
         TaskRequest::Restore {
             url,
             cluster,
@@ -203,7 +205,8 @@ pub(super) async fn carry_out(
         }
     }
     let mut task: BucketTask = client.send_at(at, "/v1/bucket/tasks", request).await?;
-    let (path, mut asks) = (format!("/v1/bucket/tasks/{}", task.id), 0);
+    let path = format!("/v1/bucket/tasks/{}", task.id);
+    let mut asks = 0;
     console.goes_on(format!("the task goes on at {at}: {path}"));
     let mut progress: Option<(String, Progress<'_>)> = None;
     while !task.ended {
@@ -310,7 +313,8 @@ fn status_text(status: &BucketStatus) -> String {
         };
         let state = if view.unreadable.is_empty() { "ok" } else { "cannot read objects" };
         let state = view.problem.clone().unwrap_or_else(|| state.into());
-        let (requests, errors) = (view.requests.to_string(), view.errors.to_string());
+        let requests = view.requests.to_string();
+        let errors = view.errors.to_string();
         vec![node.to_string(), bytes(view.uploaded.bytes), requests, errors, state]
     };
     let nodes = table(&head, &status.nodes.iter().map(row).collect::<Vec<_>>());

@@ -32,8 +32,8 @@ pub(super) async fn run(verb: Cluster, client: &Client, console: &Console) -> Re
             node::change(crate::cli::Node::Remove(what), client, console).await
         }
         Cluster::Join(Join { peer, consent, follow }) => {
-            let (what, peer) =
-                (format!("join the cluster of the node at {peer}"), peer.to_string());
+            let what = format!("join the cluster of the node at {peer}");
+            let peer = peer.to_string();
             form(client, console, &what, Some(peer), consent, follow).await
         }
         Cluster::Status => {
@@ -164,7 +164,8 @@ async fn health(
 
 fn health_text(health: &ClusterHealth) -> String {
     let lines = |findings: &[Finding]| {
-        let (mut text, mut last_step) = (String::new(), None);
+        let mut text = String::new();
+        let mut last_step = None;
         for Finding { severity, message, next, caused_by, .. } in findings {
             let indent = if caused_by.is_some() { "  " } else { "" };
             text += &format!("  {:8}  {indent}{}\n", severity.name(), printable(message));

@@ -24,7 +24,8 @@ pub(super) async fn run(verb: Config, client: &Client, console: &Console) -> Res
             return console.show(&all, text);
         }
         Config::Get { key, of } => {
-            let (mut all, known) = (settings(client, console, &of).await?, dynamic::key_of(&key));
+            let mut all = settings(client, console, &of).await?;
+            let known = dynamic::key_of(&key);
             all.items.retain(|it| it.key.eq_ignore_ascii_case(known.as_deref().unwrap_or(&key)));
             if all.items.is_empty() {
                 let why = known.map_or_else(

@@ -144,7 +144,8 @@ async fn search(
     let mut reader =
         Reader::new(kafka, &what.topic, from, Some(until), Some(what.isolation.into()));
     let mut progress = Progress::new(console, "reading the keys", between(from, until));
-    let (mut newest, mut next) = (Newest::default(), from.clone());
+    let mut newest = Newest::default();
+    let mut next = from.clone();
     while let Some(page) = reader.next().await? {
         if !newest.add(&page, what.key.as_deref())? {
             return Err(Failure::new(Exit::Refused, "--latest", "the keys take more than 1 GiB")

@@ -194,7 +194,8 @@ pub(crate) fn config(named: Option<&Path>) -> Result<(Option<PathBuf>, Config), 
 
 fn load(named: Option<&Path>, must_exist: bool) -> Result<(Option<PathBuf>, Config), Failure> {
     let variable = |name| std::env::var_os(name).filter(|set| !set.is_empty()).map(PathBuf::from);
-    let (xdg, home) = (variable("XDG_CONFIG_HOME"), variable("HOME"));
+    let xdg = variable("XDG_CONFIG_HOME");
+    let home = variable("HOME");
     let path = named.map(Path::to_owned);
     let Some(path) = path.or_else(|| default_path(xdg.as_deref(), home.as_deref())) else {
         return Ok((None, Config::default()));

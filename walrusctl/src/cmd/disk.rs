@@ -64,7 +64,8 @@ async fn drained(
     request: &DiskRequest,
     limit: Duration,
 ) -> Result<(), Failure> {
-    let (began, mut shown) = (Instant::now(), None);
+    let began = Instant::now();
+    let mut shown = None;
     let not_drained = |exit, why: &str| {
         Failure::new(exit, "the disk is not drained", why).next("walrusctl disk list")
     };
@@ -98,7 +99,8 @@ async fn drained(
 }
 
 fn list_text(list: &DiskList) -> String {
-    let (left, right) = (|name| (name, Flush::Left), |name| (name, Flush::Right));
+    let left = |name| (name, Flush::Left);
+    let right = |name| (name, Flush::Right);
     let head = [
         left("NODE"),
         left("PATH"),
@@ -108,7 +110,8 @@ fn list_text(list: &DiskList) -> String {
         right("SEGMENTS"),
         right("WRITTEN"),
     ];
-    let (mut rows, mut notes) = (Vec::new(), Vec::new());
+    let mut rows = Vec::new();
+    let mut notes = Vec::new();
     for one in &list.items {
         let node = one.node;
         notes.extend(

@@ -75,10 +75,12 @@ async fn drill(
     };
     let task = bucket::carry_out(&admin, console, &request).await?;
     task.notes.iter().for_each(|note| console.note(walrus_admin_api::printable(note)));
-    let (plan, restored_ms) = (task.plan.unwrap_or_default(), ms());
-    let (kafka, sample) = (connect(&admin, &Default::default()).await?, sample(&plan));
-    let (mut progress, mut first_read_ms) =
-        (Progress::new(console, "reading samples", sample.len() as u64), None);
+    let plan = task.plan.unwrap_or_default();
+    let restored_ms = ms();
+    let kafka = connect(&admin, &Default::default()).await?;
+    let sample = sample(&plan);
+    let mut progress = Progress::new(console, "reading samples", sample.len() as u64);
+    let mut first_read_ms = None;
     for (done, (topic, partition)) in (0..).zip(&sample) {
         progress.at(done, "");
         for offset in [partition.start.0, partition.end.0 - 1] {
@@ -110,7 +112,8 @@ fn sample(plan: &RestorePlan) -> Vec<(&str, &RestoredPartition)> {
 
 /// Reads the batch at `offset` and decodes its records.
 async fn read(kafka: &Kafka, topic: &str, index: i32, offset: i64) -> Result<(), Error> {
-    let (from, until) = (BTreeMap::from([(index, offset)]), BTreeMap::from([(index, offset + 1)]));
+    let from = BTreeMap::from([(index, offset)]);
+    let until = BTreeMap::from([(index, offset + 1)]);
     let mut reader = Reader::new(kafka, topic, &from, Some(&until), None);
     while let Some(page) = reader.next().await? {
         page.visit(|_, _| true)?;

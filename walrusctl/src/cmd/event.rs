@@ -101,7 +101,8 @@ pub(super) async fn watch(
     loop {
         let mut first: Option<ClientError> = None;
         for endpoint in client.endpoints() {
-            let (at, query) = (client.port(endpoint), "kinds=event&every_ms=250");
+            let at = client.port(endpoint);
+            let query = "kinds=event&every_ms=250";
             let begun = Following::begin(at, query, after, (patience, SILENT_MAX)).await;
             let ended = match begun {
                 Ok(mut following) => {
@@ -154,7 +155,8 @@ async fn show(
             let line = if console.is_json() {
                 json!({ "apiVersion": API_VERSION, "kind": "Event", "event": event }).to_string()
             } else {
-                let (at, level) = (clock(event.at_ms), event.severity.name());
+                let at = clock(event.at_ms);
+                let level = event.severity.name();
                 let line = format!("{at}  {level:<5}  {}  {}", event.subject, event.text());
                 printable(&line).into_owned()
             };

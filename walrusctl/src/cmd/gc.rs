@@ -144,11 +144,13 @@ fn status_text(status: &GcStatus) -> String {
 
 /// What compaction has saved, and the partitions that are due. Empty if no node has either.
 fn compaction_text(status: &GcStatus) -> String {
-    let (mut totals, mut pending) = (Vec::new(), Vec::new());
+    let mut totals = Vec::new();
+    let mut pending = Vec::new();
     for one in &status.items {
         let view = one.gc.as_ref().and_then(|gc| gc.compaction.as_ref());
         let Some(view) = view.filter(|view| view.runs + view.due > 0) else { continue };
-        let (node, counts) = (one.node.to_string(), [view.runs, view.failures, view.due]);
+        let node = one.node.to_string();
+        let counts = [view.runs, view.failures, view.due];
         let [runs, failures, due] = counts.map(|count| count.to_string());
         totals.push(vec![
             node.clone(),
@@ -167,7 +169,8 @@ fn compaction_text(status: &GcStatus) -> String {
             ]
         }));
     }
-    let (left, right) = (|name| (name, Flush::Left), |name| (name, Flush::Right));
+    let left = |name| (name, Flush::Left);
+    let right = |name| (name, Flush::Right);
     let of_totals = [
         left("NODE"),
         right("COMPACTIONS"),

@@ -238,7 +238,8 @@ mod tests {
             });
             group_text(&serde_json::from_value(group).expect("all that a group has"))
         };
-        let (plain, odd) = (shown("g"), shown("g\n\u{1b}[2J\u{202e}"));
+        let plain = shown("g");
+        let odd = shown("g\n\u{1b}[2J\u{202e}");
         assert_eq!(odd.lines().count(), plain.lines().count(), "{odd}");
         assert!(odd.contains(r"group        g\n\u{1b}[2J\u{202e}, Stable"), "{odd}");
     }

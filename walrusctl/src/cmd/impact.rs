@@ -83,7 +83,8 @@ pub(super) fn progress(console: &Console, last: &mut String, now: String) {
 pub(super) async fn run(what: Impact, client: &Client, console: &Console) -> Result<(), Failure> {
     let Impact { mut nodes, rack, accept_unreplicated, follow } = what;
     if let Some(rack) = rack {
-        let (status, named): (ClusterStatus, _) = (client.get("/v1/cluster").await?, nodes.len());
+        let status: ClusterStatus = client.get("/v1/cluster").await?;
+        let named = nodes.len();
         nodes.extend(
             status.members().filter(|it| it.rack.as_ref() == Some(&rack)).map(|it| it.node),
         );
@@ -93,7 +94,8 @@ pub(super) async fn run(what: Impact, client: &Client, console: &Console) -> Res
             );
         }
     }
-    let (until, mut said) = (Deadline::after(follow.timeout), String::new());
+    let until = Deadline::after(follow.timeout);
+    let mut said = String::new();
     let impact = loop {
         let waits = follow.wait && !until.is_past();
         match ask(client, &nodes, accept_unreplicated).await {
@@ -132,7 +134,8 @@ pub(super) async fn may_stop(
     console: &Console,
 ) -> Result<(), Failure> {
     const NEEDED: &str = "the cluster needs this node now; walrusctl impact says why";
-    let (until, mut said) = (Deadline::after(follow.timeout), String::new());
+    let until = Deadline::after(follow.timeout);
+    let mut said = String::new();
     let mut hangs = Deadline::after(SILENCE_MAX);
     let answer = loop {
         let waits = follow.wait && !until.is_past();

@@ -91,8 +91,8 @@ pub(crate) fn run(
             rounds.limit = duration;
         }
         if !matches!(playbook.cluster, Target::Local(_)) {
-            let (what, why) =
-                ("cannot run rounds on this cluster", "each round starts its own nodes");
+            let what = "cannot run rounds on this cluster";
+            let why = "each round starts its own nodes";
             return Err(
                 Failure::new(Exit::Refused, what, why).next("leave out --against and --bootstrap")
             );

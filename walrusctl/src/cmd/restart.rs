@@ -119,7 +119,8 @@ impl Rolling<'_> {
     /// Restarts one of these nodes.
     async fn next(&self, left: &[NodeId]) -> Result<NodeId, Failure> {
         let node = self.gate(left).await?;
-        let (id, until) = (node.node, || Deadline::after(self.how.timeout));
+        let id = node.node;
+        let until = || Deadline::after(self.how.timeout);
         self.console.note(format_args!("{id}: restarting"));
         self.execute(&node).await?;
         self.console.note(format_args!("{id}: waiting until it serves again"));
@@ -152,7 +153,8 @@ impl Rolling<'_> {
 
     /// Waits until the next node may stop.
     async fn gate(&self, left: &[NodeId]) -> Result<Node, Failure> {
-        let (until, mut said) = (Deadline::after(self.how.timeout), String::new());
+        let until = Deadline::after(self.how.timeout);
+        let mut said = String::new();
         loop {
             let status: ClusterStatus = self.client.get("/v1/cluster").await?;
             check_all_run(&status)?;
@@ -182,8 +184,8 @@ impl Rolling<'_> {
         };
         let child =
             Command::new("sh").args(["-c", &self.command(node)?]).stdout(io::stderr()).spawn();
-        let (mut child, until) =
-            (child.map_err(|why| failed(why.to_string()))?, Deadline::after(self.how.timeout));
+        let mut child = child.map_err(|why| failed(why.to_string()))?;
+        let until = Deadline::after(self.how.timeout);
         loop {
             match child.try_wait().map_err(|why| failed(why.to_string()))? {
                 Some(status) if status.success() => return Ok(()),

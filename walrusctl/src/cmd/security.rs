@@ -205,7 +205,8 @@ pub(super) async fn acl(verb: cli::Acl, client: &Client, console: &Console) -> R
         cli::Acl::Test { user, operation, resource: given, host } => {
             let (resource, name, _pattern) = acl::resource(&given).map_err(Failure::usage)?;
             let next = format!("walrusctl acl allow {user} {operation} {given}");
-            let (principal, host) = (principal(&user), host.map(|host| host.to_string()));
+            let principal = principal(&user);
+            let host = host.map(|host| host.to_string());
             let question = RuleQuestion { principal, operation, resource, name, host };
             let told: RuleDecision = client.send("/v1/rules/test", &question).await?;
             console.show(&told, |told| {

@@ -241,9 +241,11 @@ fn settings_of(files: &Files, both: &Path, made: &Certificate) -> String {
         let path = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
         path.display().to_string()
     };
-    let (certificate, key, ca) =
-        (absolute(&files.certificate), absolute(&files.key), absolute(&files.authority));
-    let (subject, both) = (&made.subject, absolute(both));
+    let certificate = absolute(&files.certificate);
+    let key = absolute(&files.key);
+    let ca = absolute(&files.authority);
+    let subject = &made.subject;
+    let both = absolute(both);
     format!(
         "Rights:       walrusctl acl allow {subject} read,write topic:NAME\n\n\
          Java:         security.protocol=SSL\n\

@@ -124,7 +124,8 @@ fn of_topic(topic: &str, configs: Vec<Config>, all: &mut Definition) -> BTreeMap
     let mut own = BTreeMap::new();
     let defaults = topic::TopicConfig::defaults(&walrus_config::Config::default());
     for Config { name, value, is_set } in configs {
-        let (value, entry) = (value.unwrap_or_default(), topic::entry(&name));
+        let value = value.unwrap_or_default();
+        let entry = topic::entry(&name);
         if !is_set
             && entry.is_none_or(|entry| is_inherited(entry, &value, &defaults, &mut all.settings))
         {

@@ -70,7 +70,8 @@ pub(super) fn limit(
 }
 
 pub(crate) fn wanted(files: &[(PathBuf, String)]) -> Result<Wanted, Vec<Mistake>> {
-    let (mut reading, mut wanted) = (Reading { files, mistakes: Vec::new() }, Wanted::default());
+    let mut reading = Reading { files, mistakes: Vec::new() };
+    let mut wanted = Wanted::default();
     let mut quotas = BTreeMap::new();
     for (number, (path, text)) in files.iter().enumerate() {
         match yaml::read_all(number, text, NODES_MAX) {
@@ -189,8 +190,8 @@ impl Reading<'_> {
 
     fn subjects(&mut self, node: Option<&Node>, all: &mut Subjects) {
         for (key, name, node) in self.entries(node) {
-            let ([given, versions], mut config) =
-                (self.fields(node, ["config", "versions"]), Values::new());
+            let [given, versions] = self.fields(node, ["config", "versions"]);
+            let mut config = Values::new();
             self.values(given, "", &mut config, &|name, value| {
                 let checked = walrus_registry::settings::with(
                     Values::new(),
@@ -198,8 +199,8 @@ impl Reading<'_> {
                 );
                 checked.map_err(|why| why.message)?.pop_first().ok_or_else(|| "a value".to_owned())
             });
-            let (mut numbers, mut subject) =
-                (BTreeSet::new(), SubjectDefinition { config, versions: Vec::new() });
+            let mut numbers = BTreeSet::new();
+            let mut subject = SubjectDefinition { config, versions: Vec::new() };
             for node in self.items(versions) {
                 let version = self.schema(node);
                 self.once(node, numbers.replace(version.version));
@@ -406,8 +407,8 @@ impl Reading<'_> {
     fn wrong(&mut self, node: &Node, found: String, expected: String, nearest: Option<String>) {
         if self.mistakes.len() < MISTAKES_MAX {
             let (path, text) = &self.files[node.place.file];
-            let (file, at) =
-                (path.display().to_string(), Some(yaml::position(text, node.place.node)));
+            let file = path.display().to_string();
+            let at = Some(yaml::position(text, node.place.node));
             self.mistakes.push(Mistake { file, at, found, expected, nearest });
         }
     }

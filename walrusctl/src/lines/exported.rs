@@ -55,7 +55,8 @@ impl Exported {
                 (json, ..) => encoder.encode(json.to_string().as_bytes()).map(Some),
             }
         };
-        let (key, value) = (part(Part::Key, keys.as_ref())?, part(Part::Value, values.as_ref())?);
+        let key = part(Part::Key, keys.as_ref())?;
+        let value = part(Part::Value, values.as_ref())?;
         let timestamp = match &record["timestamp"] {
             Value::Null => None,
             at => Some(TimestampMs(

@@ -67,7 +67,8 @@ fn print_page(
     left: &mut u64,
     out: &mut Vec<u8>,
 ) -> Result<Printed, PrintError> {
-    let (partition, deleted) = (page.partition, page.deleted);
+    let partition = page.partition;
+    let deleted = page.deleted;
     let mut printed = Printed {
         partition,
         next: page.next,

@@ -84,8 +84,8 @@ impl<'a> Sender<'a> {
             };
             let encoded =
                 (encode(&self.encoders[0], key)?, encode(&self.encoders[1], Some(value))?);
-            let (key, value) =
-                (encoded.0.as_deref().or(key), encoded.1.as_deref().unwrap_or(value));
+            let key = encoded.0.as_deref().or(key);
+            let value = encoded.1.as_deref().unwrap_or(value);
             let record = NewRecord { timestamp, key, value: Some(value), headers: &self.headers };
             producer.send(&record).await.map_err(SendError::Kafka)?;
         }

@@ -35,7 +35,8 @@ fn post(node: &Node, path: &str, more: &str, body: &str) -> Result<(u16, Value)>
 fn requests_are_taken_in_one_form_only() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
-    let (plans, same) = ("/v1/plans", r#"{"verb":"undrain","node":1}"#);
+    let plans = "/v1/plans";
+    let same = r#"{"verb":"undrain","node":1}"#;
     let check = |(status, body): (u16, Value), expected: u16, code: &str| {
         assert_eq!((status, &body["error"]["code"]), (expected, &code.into()), "{body}");
     };

@@ -47,7 +47,8 @@ fn start(folder: &Path, addresses: &[Addresses], bucket: &str, awaits: bool) -> 
          groups: {{ offsets-partitions: 2, spent-records-max: 10 }}\ntransactions: {{ partitions: 1 }}\n\
          bucket: {{ snapshot-ms: 200, {bucket} }}"
     );
-    let (settings, count) = (configured(folder, &yaml)?, addresses.len());
+    let settings = configured(folder, &yaml)?;
+    let count = addresses.len();
     if !awaits {
         return Cluster::start_at(folder, addresses.to_vec(), &settings);
     }
@@ -60,7 +61,8 @@ fn start(folder: &Path, addresses: &[Addresses], bucket: &str, awaits: bool) -> 
 
 impl World {
     fn new(nodes: usize, bucket: &str) -> Result<Self> {
-        let (folder, addresses) = (folder()?, Addresses::free(nodes)?);
+        let folder = folder()?;
+        let addresses = Addresses::free(nodes)?;
         let cluster = start(&folder.path().join("0"), &addresses, bucket, false)?;
         let world = Self { cluster, addresses, folder, started: 1 };
         world.ctl(&format!("bucket add {}", world.url()))?.text()?;
@@ -127,7 +129,8 @@ impl World {
 
     /// The files of the bucket below folders of this name, by name.
     fn objects(&self, area: &str) -> Vec<PathBuf> {
-        let (mut found, mut folders) = (Vec::new(), vec![self.bucket()]);
+        let mut found = Vec::new();
+        let mut folders = vec![self.bucket()];
         while let Some(folder) = folders.pop() {
             for path in fs::read_dir(folder).into_iter().flatten().flatten().map(|it| it.path()) {
                 if path.is_dir() { folders.push(path) } else { found.push(path) }
@@ -433,7 +436,8 @@ fn a_read_only_cluster_follows_its_source_refuses_writes_and_leaves_the_bucket_a
     source.until_planned("t", 3)?;
 
     let mut cluster = start(&source.folder.path().join("r"), &Addresses::free(3)?, NO_TAILS, true)?;
-    let (admin, client) = (cluster.node(1).admin_address(), cluster.client());
+    let admin = cluster.node(1).admin_address();
+    let client = cluster.client();
     let ctl = |line: &str| tool::run(admin, &line.split(' ').collect::<Vec<_>>(), b"x");
     ctl(&format!("cluster restore {} --read-only --yes", source.url()))?.text()?;
     assert_eq!(ctl("consume t --group g")?.text()?, "a\nB\nc\n");

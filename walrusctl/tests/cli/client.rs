@@ -72,7 +72,8 @@ fn who_is_connected_is_listed_by_any_node_and_gone_when_it_went() -> Result<()> 
         ensure!(found.next().is_none(), "one too many on node {node}: {all}");
         Ok(one.clone())
     };
-    let (two, three) = (of(2)?, of(3)?);
+    let two = of(2)?;
+    let three = of(3)?;
     let said = (&two["client_id"], &two["software"], &two["software_version"]);
     assert_eq!(said, (&"billing\u{fffd}[2J".into(), &"librdkafka".into(), &"2.12.1".into()));
     assert!(two["address"].as_str().is_some_and(|at| at.starts_with("127.0.0.1:")), "{two}");

@@ -20,7 +20,8 @@ quotas:
 
 #[test]
 fn an_export_makes_an_empty_cluster_equal_and_outlives_a_crash() -> Result<()> {
-    let (first, mut second) = (World::with("")?, World::with("")?);
+    let first = World::with("")?;
+    let mut second = World::with("")?;
     assert_eq!(say(&first.node, "diff -f -", FILE)?.status, 10);
     say(&first.node, "apply -f - --yes", FILE)?.text()?;
     let exported = done(&first.node, "export")?;

@@ -48,7 +48,8 @@ fn a_node_that_waits_founds_or_joins_as_it_is_told() -> Result<()> {
     let addresses = Addresses::free(2)?;
     let node =
         |id: i32, at| Node::new(id, &folder.path().join(format!("n{id}")), at, settings.clone());
-    let (mut first, mut second) = (node(1, addresses[0]), node(2, addresses[1]));
+    let mut first = node(1, addresses[0]);
+    let mut second = node(2, addresses[1]);
     waiting(&mut first)?;
     waiting(&mut second)?;
 

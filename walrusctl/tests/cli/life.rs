@@ -185,7 +185,8 @@ impl Life {
 
     /// Drained means that it is needed for no open segment, and is shown to clients for none.
     fn drain_and_undrain(&self, id: i32) -> Result<()> {
-        let (number, through) = (id.to_string(), id % 3 + 1);
+        let number = id.to_string();
+        let through = id % 3 + 1;
         let drained = done(self.through(through), &["node", "drain", &number, "--yes", "--wait"])?;
         ensure!(drained["state"] == "done", "{drained}");
         let node = self.node(through, id)?;
@@ -204,7 +205,8 @@ impl Life {
 
     /// Safe means that its process and its disk may be gone the moment after.
     fn remove(&mut self, id: i32, through: i32) -> Result<()> {
-        let (number, confirm) = (id.to_string(), format!("--confirm={id}"));
+        let number = id.to_string();
+        let confirm = format!("--confirm={id}");
         let args = ["node", "remove", &number, &confirm, "--wait"];
         let gone = done(self.through(through), &args)?;
         ensure!(gone["state"] == "done", "{gone}");
@@ -220,7 +222,8 @@ impl Life {
     }
 
     fn is_refused(&self, id: i32, through: i32, code: &str) -> Result<()> {
-        let (number, confirm) = (id.to_string(), format!("--confirm={id}"));
+        let number = id.to_string();
+        let confirm = format!("--confirm={id}");
         let (status, shown) = ctl(self.through(through), &["node", "remove", &number, &confirm])?;
         ensure!(status != Some(0) && shown["error"]["code"] == code, "{status:?}: {shown}");
         Ok(())

@@ -34,7 +34,8 @@ fn until_end(node: &Node, end: i64) -> Result<()> {
 /// A source whose topic `t` has two records, and a node that has copied them.
 fn linked(flags: &str) -> Result<(World, World)> {
     let small = "groups: {offsets-partitions: 1}\ntransactions: {partitions: 1}\nsegments: {check-ms: 500}\n";
-    let (source, site) = (World::with(small)?, World::with(small)?);
+    let source = World::with(small)?;
+    let site = World::with(small)?;
     done(&source.node, "topic create t --partitions 1 --set retention.ms=2592000000")?;
     write(&source.node, "a\nb\n")?;
     done(&site.node, &format!("link create l {} --topics t{flags}", source.node.bootstrap()))?;
@@ -53,7 +54,8 @@ fn a_topic_moves_with_its_offsets_configs_and_groups_and_a_late_write_is_found()
     done(&source.node, "group reset g --topic t --to 1 --yes")?;
     site.node.kill()?;
     site.node.restart()?;
-    let (a, b) = (&source.node, &site.node);
+    let a = &source.node;
+    let b = &site.node;
     until_end(b, 3)?;
     expect(b, "link promote t --yes --timeout 300ms", 8, "a transaction is open")?;
     assert_eq!(producer.end(false)?, 0);
@@ -151,8 +153,11 @@ fn a_forwarded_batch_that_is_sent_again_after_compaction_is_acknowledged() -> Re
 
 #[test]
 fn a_mirror_of_a_mirror_follows_its_promotion() -> Result<()> {
-    let ((source, site), third) = (linked("")?, World::with("")?);
-    let (a, b, c) = (&source.node, &site.node, &third.node);
+    let (source, site) = linked("")?;
+    let third = World::with("")?;
+    let a = &source.node;
+    let b = &site.node;
+    let c = &third.node;
     done(c, &format!("link create l {} --topics t", b.bootstrap()))?;
     write(a, "c\n")?;
     until_end(c, 3)?;
@@ -181,7 +186,8 @@ fn records_that_the_source_deletes_too_early_are_reported() -> Result<()> {
 #[test]
 fn a_mirror_outlives_its_source_topic_and_is_copied_again_only_on_request() -> Result<()> {
     let (source, site) = linked("")?;
-    let (a, b) = (&source.node, &site.node);
+    let a = &source.node;
+    let b = &site.node;
     done(b, "topic delete t --yes")?;
     expect(b, "link alter l --topics t* --yes", 0, "was deleted here")?;
     done(b, "link retry t --yes")?;
@@ -216,7 +222,8 @@ fn a_consumer_ahead_of_a_mirror_waits_until_a_failover() -> Result<()> {
 
 #[test]
 fn a_link_stays_behind_at_a_low_rate_and_belongs_to_one_cluster() -> Result<()> {
-    let ((source, site), other) = (linked(" --rate 1KiB")?, World::with("")?);
+    let (source, site) = linked(" --rate 1KiB")?;
+    let other = World::with("")?;
     write(&source.node, &"x".repeat(400_000))?;
     until_end(&site.node, 3)?;
     write(&source.node, "d\n")?;
@@ -233,8 +240,10 @@ fn a_link_stays_behind_at_a_low_rate_and_belongs_to_one_cluster() -> Result<()> 
 
 #[test]
 fn a_restore_takes_nothing_of_an_earlier_mirror_with_the_same_id() -> Result<()> {
-    let ((_source, mut site), folder) = (linked("")?, tempfile::tempdir()?);
-    let (b, url) = (&site.node, format!("file://{}", folder.path().display()));
+    let (_source, mut site) = linked("")?;
+    let folder = tempfile::tempdir()?;
+    let b = &site.node;
+    let url = format!("file://{}", folder.path().display());
     done(b, &format!("bucket add {url} --yes"))?;
     done(b, PROMOTE)?;
     write(b, "trial\n")?;

@@ -53,8 +53,8 @@ fn what_is_deleted_is_what_the_plan_has_counted() -> Result<()> {
                 .and_then(|it| it[key].as_u64())
                 .unwrap_or(0)
         };
-        let (bytes, said) =
-            (size("bytes"), say(node, &format!("{change} --dry-run -o json"), "")?.json()?);
+        let bytes = size("bytes");
+        let said = say(node, &format!("{change} --dry-run -o json"), "")?.json()?;
         let plan = said.get("plan").unwrap_or(&said);
         ensure!(plan["effects"].to_string().contains(&format!("1 group ({topic})")), "{plan}");
         let loss = &plan["losses"][topic];

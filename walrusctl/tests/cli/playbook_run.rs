@@ -127,7 +127,8 @@ fn a_run_with_a_fault_ends_in_a_verdict_and_leaves_its_report() -> Result<()> {
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
 fn a_run_that_acknowledges_nothing_stops_and_says_why() -> Result<()> {
-    let (place, mut book) = (Place::new()?, playbook(&local(1), 120_000, &json!([])));
+    let place = Place::new()?;
+    let mut book = playbook(&local(1), 120_000, &json!([]));
     book["topics"][0]["config"] = json!({ "max.message.bytes": "10" });
     ensure!(!place.run(&book, "one", &[])?.status.success());
     let report = fs::read_to_string(place.0.path().join("one/report.txt"))?;

@@ -15,7 +15,8 @@ use crate::tool::World;
 fn report(world: &World, run: &Value) -> Result<Value> {
     let mut stream = TcpStream::connect(world.node.admin_address())?;
     stream.set_read_timeout(Some(Duration::from_secs(60)))?;
-    let (body, number) = (run.to_string(), &run["run"]);
+    let body = run.to_string();
+    let number = &run["run"];
     write!(
         stream,
         "PUT /v1/playbooks/{number} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\

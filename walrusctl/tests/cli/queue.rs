@@ -22,8 +22,8 @@ struct Member(Worker, Runtime);
 
 impl Member {
     fn join(node: &Node) -> Result<Self> {
-        let (runtime, client) =
-            (Runtime::new()?, Client::new(vec![node.bootstrap().parse()?], Limits::default()));
+        let runtime = Runtime::new()?;
+        let client = Client::new(vec![node.bootstrap().parse()?], Limits::default());
         Ok(Self(runtime.block_on(Worker::join(&client, "g", "t"))?, runtime))
     }
 
@@ -154,8 +154,10 @@ fn a_roll_keeps_the_locks_a_move_waits_for_them_and_a_kill_uses_up_no_attempt() 
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
     cluster.wait_until_all_vote()?;
     prepare(cluster.node(1), "")?;
-    let (mut member, first) = (Member::join(cluster.node(1))?, cluster.leader(1, "t", 0)?);
-    let (held, second) = (member.takes(0, 1)?, first % 3 + 1);
+    let mut member = Member::join(cluster.node(1))?;
+    let first = cluster.leader(1, "t", 0)?;
+    let held = member.takes(0, 1)?;
+    let second = first % 3 + 1;
     done(cluster.node(1), "rollover t/0 --yes --wait")?;
     done(cluster.node(1), &format!("segment move-leader t/0 {second} --yes"))?;
     std::thread::sleep(std::time::Duration::from_millis(700));
@@ -174,7 +176,9 @@ fn a_roll_keeps_the_locks_a_move_waits_for_them_and_a_kill_uses_up_no_attempt() 
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
 fn a_restored_queue_delivers_the_records_that_get_the_offsets_of_lost_ones() -> Result<()> {
-    let (bucket, mut old, new) = (folder()?, World::with("bucket: {tail-ms: 0}")?, World::new()?);
+    let bucket = folder()?;
+    let mut old = World::with("bucket: {tail-ms: 0}")?;
+    let new = World::new()?;
     let url = format!("file://{}", bucket.path().display());
     prepare(&old.node, "")?;
     done(&old.node, "rollover t/0 --yes --wait")?;

@@ -263,7 +263,8 @@ fn records_of_aborted_and_open_transactions_are_marked_or_left_out() -> Result<(
         let entries = format!("walrus.segment.entries={entries}");
         world.ctl(&["topic", "create", topic, "--partitions", "1", "--set", &entries])?.text()?;
         let producer = |id| RawProducer::init(address, id, topic, true, 600_000);
-        let (mut slow, mut quick) = (producer("slow")?, producer("quick")?);
+        let mut slow = producer("slow")?;
+        let mut quick = producer("quick")?;
         let mut round = |aborted, committed| {
             ensure!([quick.send("k", aborted)?, quick.send("k", aborted)?] == [0; 2]);
             ensure!([quick.end(false)?, quick.send("k", committed)?, quick.end(true)?] == [0; 3]);

@@ -48,8 +48,9 @@ fn table(out: &mut String, args: &[&Arg]) {
             .filter(|_| arg.get_action().takes_values())
             .map(|value| format!("`{}`", value.to_string_lossy()))
             .collect();
-        let (name, help, default) =
-            (name(arg).replace('|', "\\|"), cell(help), defaults.join(", "));
+        let name = name(arg).replace('|', "\\|");
+        let help = cell(help);
+        let default = defaults.join(", ");
         let default = format!("{default}{}", cell(stated.trim_end_matches(']')));
         writeln!(out, "| {name} | {help}{words} | {default} |").unwrap();
     }
@@ -119,7 +120,9 @@ fn the_docs_have_every_command_and_flag() {
 /// The simple commands of a shell script, each as its words. Knows quotes, comments, continued
 /// lines and what stands between commands; expands nothing.
 fn commands(script: &str) -> Vec<Vec<String>> {
-    let (mut found, mut words, mut word) = (Vec::new(), Vec::new(), None::<String>);
+    let mut found = Vec::new();
+    let mut words = Vec::new();
+    let mut word = None::<String>;
     let mut signs = script.chars().peekable();
     while let Some(sign) = signs.next() {
         match sign {
@@ -180,7 +183,9 @@ fn check(script: &str, place: &str) -> Result<usize> {
 
 /// The text of the blocks of a page that a shell runs.
 fn scripts(page: &str) -> String {
-    let (mut scripts, mut is_script, mut is_block) = (String::new(), false, false);
+    let mut scripts = String::new();
+    let mut is_script = false;
+    let mut is_block = false;
     for line in page.lines() {
         if let Some(info) = line.trim_start().strip_prefix("```") {
             is_script = !is_block && info.starts_with("sh");

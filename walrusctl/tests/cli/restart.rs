@@ -18,10 +18,12 @@ fn nodes_restart_one_by_one_and_none_while_another_is_down() -> Result<()> {
     let mut cluster = Cluster::start_each(folder.path(), 3, |id| usual.clone().flag("--rack", id))?;
     cluster.wait_until_all_vote()?;
     let load = Load::start(&cluster, "orders", 3)?;
-    let (asked, admin) = (folder.path().join("asked"), cluster.node(1).admin_address());
+    let asked = folder.path().join("asked");
+    let admin = cluster.node(1).admin_address();
     let exec = format!("echo {{node}} >> '{}'", asked.display());
     let line = |exec| ["cluster", "restart", "--yes", "--timeout", "1m", "--exec", exec];
-    let (controller, mut order) = (cluster.controller()?, Vec::new());
+    let controller = cluster.controller()?;
+    let mut order = Vec::new();
     let mut command = begin(admin, &line(&exec))?;
     while command.try_wait()?.is_none() {
         std::thread::sleep(Duration::from_millis(50));
@@ -56,7 +58,8 @@ fn nodes_restart_one_by_one_and_none_while_another_is_down() -> Result<()> {
 
 #[test]
 fn an_endpoint_that_hangs_is_passed_over() -> Result<()> {
-    let (hung, other) = (World::with("")?, World::with("")?);
+    let hung = World::with("")?;
+    let other = World::with("")?;
     hung.node.freeze()?;
     let next = other.node.admin_address().to_string();
     let mut command = begin(
@@ -72,7 +75,8 @@ fn an_endpoint_that_hangs_is_passed_over() -> Result<()> {
 
 #[test]
 fn a_join_with_a_wrong_address_can_be_corrected() -> Result<()> {
-    let (first, folder) = (World::with("")?, folder()?);
+    let first = World::with("")?;
+    let folder = folder()?;
     let waits = configured(folder.path(), "cluster: {await-bootstrap: true}")?;
     let mut node = Node::new(2, &folder.path().join("data"), Addresses::free(1)?.remove(0), waits);
     node.spawn()?;

@@ -49,10 +49,8 @@ fn records_of_each_format_are_written_read_searched_and_copied_as_json() -> Resu
             done(node, &format!("consume {topic} --where @.amount>100"))?,
             "{\"amount\":500}\n"
         );
-        let (produce, exported) = (
-            format!("produce {topic} --schema {topic}-value"),
-            done(node, &format!("consume {topic} --format json"))?,
-        );
+        let produce = format!("produce {topic} --schema {topic}-value");
+        let exported = done(node, &format!("consume {topic} --format json"))?;
         ensure!(
             exported.contains(&format!("\"subject\":\"{topic}-value\",\"version\":1")),
             "{exported}"
@@ -137,8 +135,12 @@ fn validation_counts_then_refuses_by_id_then_by_payload() -> Result<()> {
 
 #[test]
 fn an_import_and_an_applied_export_keep_ids_and_never_replace_one() -> Result<()> {
-    let ((source, url), imported, applied) = (source()?, World::new()?, World::new()?);
-    let (a, b, c) = (&source.node, &imported.node, &applied.node);
+    let (source, url) = source()?;
+    let imported = World::new()?;
+    let applied = World::new()?;
+    let a = &source.node;
+    let b = &imported.node;
+    let c = &applied.node;
     register(a, "both --reference Order=t-value", "[\"null\",\"Order\"]")?;
     register(a, ":.x:p", PROTOBUF)?;
     done(a, "schema config --set compatibility=full")?;
@@ -162,8 +164,10 @@ fn an_import_and_an_applied_export_keep_ids_and_never_replace_one() -> Result<()
 #[test]
 fn a_link_serves_each_id_of_its_source_at_once_and_gives_out_none_until_the_promotion() -> Result<()>
 {
-    let ((source, url), site) = (source()?, World::new()?);
-    let (a, b) = (&source.node, &site.node);
+    let (source, url) = source()?;
+    let site = World::new()?;
+    let a = &source.node;
+    let b = &site.node;
     done(b, &format!("link create l {} --topics t --registry {url}", a.bootstrap()))?;
     until_said(b, "consume t", LINES)?;
     let id = register(a, "late", JSON)?;
@@ -177,8 +181,10 @@ fn a_link_serves_each_id_of_its_source_at_once_and_gives_out_none_until_the_prom
 
 #[test]
 fn ids_also_jump_when_the_last_mirror_is_deleted() -> Result<()> {
-    let ((source, url), site) = (source()?, World::new()?);
-    let (a, b) = (&source.node, &site.node);
+    let (source, url) = source()?;
+    let site = World::new()?;
+    let a = &source.node;
+    let b = &site.node;
     with_records(a, "t2", AVRO)?;
     done(b, &format!("link create l {} --topics t* --registry {url}", a.bootstrap()))?;
     until_said(b, "consume t2", LINES)?;
@@ -192,8 +198,10 @@ fn ids_also_jump_when_the_last_mirror_is_deleted() -> Result<()> {
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
 fn a_restore_has_the_schemas_and_gives_no_later_id_again() -> Result<()> {
-    let (bucket, mut old, new, reader) =
-        (folder()?, World::new()?, World::new()?, World::with("bucket: {snapshot-ms: 200}")?);
+    let bucket = folder()?;
+    let mut old = World::new()?;
+    let new = World::new()?;
+    let reader = World::with("bucket: {snapshot-ms: 200}")?;
     let url = format!("file://{}", bucket.path().display());
     done(&old.node, &format!("bucket add {url}"))?;
     until_said(&reader.node, &format!("cluster restore {url} --read-only --yes"), "")?;

@@ -75,7 +75,8 @@ fn a_setting_applies_at_once_or_says_what_it_needs() -> Result<()> {
 #[test]
 fn kafka_s_configs_of_brokers_loggers_and_groups_are_settings() -> Result<()> {
     let world = World::with("groups: {offsets-partitions: 1}")?;
-    let (node, text) = (&world.node, StrBytes::from_static_str);
+    let node = &world.node;
+    let text = StrBytes::from_static_str;
     let mut client = RawClient::connect(node.client_address())?;
     for (kind, of, name, value, key, shown) in [
         (4, "", "log.retention.ms", "77000", "topics.retention-ms", "77000"),
@@ -117,7 +118,8 @@ fn kafka_s_configs_of_brokers_loggers_and_groups_are_settings() -> Result<()> {
 
 #[test]
 fn a_context_that_was_added_is_used() -> Result<()> {
-    let (world, folder) = (World::with("")?, folder()?);
+    let world = World::with("")?;
+    let folder = folder()?;
     let file = folder.path().join("new/config.toml");
     let add = format!("context add a.\"b --production --config {}", file.display());
     done(&world.node, &add)?;

@@ -51,10 +51,10 @@ pub(super) async fn run(
     let listen = |kind| {
         signal(kind).map_err(|why| Failure::new(Exit::Failed, "cannot listen for signals", why))
     };
-    let (mut interrupts, mut ends) =
-        (listen(SignalKind::interrupt())?, listen(SignalKind::terminate())?);
-    let (mut worker, (stop, stops)) =
-        (Worker::join(kafka, group, &what.topic).await?, watch::channel(false));
+    let mut interrupts = listen(SignalKind::interrupt())?;
+    let mut ends = listen(SignalKind::terminate())?;
+    let mut worker = Worker::join(kafka, group, &what.topic).await?;
+    let (stop, stops) = watch::channel(false);
     let signals = async {
         loop {
             tokio::select! { _ = interrupts.recv() => {}, _ = ends.recv() => {} }
@@ -86,7 +86,9 @@ async fn work(
     stops: &watch::Receiver<bool>,
     console: &Console,
 ) -> Result<u64, Failure> {
-    let (mut count, most, form) = (0, what.count.unwrap_or(u64::MAX), Arc::new(Mutex::new(form)));
+    let mut count = 0;
+    let most = what.count.unwrap_or(u64::MAX);
+    let form = Arc::new(Mutex::new(form));
     while count < most && !*stops.borrow() {
         let wanted = if what.exec.is_some() {
             1
@@ -108,7 +110,9 @@ async fn work(
                     walrus_admin_api::printable(what)
                 ));
             };
-            let (form, its, command) = (Arc::clone(&form), one.clone(), what.exec.clone());
+            let form = Arc::clone(&form);
+            let its = one.clone();
+            let command = what.exec.clone();
             let mut handling = spawn_blocking(move || {
                 handle(
                     &mut form.lock().expect("a panic ends the command"),
@@ -142,7 +146,10 @@ fn handle(
     one: &Delivered,
     command: Option<&str>,
 ) -> Result<Handled, Failure> {
-    let (page, mut text, mut records, mut notes) = (&one.page, Vec::new(), 0, Vec::new());
+    let page = &one.page;
+    let mut text = Vec::new();
+    let mut records = 0;
+    let mut notes = Vec::new();
     page.visit(|record, _| {
         let parts = decoders
             .as_mut()

@@ -69,7 +69,8 @@ pub(in crate::cmd) async fn copy(
 ) -> Result<(), Failure> {
     check_members(client, to, bootstrap).await?;
     let kafka = kafka::connect(client, bootstrap).await?;
-    let (wanted, committed) = (kafka.group_offsets(from).await?, kafka.group_offsets(to).await?);
+    let wanted = kafka.group_offsets(from).await?;
+    let committed = kafka.group_offsets(to).await?;
     if wanted.is_empty() {
         let why = format!("group {from} has no committed offsets");
         return Err(

@@ -77,7 +77,8 @@ pub(in crate::cmd) async fn resend(
             format!("group {group} has no {DEAD_LETTER_TOPIC}"),
         ));
     };
-    let (kafka, mut plan) = (kafka::connect(client, bootstrap).await?, Resend::default());
+    let kafka = kafka::connect(client, bootstrap).await?;
+    let mut plan = Resend::default();
     for ((topic, index), mut offsets) in letters(&kafka, source, group, since).await? {
         let start = kafka.offsets(&topic, &[index], At::Beginning).await?[&index];
         let there = Vec::from_iter(offsets.split_off(&Offset(start)));

@@ -19,8 +19,8 @@ pub(super) async fn run(
     cluster_rights: &[String],
     consent: Consent,
 ) -> Result<(), Failure> {
-    let (mut theirs, ours) =
-        (Definition::default(), client.get::<Definition>("/v1/definition").await?);
+    let mut theirs = Definition::default();
+    let ours = client.get::<Definition>("/v1/definition").await?;
     kafka::access(&both::source_of(&status::one(client, link).await?, login).await?, &mut theirs)
         .await?;
     let mut edits = Vec::new();

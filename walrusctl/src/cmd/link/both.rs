@@ -167,13 +167,15 @@ impl<'a> Log<'a> {
 
     /// Afterwards there are entries, unless the log has ended.
     async fn fill(&mut self) -> Result<(), Error> {
-        let (place, mut fetched_at) = (self.place, None);
+        let place = self.place;
+        let mut fetched_at = None;
         let wrong = |why: &dyn ToString| Error::Records {
             about: format!("{}/{}", place.0, place.1),
             why: why.to_string(),
         };
         while self.entries.is_empty() && !self.left.is_empty() {
-            let (from, bytes) = (self.left.start, self.fetched.batches.clone());
+            let from = self.left.start;
+            let bytes = self.fetched.batches.clone();
             let Some(batch @ (header, _)) =
                 whole_batches(&bytes, from).next().transpose().map_err(|why| wrong(&why))?
             else {

@@ -127,7 +127,8 @@ pub(super) async fn of_topics(
         return Ok(());
     }
     request.dry_run = false;
-    let (until, mut progress) = (Instant::now() + which.timeout, None);
+    let until = Instant::now() + which.timeout;
+    let mut progress = None;
     let mut wait = async |what: &str, left: &[String]| {
         let count = left.len() as u64;
         let (line, all) =

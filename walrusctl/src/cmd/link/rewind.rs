@@ -33,8 +33,9 @@ pub(super) async fn run(
     login: &SourceLogin,
 ) -> Result<(), Failure> {
     let (link, names) = change::chosen(client, which, &[]).await?;
-    let (both, mut plan, mut steps) =
-        (Both::of(client, &link, login).await?, LinkPlan::default(), Vec::new());
+    let both = Both::of(client, &link, login).await?;
+    let mut plan = LinkPlan::default();
+    let mut steps = Vec::new();
     for topic in link.topics.iter().filter(|it| names.contains(&it.sum.topic)) {
         for one in topic.partitions.iter().filter(|it| it.is_mirror) {
             let place @ (name, partition) = (topic.sum.topic.as_str(), one.partition);
@@ -71,12 +72,10 @@ pub(super) async fn run(
 /// From the first offset that is not known to be equal to the end of the mirror.
 async fn diverged(both: &Both, place: Place<'_>) -> Result<Range<Offset>, Error> {
     let end = both.here.offset(place.0, place.1, At::End).await?;
-    let (starts, ends) =
-        (both.offsets(place, At::Beginning).await?, both.offsets(place, At::End).await?);
-    let (common, mut comparison) = (
-        starts.0.max(starts.1)..ends.0.min(end),
-        Comparison::new(both.is_compacted(place.0).await?),
-    );
+    let starts = both.offsets(place, At::Beginning).await?;
+    let ends = both.offsets(place, At::End).await?;
+    let common = starts.0.max(starts.1)..ends.0.min(end);
+    let mut comparison = Comparison::new(both.is_compacted(place.0).await?);
     let found =
         both.compare(place, common.clone(), Isolation::Uncommitted, &mut comparison, drop).await?;
     // A transaction that only one cluster has committed differs from its first record on.
@@ -131,7 +130,8 @@ async fn save(
     let [from, until] = [offsets.start, offsets.end].map(|it| BTreeMap::from([(index, it.0)]));
     let mut reader = Reader::new(here, topic, &from, Some(&until), Some(Isolation::Uncommitted));
     while let Some(page) = reader.next().await? {
-        let (mut records, own) = (Vec::new(), |bytes: Option<&[u8]>| bytes.map(<[u8]>::to_vec));
+        let mut records = Vec::new();
+        let own = |bytes: Option<&[u8]>| bytes.map(<[u8]>::to_vec);
         page.visit(|record, outcome| {
             let headers = record
                 .headers()

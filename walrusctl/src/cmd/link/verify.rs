@@ -65,7 +65,8 @@ pub(super) async fn run(
     topics: String,
     login: &SourceLogin,
 ) -> Result<(), Failure> {
-    let (mut link, wanted) = (status::one(client, name).await?, Patterns(topics));
+    let mut link = status::one(client, name).await?;
+    let wanted = Patterns(topics);
     link.topics.retain(|it| wanted.matches(&it.sum.topic));
     if link.topics.is_empty() {
         return Err(Failure::new(
@@ -138,12 +139,13 @@ impl Compared {
         passed: impl Fn(u64),
     ) -> Result<(), Error> {
         let place = (self.topic.as_str(), self.partition);
-        let (starts, stable) =
-            (both.offsets(place, At::Beginning).await?, both.offsets(place, At::Stable).await?);
+        let starts = both.offsets(place, At::Beginning).await?;
+        let stable = both.offsets(place, At::Stable).await?;
         // Ours first: a mirror is never ahead of what its source has afterwards.
         let ours = both.here.offset(place.0, place.1, At::End).await?;
         let theirs = both.source.offset(place.0, place.1, At::End).await?;
-        let (from, is_compacted) = (starts.0.max(starts.1), both.is_compacted(place.0).await?);
+        let from = starts.0.max(starts.1);
+        let is_compacted = both.is_compacted(place.0).await?;
         let to = stable.0.min(stable.1).max(from);
         (self.from, self.to) = (from.0, to.0);
         let skipped = [

@@ -68,8 +68,8 @@ pub(super) async fn register(
     console: &Console,
     what: &SchemaFile,
 ) -> Result<(), Failure> {
-    let (path, schema) =
-        (format!("/subjects/{}/versions", escape(&what.subject)), read(registry, what).await?);
+    let path = format!("/subjects/{}/versions", escape(&what.subject));
+    let schema = read(registry, what).await?;
     let done: Label = registry.send(Method::POST, &path, Some(schema.body())).await?;
     console.show(&Registered(Label { format: schema.format, ..done }), |it| {
         format!("{}\n", printable(&it.0.to_string()))

@@ -24,8 +24,8 @@ pub(super) async fn run(
     console: &Console,
     what: SchemaImport,
 ) -> Result<(), Failure> {
-    let (source, none) =
-        (Registry::at(&what.url, what.registry_config.as_deref())?, Subjects::new());
+    let source = Registry::at(&what.url, what.registry_config.as_deref())?;
+    let none = Subjects::new();
     let mut progress = None;
     let report = move |done, all| {
         progress

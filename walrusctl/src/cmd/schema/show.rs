@@ -53,8 +53,8 @@ impl SchemaList {
         console: &Console,
         all: Vec<Versioned>,
     ) -> Result<Self, Failure> {
-        let (mut items, mut progress) =
-            (Vec::new(), Progress::new(console, "reading schemas", all.len() as u64));
+        let mut items = Vec::new();
+        let mut progress = Progress::new(console, "reading schemas", all.len() as u64);
         for Versioned { subject, version } in all {
             let SchemaVersion { id, format, version, .. } =
                 registry.version(&subject, version).await?;

@@ -159,7 +159,9 @@ impl Session<'_> {
 
     /// Executes one command per line. Each has one reply; blank lines have none.
     fn piped(&mut self, mut input: impl BufRead) -> Result<(), Failure> {
-        let (mut asked, mut refused, mut first) = (0_u64, 0_u64, None);
+        let mut asked = 0_u64;
+        let mut refused = 0_u64;
+        let mut first = None;
         for number in 1_u64.. {
             let Some(line) = next_line(&mut input, number)? else { break };
             // The UTF-8 byte order mark, which Windows writes at the start of a file.

@@ -24,13 +24,15 @@ pub(super) async fn delete(
     consent: Consent,
 ) -> Result<(), Failure> {
     let refuse = |why: String| Failure::new(Exit::Usage, "nothing was deleted", why);
-    let (kafka, topic) = (connect(client, bootstrap).await?, place.topic.clone());
+    let kafka = connect(client, bootstrap).await?;
+    let topic = place.topic.clone();
     if kafka.topic(&topic).await?.is_internal {
         return Err(refuse(format!("the cluster manages {topic} itself")));
     }
     let partitions: Vec<i32> =
         chosen(&kafka, &[], &[place]).await?.into_values().flatten().collect();
-    let (mut before, mut records) = (Vec::new(), 0);
+    let mut before = Vec::new();
+    let mut records = 0;
     for (index, bounds) in kafka.bounds(&topic, &partitions, &[], position).await? {
         // A digit too many must not empty the partition.
         if matches!(position, Position::Offset(offset) if offset > bounds.end) {
@@ -54,8 +56,8 @@ pub(super) async fn delete(
             .show(&Change::new(&topic, "has no such records", consent.dry_run), show::change);
     }
     let what = if consent.dry_run { "records can be deleted" } else { "records deleted" };
-    let (mut change, records) =
-        (Change::new(&topic, what, consent.dry_run), count(records, "record"));
+    let mut change = Change::new(&topic, what, consent.dry_run);
+    let records = count(records, "record");
     let edit = Edit::DeleteRecords { topic: topic.clone(), before: before.clone() };
     change.plan = edit::advise(client, console, bootstrap, vec![edit]).await;
     if !consent.dry_run {

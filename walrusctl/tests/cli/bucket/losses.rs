@@ -33,7 +33,8 @@ fn away(world: &World) -> Result<()> {
 fn a_missing_segment_is_a_finding_from_the_first_read_until_it_is_back_or_skipped() -> Result<()> {
     let world = tiered("sample-ms: 0")?;
     fails(&world.ctl("bucket skip t/0 --yes")?, "can be read")?;
-    let (object, kept) = (&world.objects("seg")[1], world.folder.path().join("kept"));
+    let object = &world.objects("seg")[1];
+    let kept = world.folder.path().join("kept");
     fs::rename(object, &kept)?;
     let read = || fetch(world.cluster.node(1).client_address(), "t", 1, false);
     until("an error", || read().is_ok_and(|it| it.error_code == KAFKA_STORAGE_ERROR))?;

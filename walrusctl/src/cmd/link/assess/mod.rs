@@ -49,8 +49,8 @@ pub(super) async fn run(console: &Console, what: &Assess) -> Result<(), Failure>
     let sizes = source.sizes().await;
     let (sizes, folders) =
         report.seen("the sizes of topics", "Describe on the cluster", sizes).unzip();
-    let (mut progress, mut transactional) =
-        (Progress::new(console, "topics", topics.len() as u64), BTreeMap::<_, BTreeSet<_>>::new());
+    let mut progress = Progress::new(console, "topics", topics.len() as u64);
+    let mut transactional = BTreeMap::<_, BTreeSet<_>>::new();
     let mut looks = stream::iter(&topics)
         .map(async |topic| (topic, look(&source, topic).await))
         .buffered(AT_ONCE_MAX)
@@ -120,8 +120,8 @@ fn total(offsets: &BTreeMap<i32, i64>) -> u64 {
 }
 
 async fn look(source: &Client, topic: &Topic) -> Result<Look, Error> {
-    let (starts, stable) =
-        (offsets(source, topic, At::Beginning).await?, offsets(source, topic, At::Stable).await?);
+    let starts = offsets(source, topic, At::Beginning).await?;
+    let stable = offsets(source, topic, At::Stable).await?;
     let ends = offsets(source, topic, At::End).await?;
     let mut look = Look {
         at: Instant::now(),
@@ -133,7 +133,8 @@ async fn look(source: &Client, topic: &Topic) -> Result<Look, Error> {
     for index in
         topic.partitions.iter().map(|it| it.index).filter(|index| starts[index] < ends[index])
     {
-        let (start, end) = (Offset(starts[&index]), Offset(ends[&index]));
+        let start = Offset(starts[&index]);
+        let end = Offset(ends[&index]);
         let sample = async |from| {
             Ok::<_, Error>(
                 source
@@ -180,7 +181,8 @@ async fn groups(
     wanted: &Patterns,
     report: &mut Assessment,
 ) -> Vec<BTreeSet<String>> {
-    let (mut sets, right) = (Vec::new(), "Describe on groups");
+    let mut sets = Vec::new();
+    let right = "Describe on groups";
     for group in report.seen("groups", right, source.groups().await).unwrap_or_default() {
         let subject = format!("group {}", group.name);
 

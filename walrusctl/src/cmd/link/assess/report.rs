@@ -111,7 +111,8 @@ impl Assessment {
     }
 
     pub(super) fn topic(&mut self, mut size: Size, configs: &[Config]) {
-        let (name, each) = (size.topic.clone(), || configs.iter().filter_map(Config::parts));
+        let name = size.topic.clone();
+        let each = || configs.iter().filter_map(Config::parts);
         if i32::try_from(size.partitions).is_ok_and(|it| it > TOPIC_PARTITIONS_MAX) {
             self.add(
                 Class::Blocks,
