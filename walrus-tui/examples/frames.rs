@@ -123,7 +123,8 @@ fn measured(size: (u16, u16), partitions: usize, screen: Screen) -> io::Result<S
     let mut bench = Bench::new(size, partitions, screen)?;
     let mut recorder = Recorder::default();
     let mut rounds = [const { Vec::new() }; 4];
-    let (mut sent, mut kept) = (0, 0);
+    let mut sent = 0;
+    let mut kept = 0;
     for _ in 0..ROUNDS {
         let told = bench.told();
         let began = Instant::now();
@@ -144,7 +145,8 @@ fn measured(size: (u16, u16), partitions: usize, screen: Screen) -> io::Result<S
         rounds[2].push(began.elapsed());
     }
     let shown = rounds.map(p50_p99).map(|(p50, p99)| format!("{p50:>6} / {p99:<6}"));
-    let (sent, kept) = (sent / ROUNDS, kept / ROUNDS);
+    let sent = sent / ROUNDS;
+    let kept = kept / ROUNDS;
     Ok(format!("{} {sent:>6} B sent {kept:>6} B kept", shown.join(" ")))
 }
 

@@ -41,7 +41,8 @@ pub fn config(view: &View) -> Result<Config, StartupError> {
     let named = view.config.clone();
     let must_exist = named.is_some();
     let variable = |name| set(name).map(PathBuf::from);
-    let (xdg, home) = (variable("XDG_CONFIG_HOME"), variable("HOME"));
+    let xdg = variable("XDG_CONFIG_HOME");
+    let home = variable("HOME");
     let Some(path) = named.or_else(|| default_path(xdg.as_deref(), home.as_deref())) else {
         return Ok(Config::default());
     };
@@ -62,7 +63,8 @@ pub fn keys(config: &Config) -> Result<Keymap, StartupError> {
 /// # Errors
 /// The context does not exist, or an endpoint is not valid.
 pub fn chosen(args: &Args, config: &Config) -> Result<Chosen, StartupError> {
-    let (endpoints, context) = (set("WALRUS_ENDPOINTS"), set("WALRUS_CONTEXT"));
+    let endpoints = set("WALRUS_ENDPOINTS");
+    let context = set("WALRUS_CONTEXT");
     let asked = Asked {
         endpoints: &args.endpoint,
         context: args.context.as_deref(),

@@ -169,7 +169,9 @@ impl Theme {
             Colors::Sixteen => Style::new().fg(Color::Yellow),
             Colors::True => {
                 let mix = |from: f32, to: f32| from + (to - from) * share;
-                let (red, green, blue) = (mix(60.0, 250.0), mix(80.0, 170.0), mix(110.0, 60.0));
+                let red = mix(60.0, 250.0);
+                let green = mix(80.0, 170.0);
+                let blue = mix(110.0, 60.0);
                 #[expect(clippy::cast_possible_truncation, reason = "they are between 0 and 255")]
                 #[expect(clippy::cast_sign_loss, reason = "they are between 0 and 255")]
                 let byte = |part: f32| part as u8;

@@ -30,7 +30,8 @@ struct World {
 
 impl World {
     fn new() -> Self {
-        let (app, simulated) = (App::new(Theme::default()), Simulated::new(7, Size::default()));
+        let app = App::new(Theme::default());
+        let simulated = Simulated::new(7, Size::default());
         let mut world = Self { app, simulated, now: UptimeMs(0) };
         world.seconds(20);
         world

@@ -152,7 +152,8 @@ impl Played {
         // All ways are gone elsewhere, and some time later.
         app.seeks.at_once_max = if theme.ascii { usize::MAX } else { 0 };
         let simulated = Simulated::new(3, Size::default());
-        let (recorder, now) = (Recorder::default(), UptimeMs(0));
+        let recorder = Recorder::default();
+        let now = UptimeMs(0);
         Self {
             app,
             simulated,

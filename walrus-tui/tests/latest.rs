@@ -23,7 +23,8 @@ struct World {
 
 impl World {
     fn new(answers: bool) -> Self {
-        let (app, simulated) = (App::new(Theme::default()), Simulated::new(7, Size::default()));
+        let app = App::new(Theme::default());
+        let simulated = Simulated::new(7, Size::default());
         let mut world = Self { app, simulated, answers };
         world.second();
         world
@@ -210,7 +211,8 @@ fn records_with_a_schema_are_json_and_hex_shows_their_bytes() {
     let protobuf = "syntax = 'proto3'; import 'google/protobuf/timestamp.proto';
         message Order { string item = 1; int32 amount = 2; google.protobuf.Timestamp at = 3; }";
     for (format, text) in [(Format::Avro, avro), (Format::Protobuf, protobuf)] {
-        let (mut world, schema) = (World::new(false), Parsed::new(format, text, &[]).unwrap());
+        let mut world = World::new(false);
+        let schema = Parsed::new(format, text, &[]).unwrap();
         let Some(Effect::Read(reading)) = world.press("4/orders/3\nR").pop() else {
             panic!("nothing is read")
         };
@@ -224,8 +226,8 @@ fn records_with_a_schema_are_json_and_hex_shows_their_bytes() {
         for (item, name) in page.items.iter_mut().zip(["tea", "jam", "rye bread"].iter().cycle()) {
             let at = Utc::from(item.timestamp).to_string().replace(" UTC", "Z").replace(' ', "T");
             let record = serde_json::json!({ "item": name, "amount": item.offset % 40, "at": at });
-            let (bytes, mut json) =
-                (schema.encode(7, None, record.to_string().as_bytes()).unwrap(), Vec::new());
+            let bytes = schema.encode(7, None, record.to_string().as_bytes()).unwrap();
+            let mut json = Vec::new();
             schema.decode(Part::Value.split(&bytes, [].into_iter()).unwrap().1, &mut json).unwrap();
             item.value = Some(
                 Payload::of(&bytes)

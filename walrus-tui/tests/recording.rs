@@ -236,7 +236,8 @@ fn a_ring_keeps_half_an_hour_and_no_more_than_its_bytes_and_begins_with_what_is_
     // A text that no compression makes shorter, told each second: none, or a quarter of a MiB.
     for (noise, seconds) in [(0, 2_400), (256 << 10, 300)] {
         let mut simulated = Simulated::new(1, Size::default());
-        let (mut recorder, mut tape) = (Recorder::default(), Tape::ring());
+        let mut recorder = Recorder::default();
+        let mut tape = Tape::ring();
         let mut chance = Chance::seeded(9);
         let mut most = 0;
         for second in 0..seconds {

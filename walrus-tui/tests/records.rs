@@ -105,7 +105,8 @@ proptest! {
     ) {
         let mut simulated = Simulated::new(seed, Size { nodes: 2, partitions: 14 });
         let mut snapshot = simulated.snapshot();
-        let (mut recorder, mut known) = (Recorder::default(), None);
+        let mut recorder = Recorder::default();
+        let mut known = None;
         for (second, what) in (0..).zip(all) {
             happen(&mut snapshot, &mut simulated, what);
             let told = Arc::new(snapshot.clone());
@@ -126,7 +127,8 @@ proptest! {
     ) {
         let mut simulated = Simulated::new(seed, Size { nodes: 2, partitions: 14 });
         let mut snapshot = simulated.snapshot();
-        let (mut model, mut lists) = (Model::default(), Lists::default());
+        let mut model = Model::default();
+        let mut lists = Lists::default();
         for (second, (what, is_shared, order)) in (0..).zip(all) {
             happen(&mut snapshot, &mut simulated, what);
             let told = if is_shared { snapshot.clone() } else { apart(&snapshot) };
@@ -204,7 +206,8 @@ fn what_is_large_beside_its_changes_is_kept_whole_more_seldom() {
         }
         whole
     };
-    let (small, large) = (whole_of(10), whole_of(40_000));
+    let small = whole_of(10);
+    let large = whole_of(40_000);
     println!("{small} whole ones of 10 partitions, {large} of 40 000");
     assert!(small >= 15, "one each minute");
     assert!((2..=small / 2).contains(&large), "{large} whole ones, {small} of what is small");
@@ -213,7 +216,8 @@ fn what_is_large_beside_its_changes_is_kept_whole_more_seldom() {
 #[test]
 fn the_chosen_partition_stays_chosen_wherever_it_stands() {
     let mut simulated = Simulated::new(7, Size { nodes: 3, partitions: 60 });
-    let (mut model, mut lists) = (Model::default(), Lists::default());
+    let mut model = Model::default();
+    let mut lists = Lists::default();
     model.snapshot(simulated.shared(), UptimeMs(0));
     lists.refresh(Listing::Partitions, &model);
     lists.step(Listing::Partitions, &model, |_, _| 17);

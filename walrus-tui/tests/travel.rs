@@ -34,7 +34,8 @@ impl Live {
         let mut app = App::new(Theme { colors: Colors::True, ascii: false });
         app.seeks.at_once_max = at_once_max;
         let simulated = Simulated::new(7, Size::default());
-        let (recorder, now) = (Recorder::default(), UptimeMs(0));
+        let recorder = Recorder::default();
+        let now = UptimeMs(0);
         let mut live = Self { app, simulated, recorder, seeks: VecDeque::new(), now };
         (0..seconds).for_each(|_| live.second());
         live
@@ -96,7 +97,8 @@ fn while_a_way_is_gone_the_picture_says_so_and_keys_work() {
     live.press("[");
     assert!(live.header().contains("⟲ GOING BACK to 12:41:39"), "{}", live.header());
     let lines = |picture: &str| picture.lines().skip(1).take(30).map(str::to_owned).collect();
-    let (before, meanwhile): (Vec<_>, Vec<_>) = (lines(&now), lines(&live.picture()));
+    let before: Vec<_> = lines(&now);
+    let meanwhile: Vec<_> = lines(&live.picture());
     assert_eq!(before, meanwhile, "what is shown stays");
     live.press("4");
     assert!(live.picture().contains("Every partition"), "another screen");
@@ -118,7 +120,8 @@ fn who_goes_back_to_now_meanwhile_is_not_taken_away_again() {
     let mut live = Live::new(0, 70);
     live.press("[[");
     live.press("L");
-    let (now, before) = (live.app.now, live.picture());
+    let now = live.app.now;
+    let before = live.picture();
     assert!(live.header().contains("LIVE"), "{}", live.header());
     while live.arrive() {}
     assert_eq!((live.app.now, live.picture()), (now, before));

@@ -20,11 +20,13 @@ use walrus_types::{NodeId, UptimeMs};
 
 fn console() -> App {
     let mut simulated = Simulated::new(7, Size::default());
-    let (mut app, mut recorder) = (App::new(Theme::default()), Recorder::default());
+    let mut app = App::new(Theme::default());
+    let mut recorder = Recorder::default();
     app.contexts = vec!["prod".to_owned(), "test".to_owned()];
     for second in 1..=30 {
         simulated.step();
-        let (told, now) = (Update::Snapshot(simulated.shared()), UptimeMs(second * 1_000));
+        let told = Update::Snapshot(simulated.shared());
+        let now = UptimeMs(second * 1_000);
         let record = recorder.take(&told, now).expect("it is small");
         drop(app.update(Message::Update(told), now));
         drop(app.update(Message::Update(Update::Kept(record)), now));

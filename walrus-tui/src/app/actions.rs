@@ -110,7 +110,8 @@ impl App {
             );
         }
         let was_sent = matches!(self.dialog, Some(Dialog::Sent(_)));
-        let (now, is_production) = (self.clock(), self.target.is_production);
+        let now = self.clock();
+        let is_production = self.target.is_production;
         self.dialog =
             self.dialog.take().and_then(|dialog| dialog.respond(response, now, is_production));
         let Some((id, state)) = begun else { return Vec::new() };

@@ -269,7 +269,9 @@ mod tests {
 
     #[test]
     fn a_change_with_several_arguments_needs_them_all() {
-        let (node, topic, partition) = (NodeId(2), "orders".to_owned(), PartitionIndex(3));
+        let node = NodeId(2);
+        let topic = "orders".to_owned();
+        let partition = PartitionIndex(3);
         for (typed, expected) in [
             ("relieve n2 1GiB", Some(Wanted::Relieve { node, bytes: 1 << 30 })),
             ("relieve n2", None),

@@ -228,7 +228,9 @@ impl Dialog {
     ) -> Option<Self> {
         let confirming = |plan: Box<Proposal>| {
             let confirmation = Confirmation::of(plan.danger, is_production);
-            let (typed, goes, since) = (String::new(), false, now);
+            let typed = String::new();
+            let goes = false;
+            let since = now;
             Self::Confirming(Confirming { plan, confirmation, typed, goes, since })
         };
         match (self, response) {

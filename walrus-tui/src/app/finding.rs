@@ -91,7 +91,8 @@ impl Records {
     /// Adds the results of a step of the search, and returns the next step.
     pub(super) fn found(&mut self, step: &Reading, mut read: Page) -> Option<Reading> {
         let query = self.query.clone()?;
-        let (chosen, was_last) = (self.window.chosen, self.window.chosen + 1 >= self.rows.len());
+        let chosen = self.window.chosen;
+        let was_last = self.window.chosen + 1 >= self.rows.len();
         if query.offset.is_none() && !query.latest {
             read.items.sort_by_key(|item| item.timestamp);
         }

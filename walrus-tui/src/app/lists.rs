@@ -255,7 +255,8 @@ fn row_of(listing: Listing, model: &Model, at: (usize, usize)) -> Option<RowOf> 
     Some(match listing {
         Listing::Partitions => {
             let (topic, partition) = partition_at(model.seen()?, at)?;
-            let (topic, partition) = (topic.topic.clone(), partition.partition);
+            let topic = topic.topic.clone();
+            let partition = partition.partition;
             RowOf::Partition(PartitionName { topic, partition })
         }
         Listing::Topics => RowOf::Topic(model.seen()?.topics.get(at.0)?.topic.clone()),

@@ -128,7 +128,8 @@ impl Player {
 
     /// Moves the snapshot and the checkpoints out, for a seek on another thread.
     pub fn leave(&mut self) -> Self {
-        let (at, trouble) = (self.at, self.trouble.clone());
+        let at = self.at;
+        let trouble = self.trouble.clone();
         std::mem::replace(self, Self { at, trouble, ..Self::default() })
     }
 

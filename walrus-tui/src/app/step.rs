@@ -48,7 +48,8 @@ impl App {
 
     /// Scrolls so that the selected row is visible in a terminal of this size.
     pub fn fit(&mut self, columns: u16, rows: u16) {
-        let (columns, rows) = (usize::from(columns), usize::from(rows));
+        let columns = usize::from(columns);
+        let rows = usize::from(rows);
         if let Some(listing) = self.listing() {
             let listed = self.lists.of_mut(listing);
             let seen = rows.saturating_sub(AROUND);

@@ -129,8 +129,12 @@ fn hex_row(at: usize, bytes: &[u8]) -> String {
 /// Changes only the white space of valid JSON: one line, or with `indent_max` one line per member.
 /// Stops after `lines_max` lines.
 fn spaced(json: &[u8], indent_max: Option<usize>, lines_max: usize) -> Vec<u8> {
-    let (mut out, mut lines, mut depth) = (Vec::new(), 1, 0_usize);
-    let (mut in_string, mut is_escaped, mut before) = (false, false, b' ');
+    let mut out = Vec::new();
+    let mut lines = 1;
+    let mut depth = 0_usize;
+    let mut in_string = false;
+    let mut is_escaped = false;
+    let mut before = b' ';
     for byte in json {
         if in_string {
             out.push(*byte);
@@ -141,7 +145,8 @@ fn spaced(json: &[u8], indent_max: Option<usize>, lines_max: usize) -> Vec<u8> {
         if byte.is_ascii_whitespace() {
             continue;
         }
-        let (has_opened, closes) = (matches!(before, b'{' | b'['), matches!(byte, b'}' | b']'));
+        let has_opened = matches!(before, b'{' | b'[');
+        let closes = matches!(byte, b'}' | b']');
         depth = depth.saturating_sub(usize::from(closes));
         // A line break comes before the first member, between members, and after the last.
         match indent_max {

@@ -40,7 +40,8 @@ pub fn cut(text: &str, cells: usize, ascii: bool) -> String {
         return text.to_owned();
     }
     let sign = cut_sign(ascii);
-    let (mut out, mut used) = (String::new(), 1);
+    let mut out = String::new();
+    let mut used = 1;
     if cells == 0 {
         return out;
     }
@@ -68,7 +69,8 @@ pub fn wrapped(text: &str, cells: usize) -> Vec<String> {
     let mut lines = vec![String::new()];
     for word in text.split_inclusive(' ') {
         let line = lines.last_mut().expect("there is a line");
-        let (have, need) = (width(line), width(word.trim_end()));
+        let have = width(line);
+        let need = width(word.trim_end());
         if have > 0 && have + need > cells {
             lines.push(String::new());
         }

@@ -318,7 +318,8 @@ impl Keymap {
             let bound = map.bound.iter_mut().find(|bound| bound.name == name);
             let bound = bound.ok_or_else(|| KeysError::NoAction { name: name.to_owned() })?;
             let key = |key: &String| {
-                let (name, given) = (name.to_owned(), key.clone());
+                let name = name.to_owned();
+                let given = key.clone();
                 Key::of(key).ok_or(KeysError::NoKey { name, key: given })
             };
             bound.keys = keys.iter().map(key).collect::<Result<_, _>>()?;
@@ -384,7 +385,8 @@ impl Keymap {
         let code =
             |keys: &[Key]| keys.iter().map(|key| format!("`{key}`")).collect::<Vec<_>>().join(" ");
         let mut out = "| key | action | name in `[keys]` |\n|---|---|---|\n".to_owned();
-        let (mut keys_of, mut names) = (Vec::new(), Vec::new());
+        let mut keys_of = Vec::new();
+        let mut names = Vec::new();
         for bound in &self.bound {
             let keys = code(&bound.keys);
             if matches!(bound.action, Action::Go(_)) {
@@ -394,7 +396,8 @@ impl Keymap {
                 out.push_str(&format!("| {keys} | {} | {} |\n", bound.what, bound.name));
             }
         }
-        let (keys, names) = (keys_of.join(", "), names.join(", "));
+        let keys = keys_of.join(", ");
+        let names = names.join(", ");
         out.push_str(&format!("| {keys} | the screens: {names} | the name of the screen |\n"));
         out
     }

@@ -49,7 +49,8 @@ pub struct Change {
 
 impl From<Event> for Change {
     fn from(event: Event) -> Self {
-        let (level, text) = (event.severity, event.text());
+        let level = event.severity;
+        let text = event.text();
         let subject = match (event.topic, event.partition, event.kind) {
             (Some(topic), Some(partition), _) => {
                 Subject::Partition(PartitionName { topic, partition })

@@ -38,7 +38,8 @@ impl Disks {
     #[must_use]
     pub fn grows(&self, node: NodeId) -> Option<f64> {
         let samples = self.0.get(&node)?;
-        let ((from, before), (to, now)) = (samples.front()?, samples.back()?);
+        let (from, before) = samples.front()?;
+        let (to, now) = samples.back()?;
         let ms = to.since(*from);
         (ms >= LEAST_MS).then(|| (*before as f64 - *now as f64) * 1_000.0 / ms as f64)
     }

@@ -43,7 +43,8 @@ impl Figures {
             }
             return;
         };
-        let (mut is_other, mut stands) = (false, true);
+        let mut is_other = false;
+        let mut stands = true;
         for (was, is) in unshared(before, now) {
             if let Some(was) = was {
                 self.count(was, Direction::Out);

@@ -95,7 +95,8 @@ mod tests {
             let vitals = snapshot.nodes[0].vitals.as_mut().unwrap();
             vitals.uptime_ms = uptime_ms;
             vitals.busiest = segment.map(|(epoch, bytes, since_ms)| {
-                let (topic, partition) = ("t".to_owned(), PartitionIndex(0));
+                let topic = "t".to_owned();
+                let partition = PartitionIndex(0);
                 vec![Busy { topic, partition, epoch: Epoch(epoch), bytes, since_ms }]
             });
             loads.take(&snapshot);

@@ -86,7 +86,8 @@ fn between(before: &NodeStats, now: &NodeStats) -> Option<Rate> {
     let per_second = |before: u64, now: u64| {
         now.checked_sub(before).map(|grown| grown as f64 * 1000.0 / ms as f64)
     };
-    let (from, to) = (&before.traffic, &now.traffic);
+    let from = &before.traffic;
+    let to = &now.traffic;
     let direct = |stats: &NodeStats| stats.store.writes.map_or(0, |writes| writes.direct_bytes);
     Some(Rate {
         records_in: per_second(from.records_in, to.records_in)?,

@@ -99,7 +99,8 @@ impl Cast {
         }
         self.frames += 1;
         let text = serde_json::Value::from(text);
-        let (seconds, rest) = (ms / 1_000, ms % 1_000);
+        let seconds = ms / 1_000;
+        let rest = ms % 1_000;
         self.written += &format!("[{seconds}.{rest:03}, \"o\", {text}]\n");
         Ok(())
     }

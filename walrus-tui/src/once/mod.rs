@@ -157,7 +157,8 @@ fn failed(app: &App) -> Option<&str> {
 /// The source failed, or the data did not arrive within `patience`.
 pub fn fill(app: &mut App, told: &Receiver<Update>, patience: Duration) -> Result<(), OnceError> {
     let began = std::time::Instant::now();
-    let (mut snapshots, mut events) = (0, 0);
+    let mut snapshots = 0;
+    let mut events = 0;
     loop {
         let rest = patience.saturating_sub(began.elapsed());
         let Ok(told) = told.recv_timeout(rest) else {

@@ -37,8 +37,10 @@ struct Look {
 /// Formats a frame as SVG.
 #[must_use]
 pub fn svg(buffer: &Buffer) -> String {
-    let (columns, rows) = (usize::from(buffer.area.width), usize::from(buffer.area.height));
-    let (width, height) = (columns * CELL.0 + 2 * MARGIN, rows * CELL.1 + 2 * MARGIN);
+    let columns = usize::from(buffer.area.width);
+    let rows = usize::from(buffer.area.height);
+    let width = columns * CELL.0 + 2 * MARGIN;
+    let height = rows * CELL.1 + 2 * MARGIN;
     let mut out = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" \
          viewBox=\"0 0 {width} {height}\" font-family=\"DejaVu Sans Mono, Menlo, Consolas, \
@@ -59,7 +61,8 @@ fn line(buffer: &Buffer, row: u16, out: &mut String) {
     while column < buffer.area.width {
         let Some(first) = buffer.cell((column, row)) else { return };
         let look = look(first);
-        let (begin, mut text) = (column, String::new());
+        let begin = column;
+        let mut text = String::new();
         let mut frames = Frames { y, ink: &look.ink, across: None };
         while let Some(cell) = buffer.cell((column, row)).filter(|cell| self::look(cell) == look) {
             let sign = cell.symbol();
@@ -68,7 +71,8 @@ fn line(buffer: &Buffer, row: u16, out: &mut String) {
             column += 1;
         }
         frames.end(out);
-        let (x, cells) = (MARGIN + usize::from(begin) * CELL.0, usize::from(column - begin));
+        let x = MARGIN + usize::from(begin) * CELL.0;
+        let cells = usize::from(column - begin);
         run(out, x, y, cells * CELL.0, &look, &text);
     }
 }
@@ -96,7 +100,8 @@ impl Frames<'_> {
         }
         if up || down {
             let half = CELL.1 / 2;
-            let (from, to) = (if up { 0 } else { half }, if down { CELL.1 } else { half });
+            let from = if up { 0 } else { half };
+            let to = if down { CELL.1 } else { half };
             bar(out, middle, self.y + from, 1, to - from, self.ink);
         }
         arms.is_some()

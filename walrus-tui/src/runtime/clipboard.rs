@@ -111,7 +111,8 @@ mod tests {
     #[test]
     fn the_first_program_that_takes_the_text_is_told() {
         let program = |name, arguments| Program { name, arguments };
-        let (cat, no) = (program("cat", &[]), program("false", &[]));
+        let cat = program("cat", &[]);
+        let no = program("false", &[]);
         let missing = program("walrus-has-no-such-program", &[]);
         let large = "x".repeat(1 << 20);
         for (programs, expected) in [

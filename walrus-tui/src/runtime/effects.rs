@@ -159,7 +159,8 @@ impl Effects {
             return Some("not connected to a cluster".to_owned());
         };
         let known = known(app);
-        let (send, number) = (self.send.clone(), self.number);
+        let send = self.send.clone();
+        let number = self.number;
         let asks = move || drop(send.send(Item::ChangeResponse(number, access.act(act, known))));
         let named = thread::Builder::new().name("act".to_owned());
         named.spawn(asks).err().map(|why| format!("cannot send the request: {why}"))
@@ -172,7 +173,9 @@ impl Effects {
         };
         let (stop, stopped) = oneshot::channel();
         self.reading = Some(stop);
-        let (send, number, known) = (self.send.clone(), self.number, known(app));
+        let send = self.send.clone();
+        let number = self.number;
+        let known = known(app);
         let reads = move || {
             if let Some(read) = access.read(&reading, known, stopped) {
                 drop(send.send(Item::Read(number, reading, read)));

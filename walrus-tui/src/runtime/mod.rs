@@ -92,7 +92,9 @@ pub fn run(
     draw(&mut app, &mut screen)?;
     drawn_first();
     let mut drawn = Instant::now();
-    let (mut is_dirty, mut has_said, mut gap) = (false, false, PICTURE_MIN);
+    let mut is_dirty = false;
+    let mut has_said = false;
+    let mut gap = PICTURE_MIN;
     loop {
         let wait = if is_dirty {
             gap.saturating_sub(drawn.elapsed())

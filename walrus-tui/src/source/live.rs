@@ -404,7 +404,8 @@ async fn run(
 async fn follow(asked: &mut Asked, began: Instant) -> Result<(), Unheard> {
     let mut chance = Chance::seeded(u64::from(std::process::id()));
     // Number of nodes that failed in a row, and the first error.
-    let (mut silent, mut first) = (0, None);
+    let mut silent = 0;
+    let mut first = None;
     let mut failures = 0_u32;
     loop {
         let began_asking = Instant::now();

@@ -53,7 +53,10 @@ impl Query {
     /// What is wrong, for the footer.
     pub fn parse(typed: &str, now: TimestampMs) -> Result<Self, String> {
         let mut query = Self { typed: typed.trim().to_owned(), ..Self::default() };
-        let (mut words, mut key, mut headers, mut condition) = (Vec::new(), None, Vec::new(), None);
+        let mut words = Vec::new();
+        let mut key = None;
+        let mut headers = Vec::new();
+        let mut condition = None;
         let mut rest = typed.trim();
         while !rest.is_empty() {
             let quoted = rest.strip_prefix('"').and_then(|rest| rest.split_once('"'));

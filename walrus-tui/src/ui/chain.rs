@@ -19,7 +19,8 @@ pub fn share(weights: &[u64], width: usize, least: usize) -> Vec<usize> {
     let weights = &weights[weights.len().saturating_sub(room)..];
     let free = u128::try_from(width - weights.len() * least).unwrap_or(0);
     let total: u128 = weights.iter().map(|weight| u128::from(*weight)).sum();
-    let (mut used, mut weighed) = (0, 0);
+    let mut used = 0;
+    let mut weighed = 0;
     let shares = weights.iter().map(|weight| {
         weighed += u128::from(*weight);
         // Rounds the running sum instead of each share, so that the shares add up to `width`.

@@ -52,7 +52,8 @@ const IN_RECORDS: [(Action, &str); 10] = [
 ];
 
 fn keys(app: &App, canvas: &mut Canvas<'_>) {
-    let (theme, width) = (canvas.theme, canvas.width());
+    let theme = canvas.theme;
+    let width = canvas.width();
     let hint = |action: Action, what: &'static str| (app.keys.key_of(action), what);
     let wide = |(key, what): &(String, &str)| text::width(key) + 1 + text::width(what);
     let mut put = |x: usize, (key, what): &(String, &str)| {

@@ -14,7 +14,8 @@ const TABLES_WIDTH: usize = 60;
 const TABLES_HEIGHT: usize = 16;
 
 pub fn draw(app: &App, canvas: &mut Canvas<'_>) {
-    let (width, height) = (canvas.width(), canvas.height());
+    let width = canvas.width();
+    let height = canvas.height();
     if width < 20 || height < 4 {
         let verdict = verdict::verdict(&app.model, app.now);
         canvas.put(0, 0, &format!("walrus {}", verdict.word()), canvas.theme.level(verdict.level));
@@ -63,7 +64,9 @@ fn old(app: &App) -> Option<u64> {
 /// State of the connection and age of the data, for the header.
 fn age(app: &App) -> (Level, String) {
     let theme = app.theme;
-    let (full, half, none) = (theme.glyph("●", "*"), theme.glyph("◐", "!"), theme.glyph("○", "o"));
+    let full = theme.glyph("●", "*");
+    let half = theme.glyph("◐", "!");
+    let none = theme.glyph("○", "o");
     if let Some(past) = &app.past {
         return (Level::Warn, past_in_words(app, past));
     }

@@ -16,8 +16,10 @@ pub(super) fn boxed(
     height: usize,
     inside: impl FnOnce(&mut Canvas<'_>),
 ) {
-    let (width, height) = (width.min(canvas.width()), height.min(canvas.height()));
-    let (x, y) = ((canvas.width() - width) / 2, (canvas.height() - height) / 2);
+    let width = width.min(canvas.width());
+    let height = height.min(canvas.height());
+    let x = (canvas.width() - width) / 2;
+    let y = (canvas.height() - height) / 2;
     let mut popup = canvas.part(x, y, width, height);
     popup.wipe();
     inside(&mut popup.framed(title));
@@ -53,7 +55,8 @@ pub(super) fn help(app: &App, canvas: &mut Canvas<'_>) {
         }
         let below = screens.len().div_ceil(beside);
         for (at, bound) in rest.iter().enumerate() {
-            let (x, row) = (1 + at / rows * CELL, below + at % rows);
+            let x = 1 + at / rows * CELL;
+            let row = below + at % rows;
             let mut cell = inside.part(x, row, CELL - 1, 1);
             let end = cell.put(0, 0, &keys(bound), theme.strong());
             cell.put((end + 1).max(14), 0, bound.what, theme.text());

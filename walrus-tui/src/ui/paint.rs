@@ -42,7 +42,8 @@ impl<'a> Canvas<'a> {
 
     /// The area at column `x` and row `y` with this size, clipped to this canvas.
     pub fn part(&mut self, x: usize, y: usize, width: usize, height: usize) -> Canvas<'_> {
-        let (x, y) = (x.min(self.width()), y.min(self.height()));
+        let x = x.min(self.width());
+        let y = y.min(self.height());
         let area = Rect {
             x: self.area.x + cells(x),
             y: self.area.y + cells(y),
@@ -90,14 +91,16 @@ impl<'a> Canvas<'a> {
             return self.put_plain(x, y, text, room, style);
         }
         let text = text::cut(&text::clean(text), room, self.theme.ascii);
-        let (column, row) = (self.area.x + cells(x), self.area.y + cells(y));
+        let column = self.area.x + cells(x);
+        let row = self.area.y + cells(y);
         self.buffer.set_stringn(column, row, &text, self.width() - x, style);
         x + text::width(&text)
     }
 
     /// The fast path for printable ASCII, where each byte is one cell.
     fn put_plain(&mut self, x: usize, y: usize, text: &str, room: usize, style: Style) -> usize {
-        let (column, row) = (self.area.x + cells(x), self.area.y + cells(y));
+        let column = self.area.x + cells(x);
+        let row = self.area.y + cells(y);
         let is_cut = text.len() > room;
         let shown = if is_cut { &text[..room - 1] } else { text };
         let mut column = column;
@@ -140,12 +143,14 @@ impl<'a> Canvas<'a> {
 
     /// Draws a box with a title, and returns its inner area.
     pub fn framed(&mut self, title: &str) -> Canvas<'_> {
-        let (width, height) = (self.width(), self.height());
+        let width = self.width();
+        let height = self.height();
         if width < 2 || height < 2 {
             return self.part(0, 0, 0, 0);
         }
         let theme = self.theme;
-        let (line, post) = (theme.glyph("─", "-"), theme.glyph("│", "|"));
+        let line = theme.glyph("─", "-");
+        let post = theme.glyph("│", "|");
         let style = theme.dim();
         let corners = if theme.ascii { ["+", "+", "+", "+"] } else { ["┌", "┐", "└", "┘"] };
         for (y, ends) in [(0, [corners[0], corners[1]]), (height - 1, [corners[2], corners[3]])] {

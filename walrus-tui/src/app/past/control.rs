@@ -53,7 +53,8 @@ impl App {
 
     /// Pauses.
     fn hold(&mut self) {
-        let (model, tape) = (&self.model, &self.tape);
+        let model = &self.model;
+        let tape = &self.tape;
         let past = self.past.get_or_insert_with(|| Past {
             player: Player::at_end(tape),
             pending_seek: None,
@@ -121,7 +122,8 @@ impl App {
 
     /// Halves or doubles the playback speed.
     pub(in crate::app) fn pace(&mut self, way: Direction) {
-        let (clock, now) = (self.clock, self.now);
+        let clock = self.clock;
+        let now = self.now;
         let Some(past) = &mut self.past else {
             return self.tell("the speed applies only to the past; step back first".to_owned());
         };

@@ -56,7 +56,8 @@ impl App {
         let number = self.seeks.count;
         past.pending_seek = Some(PendingSeek { number, to });
         let player = past.player.leave();
-        let (model, tape) = (self.model.clone(), self.tape.clone());
+        let model = self.model.clone();
+        let tape = self.tape.clone();
         let seek = Seek { number, player, model, tape, to, detail, looks_up };
         self.seeks.leaving = Some(Box::new(seek));
     }

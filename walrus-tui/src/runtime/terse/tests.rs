@@ -123,7 +123,8 @@ proptest! {
                 for text in texts {
                     let signs = SIGNS[usize::from(wide)];
                     let signs: String = text.signs.iter().map(|at| signs[*at]).collect();
-                    let (x, y) = (text.at.0 / (wide + 1) * (wide + 1), text.at.1);
+                    let x = text.at.0 / (wide + 1) * (wide + 1);
+                    let y = text.at.1;
                     let room = usize::from(SIZE.0 - x);
                     frame.buffer_mut().set_stringn(x, y, signs, room, style(text));
                 }
@@ -152,7 +153,8 @@ fn what_changed_is_told_in_few_bytes() {
         cell.set_symbol(sign).set_style(style);
         cell
     };
-    let (plain, red) = (Style::new(), Style::new().fg(Color::Red));
+    let plain = Style::new();
+    let red = Style::new().fg(Color::Red);
     let bold = red.add_modifier(Modifier::BOLD);
     let cases = [
         (vec![(0, 0, "a", plain), (1, 0, "b", plain)], "\x1b[1Hab"),

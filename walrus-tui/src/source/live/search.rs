@@ -43,7 +43,9 @@ pub(super) async fn step(
     // A record that is not wanted still replaces an older one of its key.
     let takes_all = query.latest && query.filter.key.is_none();
     let key = query.filter.key.as_ref().filter(|_| query.latest).map(String::as_bytes);
-    let (mut items, mut bytes, deadline) = (Vec::new(), 0, Instant::now() + STEP);
+    let mut items = Vec::new();
+    let mut bytes = 0;
+    let deadline = Instant::now() + STEP;
     // The first page or its error is awaited, however slow the cluster is.
     let mut next = reader.next().await?;
     loop {
@@ -60,7 +62,8 @@ pub(super) async fn step(
             }
             let decoded = decoders.each_mut().map(|it| it.decode(record));
             let json = |part: usize| Some(&decoded[part].as_ref()?.as_ref().ok()?.json[..]);
-            let (its_key, value) = (json(0).map(unquoted).or(record.key), json(1).or(record.value));
+            let its_key = json(0).map(unquoted).or(record.key);
+            let value = json(1).or(record.value);
             let is_wanted =
                 || query.filter.wants_parts(its_key, value, || record.headers().flatten());
             if takes_all || key.map_or_else(is_wanted, |key| its_key == Some(key)) {

@@ -195,7 +195,8 @@ pub(super) async fn carry_out(client: &Client, work: Work) -> Result<String, Api
 async fn write(kafka: &kafka::Client, record: &NewRecord) -> Result<String, kafka::Error> {
     let writing = Writing { partition: record.partition, compression: Codec::None };
     let mut producer = Producer::new(kafka, kafka.topic(&record.topic).await?, writing).await?;
-    let (key, value) = (record.key.as_deref().map(str::as_bytes), Some(record.value.as_bytes()));
+    let key = record.key.as_deref().map(str::as_bytes);
+    let value = Some(record.value.as_bytes());
     producer
         .send(&kafka::NewRecord { timestamp: SystemTime::now().into(), key, value, headers: &[] })
         .await?;

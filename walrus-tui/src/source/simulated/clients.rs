@@ -43,7 +43,8 @@ impl Simulated {
     }
 
     fn client(&self, at: usize, one: usize) -> Client {
-        let (life, number) = (&self.nodes[at], u64::try_from(one).unwrap_or(0));
+        let life = &self.nodes[at];
+        let number = u64::try_from(one).unwrap_or(0);
         let (name, software, version, mostly, last, share) = CLIENTS[one];
         let said = |text: &str| (!text.is_empty()).then(|| text.to_owned());
         let for_ms = (self.now_ms - life.began_ms) * (number + 1) / 9;

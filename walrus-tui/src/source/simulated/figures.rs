@@ -85,8 +85,8 @@ impl Simulated {
     }
 
     fn led(&self, log: &Log) -> PartitionStatus {
-        let (log_start, end) =
-            (log.sealed.first().map_or(Offset(log.base), |first| first.base), Offset(log.end));
+        let log_start = log.sealed.first().map_or(Offset(log.base), |first| first.base);
+        let end = Offset(log.end);
         PartitionStatus {
             partition: log.name.partition,
             leader: node_id(log.leader),
@@ -100,9 +100,10 @@ impl Simulated {
 
     pub(super) fn usage(&self, clients: &[Client]) -> Vec<ClientUsage> {
         let usage = |one: &Client| {
-            let (all, seconds) = (latencies(900), (self.now_ms / 1_000).max(1));
-            let (topics, none) =
-                (BTreeSet::from([self.topics.first()?.topic.clone()]), BTreeSet::new());
+            let all = latencies(900);
+            let seconds = (self.now_ms / 1_000).max(1);
+            let topics = BTreeSet::from([self.topics.first()?.topic.clone()]);
+            let none = BTreeSet::new();
             let (flow, produce, fetch, writes, reads) = match one.mostly? {
                 Activity::Produce => {
                     (flow(one.bytes_in / seconds, 0), all.produce, None, topics, none)

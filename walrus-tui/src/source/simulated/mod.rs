@@ -110,7 +110,8 @@ impl Simulated {
         let topics = size.partitions.div_ceil(12).max(1);
         let mut logs: Vec<Log> = (0..size.partitions)
             .map(|at| {
-                let (topic, index) = (at % topics, at / topics);
+                let topic = at % topics;
+                let index = at / topics;
                 let round = topic / TOPICS.len();
                 let name = TOPICS[topic % TOPICS.len()];
                 let topic = if round == 0 { name.to_owned() } else { format!("{name}-{round}") };
@@ -360,7 +361,8 @@ impl Simulated {
     /// Updates `topics` for the next snapshot.
     pub(super) fn tell_changed(&mut self) {
         for at in std::mem::take(&mut self.changed) {
-            let (name, entry) = (&self.logs[at].name, self.partition(&self.logs[at]));
+            let name = &self.logs[at].name;
+            let entry = self.partition(&self.logs[at]);
             let Ok(topic) = self.topics.binary_search_by(|one| one.topic.cmp(&name.topic)) else {
                 continue;
             };

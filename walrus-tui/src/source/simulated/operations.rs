@@ -239,7 +239,8 @@ impl Simulated {
             }
             let under = &mut self.operators.all[at];
             let rest = under.left.len().saturating_sub(EACH_STEP);
-            let (moved, wanted) = (under.left.split_off(rest), under.wanted.clone());
+            let moved = under.left.split_off(rest);
+            let wanted = under.wanted.clone();
             let is_move = matches!(wanted, Wanted::Drain { .. } | Wanted::Remove { .. });
             for log in moved {
                 self.roll(log, if is_move { "drain" } else { "operator" });

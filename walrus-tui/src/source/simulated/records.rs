@@ -30,7 +30,8 @@ impl Simulated {
 
     /// Searches a hundred records of each partition.
     fn search(&self, of: &Log, query: &Query, before: Option<&Cursor>) -> Page {
-        let (mut items, mut cursor) = (Vec::new(), Cursor::default());
+        let mut items = Vec::new();
+        let mut cursor = Cursor::default();
         let logs = self.logs.iter().filter(|log| log.name.topic == of.name.topic);
         for log in logs.filter(|log| query.offset.is_none() || log.name == of.name).take(16) {
             let known = before.and_then(|cursor| cursor.next.get(&log.name.partition.0).copied());
@@ -55,7 +56,8 @@ impl Simulated {
         let any = offset.unsigned_abs().wrapping_mul(0x9e37_79b9_7f4a_7c15);
         let pick = |below: u64| any.rotate_left(20) % below;
         let name = ITEMS[usize::try_from(pick(5)).unwrap_or(0)];
-        let (customer, cents) = (1_000 + pick(9_000), 150 + pick(9_800));
+        let customer = 1_000 + pick(9_000);
+        let cents = 150 + pick(9_800);
         let (key, value) = match log.name.topic.split('-').next().unwrap_or_default() {
             "audit" => {
                 (None, format!("user {customer} signed in\tfrom 10.0.{}.7", pick(250)).into())
@@ -66,7 +68,8 @@ impl Simulated {
             ),
             "sessions" => (Some(format!("session-{customer}")), any.to_le_bytes().repeat(3)),
             _ => {
-                let (order, count) = (offset + 1, 1 + pick(4));
+                let order = offset + 1;
+                let count = 1 + pick(4);
                 let value = format!(
                     r#"{{"order":{order},"customer":{customer},"items":[{{"name":"{name}","count":{count}}}],"total":{}.{:02},"paid":{}}}"#,
                     cents / 100,

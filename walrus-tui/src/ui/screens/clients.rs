@@ -68,7 +68,8 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
             row.age(),
         ]
     });
-    let (width, height) = (canvas.width(), canvas.height());
+    let width = canvas.width();
+    let height = canvas.height();
     let rows = rows + busiest(app, &mut canvas.part(0, rows, width, (height - rows) / 2));
     single(app, snapshot, &mut canvas.part(0, rows, width, height - rows));
 }
@@ -96,13 +97,15 @@ fn busiest(app: &App, canvas: &mut Canvas<'_>) -> usize {
     if usage.is_empty() {
         return 0;
     }
-    let (width, rows) = (canvas.width(), (usage.len() + 3).min(canvas.height()));
+    let width = canvas.width();
+    let rows = (usage.len() + 3).min(canvas.height());
     table::draw(
         &mut canvas.part(0, 0, width, rows).framed("Busiest clients, 10 s"),
         BUSIEST,
         (usage.len(), None),
         |at| {
-            let (one, flow) = (&usage[at], usage[at].now.flow);
+            let one = &usage[at];
+            let flow = usage[at].now.flow;
             let slowest =
                 one.now.latencies.each().map(|(_, timing)| timing).max_by_key(|it| it.p99_us);
             let stage = slowest.and_then(|it| it.stages_us.iter().max_by_key(|(_, us)| **us));
@@ -141,7 +144,8 @@ fn single(app: &App, snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
     let rows = inside.height().saturating_sub(below.len());
     let listed = app.lists.of(Listing::Clients);
     let window = listed.window.fitted(listed.rows.len(), rows.saturating_sub(1));
-    let (wide, theme) = (inside.width(), inside.theme);
+    let wide = inside.width();
+    let theme = inside.theme;
     let place = |one: &Client| snapshot.nodes.iter().position(|entry| entry.node.node == one.node);
     table::draw(
         &mut inside.part(0, 0, wide, rows),

@@ -21,7 +21,8 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let tells = app.model.tells_events;
     let what = if tells { "changes" } else { "changes since this console started" };
     let title = title(app, Listing::Changes, what);
-    let (theme, listed) = (canvas.theme, app.lists.of(Listing::Changes));
+    let theme = canvas.theme;
+    let listed = app.lists.of(Listing::Changes);
     let change = |row: usize| {
         let change = app.model.changes.get(listed.rows.get(row)?.0)?;
         let line = app.model.headlines.line(change.line).filter(|_| listed.folds());

@@ -65,7 +65,8 @@ const GOING: &[Column] = &[
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let Some(snapshot) = app.model.seen() else { return nothing_yet(app, canvas) };
     let rows = nodes_above(app, snapshot, canvas, "Disks and deleted segments", NODES, node);
-    let (width, left) = (canvas.width(), canvas.height() - rows);
+    let width = canvas.width();
+    let left = canvas.height() - rows;
     let wanted = app.lists.of(Listing::Deletions).rows.len().max(1) + 3;
     let middle = wanted.min(left / 2);
     deletions(app, snapshot, &mut canvas.part(0, rows, width, middle));

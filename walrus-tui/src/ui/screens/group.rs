@@ -53,7 +53,8 @@ pub(in crate::ui) fn draw(app: &App, name: &str, canvas: &mut Canvas<'_>) {
         queue.iter().flat_map(|it| lines::paragraph("", it, canvas.theme.text(), canvas.width()));
     let queue: Vec<Cell> = queue.collect();
     let canvas = &mut lines::below(canvas, "Queue", &queue);
-    let (width, height) = (canvas.width(), canvas.height());
+    let width = canvas.width();
+    let height = canvas.height();
     let members = (group.member_list.len() + 3).clamp(4, (height / 3).max(4));
     let rows = height.saturating_sub(members);
     {

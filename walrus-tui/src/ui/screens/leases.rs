@@ -21,7 +21,8 @@ const ROOM_FOR_LOAD: usize = 20;
 
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let Some(snapshot) = app.model.seen() else { return nothing_yet(app, canvas) };
-    let (width, height) = (canvas.width(), canvas.height());
+    let width = canvas.width();
+    let height = canvas.height();
     let balance = (snapshot.nodes.len() + 2).min(height / 4).max(3);
     let fields = usize::try_from(app.model.figures.partitions).unwrap_or(usize::MAX);
     let map = (fields.div_ceil((width - 2).max(1)) + 2).min(height / 4).max(3);
@@ -86,7 +87,8 @@ fn fields_of(app: &App, snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
         .map(|entry| entry.node.node)
         .map(|node| (node, theme.node(place_of(Some(snapshot), node))))
         .collect();
-    let (width, height) = (inside.width().saturating_sub(2).max(1), inside.height());
+    let width = inside.width().saturating_sub(2).max(1);
+    let height = inside.height();
     let mut at = 0;
     for topic in &snapshot.topics {
         let fresh = fresh.get(topic.topic.as_str());

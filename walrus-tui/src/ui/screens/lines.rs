@@ -24,7 +24,8 @@ pub(super) fn put(canvas: &mut Canvas<'_>, lines: &[Cell]) {
 
 /// Draws a box with the lines at the top, and returns the room below it: at least half.
 pub(super) fn above<'a>(canvas: &'a mut Canvas<'_>, title: &str, lines: &[Cell]) -> Canvas<'a> {
-    let (width, height) = (canvas.width(), canvas.height());
+    let width = canvas.width();
+    let height = canvas.height();
     let rows = rows(lines, height);
     put(&mut canvas.part(0, 0, width, rows).framed(title), lines);
     canvas.part(0, rows, width, height - rows)
@@ -32,7 +33,8 @@ pub(super) fn above<'a>(canvas: &'a mut Canvas<'_>, title: &str, lines: &[Cell])
 
 /// The same with the box at the bottom.
 pub(super) fn below<'a>(canvas: &'a mut Canvas<'_>, title: &str, lines: &[Cell]) -> Canvas<'a> {
-    let (width, height) = (canvas.width(), canvas.height());
+    let width = canvas.width();
+    let height = canvas.height();
     let rows = rows(lines, height);
     put(&mut canvas.part(0, height - rows, width, rows).framed(title), lines);
     canvas.part(0, 0, width, height - rows)

@@ -28,8 +28,9 @@ const COLUMNS: &[Column] = &[
 
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let Some(snapshot) = app.model.seen() else { return nothing_yet(app, canvas) };
-    let (mut topics, mut problems, theme) =
-        (BTreeMap::<_, LinkSum>::new(), BTreeMap::new(), canvas.theme);
+    let mut topics = BTreeMap::<_, LinkSum>::new();
+    let mut problems = BTreeMap::new();
+    let theme = canvas.theme;
     for (entry, stats) in snapshot
         .nodes
         .iter()
@@ -59,8 +60,8 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
                 .flat_map(|next| lines::paragraph("  next: ", next, theme.dim(), canvas.width())),
         );
     }
-    let (mut canvas, mut topics) =
-        (lines::below(canvas, "Findings", &text), Vec::from_iter(topics.into_values()));
+    let mut canvas = lines::below(canvas, "Findings", &text);
+    let mut topics = Vec::from_iter(topics.into_values());
     if topics.is_empty() {
         return said(
             &mut canvas,

@@ -22,7 +22,8 @@ pub(super) fn nodes_above(
     columns: &[Column],
     cells: impl Fn(&NodeRow<'_>) -> Vec<Cell>,
 ) -> usize {
-    let (width, height) = (canvas.width(), canvas.height());
+    let width = canvas.width();
+    let height = canvas.height();
     let rows = (snapshot.nodes.len() + 3).min(height / 2);
     let mut top = canvas.part(0, 0, width, rows);
     let nodes = (snapshot.nodes.len(), None);

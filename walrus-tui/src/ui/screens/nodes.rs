@@ -40,7 +40,8 @@ const ABOUT: usize = 11;
 
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let Some(snapshot) = app.model.seen() else { return nothing_yet(app, canvas) };
-    let (width, height) = (canvas.width(), canvas.height());
+    let width = canvas.width();
+    let height = canvas.height();
     let about = ABOUT.min(height / 2);
     let rows = height - about;
     let listed = app.lists.of(Listing::Nodes);
@@ -132,7 +133,8 @@ pub(super) fn part(snapshot: &Snapshot, entry: &NodeEntry) -> &'static str {
 }
 
 fn about_one(row: &NodeRow<'_>, canvas: &mut Canvas<'_>) {
-    let (entry, node) = (row.entry, &row.entry.node);
+    let entry = row.entry;
+    let node = &row.entry.node;
     let said = match &entry.silent {
         Some(why) => format!("does not respond: {why}"),
         None => format!("updated {} ago", row.age_text().unwrap_or_else(|| "-".to_owned())),
@@ -191,7 +193,8 @@ fn own(vitals: &NodeStats) -> Vec<(&'static str, String)> {
             disk.map_or_else(
                 || format!("unknown{refused}"),
                 |disk| {
-                    let (free, total) = (bytes(disk.free_bytes), bytes(disk.total_bytes));
+                    let free = bytes(disk.free_bytes);
+                    let total = bytes(disk.total_bytes);
                     format!("{free} of {total} free{refused}")
                 },
             ),

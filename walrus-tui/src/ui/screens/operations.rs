@@ -33,7 +33,8 @@ const COLUMNS: &[Column] = &[
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let Some(snapshot) = app.model.seen() else { return nothing_yet(app, canvas) };
     let operations = snapshot.operations.as_deref().unwrap_or_default();
-    let (width, height) = (canvas.width(), canvas.height());
+    let width = canvas.width();
+    let height = canvas.height();
     let detail = DETAIL_ROWS.min(height / 2);
     let title = title(app, Listing::Operations, "operations");
     let listed = app.lists.of(Listing::Operations);

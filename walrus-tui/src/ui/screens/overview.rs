@@ -18,7 +18,8 @@ use crate::{
 
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let Some(snapshot) = app.model.seen() else { return nothing_yet(app, canvas) };
-    let (width, height) = (canvas.width(), canvas.height());
+    let width = canvas.width();
+    let height = canvas.height();
     let mut top =
         verdict_of(app, &mut canvas.part(0, 0, width, (height / 2).max(height.saturating_sub(11))));
     traffic(app, &mut canvas.part(0, top, width / 2, 5));
@@ -37,12 +38,15 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
 
 /// Returns the rows that it takes.
 fn verdict_of(app: &App, canvas: &mut Canvas<'_>) -> usize {
-    let (theme, width) = (canvas.theme, canvas.width());
+    let theme = canvas.theme;
+    let width = canvas.width();
     let verdict = verdict::verdict(&app.model, app.now);
     let chosen = app.link.min(verdict.facts.len() - 1);
-    let (mut all, mut selected) = (Vec::new(), 0..0);
+    let mut all = Vec::new();
+    let mut selected = 0..0;
     for (at, fact) in verdict.facts.iter().enumerate() {
-        let (first, finding) = (all.len(), fact.finding.as_ref());
+        let first = all.len();
+        let finding = fact.finding.as_ref();
         let indent = if finding.is_some_and(|it| it.caused_by.is_some()) { "  " } else { "" };
         let sign = if finding.is_some() && fact.level == Level::Info {
             "-"

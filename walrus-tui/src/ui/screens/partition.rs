@@ -33,7 +33,8 @@ const COLUMNS: &[Column] = &[
 
 pub(in crate::ui) fn draw(app: &App, name: &PartitionName, canvas: &mut Canvas<'_>) {
     let Some(snapshot) = app.model.seen() else { return nothing_yet(app, canvas) };
-    let (width, height) = (canvas.width(), canvas.height());
+    let width = canvas.width();
+    let height = canvas.height();
     let seen = app.model.chain.as_ref().filter(|seen| seen.of == *name);
     let Some((chain, at)) = seen.and_then(|seen| seen.newest.as_ref()) else {
         let why = seen.and_then(|seen| seen.failed.as_deref());
@@ -58,7 +59,8 @@ pub(in crate::ui) fn draw(app: &App, name: &PartitionName, canvas: &mut Canvas<'
     {
         let mut top = canvas.part(0, 0, width, high);
         let mut inside = top.framed(&title);
-        let (wide, rows) = (inside.width().saturating_sub(2), inside.height());
+        let wide = inside.width().saturating_sub(2);
+        let rows = inside.height();
         chain::draw(&mut inside.part(1, 0, wide, rows), links, chosen, Some(snapshot));
     }
     let mut below = canvas.part(0, high, width, height - high);

@@ -47,7 +47,8 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     if runs.is_empty() {
         return none(canvas);
     }
-    let (width, height) = (canvas.width(), canvas.height());
+    let width = canvas.width();
+    let height = canvas.height();
     let detail = DETAIL_ROWS.min(height / 2);
     let title = title(app, Listing::Playbooks, "playbook runs");
     let listed = app.lists.of(Listing::Playbooks);
@@ -178,7 +179,8 @@ fn lines(
     told.push(("verdict", verdict, format!("{}{so_far}", run.verdict.words())));
     told.extend(run.findings.iter().map(|finding| ("", None, finding.clone())));
     if let Some(stop) = &run.stop {
-        let (by, at) = (&stop.actor, text::clock(stop.at_ms));
+        let by = &stop.actor;
+        let at = text::clock(stop.at_ms);
         told.push(("stop", Some(Level::Warn), format!("requested by {by} at {at}")));
     }
     for fault in run.faults_now() {
@@ -189,9 +191,11 @@ fn lines(
     let whole = |number: u64| text::whole(i64::try_from(number).unwrap_or(i64::MAX));
     if run.state == RunState::Running {
         let rates = &run.now;
-        let (p50, p99) =
-            (text::micros(rates.p50_us, theme.ascii), text::micros(rates.p99_us, theme.ascii));
-        let (acked, read, failed) = (whole(rates.acked), whole(rates.read), whole(rates.failed));
+        let p50 = text::micros(rates.p50_us, theme.ascii);
+        let p99 = text::micros(rates.p99_us, theme.ascii);
+        let acked = whole(rates.acked);
+        let read = whole(rates.read);
+        let failed = whole(rates.failed);
         let what = format!("{acked} acked, {read} read, {failed} failed; p50 {p50}, p99 {p99}");
         told.push(("per second", None, what));
     }

@@ -40,7 +40,8 @@ const CHANGES_LEAST: usize = 4;
 
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let Some(snapshot) = app.model.seen() else { return nothing_yet(app, canvas) };
-    let (width, height) = (canvas.width(), canvas.height());
+    let width = canvas.width();
+    let height = canvas.height();
     group(snapshot, &mut canvas.part(0, 0, width, 5));
     let rows = (snapshot.nodes.len() + 3).min(height.saturating_sub(9).max(4));
     nodes(app, snapshot, &mut canvas.part(0, 5, width, rows));

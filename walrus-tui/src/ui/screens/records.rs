@@ -60,7 +60,8 @@ pub(in crate::ui) fn draw(app: &App, name: &PartitionName, canvas: &mut Canvas<'
         (_, Some(why)) => return unread(app, name, why, canvas),
         (Some(page), None) => {
             // This happens in compacted topics.
-            let (from, up) = (text::whole(page.from), app.keys.key_of(Action::Up));
+            let from = text::whole(page.from);
+            let up = app.keys.key_of(Action::Up);
             let what =
                 format!("There are no records from offset {from} on; {up} reads older ones.");
             return said(canvas, &name.to_string(), &what);
@@ -70,7 +71,8 @@ pub(in crate::ui) fn draw(app: &App, name: &PartitionName, canvas: &mut Canvas<'
     match (records.open, records.chosen()) {
         (Some(top), Some(item)) => opened(app, name, item, top, canvas),
         (_, chosen) => {
-            let (width, height) = (canvas.width(), canvas.height());
+            let width = canvas.width();
+            let height = canvas.height();
             let high = table_height(records.rows.len(), height);
             list(app, records, page, &mut canvas.part(0, 0, width, high));
             let mut below = canvas.part(0, high, width, height - high);
@@ -123,7 +125,8 @@ fn title(app: &App, records: &Records, page: &Page) -> String {
     };
     let at = records.read_at.map_or_else(String::new, |at| format!(", read {}", text::clock(at)));
     let state = if records.reading.is_some() { ", loading" } else { "" };
-    let (format, end) = (app.format.name(), text::whole(page.end));
+    let format = app.format.name();
+    let end = text::whole(page.end);
     format!("{of}  {count} {noun}{filtered} as {format}, before offset {end}{at}{state}")
 }
 
@@ -132,8 +135,8 @@ fn progress(app: &App, records: &Records) -> Option<String> {
     let query = records.query.as_ref()?;
     let cursor = records.page.as_ref().and_then(|page| page.cursor.as_ref());
     let (left, total) = cursor.map_or((1, 1), |cursor| (cursor.left(), cursor.total));
-    let (share, back) =
-        (text::percent(total.saturating_sub(left), total), app.keys.key_of(Action::Back));
+    let share = text::percent(total.saturating_sub(left), total);
+    let back = app.keys.key_of(Action::Back);
     let state = match records.reading {
         Some(_) if query.follows => format!("following, {back} stops"),
         Some(_) => format!("{share} searched, {back} stops"),
@@ -202,7 +205,8 @@ fn put(line: &Line, row: usize, canvas: &mut Canvas<'_>) {
 /// Draws the preview of a record.
 fn beginning(app: &App, item: &Item, canvas: &mut Canvas<'_>) {
     let mut inside = canvas.framed(&about(item, app.format));
-    let (theme, height) = (inside.theme, inside.height());
+    let theme = inside.theme;
+    let height = inside.height();
     let all = detail(item, app.format, inside.width().saturating_sub(2), height + 1);
     let shown = if all.len() > height { height.saturating_sub(1) } else { all.len() };
     for (row, line) in all.iter().take(shown).enumerate() {
@@ -216,7 +220,8 @@ fn beginning(app: &App, item: &Item, canvas: &mut Canvas<'_>) {
 
 /// Draws one record on the whole screen.
 fn opened(app: &App, name: &PartitionName, item: &Item, top: usize, canvas: &mut Canvas<'_>) {
-    let (width, height) = (canvas.width().saturating_sub(4), canvas.height().saturating_sub(2));
+    let width = canvas.width().saturating_sub(4);
+    let height = canvas.height().saturating_sub(2);
     let all = detail(item, app.format, width, LINES_MAX);
     let top = top.min(all.len().saturating_sub(height));
     let end = all.len().min(top + height);
@@ -251,7 +256,8 @@ fn empty(app: &App, name: &PartitionName, page: &Page, canvas: &mut Canvas<'_>) 
 
 fn unread(app: &App, name: &PartitionName, unread: &ReadError, canvas: &mut Canvas<'_>) {
     let mut inside = canvas.framed(&name.to_string());
-    let (theme, width) = (inside.theme, inside.width().saturating_sub(2));
+    let theme = inside.theme;
+    let width = inside.width().saturating_sub(2);
     inside.put(1, 1, "The records cannot be read.", theme.level(Level::Error));
     let mut row = 2;
     let mut put = |text: &str, style| {

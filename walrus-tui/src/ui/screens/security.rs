@@ -47,7 +47,8 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
                 row.age(),
             ]
         });
-    let (width, height) = (canvas.width(), canvas.height());
+    let width = canvas.width();
+    let height = canvas.height();
     users(app, &mut canvas.part(0, rows, width, height - rows));
 }
 
@@ -83,7 +84,8 @@ fn users(app: &App, canvas: &mut Canvas<'_>) {
     // The last row is for what has no room.
     let room = inside.height().saturating_sub(2);
     let shown = users.items.len().min(room);
-    let (width, theme) = (inside.width(), inside.theme);
+    let width = inside.width();
+    let theme = inside.theme;
     table::draw(&mut inside.part(0, 0, width, shown + 1), USERS, (shown, None), |at| {
         users.items.get(at).map_or_else(Vec::new, |user| cells(app, user))
     });

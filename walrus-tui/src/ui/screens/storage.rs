@@ -54,7 +54,8 @@ const OF_DISKS: &[Column] = &[
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let Some(snapshot) = app.model.seen() else { return nothing_yet(app, canvas) };
     let rows = nodes_above(app, snapshot, canvas, "Write-ahead logs and disks", COLUMNS, node);
-    let (width, height) = (canvas.width(), canvas.height());
+    let width = canvas.width();
+    let height = canvas.height();
     let rows = rows + disks(snapshot, &mut canvas.part(0, rows, width, (height - rows) * 2 / 3));
     let mut below = canvas.part(0, rows, width, height - rows);
     flushes(snapshot, &mut below.framed("Flush times since the start of each node"));
@@ -75,7 +76,9 @@ fn disks(snapshot: &Snapshot, canvas: &mut Canvas<'_>) -> usize {
         return 0;
     }
     all.sort_by_key(|(_, _, disk)| disk.state == DiskState::Online);
-    let (theme, width, rows) = (canvas.theme, canvas.width(), canvas.height().min(all.len() + 3));
+    let theme = canvas.theme;
+    let width = canvas.width();
+    let rows = canvas.height().min(all.len() + 3);
     let title = format!("{} disks", all.len());
     table::draw(
         &mut canvas.part(0, 0, width, rows).framed(&title),
@@ -114,14 +117,16 @@ fn disks(snapshot: &Snapshot, canvas: &mut Canvas<'_>) -> usize {
 }
 
 fn node(row: &NodeRow<'_>) -> Vec<Cell> {
-    let (theme, disk) = (row.app.theme, row.disk());
+    let theme = row.app.theme;
+    let disk = row.disk();
     let bars = |cells: usize, share: Option<(u64, u64)>| {
         let bar = share.map(|share| bar(theme, share, cells));
         Cell::new(bar.unwrap_or_else(|| "-".to_owned()), theme.node(row.at))
     };
     let wal = row.entry.vitals.as_ref().map(|vitals| &vitals.wal);
     let store = row.entry.vitals.as_ref().map(|vitals| vitals.store).unwrap_or_default();
-    let (scrub, written) = (store.scrub, |rate: Rate| rate.logged_bytes + rate.direct_bytes);
+    let scrub = store.scrub;
+    let written = |rate: Rate| rate.logged_bytes + rate.direct_bytes;
     let writing = row.rate().filter(|rate| written(*rate) > 0.0);
     let bound = store.writes.zip(row.rate()).and_then(|(writes, rate)| bound::of(writes, rate));
     let findings = row

@@ -45,7 +45,9 @@ pub(in crate::ui) fn draw(app: &App, name: &str, canvas: &mut Canvas<'_>) {
     let Some(topic) = app.model.topic_entry(name) else {
         return said(canvas, name, "the topic does not exist");
     };
-    let (seen, theme, width) = (app.model.topic.as_ref(), canvas.theme, canvas.width());
+    let seen = app.model.topic.as_ref();
+    let theme = canvas.theme;
+    let width = canvas.width();
     if let Some((_, at)) = seen.and_then(|seen| seen.newest.as_ref()) {
         aged(app, *at, STALE_MS, canvas);
     }
@@ -68,8 +70,8 @@ pub(in crate::ui) fn draw(app: &App, name: &str, canvas: &mut Canvas<'_>) {
 }
 
 fn facts(it: &TopicStatus) -> [(&'static str, String); 6] {
-    let (bytes, records) =
-        (it.at_least(text::bytes(it.bytes as f64)), it.at_least(text::count(it.records as f64)));
+    let bytes = it.at_least(text::bytes(it.bytes as f64));
+    let records = it.at_least(text::count(it.records as f64));
     let configs: Vec<String> =
         it.configs.iter().map(|(key, value)| format!("{key}={value}")).collect();
     [

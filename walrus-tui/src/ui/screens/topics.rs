@@ -36,7 +36,8 @@ const COLUMNS: [Column; 13] = [
 
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let Some(snapshot) = app.model.seen() else { return nothing_yet(app, canvas) };
-    let (listed, seen) = (app.lists.of(Listing::Topics), app.model.topics.as_ref());
+    let listed = app.lists.of(Listing::Topics);
+    let seen = app.model.topics.as_ref();
     let mut note = seen
         .and_then(|seen| seen.failed.as_ref())
         .map(|why| format!("! sizes and rates are missing: {why}"));
@@ -49,7 +50,8 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
         });
     }
     let mut inside = canvas.framed(&title(app, Listing::Topics, "topics"));
-    let (width, theme) = (inside.width(), inside.theme);
+    let width = inside.width();
+    let theme = inside.theme;
     let height = inside.height().saturating_sub(note.iter().len());
     let window = listed.window.fitted(listed.rows.len(), height.saturating_sub(1));
     let shown = listed.rows.iter().skip(window.top).take(height);

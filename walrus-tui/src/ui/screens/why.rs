@@ -15,14 +15,16 @@ use crate::{
 };
 
 pub(in crate::ui) fn draw(app: &App, object: &Object, canvas: &mut Canvas<'_>) {
-    let (title, seen) = (object.command(), app.model.why.as_ref());
+    let title = object.command();
+    let seen = app.model.why.as_ref();
     let failed = seen.and_then(|seen| seen.failed.as_deref());
     let Some((why, at)) = seen.and_then(|seen| seen.newest.as_ref()).filter(|_| failed.is_none())
     else {
         return said(canvas, &title, failed.unwrap_or("asking the nodes"));
     };
     aged(app, *at, STALE_MS, canvas);
-    let (theme, width) = (canvas.theme, canvas.width());
+    let theme = canvas.theme;
+    let width = canvas.width();
     let mut below = lines::above(canvas, &title, &cause(theme, &why.cause, width));
     let evidence = why.evidence.iter().skip(app.link).flat_map(|line| {
         let (lead, line) =
