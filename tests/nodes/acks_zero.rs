@@ -27,7 +27,8 @@ fn name() -> TopicName {
 
 /// One record of `bytes`, with acks=0.
 fn produce(bytes: usize) -> ProduceRequest {
-    let (timestamp, value) = (TimestampMs(1_700_000_000_000), vec![7; bytes]);
+    let timestamp = TimestampMs(1_700_000_000_000);
+    let value = vec![7; bytes];
     let record = NewRecord { timestamp, key: None, value: Some(&value), headers: &[] };
     let data = PartitionProduceData::default().with_records(Some(build_batch(&[record]).into()));
     let topic = TopicProduceData::default().with_name(name()).with_partition_data(vec![data]);

@@ -134,7 +134,8 @@ fn a_node_without_its_folder_is_sent_away_with_both_storage_ids() -> Result<()> 
     let node = cluster.node_mut(2);
     node.spawn()?;
     ensure!(!node.ended()?.success(), "a node without its folder took part");
-    let (log, new) = (node.log(), storage_id(&data_dir)?);
+    let log = node.log();
+    let new = storage_id(&data_dir)?;
     ensure!(old != new && log.contains(&old) && log.contains(&new), "{log}");
     ensure!(log.contains("\n  next: "), "{log}");
     Ok(())
@@ -341,7 +342,8 @@ fn rounds() -> Result<u32> {
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
 fn what_was_acked_survives_kill_9_of_a_random_node_at_a_random_moment() -> Result<()> {
-    let (rounds, mut random) = (rounds()?, seeded());
+    let rounds = rounds()?;
+    let mut random = seeded();
     let folder = folder()?;
     let mut cluster = rolling(&folder)?;
     let load = load(&cluster, "random")?;

@@ -39,7 +39,8 @@ fn write(client: &client::Cluster, round: usize) -> Result<Table> {
         config.set("compression.type", codec).create()?;
     let mut table = Table::new();
     for number in 0..5 * KEYS {
-        let (key, value) = (format!("k{}", number % KEYS), format!("{round}-{number}").repeat(9));
+        let key = format!("k{}", number % KEYS);
+        let value = format!("{round}-{number}").repeat(9);
         let mut record = BaseRecord::<str, str>::to(TOPIC).key(&key);
         if (number + round).is_multiple_of(7) {
             table.remove(&key);

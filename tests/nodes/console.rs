@@ -131,7 +131,8 @@ fn chain_is_as_told(shows: &str, chain: &Value) -> bool {
     !links.is_empty()
         && links.iter().all(|link| {
             let row = segment(&shows, &link["epoch"]);
-            let (leader, base) = (format!("n{}", link["leader"]), &link["base"]);
+            let leader = format!("n{}", link["leader"]);
+            let base = &link["base"];
             let (state, end) = match link["open"] == true {
                 true => ("open", String::new()),
                 false => ("sealed", format!(" {} ", link["end"])),

@@ -34,7 +34,8 @@ fn until(what: &str, mut is_there: impl FnMut() -> bool) -> Result<()> {
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
 fn what_was_acked_survives_kill_9_at_any_point() -> Result<()> {
-    let (rounds, mut random) = (rounds()?, seeded());
+    let rounds = rounds()?;
+    let mut random = seeded();
     let folder = tempfile::tempdir()?;
     // Small segments: kills fall into rolls, too.
     let settings = NodeSettings::default()
@@ -65,7 +66,9 @@ fn what_was_acked_survives_kill_9_at_any_point() -> Result<()> {
     let large = VerifyProducer::start(&node.cluster(), large, History::default())?;
     let mut direct_bytes = 0;
     let producer = VerifyProducer::start(&node.cluster(), producing, History::default())?;
-    let (mut counted, mut in_flight_least, mut killed) = (0, u64::MAX, 0_u32);
+    let mut counted = 0;
+    let mut in_flight_least = u64::MAX;
+    let mut killed = 0_u32;
     while counted < rounds {
         let before = producer.acked();
         until("an ack after the restart", || producer.acked() > before)?;
@@ -84,7 +87,8 @@ fn what_was_acked_survives_kill_9_at_any_point() -> Result<()> {
     }
     let before = producer.acked();
     until("an ack after the last restart", || producer.acked() > before)?;
-    let (history, large) = (producer.stop()?, large.stop()?);
+    let history = producer.stop()?;
+    let large = large.stop()?;
     let large = read_back(&node.cluster(), &large_topics, &large, Duration::from_secs(60))?;
     assert!(large.is_clean() && direct_bytes > 0, "{direct_bytes} direct, {large:#?}");
     let verdict = read_back(&node.cluster(), &topics, &history, Duration::from_secs(60))?;

@@ -300,7 +300,8 @@ fn nobody_is_sent_back_to_a_coordinator_that_is_known_to_be_gone() -> Result<()>
     let mut client = RawClient::connect(cluster.node(other).client_address())?;
     ensure!(told_coordinator(&mut client, &group)? == Some(controller));
     cluster.node_mut(controller).kill()?;
-    let (began, mut told) = (Instant::now(), Vec::new());
+    let began = Instant::now();
+    let mut told = Vec::new();
     let next = loop {
         match told_coordinator(&mut client, &group)? {
             Some(node) if node != controller => break node,
@@ -406,7 +407,8 @@ fn commits_outlive_a_node_that_is_alone() -> Result<()> {
 fn a_topic_that_is_deleted_while_nobody_coordinates_takes_its_offsets_along() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut cluster = Cluster::start(folder.path(), 1, &NodeSettings::default())?;
-    let (work, other) = (Topics::one(TOPIC, 1), Topics::one("other", 1));
+    let work = Topics::one(TOPIC, 1);
+    let other = Topics::one("other", 1);
     // Of its first segment, and of no epoch that the client knows.
     let groups = [("asked-after-it-is-made-again", 1), ("asked-before", -1)];
     for topics in [&work, &other] {
@@ -422,7 +424,8 @@ fn a_topic_that_is_deleted_while_nobody_coordinates_takes_its_offsets_along() ->
     cluster.node_mut(1).kill()?;
     cluster.node_mut(1).restart()?;
     topic::delete(&cluster.client(), &work)?;
-    let (late, early) = (groups[0].0, groups[1].0);
+    let late = groups[0].0;
+    let early = groups[1].0;
     until_told(&cluster, early, TOPIC, -1)?;
     topic::create(&cluster.client(), &work, 1, &[])?;
     for group in [late, early] {

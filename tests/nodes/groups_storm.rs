@@ -132,7 +132,9 @@ fn all_storm(cluster: &Cluster) -> Result<BTreeMap<i16, usize>> {
 fn flood(cluster: &Cluster, name: &str, stop: &AtomicBool) -> Result<(i64, usize)> {
     const AT_ONCE: i64 = 500;
     let (_, mut client) = to_coordinator(cluster, name)?;
-    let (mut next, mut acked, mut refused) = (0, -1, 0);
+    let mut next = 0;
+    let mut acked = -1;
+    let mut refused = 0;
     while !stop.load(Ordering::Relaxed) {
         let offsets = next..next + AT_ONCE;
         for offset in offsets.clone() {
@@ -171,7 +173,8 @@ fn a_storm_of_joins_and_a_flood_of_commits_cost_a_producer_nothing() -> Result<(
         let flooding: Vec<_> = (0..2)
             .map(|n| {
                 scope.spawn({
-                    let (cluster, stop) = (&cluster, &stop);
+                    let cluster = &cluster;
+                    let stop = &stop;
                     move || flood(cluster, &format!("flood-{n}"), stop)
                 })
             })

@@ -46,8 +46,8 @@ fn every_flag_setting_and_variable_of_the_released_version_is_there() -> Result<
         let there = words(&help);
         lost.extend(gone(command, &names(flags)?, |flag| there.contains(flag)));
     }
-    let (print, keys) =
-        (run("walrusd", &["config", "print"])?, run("walrusd", &["config", "keys"])?);
+    let print = run("walrusd", &["config", "print"])?;
+    let keys = run("walrusd", &["config", "keys"])?;
     for (what, text) in [("settings", print), ("variables", keys)] {
         let there = words(&text);
         lost.extend(gone(what, &names(&released[what])?, |name| there.contains(name)));
@@ -106,7 +106,8 @@ fn kafka_keys(client: &mut RawClient, released: &Value) -> Result<Vec<String>> {
     let mut lost = Vec::new();
     for (key, versions) in released.as_object().context("keys")? {
         let now = served.iter().find(|one| one.api_key.to_string() == *key);
-        let (first, last) = (versions[0].as_i64(), versions[1].as_i64());
+        let first = versions[0].as_i64();
+        let last = versions[1].as_i64();
         let is_there = now.is_some_and(|now| {
             Some(now.min_version.into()) <= first && Some(now.max_version.into()) >= last
         });

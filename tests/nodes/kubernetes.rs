@@ -110,7 +110,8 @@ struct Pod<'a> {
 impl<'a> Pod<'a> {
     fn start(manifest: &'a Manifest, lab: &'a Lab, index: usize, folder: &Path) -> Result<Self> {
         let host = &lab.hosts()[index];
-        let (data, log) = (folder.join(host.name()), folder.join(format!("{index}.log")));
+        let data = folder.join(host.name());
+        let log = folder.join(format!("{index}.log"));
         fs::create_dir_all(&data)?;
         let out = File::create(&log)?;
         let mut command = host.command("unshare");
@@ -192,7 +193,8 @@ fn the_pods_of_the_manifest_found_a_cluster_and_a_further_one_joins_it() -> Resu
         let service = manifest.set["spec"]["serviceName"].as_str().context("a service")?;
         let mut names = File::options().append(true).open("/etc/hosts")?;
         for host in lab.hosts() {
-            let (name, ip) = (format!("{}.{service}", host.name()), host.ip());
+            let name = format!("{}.{service}", host.name());
+            let ip = host.ip();
             writeln!(names, "{ip} {name} {name}.default.svc")?;
         }
         let etc = folder.path().join("etc");

@@ -53,7 +53,8 @@ fn produce(
 
 /// All values that a consumer sees.
 fn values(client: &mut RawClient, index: i32) -> Result<Vec<String>> {
-    let (mut from, mut values) = (0, Vec::new());
+    let mut from = 0;
+    let mut values = Vec::new();
     loop {
         let partition = FetchPartition::default()
             .with_partition(index)

@@ -79,7 +79,8 @@ fn kill(cluster: &mut Cluster, victim: i32) -> Result<()> {
         loop {
             let asked = Instant::now();
             let led = leaders(client)?;
-            let (held, took) = (asked.elapsed(), killed.elapsed());
+            let held = asked.elapsed();
+            let took = killed.elapsed();
             let dead: Vec<_> = led.iter().filter(|(_, leader)| **leader == victim).collect();
             ensure!(dead.is_empty(), "after {took:?} n{id} names n{victim}: {dead:?}");
             if led.values().all(|leader| *leader != -1) {
@@ -119,7 +120,8 @@ fn librdkafka_finds_a_coordinator_in_three_requests_although_the_controller_was_
     coordinator(&mut served, group)?;
     cluster.node(victim).signal("KILL")?;
     ensure!(served.is_closed());
-    let (killed, mut errors) = (Instant::now(), 0);
+    let killed = Instant::now();
+    let mut errors = 0;
     loop {
         match coordinator(&mut client, group)? {
             -1 => errors += 1,

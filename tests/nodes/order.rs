@@ -30,7 +30,8 @@ fn burst(node: &Node, topic: &str) -> Result<()> {
     const BATCHES: usize = 40;
     let stream = std::net::TcpStream::connect(node.client_address())?;
     stream.set_read_timeout(Some(PATIENCE))?;
-    let (mut client, value) = (RawClient::over(stream), vec![7; 900_000]);
+    let mut client = RawClient::over(stream);
+    let value = vec![7; 900_000];
     let batch = request(topic, "k", Some(&value), 0);
     (0..BATCHES).try_for_each(|_| client.send(VERSION, &batch))?;
     let mut last = 0;

@@ -40,8 +40,8 @@ fn a_pause_lasts_fifteen_seconds_at_most_and_ends_when_the_quota_changes() -> Re
     let node = Node::start(folder.path(), configured(folder.path(), "")?)?;
     topic::create(&node.cluster(), &Topics::one(TOPIC, 1), 1, &[])?;
     let mut client = RawClient::connect(node.client_address())?;
-    let (large, tiny) =
-        (request(TOPIC, "k", Some(&vec![7; 500_000]), 0), request(TOPIC, "k", None, 0));
+    let large = request(TOPIC, "k", Some(&vec![7; 500_000]), 0);
+    let tiny = request(TOPIC, "k", None, 0);
     store(&mut client, &tiny)?;
     for change in [Some(1e9), None] {
         set_quota(&node, Some(1_000.0))?;

@@ -113,8 +113,8 @@ fn a_partition_that_cannot_be_read_says_so_to_client_log_metric_and_health() -> 
     let leader = cluster.leader(1, TOPIC, 0)?;
     ensure!(cluster.node_mut(leader).terminate()?.success());
     let (segment, _) = files::files(&cluster, leader).pop_first().context("no segment")?;
-    let (path, intact) =
-        (files::path(&cluster, leader, &segment), files::content(&cluster, leader, &segment)?);
+    let path = files::path(&cluster, leader, &segment);
+    let intact = files::content(&cluster, leader, &segment)?;
     let mut damaged = intact.clone();
     damaged[batch::HEADER_BYTES] ^= 1;
     fs::write(&path, damaged)?;

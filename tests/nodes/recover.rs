@@ -129,7 +129,8 @@ fn the_replicas_of_all_survivors_count_and_the_newest_metadata_is_used() -> Resu
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
 fn at_the_cut_groups_skip_nothing_and_open_transactions_are_aborted() -> Result<()> {
-    let (folder, settings) = (folder()?, NodeSettings::default());
+    let folder = folder()?;
+    let settings = NodeSettings::default();
     let mut cluster = Cluster::start(folder.path(), 1, &settings)?;
     let address = cluster.node(1).client_address();
     cluster.ctl(&["topic", "create", "t", "--partitions", "1"])?;
@@ -142,8 +143,8 @@ fn at_the_cut_groups_skip_nothing_and_open_transactions_are_aborted() -> Result<
     write("before", true)?;
     write("open", false)?;
     cluster.ctl(&["consume", "t", "--group", "creates-the-offsets-topic"])?;
-    let (mut client, ahead) =
-        (RawClient::connect(address)?, offsets::commit_request("g", "t", 50, -1));
+    let mut client = RawClient::connect(address)?;
+    let ahead = offsets::commit_request("g", "t", 50, -1);
     until("a commit", || {
         client
             .ask(offsets::VERSION, &ahead)

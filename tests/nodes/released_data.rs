@@ -80,7 +80,8 @@ fn compare(cluster: &Cluster, held: &Value) -> Result<usize> {
     for (place, expected) in held["partitions"].as_object().context("partitions")? {
         let (topic, partition) = place.split_once('/').context("a partition")?;
         let partition = partition.parse()?;
-        let (low, high) = (number(&expected["low"])?, number(&expected["high"])?);
+        let low = number(&expected["low"])?;
+        let high = number(&expected["high"])?;
         let mut found = Err(anyhow!("nobody was asked"));
         // Leaders move while the cluster settles.
         until(&format!("an answer about {place}"), || {
@@ -181,8 +182,8 @@ fn read(
                     Ok((key.to_vec(), value.map(<[u8]>::to_vec)))
                 });
                 let headers = headers.collect::<Result<Headers>>()?;
-                let (key, value) =
-                    (record.key.map(<[u8]>::to_vec), record.value.map(<[u8]>::to_vec));
+                let key = record.key.map(<[u8]>::to_vec);
+                let value = record.value.map(<[u8]>::to_vec);
                 if record.offset.0 >= next {
                     found.push((record.offset.0, record.timestamp.0, key, value, headers));
                 }
@@ -195,7 +196,8 @@ fn read(
 
 /// A record by its offset, timestamp and number, as `make.py` made it.
 fn record(topic: &str, expected: &Value) -> Result<Record> {
-    let (offset, timestamp) = (number(&expected[0])?, number(&expected[1])?);
+    let offset = number(&expected[0])?;
+    let timestamp = number(&expected[1])?;
     let number = number(&expected[2])?;
     if topic == "jobs" {
         let job = ["one", "two", "three"][usize::try_from(number)?];

@@ -224,7 +224,8 @@ fn librdkafka_reads_over_rolls_without_an_error_or_a_look_at_the_metadata() -> R
         Ok(())
     })?;
     writing.join().expect("the writer does not panic")?;
-    let (rolls, more) = (node.metric("walrus_segments_rolled_total")?, asked()? - before);
+    let rolls = node.metric("walrus_segments_rolled_total")?;
+    let more = asked()? - before;
     ensure!(rolls >= 15, "{rolls} rolls");
     // It looks now and then by itself.
     ensure!(more <= 1, "{more} looks at the metadata in {rolls} rolls");

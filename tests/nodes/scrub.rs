@@ -17,8 +17,8 @@ const SMALL_SEGMENTS: &str = "segments: { bytes-max: 65536, check-ms: 50 }";
 
 /// Flips a bit in the middle of a node's copy.
 fn flip(cluster: &Cluster, id: i32, segment: &Segment) -> Result<()> {
-    let (path, content) =
-        (files::path(cluster, id, segment), files::content(cluster, id, segment)?);
+    let path = files::path(cluster, id, segment);
+    let content = files::content(cluster, id, segment)?;
     let at = content.len() / 2;
     let file = fs::File::options().write(true).open(path)?;
     file.write_all_at(&[content[at] ^ 1], u64::try_from(at)?)?;

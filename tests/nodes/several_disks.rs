@@ -12,7 +12,8 @@ use walrus_tests::{
 
 fn settings(folder: &Path, more: &str) -> Result<NodeSettings> {
     let second = folder.join("second");
-    let (file, small) = (folder.join("disks.yaml"), "wal-ring-bytes: 64MiB, hot-tail-bytes: 16MiB");
+    let file = folder.join("disks.yaml");
+    let small = "wal-ring-bytes: 64MiB, hot-tail-bytes: 16MiB";
     fs::write(&file, format!("storage: {{{small}, more-data-dirs: [{second:?}], {more}}}"))?;
     Ok(NodeSettings::default().flag("--config", file.display()))
 }
@@ -120,7 +121,8 @@ fn a_failed_disk_takes_only_its_replicas_and_repair_makes_them_again() -> Result
 #[ignore = "has faults: .ci/run runs it"]
 fn a_replica_on_a_missing_disk_does_not_vote_that_its_segment_is_empty() -> Result<()> {
     let folder = folder()?;
-    let (settings, file) = (settings(folder.path(), "")?, folder.path().join("disks.yaml"));
+    let settings = settings(folder.path(), "")?;
+    let file = folder.path().join("disks.yaml");
     // If the third node were fenced in a pause, the missing disk would have last replicas (M4).
     fs::write(&file, fs::read_to_string(&file)? + "\nfailover: {lease-ms: 8000}")?;
     let mut cluster = Cluster::start(folder.path(), 3, &settings)?;
@@ -153,7 +155,8 @@ fn a_replica_on_a_missing_disk_does_not_vote_that_its_segment_is_empty() -> Resu
 #[ignore = "has faults: .ci/run runs it"]
 fn only_replicas_wait_for_their_disk_until_an_operator_gives_them_up() -> Result<()> {
     let folder = folder()?;
-    let (second, aside) = (folder.path().join("second"), folder.path().join("aside"));
+    let second = folder.path().join("second");
+    let aside = folder.path().join("aside");
     let mut cluster = Cluster::of(Node::start(
         &folder.path().join("data"),
         with_hooks(settings(folder.path(), "")?),

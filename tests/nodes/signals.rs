@@ -19,7 +19,8 @@ const DOCKER_STOP: Duration = Duration::from_secs(10);
 #[test]
 fn a_hangup_without_a_terminal_reads_the_settings_and_opens_the_log_again() -> Result<()> {
     let folder = folder()?;
-    let (file, log) = (folder.path().join("w.yaml"), folder.path().join("w.log"));
+    let file = folder.path().join("w.yaml");
+    let log = folder.path().join("w.log");
     let write = |idle: &str, port: &str| {
         fs::write(&file, format!("client:\n  idle-ms: {idle}\ntopics:\n  partitions: {port}\n"))
     };
@@ -52,7 +53,9 @@ fn a_node_whose_terminal_is_gone_stops_cleanly() -> Result<()> {
     let at = Addresses::free(1)?.remove(0);
     let port = |at: std::net::SocketAddr| at.port().to_string();
     let data = folder.path().join("data");
-    let (client, raft, admin) = (port(at.client), port(at.peer), port(at.admin));
+    let client = port(at.client);
+    let raft = port(at.peer);
+    let admin = port(at.admin);
     let arguments = [
         ["--data-dir", &data.display().to_string()],
         ["--client-port", &client],

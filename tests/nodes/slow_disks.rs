@@ -58,10 +58,12 @@ struct Probe {
 
 impl Probe {
     fn begin(folder: &Path) -> Self {
-        let (stop, path) = (Arc::new(AtomicBool::new(false)), folder.join("probe"));
+        let stop = Arc::new(AtomicBool::new(false));
+        let path = folder.join("probe");
         let stopped = Arc::clone(&stop);
         let longest = thread::spawn(move || {
-            let (mut file, mut longest) = (File::create(path)?, Duration::ZERO);
+            let mut file = File::create(path)?;
+            let mut longest = Duration::ZERO;
             while !stopped.load(Ordering::Relaxed) {
                 let began = Instant::now();
                 file.write_all(&[0; 4096])?;

@@ -116,8 +116,8 @@ fn a_pause_within_a_longer_lease_moves_no_leader() -> Result<()> {
         configured(folder.path(), "failover: { lease-ms: 10s, election-timeout-ms: 3s }\n")?;
     let cluster = Cluster::start(folder.path(), 3, &settings)?;
     cluster.wait_until_all_vote()?;
-    let (load, controller) =
-        (Load::with_rate(&cluster.client(), "t", 3, 200)?, cluster.controller()?);
+    let load = Load::with_rate(&cluster.client(), "t", 3, 200)?;
+    let controller = cluster.controller()?;
     let epochs = || -> BTreeSet<_> {
         items(&cluster, "/v1/nodes").iter().map(|it| it["incarnation"].as_u64()).collect()
     };

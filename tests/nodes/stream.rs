@@ -97,7 +97,8 @@ fn deltas_put_together_are_what_a_snapshot_tells() -> Result<()> {
     let mut known: Snapshot = serde_json::from_value(first)?;
     ensure!(known.topics.len() >= 20, "all of it");
 
-    let (mut deltas, mut told) = (0, Vec::new());
+    let mut deltas = 0;
+    let mut told = Vec::new();
     let began = Instant::now();
     for at in 0..6 {
         text(&mut client, &format!("REGISTER during-{at}"))?;
@@ -434,7 +435,8 @@ fn what_is_wrong_is_refused_by_its_name() -> Result<()> {
         all = get(&node, "/v1/events").unwrap_or_default();
         all["items"].as_array().into_iter().flatten().any(|event| event["topic"] == "topic-29")
     })?;
-    let (mut after, mut paged) = (0, Vec::new());
+    let mut after = 0;
+    let mut paged = Vec::new();
     loop {
         let page = get(&node, &format!("/v1/events?after={after}&limit=7"))?;
         paged.extend(page["items"].as_array().context("a list")?.clone());

@@ -80,7 +80,9 @@ fn a_node_that_does_not_tell_its_groups_puts_nothing_else_off() -> Result<()> {
     until(&mut stream, "clients", |told| told.get("missing").is_none())?;
     cluster.node(silent).freeze()?;
     // Between the vitals before such a list and those after it: that node is waited for two seconds.
-    let (mut gaps, mut before, began) = (Vec::new(), None, Instant::now());
+    let mut gaps = Vec::new();
+    let mut before = None;
+    let began = Instant::now();
     let mut is_missing = false;
     while gaps.iter().all(|gap: &i64| *gap >= 1_900) {
         let (name, told) = stream.next()?;

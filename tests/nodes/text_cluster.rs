@@ -53,7 +53,8 @@ fn any_node_takes_and_hands_out_and_every_entry_comes_once_and_in_order() -> Res
     let mut clients = [client(&cluster, 1)?, client(&cluster, 2)?, client(&cluster, 3)?];
     ensure!(clients[1].ask(b"REGISTER jobs")? == b"OK", "REGISTER is not OK");
     for entry in 0..120 {
-        let (put, get) = (entry % 3, (entry / 3 + 1) % 3);
+        let put = entry % 3;
+        let get = (entry / 3 + 1) % 3;
         let answer = clients[put].ask(format!("PUT jobs {entry}").as_bytes())?;
         ensure!(answer == b"OK", "PUT was answered {:?}", String::from_utf8_lossy(&answer));
         // What was answered is there for everybody.
@@ -89,7 +90,8 @@ fn nothing_comes_twice_while_nodes_are_restarted_one_after_the_other() -> Result
         let round = thread::scope(|scope| -> Result<(usize, Vec<String>)> {
             let stop = &stop;
             let putting = scope.spawn(move || -> Result<usize> {
-                let (mut client, mut put) = (TextClient::connect(addresses[0])?, put);
+                let mut client = TextClient::connect(addresses[0])?;
+                let mut put = put;
                 while !stop.load(Ordering::Acquire) {
                     let answer = client.ask(format!("PUT jobs {put}").as_bytes())?;
                     ensure!(answer == b"OK", "{:?}", String::from_utf8_lossy(&answer));
@@ -99,7 +101,8 @@ fn nothing_comes_twice_while_nodes_are_restarted_one_after_the_other() -> Result
             });
             let address = cluster.node(others[1]).client_address();
             let getting = scope.spawn(move || -> Result<Vec<String>> {
-                let (mut client, mut came) = (TextClient::connect(address)?, Vec::new());
+                let mut client = TextClient::connect(address)?;
+                let mut came = Vec::new();
                 while !stop.load(Ordering::Acquire) {
                     came.extend(drain(&mut client)?);
                 }
@@ -192,7 +195,8 @@ fn no_entry_is_skipped_when_the_node_that_has_the_cursor_is_killed() -> Result<(
         cluster.wait_until_all_are_shown()?;
     }
     // What a node that was killed had taken out comes again.
-    let (mut client, until) = (client(&cluster, 1)?, Instant::now() + PATIENCE);
+    let mut client = client(&cluster, 1)?;
+    let until = Instant::now() + PATIENCE;
     loop {
         came.extend(drain(&mut client)?);
         let seen = came.iter().map(|entry| entry.parse()).collect::<Result<BTreeSet<i32>, _>>()?;

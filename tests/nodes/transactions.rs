@@ -51,7 +51,8 @@ fn committed_at(node: &Node, stable: i64) -> Result<String> {
 #[ignore = "has faults: .ci/run runs it"]
 fn an_open_transaction_holds_back_later_ones_across_seals_and_a_kill() -> Result<()> {
     let (_folder, mut node) = start()?;
-    let (mut slow, mut quick) = (producer(&node, "slow", true)?, producer(&node, "quick", true)?);
+    let mut slow = producer(&node, "slow", true)?;
+    let mut quick = producer(&node, "quick", true)?;
     ensure!([quick.send("k", "a")?, quick.end(true)?, quick.send("k", "B")?] == [0; 3]);
     ensure!(
         [slow.send("k", "X")?, quick.end(false)?, quick.send("k", "c")?, slow.send("k", "Y")?]
@@ -179,7 +180,8 @@ fn a_delayed_end_does_not_end_the_next_transaction_after_a_move_of_the_coordinat
 }
 
 fn operate(at: &Node, verb: &str, node: i32) -> Result<()> {
-    let (admin, node) = (at.admin_address().to_string(), node.to_string());
+    let admin = at.admin_address().to_string();
+    let node = node.to_string();
     let arguments = ["--endpoint", &admin, "node", verb, &node, "--yes", "--wait"];
     let output = Command::new(program("walrusctl")?).args(arguments).output()?;
     ensure!(output.status.success(), "{verb} {node}: {}", String::from_utf8_lossy(&output.stderr));
@@ -195,7 +197,8 @@ fn get_hands_out_committed_records_only_and_its_cursor_passes_the_others() -> Re
         let answers = answers.take_while(|one| !matches!(one, Ok(Ok(text)) if text == "EMPTY"));
         answers.take(9).map(|one| Ok(one??.replace("OK ", ""))).collect::<Result<String>>()
     };
-    let (mut slow, mut quick) = (producer(&node, "slow", true)?, producer(&node, "quick", true)?);
+    let mut slow = producer(&node, "slow", true)?;
+    let mut quick = producer(&node, "quick", true)?;
     ensure!([quick.send("k", "X")?, quick.end(false)?, quick.send("k", "a")?] == [0; 3]);
     ensure!([slow.send("k", "Y")?, quick.send("k", "b")?, quick.end(true)?] == [0; 3]);
     assert_eq!((committed_at(&node, 3)?, all()?), ("a".into(), "a".into()));

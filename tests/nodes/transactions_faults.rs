@@ -134,7 +134,8 @@ fn records_and_offsets_of_a_transaction_appear_together_and_once() -> Result<()>
     let configs = [("walrus.segment.entries".to_owned(), "15".to_owned())];
     topic::create(&client, &Topics::one(TOPIC, 6), 3, &configs)?;
     whole(&cluster, TOPIC, 3)?;
-    let (done, stop) = (WORKERS.map(|_| AtomicI64::new(0)), AtomicBool::new(false));
+    let done = WORKERS.map(|_| AtomicI64::new(0));
+    let stop = AtomicBool::new(false);
     let ends = thread::scope(|scope| {
         let start = |(name, done)| {
             let worker = Worker { name, cluster: &client, done, stop: &stop };

@@ -239,7 +239,8 @@ fn a_partition_has_one_member_at_a_time_who_goes_on_where_the_last_one_was() -> 
     writing.end()?;
     let (_, seen, sum) = group.end()?;
     ensure!(sum.read > 0 && sum.commits > 0, "{sum:?}");
-    let (mut owners, mut read_to) = (BTreeMap::new(), BTreeMap::new());
+    let mut owners = BTreeMap::new();
+    let mut read_to = BTreeMap::new();
     for entry in &seen {
         match entry {
             Entry::Starts { r, p, o, .. } => {

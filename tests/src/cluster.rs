@@ -280,7 +280,8 @@ impl Cluster {
             nodes.push((at.broker_id.0, format!("{}:{}", &*at.host, at.port)));
         }
         nodes.sort();
-        let (id, controller) = (answer.cluster_id.to_string(), answer.controller_id.0);
+        let id = answer.cluster_id.to_string();
+        let controller = answer.controller_id.0;
         Ok(Shown { id, controller, nodes })
     }
 

@@ -22,7 +22,8 @@ pub fn layout<R: Request>(version: i16) -> i16 {
 /// # Errors
 /// When the version lacks a field that is set.
 pub fn body<R: Request + Any>(version: i16, request: &R) -> Result<Vec<u8>> {
-    let (mut out, any): (_, &dyn Any) = (Writer::default(), request);
+    let mut out = Writer::default();
+    let any: &dyn Any = request;
     match (any.downcast_ref(), any.downcast_ref()) {
         (Some(request), _) if version >= OFFSETS_BY_ID_SINCE => commit(request, &mut out),
         (_, Some(request)) if version >= OFFSETS_BY_ID_SINCE => fetch(request, &mut out),

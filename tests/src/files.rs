@@ -28,7 +28,8 @@ pub fn files(cluster: &Cluster, id: i32) -> BTreeMap<Segment, u64> {
             }
         }
     }
-    let (mut found, root) = (BTreeMap::new(), user_data(cluster, id));
+    let mut found = BTreeMap::new();
+    let root = user_data(cluster, id);
     walk(&root, &mut found, &root);
     found
 }

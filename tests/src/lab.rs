@@ -49,7 +49,8 @@ const NOBODY: u8 = 253;
 pub fn inside(programs: &[&str], body: impl FnOnce() -> Result<()>) -> Result<()> {
     let thread = std::thread::current();
     let test = thread.name().context("the thread of a test has its name")?;
-    let (entered, done) = (format!("lab: {test} begins"), format!("lab: {test} is done"));
+    let entered = format!("lab: {test} begins");
+    let done = format!("lab: {test} is done");
     if std::env::var_os(INSIDE).is_some() {
         println!("{entered}");
         end_with_whoever_began();
@@ -75,7 +76,8 @@ pub fn inside(programs: &[&str], body: impl FnOnce() -> Result<()>) -> Result<()
     let mut child = command.spawn().map_err(no_namespaces)?;
     // Its ends of the pipe are to be the only ones.
     drop(command);
-    let (mut has_entered, mut is_done) = (false, false);
+    let mut has_entered = false;
+    let mut is_done = false;
     for line in BufReader::new(output).lines() {
         let line = line?;
         has_entered |= line.ends_with(&entered);

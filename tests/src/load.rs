@@ -106,7 +106,8 @@ impl Load {
     /// When one does.
     pub fn goes_on(&self, when: &str) -> Result<Duration> {
         thread::sleep(Duration::from_secs(1));
-        let (acked, sent) = (self.acked(), self.producer.sent_to_each());
+        let acked = self.acked();
+        let sent = self.producer.sent_to_each();
         let took = until(&format!("every partition's acks {when}"), || {
             self.acked() > acked && self.producer.settled_of_each() >= sent
         })?;

@@ -288,7 +288,8 @@ impl Node {
         self.signal("STOP")?;
         // Its other threads go on until the first one has received the signal: on a busy machine for
         // long enough to acknowledge a batch.
-        let (status, began) = (format!("/proc/{}/status", self.pid()?), Instant::now());
+        let status = format!("/proc/{}/status", self.pid()?);
+        let began = Instant::now();
         while !std::fs::read_to_string(&status)?.to_lowercase().contains("state:\tt") {
             if began.elapsed() > READY_MAX {
                 bail!("node {} does not stop:\n{}", self.id, self.log());
@@ -391,7 +392,8 @@ impl Node {
     fn admin_ask(&self, method: &str, path: &str, body: &str) -> Result<(u16, String)> {
         let mut stream = TcpStream::connect_timeout(&self.addresses.admin, Duration::from_secs(2))?;
         stream.set_read_timeout(Some(Duration::from_secs(10)))?;
-        let (kind, length) = ("Content-Type: application/json", body.len());
+        let kind = "Content-Type: application/json";
+        let length = body.len();
         let head = format!("{method} {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n");
         write!(stream, "{head}{kind}\r\nContent-Length: {length}\r\n\r\n{body}")?;
         let mut answer = String::new();
@@ -471,7 +473,8 @@ impl Drop for Node {
 
 /// The flags of a port.
 fn listening(port: &str, at: SocketAddr) -> [String; 4] {
-    let (host, number) = (at.ip().to_string(), at.port().to_string());
+    let host = at.ip().to_string();
+    let number = at.port().to_string();
     [format!("--{port}-host"), host, format!("--{port}-port"), number]
 }
 

@@ -80,7 +80,8 @@ impl Reach {
             let links = chain["items"].as_array().context("a chain has links")?;
             let forced = links.iter().filter(|link| link["reason"] == "failover").count();
             let epoch_of = |link: Option<&serde_json::Value>| link?["epoch"].as_u64();
-            let (first, last) = (epoch_of(links.first()), epoch_of(links.last()));
+            let first = epoch_of(links.first());
+            let last = epoch_of(links.last());
             let (first, last) = first.zip(last).context("a link has an epoch")?;
             let forced = u64::try_from(forced)?;
             reach.seals += forced;

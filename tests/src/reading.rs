@@ -38,7 +38,9 @@ pub fn committed(cluster: &Cluster, topic: &str, partitions: i32) -> Result<Vec<
         assigned.add_partition_offset(topic, *index, Offset::Beginning)?;
     }
     consumer.assign(&assigned)?;
-    let (mut all, mut failed, began) = (Vec::new(), None, Instant::now());
+    let mut all = Vec::new();
+    let mut failed = None;
+    let began = Instant::now();
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     while !left.is_empty() {
         ensure!(began.elapsed() < PATIENCE, "{topic} {left:?} have no end; last error: {failed:?}");

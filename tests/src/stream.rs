@@ -55,7 +55,8 @@ impl Stream {
     /// When the stream ends, or nothing comes.
     #[expect(clippy::should_implement_trait, reason = "it does not end by itself")]
     pub fn next(&mut self) -> Result<(String, Value)> {
-        let (mut name, mut data) = (String::new(), None);
+        let mut name = String::new();
+        let mut data = None;
         loop {
             let mut line = String::new();
             ensure!(self.lines.read_line(&mut line)? > 0, "the stream has ended");

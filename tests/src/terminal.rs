@@ -99,7 +99,8 @@ impl Terminal {
             .context("env of coreutils starts the program")?;
         let screen = Arc::new(Mutex::new(vt100::Parser::new(cells(size.1)?, cells(size.0)?, 0)));
         let master = File::from(master);
-        let (mut reader, shown) = (master.try_clone()?, Arc::clone(&screen));
+        let mut reader = master.try_clone()?;
+        let shown = Arc::clone(&screen);
         let hung_up = Arc::new(AtomicBool::new(false));
         let ends = Arc::clone(&hung_up);
         let reads = thread::spawn(move || {

@@ -113,7 +113,8 @@ impl RawProducer {
     /// # Errors
     /// When the node does not answer.
     pub fn send(&mut self, key: &str, value: &str) -> Result<i16> {
-        let (key, value) = (Some(key.as_bytes()), Some(value.as_bytes()));
+        let key = Some(key.as_bytes());
+        let value = Some(value.as_bytes());
         let record = NewRecord { timestamp: TimestampMs::NONE, key, value, headers: &[] };
         let bytes = build_batch_in(&[record], Some(self.producer));
         let header =

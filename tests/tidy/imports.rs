@@ -70,7 +70,8 @@ fn paths(
     pieces: &[Piece<'_>],
     all: &BTreeSet<Module>,
 ) -> (Vec<Module>, Vec<Module>) {
-    let (mut used, mut passed_on) = (Vec::new(), Vec::new());
+    let mut used = Vec::new();
+    let mut passed_on = Vec::new();
     let mut at = 0;
     while at < pieces.len() {
         let Piece::Word(word) = pieces[at] else {
@@ -140,7 +141,8 @@ fn reached<'a>(
     from: &'a Module,
     graph: &'a BTreeMap<Module, BTreeSet<Module>>,
 ) -> BTreeSet<&'a Module> {
-    let (mut reached, mut next) = (BTreeSet::new(), vec![from]);
+    let mut reached = BTreeSet::new();
+    let mut next = vec![from];
     while let Some(module) = next.pop() {
         next.extend(graph[module].iter().filter(|used| reached.insert(*used)));
     }
@@ -207,7 +209,8 @@ fn no_files_of_a_crate_use_each_other_in_a_large_circle() -> Result<()> {
     for (name, graph) in graphs(&sources::files(".rs")?) {
         let circle = largest_circle(&graph);
         if circle.len() > CIRCLE_MAX {
-            let (count, files) = (circle.len(), circle.join(", "));
+            let count = circle.len();
+            let files = circle.join(", ");
             wrong.push(format!("{name}: {count} files use each other: {files}"));
         }
     }

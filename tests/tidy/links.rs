@@ -112,7 +112,8 @@ fn every_path_that_a_page_names_is_there() -> Result<()> {
     let all = sources::files("")?;
     let is_there = |path: &str| {
         let path = path.trim_end_matches('/');
-        let (below, file) = (format!("/{path}"), format!("{path}/"));
+        let below = format!("/{path}");
+        let file = format!("{path}/");
         all.iter().any(|one| {
             one.path == path || one.path.ends_with(&below) || one.path.starts_with(&file)
         })

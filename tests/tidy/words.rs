@@ -61,14 +61,16 @@ fn without_places(text: &str) -> String {
 fn has(text: &str, words: &str) -> bool {
     let is_part = |c: Option<char>| c.is_some_and(|c| c.is_alphanumeric() || c == '_');
     text.match_indices(words).any(|(at, _)| {
-        let (before, after) = (&text[..at], &text[at + words.len()..]);
+        let before = &text[..at];
+        let after = &text[at + words.len()..];
         !is_part(before.chars().next_back()) && !is_part(after.chars().next())
     })
 }
 
 #[test]
 fn what_users_read_has_no_private_words() -> Result<()> {
-    let (sources, pages) = (sources::files(".rs")?, sources::files(".md")?);
+    let sources = sources::files(".rs")?;
+    let pages = sources::files(".md")?;
     let is_test = |file: &&File| file.path.contains("/tests") || file.path.contains("/benches/");
     let is_seen = |file: &&File| !INTERNAL.iter().any(|folder| file.path.starts_with(folder));
     let code = sources.iter().filter(|file| is_seen(file) && !is_test(file));
@@ -79,7 +81,8 @@ fn what_users_read_has_no_private_words() -> Result<()> {
         is_page && file.path != "docs/glossary.md"
     };
     let pages = pages.iter().filter(is_manual).map(|file| (file, file.text.lines().collect()));
-    let (mut wrong, mut kept) = (Vec::new(), Vec::new());
+    let mut wrong = Vec::new();
+    let mut kept = Vec::new();
     for (file, sentences) in code.chain(pages) {
         for sentence in sentences {
             let sentence = without_places(sentence).to_lowercase();

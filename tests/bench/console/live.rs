@@ -103,7 +103,8 @@ fn until_shown(terminal: &Terminal, what: &str) -> Result<Duration> {
 /// What each screen costs the node that is followed.
 fn costs(cluster: &Cluster, seconds: u64) -> Result<()> {
     let (at, counted) = proxy(cluster.node(1).admin_address())?;
-    let (console, arguments) = (program("walrus-tui")?, ["--endpoint".to_owned(), at.to_string()]);
+    let console = program("walrus-tui")?;
+    let arguments = ["--endpoint".to_owned(), at.to_string()];
     let began = Instant::now();
     let mut terminal = Terminal::start(&console, &arguments, SIZE)?;
     until_shown(&terminal, "3/3 nodes")?;
@@ -168,7 +169,8 @@ fn failovers(cluster: &mut Cluster, load: &Load, rounds: usize) -> Result<()> {
         whole(cluster, TOPIC, 3)?;
         cluster.wait_until_all_vote()?;
         until_shown(&terminal, "3/3 nodes")?;
-        let (before, leader) = (chain(cluster)?, cluster.leader(1, TOPIC, 0)?);
+        let before = chain(cluster)?;
+        let leader = cluster.leader(1, TOPIC, 0)?;
         let began = Instant::now();
         cluster.node_mut(leader).kill()?;
         terminal.until("the next segment", |shows| {
@@ -225,7 +227,8 @@ fn watched(cluster: &Cluster, seconds: u64) -> Result<()> {
             watch(node.admin_address(), &ends)?;
         }
         thread::sleep(Duration::from_secs(3));
-        let (before, began) = (computed(node)?, Instant::now());
+        let before = computed(node)?;
+        let began = Instant::now();
         thread::sleep(Duration::from_secs(seconds));
         let used = (computed(node)? - before) / began.elapsed().as_secs_f64();
         ends.store(true, Ordering::Relaxed);
@@ -238,7 +241,9 @@ fn watched(cluster: &Cluster, seconds: u64) -> Result<()> {
 fn main() -> Result<()> {
     let mut given = std::env::args().skip(1).map(|number| number.parse::<u64>());
     let mut next = |otherwise: u64| given.next().unwrap_or(Ok(otherwise));
-    let (seconds, rounds, partitions) = (next(20)?, next(10)?, next(100)?);
+    let seconds = next(20)?;
+    let rounds = next(10)?;
+    let partitions = next(100)?;
     let folder = folder()?;
     let addresses = Addresses::free(3)?;
     let mut cluster = Cluster::start_at(folder.path(), addresses, &NodeSettings::default())?;

@@ -166,7 +166,8 @@ fn run() -> Result<Verdict> {
     let [kafka, walrus] = &addresses[..] else {
         anyhow::bail!("usage: walrus-differential KAFKA WALRUS");
     };
-    let (kafka, walrus) = (kafka.parse()?, walrus.parse()?);
+    let kafka = kafka.parse()?;
+    let walrus = walrus.parse()?;
     let cases = cases::all();
     let requests = requests(&cases, &served(kafka)?, &served(walrus)?)?;
     println!("{} requests of {} cases", requests.len(), cases.len());

@@ -48,7 +48,8 @@ fn alone(name: &str, arguments: &[&str]) -> Result<Service> {
         .map(|(_, check)| check.trim().to_owned())
         .context("a health check")?;
     let health = vec!["sh".to_owned(), "-c".to_owned(), check];
-    let (name, volume) = (name.to_owned(), only("VOLUME ")?);
+    let name = name.to_owned();
+    let volume = only("VOLUME ")?;
     ensure!(env["WALRUS_DATA_DIR"] == volume, "the data is in the volume");
     Ok(Service { name, command, env, health, volume, on_demand: false })
 }
@@ -128,7 +129,8 @@ int main(int argc, char **argv) {
 #[ignore = "has faults: .ci/run runs it"]
 fn a_node_whose_container_refuses_io_uring_says_so_and_writes_without_it() -> Result<()> {
     let folder = folder()?;
-    let (source, refuses) = (folder.path().join("refuses.c"), folder.path().join("refuses"));
+    let source = folder.path().join("refuses.c");
+    let refuses = folder.path().join("refuses");
     fs::write(&source, REFUSE_IO_URING)?;
     let built = Command::new("cc").arg("-o").arg(&refuses).arg(&source).status()?;
     ensure!(built.success(), "cc: {built}");

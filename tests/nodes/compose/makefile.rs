@@ -105,7 +105,8 @@ fn assert_order(calls: &str, parts: &[&str]) {
 fn a_node_that_joined_starts_with_the_others_until_it_leaves() -> Result<()> {
     let place = Place::new()?;
     fs::write(place.path(".env"), "WALRUS_HOST=10.0.0.5")?;
-    let (three, four) = ("node1 node2 node3", "node1 node2 node3 node4");
+    let three = "node1 node2 node3";
+    let four = "node1 node2 node3 node4";
     for (target, running) in [
         ("cluster-up", three),
         ("cluster-hotjoin", four),

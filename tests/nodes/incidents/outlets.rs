@@ -39,7 +39,8 @@ pub(super) fn agree(world: &World, told: Told) -> Result<()> {
         Told::Cause(verdict, code, words) => (verdict, "finding", Some(code), words),
         Told::Trouble(code, words) => ("ok", "trouble", Some(code), words),
     };
-    let (node, is_cause) = (world.cluster.node(1), list == "finding");
+    let node = world.cluster.node(1);
+    let is_cause = list == "finding";
     let judge = |json: &str| {
         let health: Value = serde_json::from_str(json)?;
         let first = &health[format!("{list}s")][0];

@@ -58,7 +58,8 @@ pub(super) struct World {
 impl World {
     /// The client `checkout` writes to `orders` all the time.
     pub(super) fn start() -> Result<Self> {
-        let (folder, lab) = (folder()?, Lab::raise(&["node1", "node2", "node3"])?);
+        let folder = folder()?;
+        let lab = Lab::raise(&["node1", "node2", "node3"])?;
         for (node, bytes) in [("n1", 64 << 30), ("n2", 64 << 30), ("n3", 600 << 20)] {
             fs::create_dir(folder.path().join(node))?;
             lab::mount_small(&folder.path().join(node), bytes)?;

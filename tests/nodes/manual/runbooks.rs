@@ -10,11 +10,13 @@ use super::*;
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
 fn each_runbook_ends_its_incident() -> Result<()> {
-    let (folder, pages) = (folder()?, pages()?);
+    let folder = folder()?;
+    let pages = pages()?;
     let blocks = pages["docs/runbooks.md"].iter().chain(&pages["docs/recovery.md"]);
     let mut scripts = blocks.filter(|block| block.info == "sh runbook").map(|block| &block.text);
     let mut next = |cluster: &Cluster| {
-        let (script, node) = (scripts.next().context("one more block")?, cluster.node(3));
+        let script = scripts.next().context("one more block")?;
+        let node = cluster.node(3);
         let script = script.replace("/var/lib/walrus", &node.data_dir().to_string_lossy());
         run(&script, node.admin_address()).with_context(|| cluster.last_words())
     };

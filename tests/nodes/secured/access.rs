@@ -80,7 +80,8 @@ fn who_may_alter_the_cluster_cannot_take_a_role() -> Result<()> {
     )?;
     context(&secured.node, &secured.certs, "tool", password)?.ok("user list", "")?;
     secured.admin.ok("acl allow tool alter cluster", "")?;
-    let (mut tool, mut admin) = (secured.client(None)?, secured.client(Some("admin"))?);
+    let mut tool = secured.client(None)?;
+    let mut admin = secured.client(Some("admin"))?;
     log_in(&mut tool, ("PLAIN", format!("\0tool\0{password}")))?;
     for (user, expected) in [
         ("boss", CLUSTER_AUTHORIZATION_FAILED),
@@ -129,7 +130,8 @@ fn rules_do_what_they_seem_to_do_and_the_audit_log_names_them() -> Result<()> {
 
 #[test]
 fn a_restore_keeps_revocations_and_says_when_it_opens_the_cluster() -> Result<()> {
-    let (secured, dir) = (Secured::start("login: scram")?, folder()?);
+    let secured = Secured::start("login: scram")?;
+    let dir = folder()?;
     let url = format!("file://{}/bucket", dir.path().display());
     for command in ["tls revoke 5C0FFEE1", "user create alice", &format!("bucket add {url}")] {
         secured.admin.ok(command, "")?;
@@ -138,7 +140,8 @@ fn a_restore_keeps_revocations_and_says_when_it_opens_the_cluster() -> Result<()
     let settings =
         NodeSettings::default().flag("--tls-dir", certs.display()).flag("--tls", "optional");
     let nodes = [Node::start(&dir.path().join("n1"), settings)?];
-    let (open, plan) = (Operator::at(&nodes, &[]), format!("cluster restore {url} --plan"));
+    let open = Operator::at(&nodes, &[]);
+    let plan = format!("cluster restore {url} --plan");
     until("a snapshot", || open.ok(&plan, "").is_ok())?;
     ensure!(!secured.admin.ok(&plan, "")?.contains("WARNING"));
     ensure!(

@@ -38,7 +38,8 @@ impl Secured {
     pub(crate) fn start(security: &str) -> Result<Self> {
         let dir = folder()?;
         let certs = make_certificates(dir.path())?;
-        let (keys, config) = (dir.path().join("keys.json"), dir.path().join("walrus.yaml"));
+        let keys = dir.path().join("keys.json");
+        let config = dir.path().join("walrus.yaml");
         fs::write(&keys, key_set(1))?;
         let oauth = json!({"key-set": keys, "issuer": "i", "audience": "a", "clock-skew-ms": 0});
         let audit = json!({"file": certs.join("audit.log")});

@@ -71,7 +71,8 @@ fn a_renewal_is_used_in_any_form_unless_clients_would_refuse_it() -> Result<()> 
         ("echo wrong >server.password", "does not open"),
         ("issue server top $HOST; cp admin.key server.key", "no certificate for the key"),
     ] {
-        let (logged, health) = (renew(node, certs, script)?, health(admin));
+        let logged = renew(node, certs, script)?;
+        let health = health(admin);
         ensure!(logged.contains(expected), "{script}: {logged}");
         ensure!(
             health.contains(if expected == USED { "OK" } else { expected }),
@@ -132,7 +133,8 @@ fn a_foreign_certificate_is_no_login_and_spoils_none() -> Result<()> {
 fn a_node_keeps_the_certificate_that_the_others_trust_and_reports_those_that_it_cannot_reach()
 -> Result<()> {
     let dir = folder()?;
-    let (certs, places) = (make_certificates(dir.path())?, Addresses::free(3)?);
+    let certs = make_certificates(dir.path())?;
+    let places = Addresses::free(3)?;
     let peers: Vec<String> = places.iter().map(|at| at.peer.to_string()).collect();
     sh(
         &certs,

@@ -13,7 +13,8 @@ use super::{Operator, make_certificates};
 #[test]
 fn a_join_token_brings_one_node_into_the_cluster() -> Result<()> {
     let dir = folder()?;
-    let (certs, own) = (make_certificates(dir.path())?, dir.path().join("own"));
+    let certs = make_certificates(dir.path())?;
+    let own = dir.path().join("own");
     let mut invitation = Command::new(program("walrusctl")?)
         .args("tls invite n2 --listen 127.0.0.1:0 --minutes 2".split(' '))
         .env("WALRUS_TLS_DIR", &certs)
@@ -23,8 +24,8 @@ fn a_join_token_brings_one_node_into_the_cluster() -> Result<()> {
     let mut token = String::new();
     BufReader::new(invitation.stdout.take().context("a pipe")?).read_line(&mut token)?;
     let address = token.split_once('@').context("a token")?.1;
-    let (nobody, join) =
-        (Operator::at(&[], &[]), format!("tls join {} --token-file -", own.display()));
+    let nobody = Operator::at(&[], &[]);
+    let join = format!("tls join {} --token-file -", own.display());
 
     let guessed = format!("walrus-join-{}@{address}", "A".repeat(43));
     for (wrong, expected) in [(&*guessed, "another token"), ("hello", "no join token")] {

@@ -39,7 +39,8 @@ fn a_session_ends_with_its_token_and_each_login_has_its_own_time_limit() -> Resu
         ensure!(is_served(client));
     }
     // These are closed after ten seconds, when the tokens have expired too.
-    let (mut silent, mut text) = (secured.client(None)?, secured.client(None)?);
+    let mut silent = secured.client(None)?;
+    let mut text = secured.client(None)?;
     text.send_bytes(b"\x07\0\0\0NOTHING")?;
     ensure!(silent.is_closed(), "a client that sends nothing stays for ever");
     until("the end of a text client without a login", || text.is_closed())?;

@@ -81,7 +81,8 @@ fn context(node: &Node, certs: &Path, user: &str, password: &str) -> Result<Oper
     let password_file = home.join("password");
     secret(&password_file, password)?;
     let at = node.admin_address();
-    let (ca, password_file) = (certs.join("ca.pem"), password_file.display());
+    let ca = certs.join("ca.pem");
+    let password_file = password_file.display();
     let text = format!(
         "current = \"it\"\n[contexts.it]\nendpoints = [\"{at}\"]\nca = \"{}\"\n\
          user = \"{user}\"\npassword-file = \"{password_file}\"\n",
@@ -187,7 +188,8 @@ fn a_node_uses_new_certificates_after_sighup_and_reports_their_end() -> Result<(
 #[test]
 fn health_reports_the_end_of_the_certificate_between_nodes_too() -> Result<()> {
     let dir = folder()?;
-    let (certs, short) = (make_certificates(dir.path())?, dir.path().join("short"));
+    let certs = make_certificates(dir.path())?;
+    let short = dir.path().join("short");
     let issue = format!("tls issue node n1 --days 5 --out {}", short.display());
     Operator::at(&[], &[("WALRUS_TLS_DIR", &certs)]).ok(&issue, "")?;
     for name in ["peer.pem", "peer.key"] {

@@ -159,7 +159,8 @@ fn making() -> Vec<Case> {
             create(new(&"n".repeat(249))).with_validate_only(true)
         }),
         case("create a topic whose name differs by a dot", LAST, nothing, |s| {
-            let (dot, line) = (format!("{}.x", s.topic.0), format!("{}_x", s.topic.0));
+            let dot = format!("{}.x", s.topic.0);
+            let line = format!("{}_x", s.topic.0);
             topics(vec![new(&dot), new(&line)])
         }),
         case("create topics with bad counts of partitions", &[2, 7], nothing, |s| {

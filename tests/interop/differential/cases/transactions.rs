@@ -164,8 +164,10 @@ fn ended<const COMMITS: bool, const VERSION: i16>(scene: &mut Scene) -> Result<(
 }
 
 pub(super) fn cases() -> Vec<Case> {
-    let (committed, aborted) = (ended::<true, 3>, ended::<false, 3>);
-    let (committed_2, aborted_2) = (ended::<true, 5>, ended::<false, 5>);
+    let committed = ended::<true, 3>;
+    let aborted = ended::<false, 3>;
+    let committed_2 = ended::<true, 5>;
+    let aborted_2 = ended::<false, 5>;
     vec![
         case("init a new transactional id", ALL, unknown, init),
         case("init a transactional id again", ALL, empty, init),
