@@ -495,12 +495,6 @@ pub fn program(name: &str) -> Result<PathBuf> {
     Ok(path)
 }
 
-/// Cargo's flags that select a program with the features that `cargo test --workspace` has built it
-/// with; with others cargo builds most of the workspace a second time.
-pub fn selection(name: &str) -> [&str; 4] {
-    ["-p", name, "--features", "walrus-admin-api/openapi"]
-}
-
 fn build(name: &str) -> Result<PathBuf> {
     if let Some(path) = std::env::var_os(name.to_uppercase().replace('-', "_")) {
         return Ok(path.into());
@@ -517,7 +511,7 @@ fn build(name: &str) -> Result<PathBuf> {
             cargo.env_remove(&variable);
         }
     }
-    cargo.args(["build", "--quiet", "--locked", "--bin", name]).args(selection(name));
+    cargo.args(["build", "--quiet", "--locked", "--package", name, "--bin", name]);
     if profile.file_name().is_some_and(|name| name == "release") {
         cargo.arg("--release");
     }

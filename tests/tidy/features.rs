@@ -4,7 +4,6 @@
 use std::{collections::BTreeSet, process::Command};
 
 use anyhow::{Result, ensure};
-use walrus_tests::selection;
 
 const PROGRAMS: [&str; 4] = ["walrusd", "walrusctl", "walrus-tui", "walrus-load"];
 
@@ -30,8 +29,7 @@ fn a_program_built_alone_shares_every_dependency_with_the_whole_workspace() -> R
             let alone = packages(&["-p", name, "--edges", edges])?;
             ensure!(alone.len() > 20, "{name} has dependencies, and they are listed");
             twice.extend(alone.difference(&all_built).map(|found| format!("{name}: {found}")));
-            let for_tests = packages(&[&selection(name)[..], &["--edges", edges]].concat())?;
-            twice.extend(for_tests.difference(&all_tested).map(|found| format!("{name}: {found}")));
+            twice.extend(alone.difference(&all_tested).map(|found| format!("{name}: {found}")));
         }
     }
     ensure!(

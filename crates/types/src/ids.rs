@@ -12,7 +12,7 @@ use crate::offset::{Epoch, Offset};
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
 #[serde(transparent)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(utoipa::ToSchema)]
 pub struct NodeId(pub i32);
 
 impl fmt::Display for NodeId {
@@ -51,7 +51,7 @@ impl FromStr for NodeId {
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
 #[serde(transparent)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(utoipa::ToSchema)]
 pub struct StorageId(pub Uuid);
 
 /// Kafka's cluster id, printed as Kafka does: 22 characters of URL-safe base64.
@@ -136,7 +136,7 @@ fn base64_url(id: Uuid) -> String {
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
 #[serde(transparent)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(utoipa::ToSchema)]
 pub struct PartitionIndex(pub i32);
 
 impl fmt::Display for PartitionIndex {
@@ -240,7 +240,8 @@ pub struct ReplicaId {
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
 #[serde(transparent)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Incarnation))]
+#[derive(utoipa::ToSchema)]
+#[schema(as = Incarnation)]
 pub struct BrokerEpoch(pub u64);
 
 impl fmt::Display for BrokerEpoch {
@@ -255,7 +256,7 @@ impl fmt::Display for BrokerEpoch {
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
 #[serde(transparent)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(utoipa::ToSchema)]
 pub struct OperationId(pub u64);
 
 impl fmt::Display for OperationId {
@@ -278,8 +279,8 @@ impl FromStr for OperationId {
 }
 
 /// A plan that the controller made for an operation: 48 random bits, written as 12 hex digits.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(value_type = String))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, utoipa::ToSchema)]
+#[schema(value_type = String)]
 pub struct PlanId(u64);
 
 impl PlanId {

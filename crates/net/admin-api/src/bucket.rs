@@ -1,6 +1,7 @@
 //! The bucket: what it has, what a loss of all nodes would cost, and the tasks that use it.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::{NodeId, Offset, PartitionIndex, TimestampMs};
 
 use crate::{ApiError, cut::PlannedCut, document::Kind};
@@ -9,8 +10,7 @@ use crate::{ApiError, cut::PlannedCut, document::Kind};
 pub const EXPOSED_MAX: usize = 100;
 
 /// `GET /v1/bucket`.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct BucketStatus {
     /// Missing if the cluster has no bucket.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -37,8 +37,7 @@ impl Kind for BucketStatus {
 }
 
 /// Segments with their size.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct Amount {
     pub segments: u64,
     pub bytes: u64,
@@ -53,8 +52,7 @@ impl Amount {
 }
 
 /// What a topic would lose with all nodes.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct Exposed {
     pub topic: String,
     /// The age of its oldest acknowledged record that the bucket lacks.
@@ -62,8 +60,7 @@ pub struct Exposed {
 }
 
 /// One node in [`BucketStatus`].
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NodeBucket {
     pub node: NodeId,
     /// Missing if the node did not respond.
@@ -72,8 +69,7 @@ pub struct NodeBucket {
 }
 
 /// How a node uses the bucket. Totals count since the node started.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct BucketView {
     pub uploaded: Amount,
     /// Bytes of sealed segments that wait for their upload, in partitions that the node leads.
@@ -105,8 +101,7 @@ pub struct BucketView {
 }
 
 /// A segment, or a manifest of segments, that is missing, archived, forbidden or damaged.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct UnreadableSegment {
     pub topic: String,
     pub partition: PartitionIndex,
@@ -133,8 +128,7 @@ impl std::fmt::Display for UnreadableSegment {
 }
 
 /// `POST /v1/bucket/tasks`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "verb", rename_all = "snake_case", deny_unknown_fields)]
 pub enum TaskRequest {
     /// Check a bucket and make it that of the cluster.
@@ -200,8 +194,7 @@ pub enum TaskRequest {
 }
 
 /// A task of one node. It ends if that node stops.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct BucketTask {
     /// Valid on the node that accepted the task.
     pub id: u32,
@@ -232,8 +225,7 @@ impl Kind for BucketTask {
 }
 
 /// What a restore or a fork gets back.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct RestorePlan {
     /// The cluster that wrote it.
     pub cluster: String,
@@ -244,8 +236,7 @@ pub struct RestorePlan {
 }
 
 /// One topic of a [`RestorePlan`].
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct RestoredTopic {
     pub name: String,
     pub bytes: u64,
@@ -253,8 +244,7 @@ pub struct RestoredTopic {
 }
 
 /// One partition of a [`RestorePlan`].
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct RestoredPartition {
     pub partition: PartitionIndex,
     /// The first offset.

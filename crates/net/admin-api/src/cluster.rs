@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::{BrokerEpoch, NodeId, StorageId, limits::VOTERS_MAX};
 
 use crate::{
@@ -11,8 +12,7 @@ use crate::{
 };
 
 /// The node that responds. Available before the node has joined a cluster too.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct SelfStatus {
     /// The version of walrusd.
     pub version: String,
@@ -94,8 +94,7 @@ impl Kind for Readiness {
 }
 
 /// The identity of a node.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Identity {
     pub node: NodeId,
     /// The id of its data directory.
@@ -107,8 +106,7 @@ pub struct Identity {
 }
 
 /// Numbers of segments, by the state of their replicas.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct Segments {
     pub total: u64,
     /// Open segments: one for each partition.
@@ -138,8 +136,7 @@ pub struct Segments {
 pub const TOPICS_NAMED_MAX: usize = 3;
 
 /// Examples of the segments that [`Segments`] counts.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Affected {
     pub leaderless: AffectedTopics,
@@ -156,8 +153,8 @@ pub struct Affected {
 }
 
 /// Topics with segments in one of these states, and the nodes whose return would help.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Places))]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = Places)]
 #[serde(default)]
 pub struct AffectedTopics {
     /// The first topics; 3 at most.
@@ -172,8 +169,8 @@ pub struct AffectedTopics {
 }
 
 /// The metadata quorum (Raft).
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = MetadataGroup))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = MetadataGroup)]
 pub struct MetadataQuorum {
     /// The active controller, if the node that responds knows it.
     pub leader: Option<NodeId>,
@@ -200,8 +197,7 @@ impl MetadataQuorum {
 }
 
 /// `GET /v1/cluster`: the state of the cluster.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ClusterStatus {
     /// The cluster id, in the form that Kafka tools print.
     pub cluster: String,
@@ -241,14 +237,12 @@ impl ClusterStatus {
 }
 
 /// Creates a new cluster with a node that waits for this (`--await-bootstrap`).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct BootstrapRequest {}
 
 /// Makes a node that waits for this (`--await-bootstrap`) join a cluster.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct JoinRequest {
     /// The peer port of any node of that cluster, as host:port.
@@ -256,8 +250,7 @@ pub struct JoinRequest {
 }
 
 /// The result of [`BootstrapRequest`] or [`JoinRequest`].
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct FormAnswer {
     /// The node accepted the request and carries it out now: follow it with `GET /v1/self`. False
     /// if the node was already in a cluster.

@@ -1,14 +1,14 @@
 //! Compaction on one node: what it has saved, and which partitions are due.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::PartitionIndex;
 
 /// Partitions in [`CompactionView::pending`], at most.
 pub const PENDING_MAX: usize = 16;
 
 /// The compaction of the partitions that a node leads, since the node started.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct CompactionView {
     /// Runs that were completed, each over one partition.
     pub runs: u64,
@@ -26,8 +26,7 @@ pub struct CompactionView {
 }
 
 /// A partition that is being compacted or waits for it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct PendingCompaction {
     pub topic: String,
     pub partition: PartitionIndex,

@@ -4,6 +4,7 @@
 //! not verify them.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::NodeId;
 
 use crate::{document::Kind, group::Missing};
@@ -12,8 +13,7 @@ use crate::{document::Kind, group::Missing};
 pub const CLIENTS_PAGE_MAX: usize = 1_000;
 
 /// `GET /v1/clients`: a page of connections, ordered by node and then by age, oldest first.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ClientList {
     /// The node that responded.
     pub answered_by: NodeId,
@@ -34,8 +34,7 @@ impl Kind for ClientList {
 }
 
 /// A client connection.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Client {
     /// The node that the client is connected to.
     pub node: NodeId,
@@ -85,8 +84,7 @@ pub struct Client {
 }
 
 /// How quotas have slowed a connection.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Throttled {
     /// The quota that it exceeded last, such as `producer_byte_rate`.
     pub quota: String,
@@ -105,8 +103,7 @@ impl Client {
 }
 
 /// The protocol of a connection.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Protocol {
     /// Nothing was received yet.
@@ -121,8 +118,7 @@ pub enum Protocol {
 }
 
 /// The main activity of a client.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Activity {
     /// Produce requests.

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::{Offset, PartitionIndex};
 
 use crate::printable;
@@ -12,8 +13,7 @@ use crate::printable;
 const NAMED_MAX: usize = 10;
 
 /// One cut in the log of a partition.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct PlannedCut {
     pub topic: String,
     pub partition: PartitionIndex,
@@ -34,8 +34,7 @@ pub struct PlannedCut {
 }
 
 /// A transaction that a cut affects.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct CutTransaction {
     pub producer_id: i64,
     /// Missing if no coordinator knows the producer.
@@ -48,8 +47,7 @@ pub struct CutTransaction {
 }
 
 /// How a transaction ends at a cut.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum CutOutcome {
     /// It was committed, and stays committed.
@@ -61,8 +59,7 @@ pub enum CutOutcome {
 }
 
 /// A group or a share group whose position a cut affects.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct CutReader {
     pub group: String,
     /// The committed offset, or the start offset of the queue, before the cut is made.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::NodeId;
 
 use crate::{document::Kind, group::Missing, in_shell, security::Rule};
@@ -11,8 +12,7 @@ use crate::{document::Kind, group::Missing, in_shell, security::Rule};
 pub const DEFAULT_NAME: &str = "<default>";
 
 /// `GET /v1/definition`: what operators have configured. The names of fields are those of the file.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Definition {
     /// Those that are set for the whole cluster.
     pub settings: BTreeMap<String, String>,
@@ -39,8 +39,7 @@ impl Kind for Definition {
 }
 
 /// A topic. A missing number is the default for a new topic, and stays as it is for another one.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct TopicDefinition {
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -52,8 +51,7 @@ pub struct TopicDefinition {
 }
 
 /// A user, without secrets.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct UserDefinition {
     /// In the admin API: viewer, operator or admin.
@@ -65,8 +63,9 @@ pub struct UserDefinition {
 }
 
 /// Who has quotas: a user, a client id, both, or an address. A name may be `<default>`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(
+    Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema,
+)]
 #[serde(rename_all = "kebab-case")]
 pub struct QuotaEntity {
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -99,8 +98,7 @@ impl QuotaEntity {
 }
 
 /// The quotas of one entity.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Quota {
     #[serde(flatten)]
     pub entity: QuotaEntity,
@@ -109,8 +107,7 @@ pub struct Quota {
 }
 
 /// `GET /v1/settings`: the settings of all nodes, by key.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct SettingList {
     /// A setting has one item for each value and source.
     pub items: Vec<SettingValue>,
@@ -124,8 +121,9 @@ impl Kind for SettingList {
 }
 
 /// The value of a setting on some nodes.
-#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(
+    Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema,
+)]
 pub struct SettingValue {
     pub key: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -1,6 +1,7 @@
 //! The disks of nodes: `/v1/disks`.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::NodeId;
 
 use crate::Kind;
@@ -9,8 +10,7 @@ use crate::Kind;
 pub const DISKS_MAX: usize = 64;
 
 /// One data folder of a node.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NodeDisk {
     pub path: String,
     /// 0 is the data directory, which has the metadata. Missing if the folder could never be used.
@@ -36,8 +36,7 @@ pub struct NodeDisk {
     pub background_paused_ms: u64,
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum DiskState {
     Online,
@@ -65,14 +64,12 @@ impl DiskState {
 }
 
 /// The response to `GET /v1/disks`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct DiskList {
     pub items: Vec<NodeDisks>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NodeDisks {
     pub node: NodeId,
     pub disks: Vec<NodeDisk>,
@@ -82,8 +79,7 @@ pub struct NodeDisks {
 }
 
 /// The body of `POST /v1/disks`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DiskRequest {
     pub node: NodeId,
@@ -98,8 +94,7 @@ pub struct DiskRequest {
     pub dry_run: bool,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum DiskChange {
     /// Uses a new disk, a failed one again, or ends a drain.
@@ -110,8 +105,7 @@ pub enum DiskChange {
 }
 
 /// The response to `POST /v1/disks`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct DiskChanged {
     /// What the node does, or in a dry run would do.
     pub effect: String,

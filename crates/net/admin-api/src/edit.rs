@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::{NodeId, Offset, PartitionIndex};
 
 use crate::{
@@ -19,30 +20,27 @@ use crate::{
 pub type Values = BTreeMap<String, Option<String>>;
 
 /// New values by their names. Null removes one, and those that are not named stay.
-#[cfg(feature = "openapi")]
-#[derive(Debug, utoipa::ToSchema)]
+#[derive(Debug, ToSchema)]
 pub struct NewValues(pub BTreeMap<String, Option<String>>);
 
 // Generators of clients fail at a map without a name in a union.
 /// Values by their names.
-#[cfg(feature = "openapi")]
-#[derive(Debug, utoipa::ToSchema)]
+#[derive(Debug, ToSchema)]
 pub struct NamedValues(pub BTreeMap<String, String>);
 
 /// One change.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "verb", rename_all = "snake_case", deny_unknown_fields)]
 pub enum Edit {
     /// Of one node, or of the cluster.
     Settings {
         node: Option<NodeId>,
-        #[cfg_attr(feature = "openapi", schema(value_type = NewValues))]
+        #[schema(value_type = NewValues)]
         values: Values,
     },
     GroupConfigs {
         group: String,
-        #[cfg_attr(feature = "openapi", schema(value_type = NewValues))]
+        #[schema(value_type = NewValues)]
         values: Values,
     },
     CreateTopic {
@@ -51,7 +49,7 @@ pub enum Edit {
     },
     TopicConfigs {
         topic: String,
-        #[cfg_attr(feature = "openapi", schema(value_type = NewValues))]
+        #[schema(value_type = NewValues)]
         values: Values,
     },
     Partitions {
@@ -80,7 +78,7 @@ pub enum Edit {
     },
     Quotas {
         entity: QuotaEntity,
-        #[cfg_attr(feature = "openapi", schema(value_type = NewValues))]
+        #[schema(value_type = NewValues)]
         values: Values,
     },
     User {
@@ -93,7 +91,7 @@ pub enum Edit {
     /// Creates a link, or replaces its settings.
     Link {
         link: String,
-        #[cfg_attr(feature = "openapi", schema(value_type = NamedValues))]
+        #[schema(value_type = NamedValues)]
         settings: BTreeMap<String, String>,
     },
     DeleteLink {
@@ -107,7 +105,7 @@ pub enum Edit {
     /// Replaces the config and the mode of a subject.
     SchemaConfig {
         subject: String,
-        #[cfg_attr(feature = "openapi", schema(value_type = NamedValues))]
+        #[schema(value_type = NamedValues)]
         config: BTreeMap<String, String>,
     },
     /// A soft deletion: its ids stay valid.
@@ -121,8 +119,7 @@ pub enum Edit {
 }
 
 /// The first offset that stays.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LogStart {
     pub partition: PartitionIndex,
     pub offset: Offset,
@@ -230,16 +227,14 @@ fn set_or_unset(key: &str, value: Option<&str>) -> String {
 }
 
 /// The body of `POST /v1/edits/plan` and `POST /v1/edits`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct EditRequest {
     pub edits: Vec<Edit>,
 }
 
 /// What edits would do.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct EditPlan {
     /// Those that change something, in an order in which they can be sent in parts.
     pub edits: Vec<Edit>,
@@ -262,8 +257,7 @@ impl Kind for EditPlan {
 }
 
 /// Deleted records of a topic. They are counted as offsets, with transaction markers and gaps.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RecordLoss {
     pub records: u64,
     /// Of one replica; estimated for a part of a segment.
@@ -273,8 +267,7 @@ pub struct RecordLoss {
 }
 
 /// The edits were carried out.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Edited {
     /// Empty if all was so already.
     pub changes: Vec<String>,

@@ -1,6 +1,7 @@
 //! Feature levels: the one that the cluster uses, and the newest that each node supports.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::NodeId;
 
 use crate::document::Kind;
@@ -12,8 +13,7 @@ pub const fn first_level() -> u16 {
 }
 
 /// `GET /v1/cluster/features`: the progress of an upgrade.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ClusterFeatures {
     /// The node that responded.
     pub answered_by: NodeId,
@@ -35,8 +35,7 @@ impl Kind for ClusterFeatures {
 }
 
 /// The version of a node.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NodeFeatures {
     pub node: NodeId,
     /// The version of walrusd; missing if the node did not respond.
@@ -49,8 +48,8 @@ pub struct NodeFeatures {
 
 /// `POST /v1/cluster/upgrade/finish`: raises the cluster to the newest level that all nodes
 /// support.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = FinishUpgradeRequest))]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = FinishUpgradeRequest)]
 #[serde(deny_unknown_fields)]
 pub struct FinishRequest {
     /// Only check whether this is possible.

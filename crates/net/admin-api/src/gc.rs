@@ -1,6 +1,7 @@
 //! Deletion of old segments: what retention deleted, what it deletes next, and what blocks it.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::{Epoch, NodeId, Offset, PartitionIndex, TimestampMs};
 
 use crate::{compaction::CompactionView, document::Kind};
@@ -15,8 +16,8 @@ pub const DUE_MAX: usize = 32;
 pub const NEXT_MAX: usize = 8;
 
 /// The state of segment deletion on one node.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = GcVitals))]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = GcVitals)]
 pub struct GcView {
     /// Segments whose files were deleted since the node started.
     pub freed_segments: u64,
@@ -57,8 +58,7 @@ pub struct GcView {
 
 /// The node's clock jumped ahead, so `retention.ms` deletes nothing until the clock is back or an
 /// operator confirms the new time with `walrusctl gc resume`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RetentionPause {
     /// The time that the clock shows.
     pub clock_ms: TimestampMs,
@@ -69,8 +69,8 @@ pub struct RetentionPause {
 }
 
 /// Space of a disk.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = DiskVitals))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = DiskVitals)]
 pub struct DiskView {
     pub total_bytes: u64,
     pub free_bytes: u64,
@@ -85,8 +85,7 @@ impl DiskView {
 
 /// Segments that retention removed from their partitions and whose files are kept for a while, so
 /// that a mistake can be undone.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct Kept {
     pub segments: u64,
     /// Bytes of their files.
@@ -99,14 +98,12 @@ pub struct Kept {
 }
 
 /// Confirms that the node's clock is right, so that `retention.ms` deletes again.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ResumeRequest {}
 
 /// The result of [`ResumeRequest`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Resumed {
     /// The node that deletes again.
     pub node: NodeId,
@@ -120,8 +117,7 @@ impl Kind for Resumed {
 }
 
 /// A segment that was removed from its partition and that something still uses.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct HeldSegment {
     /// The topic's name; its id if the topic was deleted.
     pub topic: String,
@@ -145,8 +141,7 @@ pub struct HeldSegment {
 }
 
 /// Something that uses a segment.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Holder {
     pub purpose: Purpose,
     /// The client or node, if known.
@@ -158,8 +153,7 @@ pub struct Holder {
 }
 
 /// Why a segment is in use.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Purpose {
     /// A client reads its records.
@@ -192,8 +186,7 @@ impl Purpose {
 }
 
 /// Files that could not be deleted.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Leftover {
     /// The segment, partition or topic.
     pub what: String,
@@ -204,8 +197,7 @@ pub struct Leftover {
 }
 
 /// The result of a node's last retention check.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct RetentionLook {
     /// Milliseconds since that check.
     pub ago_ms: u64,
@@ -230,8 +222,7 @@ pub struct RetentionLook {
 }
 
 /// A segment that exceeds a retention limit but cannot be deleted yet.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct DueSegment {
     pub topic: String,
     pub partition: PartitionIndex,
@@ -247,8 +238,7 @@ pub struct DueSegment {
 
 /// The next segment that retention deletes from a partition, and when. One of the last three fields
 /// is set for each limit of the topic.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NextSegment {
     pub topic: String,
     pub partition: PartitionIndex,
@@ -268,8 +258,7 @@ pub struct NextSegment {
 }
 
 /// `GET /v1/gc`: segment deletion and disk space of every node.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct GcStatus {
     /// The node that responded.
     pub answered_by: NodeId,
@@ -284,8 +273,7 @@ impl Kind for GcStatus {
 }
 
 /// Segment deletion and disk space of one node.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NodeGc {
     pub node: NodeId,
     /// Missing if the node never reported it, or is too old to.

@@ -3,6 +3,7 @@
 //! A value that a node cannot know is missing from its response and never 0; `unknown` says why.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::{NodeId, Offset, PartitionIndex, TimestampMs};
 
 use crate::{document::Kind, finding::Finding, queue::QueueStatus, transaction::Hold};
@@ -11,8 +12,7 @@ use crate::{document::Kind, finding::Finding, queue::QueueStatus, transaction::H
 pub const GROUPS_PAGE_MAX: usize = 1_000;
 
 /// Records that retention deletes, or has deleted, before the group reads them.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Risk {
     pub topic: String,
     pub partition: PartitionIndex,
@@ -26,8 +26,8 @@ pub struct Risk {
 }
 
 /// A consumer group with its total lag.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Group))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = Group)]
 pub struct GroupSummary {
     /// The `group.id`.
     pub group: String,
@@ -59,16 +59,14 @@ pub struct GroupSummary {
 }
 
 /// A node that a list lacks data from.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Missing {
     pub node: NodeId,
     pub why: String,
 }
 
 /// `GET /v1/groups`: a page of groups, ordered by name.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct GroupList {
     pub items: Vec<GroupSummary>,
     /// The value of `after` for the next page; missing on the last one.
@@ -84,8 +82,8 @@ impl Kind for GroupList {
 }
 
 /// A member of a group.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Member))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = Member)]
 pub struct GroupMember {
     /// The member id.
     pub member: String,
@@ -104,8 +102,7 @@ pub struct GroupMember {
 }
 
 /// The position of a group in a partition.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ReadState {
     /// All records are read.
@@ -123,8 +120,7 @@ pub enum ReadState {
 }
 
 /// When retention deletes a segment.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Deletion {
     /// Milliseconds until then, at the rates of the last minutes.
     pub in_ms: u64,
@@ -133,8 +129,7 @@ pub struct Deletion {
 }
 
 /// The lag of a group in one partition.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct PartitionLag {
     pub topic: String,
     pub partition: PartitionIndex,
@@ -204,8 +199,7 @@ pub struct PartitionLag {
 }
 
 /// `GET /v1/groups/{group}`: a group with its members and its lag in each partition.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct GroupStatus {
     #[serde(flatten)]
     pub group: GroupSummary,
@@ -280,8 +274,7 @@ impl GroupSummary {
 }
 
 /// The rebalances of the last five minutes, without those in which the group grew.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Rebalances {
     pub count: u64,
     /// Milliseconds since the first one.

@@ -25,6 +25,7 @@ pub mod troubles;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::NodeId;
 
 pub use crate::finding::{Finding, Severity, count};
@@ -35,8 +36,7 @@ use crate::{
 };
 
 /// The health of the cluster in one word.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Verdict {
     /// No critical finding and no warning.
@@ -58,8 +58,7 @@ impl fmt::Display for Verdict {
 }
 
 /// The response of a node to a health check.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NodeCheck {
     pub node: NodeId,
     /// The address of its admin port, or that at which it did not respond.
@@ -100,8 +99,7 @@ impl NodeCheck {
 }
 
 /// What one node reports about another one.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Relayed {
     /// The node that reports this.
     pub by: NodeId,
@@ -120,8 +118,7 @@ pub struct Relayed {
 }
 
 /// `GET /v1/cluster/health`: the health of the cluster.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ClusterHealth {
     pub verdict: Verdict,
     /// The verdict with the most important finding, as one sentence.

@@ -1,13 +1,13 @@
 //! What a node keeps for a look back: its samples, and its settings and last log lines.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::TimestampMs;
 
 use crate::document::Kind;
 
 /// `GET /v1/self/history`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct History {
     /// When each part begins, the oldest first.
     pub parts: Vec<TimestampMs>,
@@ -18,8 +18,7 @@ impl Kind for History {
 }
 
 /// `GET /v1/self/history/{part}`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct HistoryPart {
     /// A recording that `walrus-tui replay` plays.
     pub recording_base64: String,
@@ -30,8 +29,7 @@ impl Kind for HistoryPart {
 }
 
 /// `GET /v1/self/diagnostics`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Diagnostics {
     /// Those with which the node started, as `walrusd config print` shows them.
     pub settings: String,

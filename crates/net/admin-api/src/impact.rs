@@ -1,13 +1,13 @@
 //! What would stop, or be at risk, if some nodes were gone now.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::NodeId;
 
 use crate::document::Kind;
 
 /// `GET /v1/impact`. The lists have one sentence for each kind of trouble.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NodeImpact {
     pub nodes: Vec<NodeId>,
     /// Nothing stops, and nothing is at risk.

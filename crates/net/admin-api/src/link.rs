@@ -3,20 +3,19 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::{Offset, TimestampMs};
 
 use crate::{Kind, finding::Finding, group::Missing};
 
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LinkList {
     pub items: Vec<LinkStatus>,
     /// Nodes that have not reported their partitions and groups.
     pub missing: Vec<Missing>,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LinkStatus {
     pub link: String,
     /// By the names of the flags of `walrusctl link create`.
@@ -29,8 +28,7 @@ pub struct LinkStatus {
     pub findings: Vec<Finding>,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LinkTopic {
     #[serde(flatten)]
     pub sum: LinkSum,
@@ -44,8 +42,7 @@ pub struct LinkTopic {
 }
 
 /// Partitions of one topic.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LinkSum {
     pub link: String,
     pub topic: String,
@@ -58,8 +55,7 @@ pub struct LinkSum {
     pub lag_ms: u64,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LinkPartition {
     pub partition: i32,
     pub state: LinkState,
@@ -93,8 +89,9 @@ pub struct LinkPartition {
 }
 
 /// From the state that needs the least attention to that which needs the most.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(
+    Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema,
+)]
 #[serde(rename_all = "snake_case")]
 pub enum LinkState {
     Promoted,
@@ -132,8 +129,7 @@ impl LinkSum {
 }
 
 /// A group that has offsets for topics of a link.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LinkGroup {
     pub group: String,
     /// `source`, `here` or `both`, where it has members; else `none`.
@@ -145,8 +141,7 @@ pub struct LinkGroup {
 }
 
 /// The body of `POST /v1/links`. Each request can be repeated.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LinkRequest {
     pub link: String,
@@ -158,17 +153,16 @@ pub struct LinkRequest {
     pub dry_run: bool,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "verb", rename_all = "snake_case", deny_unknown_fields)]
 pub enum LinkAction {
     Create {
-        #[cfg_attr(feature = "openapi", schema(value_type = crate::edit::NamedValues))]
+        #[schema(value_type = crate::edit::NamedValues)]
         settings: BTreeMap<String, String>,
     },
     /// Settings that are not named stay.
     Alter {
-        #[cfg_attr(feature = "openapi", schema(value_type = crate::edit::NamedValues))]
+        #[schema(value_type = crate::edit::NamedValues)]
         settings: BTreeMap<String, String>,
     },
     Delete,
@@ -193,8 +187,7 @@ pub enum LinkAction {
 }
 
 /// What a request does, or would do.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LinkPlan {
     pub changes: Vec<String>,
     /// What happens to records and clients, one sentence each.

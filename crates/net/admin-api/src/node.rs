@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::{BrokerEpoch, NodeId, StorageId};
 
 use crate::document::Kind;
 
 /// The state of a node in the metadata.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum NodeState {
     /// It leads partitions and stores replicas.
@@ -40,8 +40,7 @@ impl NodeState {
 }
 
 /// The addresses of a node, each as host:port.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Addresses {
     /// The `client` listener, for Kafka clients.
     pub client: String,
@@ -55,8 +54,7 @@ pub struct Addresses {
 }
 
 /// Replicas on a node, and whether the cluster still needs them there.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct Holding {
     /// Open segments that the node leads.
     pub leads: u64,
@@ -86,8 +84,7 @@ impl Holding {
 }
 
 /// A node in the metadata quorum.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RaftPart {
     /// The node is the leader of the quorum and so the active controller.
     pub leads: bool,
@@ -99,8 +96,7 @@ pub struct RaftPart {
 }
 
 /// A registered node.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Node {
     pub node: NodeId,
     pub state: NodeState,
@@ -129,8 +125,7 @@ pub struct Node {
 }
 
 /// `GET /v1/nodes`: all nodes, including removed ones, ordered by id.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NodeList {
     /// The metadata version of this response.
     pub metadata_version: u64,
@@ -142,8 +137,7 @@ impl Kind for NodeList {
 }
 
 /// A change of a node's state by an operator.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Change {
     /// Move its partitions away and place nothing new on it.

@@ -1,13 +1,13 @@
 //! Long-running operations that an operator started.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::{OperationId, PlanId, TimestampMs};
 
 use crate::{document::Kind, error::ApiError};
 
 /// The state of an operation.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum OperationState {
     /// In progress. It continues when another node becomes the controller.
@@ -37,8 +37,7 @@ impl OperationState {
 }
 
 /// `GET /v1/operations/{operation}`: a long-running operation.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Operation {
     pub id: OperationId,
     /// The plan that the operation carries out.
@@ -83,8 +82,7 @@ impl Kind for Operation {
 }
 
 /// `GET /v1/operations`: running operations and the last finished ones, newest first.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct OperationList {
     /// The metadata version of this response.
     pub metadata_version: u64,
@@ -97,8 +95,7 @@ impl Kind for OperationList {
 
 /// `POST /v1/operations/{operation}/cancel`. Steps that were done are not undone. A node that was
 /// being drained becomes active again.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct CancelRequest {
     /// The operator, for the operation's record.

@@ -1,6 +1,7 @@
 //! Partitions and their segments.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::{Epoch, NodeId, Offset, PartitionIndex, TimestampMs};
 
 use crate::document::Kind;
@@ -9,8 +10,7 @@ use crate::document::Kind;
 pub const PAGE_MAX: usize = 1_000;
 
 /// A partition with its open segment.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Partition {
     pub topic: String,
     pub partition: PartitionIndex,
@@ -34,8 +34,7 @@ pub struct Partition {
 }
 
 /// `GET /v1/partitions`: a page of partitions, ordered by topic and number.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct PartitionList {
     /// The metadata version of this response.
     pub metadata_version: u64,
@@ -50,8 +49,7 @@ impl Kind for PartitionList {
 }
 
 /// A segment of a partition.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Segment {
     /// The leader epoch. Each segment has its own.
     pub epoch: Epoch,
@@ -88,8 +86,7 @@ pub struct Segment {
 }
 
 /// Records that may be lost because a segment was sealed by force.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Loss {
     /// The leader epoch of that segment.
     pub epoch: Epoch,
@@ -102,8 +99,7 @@ pub struct Loss {
 
 /// `GET /v1/topics/{topic}/partitions/{partition}/segments`: a page of segments, oldest first. The
 /// first page has the newest ones.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Chain {
     /// The metadata version of this response.
     pub metadata_version: u64,
@@ -127,8 +123,7 @@ pub struct Chain {
 }
 
 /// Offsets of a sealed segment whose records were given up.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Gap {
     pub from: Offset,
     /// The offset at which the records continue.
@@ -143,8 +138,7 @@ impl Kind for Chain {
 pub const FAILING_LISTED_MAX: usize = 100;
 
 /// A partition whose clients cannot go on, because a node has failed their requests for 10 seconds.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct FailingPartition {
     pub topic: String,
     pub partition: PartitionIndex,

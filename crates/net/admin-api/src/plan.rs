@@ -4,6 +4,7 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::{NodeId, PartitionIndex, PlanId, TimestampMs};
 
 use crate::{cut::PlannedCut, document::Kind, error::ApiError};
@@ -16,8 +17,7 @@ pub const ROLLOVER_PARTITIONS_MAX: usize = 10_000;
 pub const ROLLOVER_PER_MINUTE: u32 = 1_200;
 
 /// The change that an operator wants.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "verb", rename_all = "snake_case", deny_unknown_fields)]
 pub enum Wanted {
     /// Drain a node: move its partitions away and place nothing new on it.
@@ -61,8 +61,7 @@ fn per_minute() -> u32 {
 }
 
 /// The partitions of a rollover.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Which {
     /// All partitions.
@@ -74,8 +73,8 @@ pub enum Which {
 }
 
 /// A topic or one of its partitions.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Place))]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[schema(as = Place)]
 #[serde(deny_unknown_fields)]
 pub struct TopicOrPartition {
     pub topic: String,
@@ -203,8 +202,7 @@ impl Wanted {
 }
 
 /// How dangerous a change is, which decides how it must be confirmed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Danger {
     /// Clients notice nothing, or a short delay.
@@ -216,8 +214,7 @@ pub enum Danger {
 }
 
 /// `POST /v1/plans`: the effects that a change would have.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Plan {
     /// Used to run the plan.
     pub id: PlanId,
@@ -255,8 +252,7 @@ impl Kind for Plan {
 }
 
 /// The effects of a plan in numbers.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct Impact {
     /// Partitions that get another leader.
     pub leases_move: u64,
@@ -278,8 +274,7 @@ pub struct Impact {
 }
 
 /// `POST /v1/plans/{plan}/run`.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct RunRequest {
     /// The operator, for the operation's record.

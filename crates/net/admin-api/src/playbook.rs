@@ -4,6 +4,7 @@
 //! when it ends. The response contains [`PlaybookRun::stop`] if an operator wants the run to stop.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::{NodeId, TimestampMs};
 
 use crate::document::Kind;
@@ -20,8 +21,7 @@ pub const TEXT_MAX: usize = 400;
 pub const LOST_AFTER_MS: u64 = 10_000;
 
 /// The state of a playbook run.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct PlaybookRun {
     /// The number of the run, as in the path.
@@ -69,8 +69,7 @@ pub struct PlaybookRun {
 }
 
 /// The state of a run.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum RunState {
     /// In progress.
@@ -112,8 +111,8 @@ impl RunState {
 }
 
 /// The result of a run.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = PlaybookVerdict))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = PlaybookVerdict)]
 #[serde(rename_all = "snake_case")]
 pub enum Verdict {
     /// Nothing is known yet.
@@ -145,8 +144,7 @@ impl Verdict {
 }
 
 /// What the clients of a run did in one second.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct RunRates {
     /// Acknowledged records.
@@ -164,8 +162,7 @@ pub struct RunRates {
 }
 
 /// What the clients of a run did since it began.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct RunTotals {
     /// Acknowledged records.
@@ -181,8 +178,7 @@ pub struct RunTotals {
 }
 
 /// A fault that the run caused.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct RunFault {
     /// The number of the fault in the run. Later faults have greater numbers.
@@ -200,8 +196,7 @@ pub struct RunFault {
 }
 
 /// A request to stop a run.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct StopWanted {
     /// The operator, as given in the request.
@@ -210,8 +205,7 @@ pub struct StopWanted {
 }
 
 /// `POST /v1/playbooks/{run}/stop`. The runner ends the faults and writes the report.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct StopRequest {
     /// The operator, for the record.
@@ -219,8 +213,7 @@ pub struct StopRequest {
 }
 
 /// `GET /v1/playbooks`: running runs and the last finished ones, newest first.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct PlaybookList {
     /// The node that responded. It knows the runs that were reported to it.
     pub answered_by: NodeId,

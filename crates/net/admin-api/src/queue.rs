@@ -1,6 +1,7 @@
 //! The queues of a share group: who holds which records, and what has become of the others.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::{Offset, PartitionIndex};
 
 use crate::{document::Kind, finding::lasting};
@@ -13,8 +14,7 @@ pub const RANGES_MAX: usize = 50;
 pub const OFFSETS_MAX: usize = 1_000;
 
 /// A share group in one partition. The totals count records since it began there or was reset.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct QueueStatus {
     pub unfinished: Unfinished,
     /// Unfinished offsets up to the high watermark.
@@ -34,8 +34,7 @@ pub struct QueueStatus {
 }
 
 /// Records that were delivered and are not finished.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Unfinished {
     pub held: u64,
     /// For their next delivery.
@@ -48,8 +47,7 @@ pub struct Unfinished {
     pub ranges: Vec<UnfinishedRange>,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct UnfinishedRange {
     pub first: Offset,
     pub last: Offset,
@@ -63,8 +61,7 @@ pub struct UnfinishedRange {
 }
 
 /// `POST /v1/groups/{group}/redeliver`, and its response. It applies to all offsets or to none.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Redelivery {
     pub topic: String,
     pub partition: PartitionIndex,

@@ -1,13 +1,13 @@
 //! The metadata quorum as one of its nodes sees it.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::{NodeId, StorageId};
 
 use crate::document::Kind;
 
 /// A node of the metadata quorum.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RaftMember {
     pub node: NodeId,
     /// The id of its data directory, which identifies it in the quorum.
@@ -22,8 +22,7 @@ pub struct RaftMember {
 }
 
 /// `GET /v1/raft`: the metadata quorum. An index is 0 while there is no entry.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RaftStatus {
     /// The node that responded, from its own state.
     pub answered_by: NodeId,

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use crate::{Kind, edit::Edit};
 
 /// `POST /v1/schemas`: a request of the registry's REST API, with the login of the admin port.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RegistryRequest {
     pub method: String,
     /// With its query.
@@ -18,8 +18,7 @@ pub struct RegistryRequest {
 }
 
 /// What the registry port would respond.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RegistryResponse {
     pub status: u16,
     pub body: String,
@@ -32,8 +31,7 @@ impl Kind for RegistryResponse {
 /// By subject. The config of the registry has the empty name, and that of a context `:.NAME:`.
 pub type Subjects = BTreeMap<String, SubjectDefinition>;
 
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct SubjectDefinition {
     /// With the mode.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -42,8 +40,7 @@ pub struct SubjectDefinition {
     pub versions: Vec<SchemaVersion>,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct SchemaVersion {
     pub version: i32,
     /// With an id it is imported as it is. Without one it is registered, and must be compatible.
@@ -67,8 +64,7 @@ pub struct SchemaVersion {
     pub deleted: bool,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct SchemaReference {
     pub name: String,
     pub subject: String,
@@ -76,8 +72,7 @@ pub struct SchemaReference {
 }
 
 /// The records of a client that have failed the schema validation of a topic.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct InvalidRecords {
     pub records: u64,
     /// Of one of the last.

@@ -1,14 +1,14 @@
 //! What the scrubber of a node has checked and found.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::{Offset, PartitionIndex};
 
 /// Damaged segments in a document, at most.
 pub const DAMAGED_LISTED_MAX: usize = 100;
 
 /// The scrubber of a node. Totals count since the node started.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct ScrubView {
     /// Sealed segments that were checked.
     pub checked_segments: u64,
@@ -23,8 +23,7 @@ pub struct ScrubView {
 }
 
 /// A sealed segment that is damaged on a node and could not be healed yet.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct DamagedSegment {
     pub topic: String,
     pub partition: PartitionIndex,
@@ -39,8 +38,7 @@ pub struct DamagedSegment {
 }
 
 /// What is damaged of a segment.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum DamageKind {
     #[default]

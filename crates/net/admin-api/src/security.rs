@@ -3,6 +3,7 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::AclName;
 use walrus_types::TimestampMs;
 
@@ -10,8 +11,7 @@ use crate::document::Kind;
 
 /// `GET /v1/users`: users with a password or a role. Users who log in with a certificate are listed
 /// only if they have a role.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct UserList {
     pub items: Vec<User>,
     /// Whether the node that responded accepts TLS.
@@ -24,8 +24,7 @@ impl Kind for UserList {
 }
 
 /// A user.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct User {
     pub user: String,
     /// The mechanisms for which the user has a password, like `SCRAM-SHA-256`.
@@ -41,8 +40,7 @@ impl Kind for User {
 }
 
 /// Creates or changes a user. What is missing stays as it is.
-#[derive(Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct UserRequest {
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -59,14 +57,12 @@ impl fmt::Debug for UserRequest {
 }
 
 /// Deletes a user or a token.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DeleteRequest {}
 
 /// A rule: who may, or may not, do what with which resource.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Rule {
     /// allow or deny.
@@ -111,8 +107,7 @@ fn anywhere() -> String {
 }
 
 /// `GET /v1/rules`: all rules.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RuleList {
     /// Whether the node that responded applies them: applied, logged or off.
     pub mode: String,
@@ -124,8 +119,7 @@ impl Kind for RuleList {
 }
 
 /// Adds and removes rules.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RuleRequest {
     #[serde(default)]
@@ -135,8 +129,7 @@ pub struct RuleRequest {
 }
 
 /// The result of a [`RuleRequest`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RulesChanged {
     /// Rules that did not exist before.
     pub added: u64,
@@ -149,8 +142,7 @@ impl Kind for RulesChanged {
 }
 
 /// Asks whether somebody may do something.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RuleQuestion {
     pub principal: String,
@@ -163,8 +155,7 @@ pub struct RuleQuestion {
 }
 
 /// Whether somebody may do something, and why.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RuleDecision {
     pub allowed: bool,
     /// The reason, in words.
@@ -179,8 +170,7 @@ impl Kind for RuleDecision {
 }
 
 /// `GET /v1/tokens`: tokens of the admin API, without their secrets.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct TokenList {
     pub items: Vec<Token>,
 }
@@ -190,8 +180,8 @@ impl Kind for TokenList {
 }
 
 /// A token.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = AdminToken))]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = AdminToken)]
 pub struct Token {
     pub name: String,
     /// viewer, operator or admin.
@@ -213,8 +203,7 @@ impl Kind for Token {
 }
 
 /// Creates a token, or replaces the one with this name.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TokenRequest {
     /// viewer, operator or admin.
@@ -224,8 +213,7 @@ pub struct TokenRequest {
 }
 
 /// `GET /v1/revocations`. The revocation lists in the files of the nodes come on top.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct RevocationList {
     /// No port accepts the certificates with these serial numbers.
     pub serials: Vec<String>,
@@ -238,8 +226,7 @@ impl Kind for RevocationList {
 }
 
 /// Revokes a certificate, or takes that back.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RevocationRequest {
     /// In hexadecimal digits.

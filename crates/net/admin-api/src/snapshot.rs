@@ -7,6 +7,7 @@
 use std::{cmp::Ordering, sync::Arc};
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::{Epoch, NodeId, Offset, PartitionIndex, TimestampMs};
 
 pub use crate::gc::DiskView;
@@ -27,8 +28,7 @@ use crate::{
 pub const OPERATIONS_MAX: usize = 32;
 
 /// `GET /v1/snapshot`.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Snapshot {
     pub cluster: String,
     /// The node that responded.
@@ -51,7 +51,7 @@ pub struct Snapshot {
     pub nodes: Vec<NodeEntry>,
     /// Topics, ordered by name.
     // Two snapshots may share the unchanged ones.
-    #[cfg_attr(feature = "openapi", schema(value_type = Vec<TopicEntry>))]
+    #[schema(value_type = Vec<TopicEntry>)]
     pub topics: Vec<Arc<TopicEntry>>,
     /// Running operations and the last finished ones, newest first. Missing when none runs and none
     /// started or ended after `since`.
@@ -59,7 +59,7 @@ pub struct Snapshot {
     pub operations: Option<Vec<Operation>>,
     /// The verdict of the node that responded, without its checks; missing if it is too old for that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "openapi", schema(value_type = Option<ClusterHealth>))]
+    #[schema(value_type = Option<ClusterHealth>)]
     pub health: Option<Arc<ClusterHealth>>,
     /// The time to the next snapshot, in the history that a node records.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -179,8 +179,7 @@ impl TopicEntry {
 }
 
 /// A node: its metadata and its own stats.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct NodeEntry {
     #[serde(flatten)]
     pub node: Node,
@@ -221,8 +220,8 @@ impl NodeEntry {
 }
 
 /// The stats of all nodes without metadata. The stream sends them between two snapshots.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = VitalsList))]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+#[schema(as = VitalsList)]
 pub struct NodeStatsList {
     /// The node that responded.
     pub answered_by: NodeId,
@@ -234,7 +233,7 @@ pub struct NodeStatsList {
     pub items: Vec<NodeStatsEntry>,
     /// The verdict of the node that responded, without its checks; missing if it is too old for that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "openapi", schema(value_type = Option<ClusterHealth>))]
+    #[schema(value_type = Option<ClusterHealth>)]
     pub health: Option<Arc<ClusterHealth>>,
 }
 
@@ -272,8 +271,8 @@ impl Kind for NodeStatsList {
 }
 
 /// The last stats of one node.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = NodeVitals))]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+#[schema(as = NodeVitals)]
 pub struct NodeStatsEntry {
     pub node: NodeId,
     /// Missing if the node never reported any.
@@ -288,8 +287,8 @@ pub struct NodeStatsEntry {
 }
 
 /// What only the node itself can measure: `GET /v1/self/vitals`.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Vitals))]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+#[schema(as = Vitals)]
 pub struct NodeStats {
     /// The version of walrusd.
     pub version: String,
@@ -350,8 +349,7 @@ pub struct NodeStats {
 }
 
 /// Whom a node refused since it started, and how long its certificate is valid.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct SecurityView {
     /// Days until the certificate for clients expires; missing without TLS.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -371,8 +369,7 @@ pub const LONG_EVERY_MS: u64 = 5_000;
 pub const BUSIEST_MAX: usize = 32;
 
 /// The write rate of a partition.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Busy {
     pub topic: String,
     pub partition: PartitionIndex,
@@ -397,8 +394,7 @@ impl Kind for NodeStats {
 }
 
 /// The metadata quorum (Raft) as one node sees it.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct RaftView {
     /// The Raft role: `leader`, `follower`, `candidate` or `learner`.
     #[serde(default)]
@@ -423,8 +419,7 @@ pub struct RaftView {
 }
 
 /// Partitions that a node leads, and whether its leases are valid.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct LeaseView {
     /// Partitions that the node leads and has loaded.
     pub loaded: u64,
@@ -437,8 +432,7 @@ pub struct LeaseView {
 }
 
 /// Totals since the node started. Rates are the difference of two responses.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct Traffic {
     /// Records received from producers.
     pub records_in: u64,
@@ -453,8 +447,8 @@ pub struct Traffic {
 }
 
 /// The write-ahead log of the node's records.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = WalVitals))]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = WalVitals)]
 pub struct WalView {
     /// Size of the log's files, which are reused as a ring.
     pub ring_bytes: u64,
@@ -482,8 +476,8 @@ pub struct WalView {
 }
 
 /// The segment files of a node.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = StoreVitals))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = StoreVitals)]
 pub struct StoreView {
     /// Open segment files.
     pub open_files: u64,
@@ -502,8 +496,7 @@ pub struct StoreView {
 }
 
 /// How a node writes, and what its appends wait for at this moment.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct WritesView {
     /// Bytes that were written straight to segment files since the node started.
     pub direct_bytes: u64,
@@ -516,8 +509,7 @@ pub struct WritesView {
 }
 
 /// A topic.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct TopicEntry {
     pub topic: String,
     /// The replication factor of new segments.
@@ -530,8 +522,7 @@ pub struct TopicEntry {
 }
 
 /// Retention limits of each partition. A missing limit means: keep everything.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct Keeps {
     /// `retention.ms`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -545,8 +536,7 @@ pub struct Keeps {
 }
 
 /// A partition with its open segment.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct PartitionEntry {
     pub partition: PartitionIndex,
     /// The leader epoch of the open segment.

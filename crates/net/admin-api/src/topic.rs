@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::{NodeId, Offset, PartitionIndex, TimestampMs};
 
 use crate::{document::Kind, group::Missing, schema::InvalidRecords, snapshot::Keeps, usage::Flow};
@@ -11,8 +12,7 @@ use crate::{document::Kind, group::Missing, schema::InvalidRecords, snapshot::Ke
 pub const TOPICS_PAGE_MAX: usize = 10_000;
 
 /// `GET /v1/topics`: a page of topics, ordered by name.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct TopicList {
     pub items: Vec<TopicStatus>,
     /// The value of `after` for the next page; missing on the last one.
@@ -34,8 +34,7 @@ impl TopicList {
 }
 
 /// `GET /v1/topics/{topic}`.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct TopicStatus {
     pub topic: String,
     pub partitions: u64,
@@ -76,8 +75,7 @@ impl Kind for TopicStatus {
 }
 
 /// How far a group is behind.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct TopicLag {
     pub lag_records: u64,
     pub lag_ms: u64,
@@ -86,8 +84,7 @@ pub struct TopicLag {
 }
 
 /// A partition, from its leader.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct PartitionStatus {
     pub partition: PartitionIndex,
     pub leader: NodeId,

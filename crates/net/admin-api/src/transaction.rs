@@ -1,6 +1,7 @@
 //! Transactions: those that their coordinators know, and those that hang in a partition.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::{NodeId, Offset, PartitionIndex, TimestampMs};
 
 use crate::{document::Kind, group::Missing};
@@ -13,8 +14,7 @@ pub const LISTED_PARTITIONS_MAX: usize = 8;
 pub const HANGING_MAX: usize = 100;
 
 /// `GET /v1/transactions`: a page of transactional ids, in their order.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct TransactionList {
     pub items: Vec<TransactionStatus>,
     /// Transactions that no coordinator will end; 100 of each node at most.
@@ -32,8 +32,7 @@ impl Kind for TransactionList {
 }
 
 /// `GET /v1/transactions/{id}`: a transactional id, from its coordinator.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct TransactionStatus {
     /// The `transactional.id`.
     pub id: String,
@@ -62,8 +61,7 @@ impl Kind for TransactionStatus {
 
 /// A transaction that is open in a partition, and not at any coordinator. `read_committed` consumers
 /// get nothing from its first offset on.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct HangingTransaction {
     pub topic: String,
     pub partition: PartitionIndex,
@@ -79,8 +77,7 @@ impl Kind for HangingTransaction {
 }
 
 /// `POST /v1/transactions/{id}/abort`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AbortRequest {
     /// The `started_ms` of the transaction, so that no later one is aborted.
@@ -88,8 +85,7 @@ pub struct AbortRequest {
 }
 
 /// `POST /v1/topics/{topic}/partitions/{partition}/abort-hanging`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AbortHangingRequest {
     /// The `first_offset` of the hanging transaction.
@@ -97,8 +93,7 @@ pub struct AbortHangingRequest {
 }
 
 /// The transactions of one node.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct TransactionsView {
     /// Open transactions that the node coordinates.
     pub open: u64,
@@ -110,8 +105,7 @@ pub struct TransactionsView {
 }
 
 /// The oldest open transaction of a partition. `read_committed` consumers wait at its first offset.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Hold {
     pub topic: String,
     pub partition: PartitionIndex,

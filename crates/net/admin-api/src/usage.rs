@@ -7,6 +7,7 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::{NodeId, size::Size};
 
 use crate::finding::millis;
@@ -15,8 +16,7 @@ use crate::finding::millis;
 pub const CLIENTS_MAX: usize = 500;
 
 /// What clients write and read; per second in all documents.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Flow {
     pub bytes_in: f64,
     pub records_in: f64,
@@ -76,8 +76,7 @@ impl fmt::Display for Flow {
 }
 
 /// What a request waits for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Stage {
     /// The pause that a quota imposes.
@@ -108,8 +107,7 @@ impl Stage {
 
 /// How long something took, in microseconds. A percentile is rounded up to a power of two, or to the
 /// longest time.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Timing {
     pub count: u64,
     pub mean_us: u64,
@@ -139,8 +137,7 @@ impl fmt::Display for Timing {
 }
 
 /// The latencies of a node or a client. One is missing if nothing of its kind has happened.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Latencies {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub produce: Option<Timing>,
@@ -160,16 +157,14 @@ impl Latencies {
 }
 
 /// The figures of one stretch of time.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Usage {
     pub flow: Flow,
     pub latencies: Latencies,
 }
 
 /// What the connections with one `client.id` do at one node.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ClientUsage {
     pub client: String,
     pub node: NodeId,

@@ -17,6 +17,7 @@ pub mod playbook;
 mod repeats;
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use walrus_types::{BrokerEpoch, Epoch, NodeId, Offset, PartitionIndex, TimestampMs};
 
 pub use self::{fold::Folded, repeats::Repeats};
@@ -26,8 +27,8 @@ use crate::{document::Kind, escape::printable};
 pub const EVENTS_PAGE_MAX: usize = 1_000;
 
 /// How important an event is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = EventSeverity))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[schema(as = EventSeverity)]
 #[serde(rename_all = "snake_case")]
 pub enum Severity {
     /// A normal change.
@@ -51,8 +52,7 @@ impl Severity {
 }
 
 /// What an event is about. Clients read a kind that they do not know as [`EventKind::Other`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum EventKind {
     Cluster,
@@ -131,8 +131,7 @@ impl EventKind {
 }
 
 /// A change in the cluster.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Event {
     /// Equal on all nodes if the change has a number of its own, like a leader epoch. Otherwise it
     /// contains the metadata version.
@@ -250,8 +249,7 @@ impl Event {
 }
 
 /// `GET /v1/events`: a page of events, oldest first.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct EventList {
     /// The node that responded.
     pub answered_by: NodeId,

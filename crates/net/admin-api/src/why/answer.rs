@@ -1,12 +1,12 @@
 //! The document of `walrusctl why`.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use crate::{document::Kind, finding::Finding};
 
 /// `GET /v1/why/{kind}/{name}`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Why {
     /// One sentence and the next step. The severity is `note` if nothing is wrong.
     pub cause: Finding,
