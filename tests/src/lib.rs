@@ -31,4 +31,4 @@ pub mod text;
 pub mod transactions;
 
 pub use cluster::{Cluster, Shown, configured, folder, store_with};
-pub use node::{Addresses, Node, NodeSettings, program, selection};
+pub use node::{Addresses, Node, NodeSettings, program};

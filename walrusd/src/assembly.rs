@@ -14,7 +14,7 @@ use walrus_broker::{
         roll::{self, RollWorker},
     },
     peer::replication_stream::ReplicationStreams,
-    replica::{self, Linked, Replicas},
+    replica::{self, PeerSources, Replicas},
     tasks::Tasks,
 };
 use walrus_config::Config;
@@ -24,7 +24,7 @@ use walrus_replication::{ReplicaId, Writer};
 
 use crate::{
     requests::RequestHandler,
-    startup::{Opened, Peers},
+    startup::{Opened, PeerPort},
 };
 
 /// Work that partitions schedule.
@@ -49,14 +49,14 @@ pub(crate) fn assemble(
     clock: Clock,
     time: Timekeeper,
     opened: Opened,
-    peers: &Peers,
+    peer_port: &PeerPort,
 ) -> (Arc<Operator>, Scheduled) {
     let Process { config, metrics, tasks, admin_port, certificates, provider } = process;
     let Opened { identity, raft, disks, .. } = opened;
     let me = ReplicaId { node: identity.node, storage: identity.storage };
     let writer = Writer { node: identity.node, broker_epoch: identity.broker_epoch };
-    let links = Arc::clone(&peers.links);
-    let streams = ReplicationStreams::new(Arc::clone(&links));
+    let peers = Arc::clone(&peer_port.peers);
+    let streams = ReplicationStreams::new(Arc::clone(&peers));
     let lease = Arc::new(Lease::new(Times(config.failover).lease()));
     // The node has just registered, which counts as a heartbeat.
     lease.contacted(clock.uptime());
@@ -66,7 +66,7 @@ pub(crate) fn assemble(
         metadata: raft.watch(),
         me,
         broker_epoch: identity.broker_epoch,
-        sources: Arc::new(Linked(Arc::clone(&links))),
+        sources: Arc::new(PeerSources(Arc::clone(&peers))),
         // All records are flushed before they are acknowledged, so an unclean stop loses none.
         unclean_stop: false,
         metrics: metrics.clone(),
@@ -91,16 +91,16 @@ pub(crate) fn assemble(
         replicas,
         lease,
         controller,
-        links,
+        peers,
         streams,
         leader_context,
     });
     let partitions = Partitions::of(&broker);
     broker.replicas.set_own_leadership(Arc::<Partitions>::clone(&partitions));
     broker.streams.start(partitions);
-    peers.node.register_replicas(Arc::clone(&broker.replicas));
-    peers.node.register_heartbeats(Arc::<ControllerState>::clone(&broker.controller));
-    peers.node.register_rolls(Arc::new(RollHandler(Arc::downgrade(&broker))));
+    peer_port.node.register_replicas(Arc::clone(&broker.replicas));
+    peer_port.node.register_heartbeats(Arc::<ControllerState>::clone(&broker.controller));
+    peer_port.node.register_rolls(Arc::new(RollHandler(Arc::downgrade(&broker))));
     if let Some(certificates) = certificates {
         tasks.spawn("revoked certificates", certificates.attach(&broker));
     }
@@ -111,6 +111,6 @@ pub(crate) fn assemble(
     let requests = Arc::new(RequestHandler(Arc::downgrade(&operator)));
     operator.frontend.serve_links(Arc::<Operator>::downgrade(&operator));
     operator.frontend.serve_operators(Arc::<RequestHandler>::downgrade(&requests));
-    peers.node.register_rpc(requests);
+    peer_port.node.register_rpc(requests);
     (operator, Scheduled { rolls: roll_worker, ticks })
 }

@@ -28,7 +28,7 @@ use futures::future::join_all;
 use tracing::{info, warn};
 use uuid::Uuid;
 use walrus_broker::{
-    peer::{GreetError, HelloRefusal, Links, PeerIdentity},
+    peer::{GreetError, HelloRefusal, PeerIdentity, Peers},
     peer_node::join,
 };
 use walrus_config::{ClusterConfig, HostPort};
@@ -137,14 +137,14 @@ fn next_step(why: &HelloRefusal) -> String {
 /// [`BootstrapError`].
 pub async fn form(
     config: &ClusterConfig,
-    links: &Links,
+    peers: &Peers,
     me: &RaftPeer,
     folder: Folder,
     waiting: impl Fn(&str),
 ) -> Result<Bootstrapped, BootstrapError> {
     match folder {
         Folder::In(cluster) => {
-            heed_hints(config, links).await?;
+            heed_hints(config, peers).await?;
             return Ok(Bootstrapped::existing(cluster, Start::Bootstrap(me.clone())));
         }
         // The node that accepted it sends the metadata.
@@ -156,9 +156,9 @@ pub async fn form(
     let mut patience = Patience::default();
     loop {
         let look = match (&config.join, config.peers.as_slice()) {
-            (Some(at), _) => knock(links, at, me).await?,
+            (Some(at), _) => knock(peers, at, me).await?,
             (None, []) => Look::Founds(FeatureLevel::NEWEST),
-            (None, peers) => meet(links, peers, me).await?,
+            (None, listed) => meet(peers, listed, me).await?,
         };
         let why = match (look, folder) {
             (Look::Joined(given), Folder::Joining(ours)) if given != ours => {
@@ -216,26 +216,26 @@ enum Look {
 }
 
 /// Asks one node to accept this one.
-async fn knock(links: &Links, at: &HostPort, me: &RaftPeer) -> Result<Look, BootstrapError> {
-    match greet(links, at).await? {
+async fn knock(peers: &Peers, at: &HostPort, me: &RaftPeer) -> Result<Look, BootstrapError> {
+    match greet(peers, at).await? {
         Met::Silent(why) => Ok(Look::Waits(format!("{at}: {why}"))),
         Met::Itself => Err(BootstrapError::Itself { at: at.clone() }),
         Met::Other(PeerIdentity { cluster: None, .. }) => {
             Ok(Look::Waits(format!("the node at {at} has no cluster yet")))
         }
-        Met::Other(_) => Ok(ask_to_join(links, at, me).await),
+        Met::Other(_) => Ok(ask_to_join(peers, at, me).await),
     }
 }
 
-/// Asks all `peers`: joins the cluster of the first that has one. Creates a cluster if this node is
+/// Asks all `listed` nodes: joins the cluster of the first that has one. Creates a cluster if this node is
 /// the first of the list and all others respond and have none.
-async fn meet(links: &Links, peers: &[HostPort], me: &RaftPeer) -> Result<Look, BootstrapError> {
-    let met = join_all(peers.iter().map(|at| greet(links, at))).await;
+async fn meet(peers: &Peers, listed: &[HostPort], me: &RaftPeer) -> Result<Look, BootstrapError> {
+    let met = join_all(listed.iter().map(|at| greet(peers, at))).await;
     let mut clusters: BTreeMap<ClusterId, &HostPort> = BTreeMap::new();
     let mut silent = Vec::new();
     let mut mine = None;
     let mut level = FeatureLevel::NEWEST;
-    for (at, met) in peers.iter().zip(met) {
+    for (at, met) in listed.iter().zip(met) {
         match met? {
             Met::Silent(why) => silent.push(format!("{at}: {why}")),
             Met::Itself => mine = mine.or(Some(at)),
@@ -254,13 +254,13 @@ async fn meet(links: &Links, peers: &[HostPort], me: &RaftPeer) -> Result<Look, 
             let other_at = other_at.clone();
             return Err(BootstrapError::TwoClusters { at, cluster, other_at, other });
         }
-        (Some((_cluster, at)), None) => return Ok(ask_to_join(links, at, me).await),
+        (Some((_cluster, at)), None) => return Ok(ask_to_join(peers, at, me).await),
         (None, _) => {}
     }
     if !silent.is_empty() {
         return Ok(Look::Waits(silent.join("; ")));
     }
-    Ok(match (peers.first(), mine) {
+    Ok(match (listed.first(), mine) {
         (Some(first), Some(mine)) if first == mine => Look::Founds(level),
         (Some(first), Some(_)) => Look::Waits(format!("waiting for {first} to create the cluster")),
         (_, None) => Look::Waits(format!(
@@ -271,8 +271,8 @@ async fn meet(links: &Links, peers: &[HostPort], me: &RaftPeer) -> Result<Look, 
     })
 }
 
-async fn ask_to_join(links: &Links, at: &HostPort, me: &RaftPeer) -> Look {
-    match join(links, (at.host.as_str(), at.port), me.clone()).await {
+async fn ask_to_join(peers: &Peers, at: &HostPort, me: &RaftPeer) -> Look {
+    match join(peers, (at.host.as_str(), at.port), me.clone()).await {
         Ok(cluster) => Look::Joined(cluster),
         Err(why) => Look::Waits(format!("{at}: {why}")),
     }
@@ -286,9 +286,9 @@ enum Met {
     Other(PeerIdentity),
 }
 
-async fn greet(links: &Links, at: &HostPort) -> Result<Met, BootstrapError> {
-    let PeerIdentity { node, storage, .. } = links.me();
-    match links.greet(at.host.as_str(), at.port).await {
+async fn greet(peers: &Peers, at: &HostPort) -> Result<Met, BootstrapError> {
+    let PeerIdentity { node, storage, .. } = peers.me();
+    match peers.greet(at.host.as_str(), at.port).await {
         Ok(there) if there.storage == storage => Ok(Met::Itself),
         Ok(there) if there.node == node => Err(BootstrapError::SameNumber { at: at.clone(), node }),
         Ok(there) => Ok(Met::Other(there)),
@@ -299,10 +299,10 @@ async fn greet(links: &Links, at: &HostPort) -> Result<Met, BootstrapError> {
 
 /// A node with a cluster needs no names of others. But if a named node belongs to another cluster,
 /// the settings are wrong.
-async fn heed_hints(config: &ClusterConfig, links: &Links) -> Result<(), BootstrapError> {
+async fn heed_hints(config: &ClusterConfig, peers: &Peers) -> Result<(), BootstrapError> {
     let hints: Vec<&HostPort> = config.join.iter().chain(&config.peers).collect();
     let met = join_all(hints.into_iter().map(|at| async move {
-        match tokio::time::timeout(HINTS_MAX, greet(links, at)).await {
+        match tokio::time::timeout(HINTS_MAX, greet(peers, at)).await {
             // Other nodes may have old metadata about this one, but they know their own cluster.
             Ok(Err(
                 refused @ BootstrapError::SentAway {
@@ -317,12 +317,12 @@ async fn heed_hints(config: &ClusterConfig, links: &Links) -> Result<(), Bootstr
 
 /// Whether one of these nodes, which belong to the same cluster, rejects this one.
 pub async fn sent_away(
-    links: &Links,
+    peers: &Peers,
     others: impl Iterator<Item = RaftPeer>,
 ) -> Option<BootstrapError> {
-    let me = links.me().node;
+    let me = peers.me().node;
     let met = join_all(others.filter(|peer| peer.node != me).map(|peer| async move {
-        match links.greet(peer.host.as_str(), peer.port).await {
+        match peers.greet(peer.host.as_str(), peer.port).await {
             Err(GreetError::SentAway(why)) => {
                 let host = peer.host.parse().ok()?;
                 Some(BootstrapError::SentAway { at: HostPort { host, port: peer.port }, why })

@@ -42,7 +42,7 @@ pub async fn follow(operator: &Operator, data_dir: &mut DataDir) -> String {
     let mut views = operator.broker.raft.watch();
     loop {
         let level = views.borrow_and_update().features().level();
-        operator.broker.links.require(level);
+        operator.broker.peers.require(level);
         // Blocks only once per upgrade.
         if let Err(why) = block_in_place(|| data_dir.require(level)) {
             return format!("cannot save feature level {level} in the data directory: {why}");
@@ -85,7 +85,7 @@ async fn look_without(operator: &Arc<Operator>, without: &[NodeId]) -> ClusterFe
             return (Some(env!("CARGO_PKG_VERSION").to_owned()), Some(FeatureLevel::NEWEST));
         }
         let stats = operator.node_stats.of(id).stats;
-        (stats.map(|(stats, _)| stats.version.clone()), operator.broker.links.level_of(id, node))
+        (stats.map(|(stats, _)| stats.version.clone()), operator.broker.peers.level_of(id, node))
     };
     let members = operator.broker.raft.quorum().members();
     let members: Vec<_> = members.iter().map(|one| (one.peer.node, one.id.into())).collect();

@@ -2,7 +2,7 @@
 //! receives no requests.
 
 use tracing::info;
-use walrus_broker::{Identity, peer::Links};
+use walrus_broker::{Identity, peer::Peers};
 use walrus_metadata::{
     Address, Command, ConfigResource, LISTENERS_CONFIG, Metadata, Register, RegisterRefusal, Reply,
     SETTINGS_CONFIG, SetConfigs, listeners_config,
@@ -59,7 +59,7 @@ fn next_step(refusal: &RegisterRefusal) -> String {
 /// [`RegisterError`].
 pub async fn register(
     raft: &MetadataNode,
-    links: &Links,
+    peers: &Peers,
     new: Register,
     waiting: impl Fn(&str),
 ) -> Result<u64, RegisterError> {
@@ -95,7 +95,7 @@ pub async fn register(
         };
         // Without this check, a node that all others reject would wait for ever.
         let others = raft.quorum().members().into_iter().map(|member| member.peer);
-        if let Some(refused) = sent_away(links, others).await {
+        if let Some(refused) = sent_away(peers, others).await {
             return Err(refused.into());
         }
         let why = format!("{why}; if most voters are lost for good: walrusd recover --help");

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use tokio::time::{sleep, timeout};
-use walrus_broker::peer::{HelloRefusal, Links};
+use walrus_broker::peer::{HelloRefusal, Peers};
 use walrus_raft::{MetadataNode, RaftPeer};
 
 use crate::bootstrap::{BootstrapError, HINTS_MAX, sent_away};
@@ -17,11 +17,11 @@ const ASK_EVERY: Duration = Duration::from_secs(5);
 /// Asks these members of the quorum. A removal is final, so one answer is enough.
 pub(crate) async fn ask(
     raft: &MetadataNode,
-    links: &Links,
+    peers: &Peers,
     which: impl Fn(&RaftPeer) -> bool,
 ) -> Option<BootstrapError> {
-    let peers = raft.quorum().members().into_iter().map(|member| member.peer).filter(which);
-    let asked = peers.map(|peer| timeout(HINTS_MAX, sent_away(links, [peer].into_iter())));
+    let members = raft.quorum().members().into_iter().map(|member| member.peer).filter(which);
+    let asked = members.map(|peer| timeout(HINTS_MAX, sent_away(peers, [peer].into_iter())));
     let mut refusals = join_all(asked).await.into_iter().flatten().flatten();
     refusals
         .find(|it| matches!(it, BootstrapError::SentAway { why: HelloRefusal::Removed { .. }, .. }))
@@ -30,7 +30,7 @@ pub(crate) async fn ask(
 /// Asks the nodes that seem to be down, or all while there is no controller, until one says so.
 pub(crate) async fn wait(
     raft: &MetadataNode,
-    links: &Links,
+    peers: &Peers,
     is_cut_off: impl Fn() -> bool,
 ) -> BootstrapError {
     loop {
@@ -39,7 +39,7 @@ pub(crate) async fn wait(
         let all = is_cut_off();
         let is_down =
             |peer: &RaftPeer| metadata.node(peer.node).is_some_and(|it| !it.state.serves());
-        if let Some(why) = ask(raft, links, |peer| all || is_down(peer)).await {
+        if let Some(why) = ask(raft, peers, |peer| all || is_down(peer)).await {
             return why;
         }
     }

@@ -34,7 +34,7 @@ use crate::{
     removed,
     server::Ended,
     shutdown::Signals,
-    startup::{Peers, close_store},
+    startup::{PeerPort, close_store},
 };
 
 /// The interval of the checks whether the log or the metadata has failed.
@@ -58,7 +58,7 @@ impl Running {
     pub(crate) async fn serve(
         self,
         clients: ClientListeners,
-        peers: &Peers,
+        peer_port: &PeerPort,
         admin: &AdminServer,
         signals: &mut Signals,
     ) -> Result<Ended> {
@@ -79,11 +79,11 @@ impl Running {
         // Clients that connect meanwhile wait in the backlog of the port.
         resume(&operator.broker).await;
         health.ready();
-        show(&operator, &data_dir, &clients, peers.address(), admin, begun);
+        show(&operator, &data_dir, &clients, peer_port.address(), admin, begun);
         // After the node is ready, because this takes a second on a slow disk.
         operator.broker.store.each().for_each(|store| store.make_all_files());
         let ending = tokio::select! {
-            ending = until_it_ends(&clients, &operator, &tasks, peers, signals, &health) => ending,
+            ending = until_it_ends(&clients, &operator, &tasks, peer_port, signals, &health) => ending,
             why = features::follow(&operator, &mut data_dir) => Ending::Failed(why),
         };
         let stopping = Instant::now();
@@ -203,7 +203,7 @@ async fn until_it_ends(
     clients: &[ClientPort],
     operator: &Arc<Operator>,
     tasks: &Tasks,
-    peers: &Peers,
+    peer_port: &PeerPort,
     signals: &mut Signals,
     health: &Health,
 ) -> Ending {
@@ -222,10 +222,10 @@ async fn until_it_ends(
             Ending::Fenced
         }
         ending = failure(&operator.broker) => ending,
-        why = removed::wait(&operator.broker.raft, &peers.links, is_cut_off) => Ending::Failed(why.to_string()),
+        why = removed::wait(&operator.broker.raft, &peer_port.peers, is_cut_off) => Ending::Failed(why.to_string()),
         why = health.failed() => Ending::Failed(why),
         task = tasks.panicked() => Ending::Failed(format!("the task {task:?} panicked")),
-        task = peers.panicked() => Ending::Failed(format!("the task {task:?} panicked")),
+        task = peer_port.panicked() => Ending::Failed(format!("the task {task:?} panicked")),
         task = operator.broker.streams.panicked() => Ending::Failed(format!("the task {task:?} panicked")),
     }
 }
@@ -271,7 +271,7 @@ async fn failure(broker: &Broker) -> Ending {
 
 /// Writes the last bytes of the log and marks the stop as clean.
 async fn close(operator: Arc<Operator>, mut data_dir: DataDir) -> Result<()> {
-    operator.frontend.queues.commit(&operator.frontend).await;
+    operator.frontend.text_cursors.commit(&operator.frontend).await;
     if let Err(why) = operator.broker.time.save(0) {
         warn!(%why, "cannot save the time, which the next start compares with the clock");
     }

@@ -40,7 +40,7 @@ use crate::{
     reload::Reloader,
     running::Running,
     shutdown::Signals,
-    startup::{Opened, Peers, Registration, Startup},
+    startup::{Opened, PeerPort, Registration, Startup},
 };
 
 /// The time limit for closing the admin port.
@@ -157,24 +157,30 @@ async fn serve(
     }
 
     let addresses = (ports.peer(config), ports.addresses(config, admin.address()));
-    let peers = Peers::open(
+    let peer_port = PeerPort::open(
         ports.peers,
         who(config, &data_dir),
         certificates.map(|all| Arc::clone(&all.peers)),
     );
     let clock = Clock::start();
     let time = Timekeeper::start(clock, data_dir.path());
-    let mut startup =
-        Startup::new(config, &mut data_dir, &peers, addresses, health.clone(), admin.bootstrap());
+    let mut startup = Startup::new(
+        config,
+        &mut data_dir,
+        &peer_port,
+        addresses,
+        health.clone(),
+        admin.bootstrap(),
+    );
     let ended = match open(&mut startup, clock, signals).await {
         Ok(ControlFlow::Continue(opened)) => {
             let metrics = metrics.clone();
             let admin_port = admin.address().port();
             let process =
                 Process { config, metrics, tasks: &tasks, admin_port, certificates, provider };
-            let (operator, scheduled) = assemble(process, clock, time, opened, &peers);
+            let (operator, scheduled) = assemble(process, clock, time, opened, &peer_port);
             let running = Running { operator, scheduled, data_dir, health, tasks, begun };
-            running.serve(ports.clients, &peers, &admin, signals).await
+            running.serve(ports.clients, &peer_port, &admin, signals).await
         }
         Ok(ControlFlow::Break(ended)) => Ok(ended),
         Err(why) => {
@@ -185,7 +191,7 @@ async fn serve(
             Err(why)
         }
     };
-    peers.stop().await;
+    peer_port.stop().await;
     admin.stop(ADMIN_STOP).await;
     ended
 }

@@ -18,7 +18,7 @@ use walrus_broker::{
     Identity,
     clock::Clock,
     disks::{Disks, device},
-    peer::{Links, PeerIdentity, PeerTls, server},
+    peer::{PeerIdentity, PeerTls, Peers, server},
     peer_node::PeerNode,
     tasks::Tasks,
 };
@@ -40,9 +40,9 @@ use crate::{
 
 /// The connections between this node and others.
 #[derive(Debug)]
-pub struct Peers {
+pub struct PeerPort {
     /// To other nodes.
-    pub links: Arc<Links>,
+    pub peers: Arc<Peers>,
     /// Handles requests of other nodes.
     pub node: Arc<PeerNode>,
     /// The peer port, or why it is not open.
@@ -50,23 +50,23 @@ pub struct Peers {
     tasks: Tasks,
 }
 
-impl Peers {
+impl PeerPort {
     /// Accepts requests of other nodes, even before the node can answer them.
     pub fn open(
         door: Result<TcpListener, ListenError>,
         me: PeerIdentity,
         tls: Option<Arc<PeerTls>>,
     ) -> Self {
-        let links = Links::with_tls(me, tls.clone());
+        let peers = Peers::with_tls(me, tls.clone());
         let tasks = Tasks::default();
-        let node = PeerNode::new(Arc::clone(&links));
+        let node = PeerNode::new(Arc::clone(&peers));
         let door = door.and_then(|listener| {
             let address = listener.local_addr()?;
             let serves = Arc::<PeerNode>::clone(&node);
             tasks.spawn("peers", server::accept((listener, tls), serves, tasks.clone()));
             Ok(address)
         });
-        Self { links, node, door, tasks }
+        Self { peers, node, door, tasks }
     }
 
     /// The address of the peer port, if it is open.
@@ -91,7 +91,7 @@ impl Peers {
 pub struct Startup<'a> {
     pub config: &'a Arc<Config>,
     pub data_dir: &'a mut DataDir,
-    pub peers: &'a Peers,
+    pub peer_port: &'a PeerPort,
     /// The address of the peer port for other nodes.
     pub me: RaftPeer,
     /// The addresses that the node registers.
@@ -120,13 +120,13 @@ impl<'a> Startup<'a> {
     pub fn new(
         config: &'a Arc<Config>,
         data_dir: &'a mut DataDir,
-        peers: &'a Peers,
+        peer_port: &'a PeerPort,
         (me, addresses): (RaftPeer, NodeAddresses),
         health: Health,
         bootstrap: BootstrapSignal,
     ) -> Self {
         let disk = device(config, 0);
-        Self { config, data_dir, peers, me, addresses, health, bootstrap, disk }
+        Self { config, data_dir, peer_port, me, addresses, health, bootstrap, disk }
     }
 
     /// Finds or creates the cluster. Opens nothing, so this can be cancelled at any point.
@@ -151,10 +151,10 @@ impl<'a> Startup<'a> {
                 BootstrapChoice::Join(at) => config.join = Some(at),
             }
         }
-        let links = &self.peers.links;
+        let peers = &self.peer_port.peers;
         let formed = loop {
             let corrected = tokio::select! {
-                formed = bootstrap::form(&config, links, &self.me, folder, waiting) => break formed?,
+                formed = bootstrap::form(&config, peers, &self.me, folder, waiting) => break formed?,
                 at = self.bootstrap.corrected(config.join.clone()) => at,
             };
             config.join = Some(corrected);
@@ -176,7 +176,7 @@ impl<'a> Startup<'a> {
             // that of a node which was joining.
             self.data_dir.bind_cluster(cluster, formed.level)?;
         }
-        self.peers.links.joined(cluster);
+        self.peer_port.peers.joined(cluster);
         let identity = Identity {
             node: self.config.node.id,
             storage: self.data_dir.identity().storage_id,
@@ -184,7 +184,7 @@ impl<'a> Startup<'a> {
             broker_epoch: self.data_dir.broker_epoch(),
         };
         let raft_identity = walrus_raft::Identity { storage: identity.storage, cluster };
-        let transport: Arc<dyn Transport> = Arc::<Links>::clone(&self.peers.links);
+        let transport: Arc<dyn Transport> = Arc::<Peers>::clone(&self.peer_port.peers);
         let raft_meta = self.data_dir.raft_meta();
 
         let raft = MetadataNode::open(
@@ -206,7 +206,7 @@ impl<'a> Startup<'a> {
             tokio::join!(spawn_blocking(move || Disks::open(config, dir, storage, level)), raft);
         let disks = Arc::new(disks?.context("cannot open the log")?);
         let (raft, group) = raft?;
-        self.peers.node.register_raft(raft.quorum());
+        self.peer_port.node.register_raft(raft.quorum());
         Ok(Opened { identity, raft, disks, joins, founded: group.bootstrapped })
     }
 
@@ -216,7 +216,7 @@ impl<'a> Startup<'a> {
     /// The cluster rejects the node.
     pub async fn join_cluster(&mut self, opened: &Opened, clock: Clock) -> Result<Registration> {
         let Opened { identity, raft, .. } = opened;
-        if let Err(why) = &self.peers.door
+        if let Err(why) = &self.peer_port.door
             && raft.quorum().members().len() > 1
         {
             bail!("this node needs its peer port, because its cluster has other nodes: {why}");
@@ -236,7 +236,7 @@ impl<'a> Startup<'a> {
             at: clock.now(),
         };
         let waiting = |why: &str| self.health.starting(&format!("waiting for the cluster: {why}"));
-        let registering = register(raft, &self.peers.links, new, waiting);
+        let registering = register(raft, &self.peer_port.peers, new, waiting);
         // In parallel, so that they share a flush.
         let both = async {
             Ok(tokio::join!(
@@ -245,7 +245,7 @@ impl<'a> Startup<'a> {
             ))
         };
         let is_wanted =
-            async { removed::ask(raft, &self.peers.links, |_| true).await.map_or(Ok(()), Err) };
+            async { removed::ask(raft, &self.peer_port.peers, |_| true).await.map_or(Ok(()), Err) };
         let ((registered, ()), ()) = tokio::try_join!(both, is_wanted)?;
         let index = match registered {
             Ok(index) => index,

@@ -18,7 +18,7 @@ const A_WHILE: Duration = Duration::from_millis(450);
 struct Node {
     at: HostPort,
     me: RaftPeer,
-    links: Arc<Links>,
+    peers: Arc<Peers>,
     serves: Arc<PeerNode>,
     raft: Option<MetadataNode>,
     logged: Mutex<Vec<String>>,
@@ -29,21 +29,21 @@ impl Node {
     async fn start(number: i32, storage: u128) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
-        let links = Links::new(PeerIdentity {
+        let peers = Peers::new(PeerIdentity {
             cluster: None,
             node: NodeId(number),
             storage: StorageId(Uuid::from_u128(storage)),
             broker_epoch: BrokerEpoch(1),
             level: walrus_metadata::FeatureLevel::NEWEST,
         });
-        let serves = PeerNode::new(Arc::clone(&links));
+        let serves = PeerNode::new(Arc::clone(&peers));
         let tasks = Tasks::default();
         let accepting =
             server::accept((listener, None), Arc::<PeerNode>::clone(&serves), tasks.clone());
         tasks.spawn("peers", accepting);
         let me = RaftPeer { node: NodeId(number), host: "127.0.0.1".into(), port };
         let at = format!("127.0.0.1:{port}").parse().unwrap();
-        Self { at, me, links, serves, raft: None, logged: Mutex::default(), _tasks: tasks }
+        Self { at, me, peers, serves, raft: None, logged: Mutex::default(), _tasks: tasks }
     }
 
     async fn form(
@@ -52,16 +52,16 @@ impl Node {
         folder: Folder,
     ) -> Result<Bootstrapped, BootstrapError> {
         let waiting = |why: &str| self.logged.lock().unwrap().push(why.to_owned());
-        form(config, &self.links, &self.me, folder, waiting).await
+        form(config, &self.peers, &self.me, folder, waiting).await
     }
 
     /// Opens its metadata and serves it.
     async fn open(&mut self, formed: Bootstrapped) {
-        self.links.joined(formed.cluster);
+        self.peers.joined(formed.cluster);
         let disk: Arc<dyn Disk> = Arc::new(SimDisk::new(u64::from(self.me.port)));
         let identity =
-            walrus_raft::Identity { storage: self.links.me().storage, cluster: formed.cluster };
-        let transport: Arc<dyn walrus_raft::Transport> = Arc::<Links>::clone(&self.links);
+            walrus_raft::Identity { storage: self.peers.me().storage, cluster: formed.cluster };
+        let transport: Arc<dyn walrus_raft::Transport> = Arc::<Peers>::clone(&self.peers);
         let dir = std::path::Path::new("/node/raft_meta");
         let config = RaftConfig::default();
         let opening = MetadataNode::open(disk, dir, identity, formed.start, transport, config);
@@ -105,7 +105,7 @@ async fn nobody() -> HostPort {
 async fn a_node_that_was_told_nothing_founds_a_cluster_of_one() {
     let one = founder(1, 0x51).await;
     let other = founder(2, 0x52).await;
-    assert_ne!(one.links.me().cluster, other.links.me().cluster);
+    assert_ne!(one.peers.me().cluster, other.peers.me().cluster);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -166,7 +166,7 @@ async fn a_node_that_was_told_of_others_never_founds_a_cluster_because_they_are_
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_joined_has_the_metadata_and_asks_again_without_harm() {
     let first = founder(1, 0x51).await;
-    let cluster = first.links.me().cluster.unwrap();
+    let cluster = first.peers.me().cluster.unwrap();
     let mut second = Node::start(2, 0x52).await;
     let config = join_at(&first.at);
     for folder in [Folder::Empty, Folder::Joining(cluster)] {
@@ -187,7 +187,7 @@ async fn a_node_that_joined_has_the_metadata_and_asks_again_without_harm() {
 
 async fn register(node: &Node) {
     use walrus_metadata::{Address, Addresses, Command, Register};
-    let PeerIdentity { cluster, node: id, storage, broker_epoch, .. } = node.links.me();
+    let PeerIdentity { cluster, node: id, storage, broker_epoch, .. } = node.peers.me();
     let door = |port| Address { host: "127.0.0.1".into(), port };
     let command = Command::Register(Register {
         node: id,
@@ -212,14 +212,14 @@ fn names_all(refused: &BootstrapError, words: &[String]) {
 async fn a_node_with_another_disk_or_of_another_cluster_ends_with_both_ids_and_a_next_step() {
     let first = founder(1, 0x51).await;
     register(&first).await;
-    let cluster = first.links.me().cluster.unwrap();
+    let cluster = first.peers.me().cluster.unwrap();
     let wiped = Node::start(1, 0x99).await;
     let refused = wiped.form(&join_at(&first.at), Folder::Empty).await.unwrap_err();
     let storages = [0x51, 0x99].map(|id| StorageId(Uuid::from_u128(id)).to_string());
     names_all(&refused, &storages);
 
     let stranger = founder(2, 0x52).await;
-    let other = stranger.links.me().cluster.unwrap();
+    let other = stranger.peers.me().cluster.unwrap();
     let hinted = stranger.form(&join_at(&first.at), Folder::In(other)).await.unwrap_err();
     names_all(&hinted, &[cluster.to_string(), other.to_string()]);
     let silent = stranger.form(&join_at(&nobody().await), Folder::In(other)).await.unwrap();
@@ -247,8 +247,8 @@ async fn a_node_that_the_others_do_not_talk_to_finds_out() {
     register(&first).await;
     let wiped = Node::start(1, 0x99).await;
     let others = || [first.me.clone(), RaftPeer { node: NodeId(2), ..first.me.clone() }];
-    let refused = sent_away(&wiped.links, others().into_iter()).await.unwrap();
+    let refused = sent_away(&wiped.peers, others().into_iter()).await.unwrap();
     names_all(&refused, &[first.at.to_string()]);
     let guest = Node::start(3, 0x53).await;
-    assert_eq!(sent_away(&guest.links, others().into_iter()).await, None);
+    assert_eq!(sent_away(&guest.peers, others().into_iter()).await, None);
 }

@@ -34,10 +34,10 @@ use crate::{
     lease::Lease,
     nodes::{self, TopicTerms},
     partition::{
-        failures::Failures, leader_context::LeaderContext, registry::Registry,
+        failures::Failures, leader_context::LeaderContext, registry::Partitions,
         sealed_transactions::SealedTransactions,
     },
-    peer::{Links, replication_stream::ReplicationStreams},
+    peer::{Peers, replication_stream::ReplicationStreams},
     replica::Replicas,
     retention_stats::RetentionStats,
     scrub_stats::Scrubs,
@@ -147,11 +147,11 @@ pub struct Broker {
     /// last reported.
     pub controller: Arc<ControllerState>,
     /// Request connections to other brokers.
-    pub links: Arc<Links>,
+    pub peers: Arc<Peers>,
     /// Connections on which leaders send batches to followers.
     pub streams: Arc<ReplicationStreams>,
     leader_context: Arc<LeaderContext>,
-    partitions: Registry,
+    partitions: Partitions,
     pub(crate) sealed_transactions: SealedTransactions,
     pub(crate) failures: Failures,
     /// Notified when this broker is an unconfirmed member of a further segment.
@@ -184,8 +184,8 @@ pub struct Parts {
     pub lease: Arc<Lease>,
     /// See [`Broker::controller`].
     pub controller: Arc<ControllerState>,
-    /// See [`Broker::links`].
-    pub links: Arc<Links>,
+    /// See [`Broker::peers`].
+    pub peers: Arc<Peers>,
     /// See [`Broker::streams`].
     pub streams: Arc<ReplicationStreams>,
     pub leader_context: Arc<LeaderContext>,
@@ -194,7 +194,7 @@ pub struct Parts {
 impl Broker {
     pub fn new(parts: Parts) -> Arc<Self> {
         let Parts { config, identity, clock, disks, raft, metrics, .. } = parts;
-        let Parts { time, replicas, lease, controller, links, streams, leader_context, .. } = parts;
+        let Parts { time, replicas, lease, controller, peers, streams, leader_context, .. } = parts;
         let bucket = ClusterBucket::new(&config, raft.watch());
         replicas.set_bucket(Arc::clone(&bucket));
         Arc::new(Self {
@@ -216,10 +216,10 @@ impl Broker {
             replicas,
             lease,
             controller,
-            links,
+            peers,
             streams,
             leader_context,
-            partitions: Registry::default(),
+            partitions: Partitions::default(),
             sealed_transactions: SealedTransactions::default(),
             failures: Failures::default(),
             unconfirmed: Notify::new(),
@@ -275,7 +275,7 @@ impl Broker {
     }
 
     /// The partitions that were loaded since the start.
-    pub fn partitions(&self) -> &Registry {
+    pub fn partitions(&self) -> &Partitions {
         &self.partitions
     }
 

@@ -25,7 +25,7 @@ use crate::{
         append::{AnswerMessage, AppendAnswer, AppendMessage},
         frame::Subject,
         hello::{Hello, HelloRefusal, PeerIdentity, Welcome},
-        link::Links,
+        peers::Peers,
         server::{PeerHandler, ReplySender},
     },
     replica::{Replicas, messages},
@@ -99,7 +99,7 @@ pub trait RpcHandler: Send + Sync + 'static {
 
 /// Handles everything that arrives on the peer port.
 pub struct PeerNode {
-    links: Arc<Links>,
+    peers: Arc<Peers>,
     group: OnceLock<Quorum>,
     replicas: OnceLock<Arc<Replicas>>,
     heartbeats: OnceLock<Arc<dyn Heartbeats>>,
@@ -109,9 +109,9 @@ pub struct PeerNode {
 
 impl PeerNode {
     /// Accepts connections before the metadata is open; requests get empty responses.
-    pub fn new(links: Arc<Links>) -> Arc<Self> {
+    pub fn new(peers: Arc<Peers>) -> Arc<Self> {
         Arc::new(Self {
-            links,
+            peers,
             group: OnceLock::new(),
             replicas: OnceLock::new(),
             heartbeats: OnceLock::new(),
@@ -147,7 +147,7 @@ impl PeerNode {
     fn keeps_for(&self, from: &PeerIdentity) -> bool {
         self.replicas.get().is_some()
             && from.cluster.is_some()
-            && from.cluster == self.links.me().cluster
+            && from.cluster == self.peers.me().cluster
     }
 
     /// Whether that broker is registered in this cluster, with this disk. A broker that is about to
@@ -158,12 +158,12 @@ impl PeerNode {
         known.is_some_and(|known| {
             known.storage == from.storage
                 && known.state != NodeState::Removed
-                && from.cluster == self.links.me().cluster
+                && from.cluster == self.peers.me().cluster
         })
     }
 
     fn judge(&self, from: &PeerIdentity) -> Result<(), HelloRefusal> {
-        if let (Some(ours), Some(given)) = (self.links.me().cluster, from.cluster)
+        if let (Some(ours), Some(given)) = (self.peers.me().cluster, from.cluster)
             && ours != given
         {
             return Err(HelloRefusal::OtherCluster { ours, given });
@@ -224,15 +224,15 @@ fn is_expelled(group: &Quorum, from: &PeerIdentity) -> bool {
 
 impl fmt::Debug for PeerNode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("PeerNode").field("me", &self.links.me()).finish_non_exhaustive()
+        f.debug_struct("PeerNode").field("me", &self.peers.me()).finish_non_exhaustive()
     }
 }
 
 impl PeerHandler for PeerNode {
     fn welcome(&self, hello: &Hello) -> Welcome {
         self.judge(&hello.from)?;
-        self.links.note(hello.from);
-        Ok(self.links.me())
+        self.peers.note(hello.from);
+        Ok(self.peers.me())
     }
 
     fn answer(
@@ -243,7 +243,7 @@ impl PeerHandler for PeerNode {
     ) -> BoxFuture<'static, Bytes> {
         let nothing = || Box::pin(std::future::ready(Bytes::new()));
         let group = self.group.get().cloned();
-        let cluster = self.links.me().cluster;
+        let cluster = self.peers.me().cluster;
         match subject {
             Subject::Raft => match group.filter(|group| !is_expelled(group, &from)) {
                 Some(group) => Box::pin(async move { group.handle(&body).await }),
@@ -321,26 +321,26 @@ impl PeerHandler for PeerNode {
 
 /// Asks the broker at `at` to let this one, reachable at `me`, join its cluster. Can be repeated
 /// safely.
-pub async fn join(links: &Links, at: (&str, u16), me: RaftPeer) -> Result<ClusterId, JoinError> {
-    ask(links, at, &JoinRequest::Join(me)).await
+pub async fn join(peers: &Peers, at: (&str, u16), me: RaftPeer) -> Result<ClusterId, JoinError> {
+    ask(peers, at, &JoinRequest::Join(me)).await
 }
 
 /// Asks the broker at `at` for its cluster.
 ///
 /// # Errors
 /// [`JoinError::NoCluster`] when it has none.
-pub async fn probe(links: &Links, at: (&str, u16)) -> Result<ClusterId, JoinError> {
-    ask(links, at, &JoinRequest::Probe).await
+pub async fn probe(peers: &Peers, at: (&str, u16)) -> Result<ClusterId, JoinError> {
+    ask(peers, at, &JoinRequest::Probe).await
 }
 
 async fn ask(
-    links: &Links,
+    peers: &Peers,
     at: (&str, u16),
     request: &JoinRequest,
 ) -> Result<ClusterId, JoinError> {
     let body = postcard::to_stdvec(request).expect("a request has only plain data");
     let how = (Lane::Control, Subject::Join);
-    let asked = links.ask(at, None, how, body.into(), JOIN_MAX).await;
+    let asked = peers.ask(at, None, how, body.into(), JOIN_MAX).await;
     let (_peer, bytes) = asked.map_err(|why| JoinError::NoAnswer(why.to_string()))?;
     match postcard::from_bytes(&bytes) {
         Ok(JoinAnswer::Cluster(cluster)) => Ok(cluster),

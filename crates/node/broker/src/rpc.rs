@@ -113,7 +113,7 @@ pub async fn ask(
     let has_lane = metadata.features().allows(Feature::RequestLane);
     let lane = if has_lane { Lane::Request } else { Lane::Copy };
     let how = (lane, Subject::Rpc);
-    let asked = broker.links.ask(at, Some(known.storage), how, join(request, payload), limit).await;
+    let asked = broker.peers.ask(at, Some(known.storage), how, join(request, payload), limit).await;
     let (_peer, bytes) = asked.map_err(|why| match why {
         CallError::NotSent(why) => RequestError::NotHere(format!("{node}: {why}")),
         CallError::NoAnswer(why) if request.may_repeat() => {

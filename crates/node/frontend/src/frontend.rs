@@ -51,7 +51,7 @@ use crate::{
     },
     producer_ids::ProducerIds,
     share::Shares,
-    text::Queues,
+    text::TextCursors,
     throttle::{Throttle, Usage},
     transactions::{self, Transactions},
     unsupported_requests::UnsupportedRequests,
@@ -100,7 +100,7 @@ pub struct Frontend {
     /// The open client connections.
     pub clients: Clients,
     /// The cursors of GET in the text protocol.
-    pub queues: Queues,
+    pub text_cursors: TextCursors,
     /// The queues and sessions of share groups.
     pub(crate) shares: Shares,
     /// Deleted topics, which consumers cannot create again.
@@ -160,7 +160,7 @@ impl Frontend {
             audit,
             failed_logins: LogLimit::default(),
             clients: Clients::default(),
-            queues: Queues::default(),
+            text_cursors: TextCursors::default(),
             shares: Shares::default(),
             deleted_topics: DeletedTopics::default(),
             waiting_responses: WaitingResponses::default(),
@@ -191,14 +191,14 @@ impl Frontend {
     pub fn start_tasks(self: &Arc<Self>, tasks: &Tasks) {
         let this = Arc::clone(self);
         tasks.spawn("groups", async move {
-            this.groups.run(&this.broker, || this.queues.has_stopped()).await;
+            this.groups.run(&this.broker, || this.text_cursors.has_stopped()).await;
         });
         let this = Arc::clone(self);
         tasks.spawn("transactions", async move {
             this.transactions.run(&this.broker, &this.groups).await;
         });
         tasks.spawn("transactions at cuts", transactions::divided::run(Arc::clone(self)));
-        tasks.spawn("GET cursors", Queues::run(Arc::clone(self)));
+        tasks.spawn("GET cursors", TextCursors::run(Arc::clone(self)));
     }
 
     /// Handles a request of another node's transaction coordinator or leader.
@@ -500,7 +500,7 @@ impl Frontend {
 impl ServesClients for Frontend {
     fn topic_deleted(&self, topic: &Topic) {
         self.deleted_topics.note(&topic.name, self.broker.clock.uptime());
-        self.queues.forget_topic(topic.id);
+        self.text_cursors.forget_topic(topic.id);
         self.groups.forget_topic(&topic.name);
     }
 
@@ -526,6 +526,6 @@ impl ServesClients for Frontend {
     }
 
     fn hold_cursors(self: Arc<Self>) -> BoxFuture<'static, HeldCursors> {
-        Box::pin(async move { Box::new(self.queues.hold(&self).await) as HeldCursors })
+        Box::pin(async move { Box::new(self.text_cursors.hold(&self).await) as HeldCursors })
     }
 }

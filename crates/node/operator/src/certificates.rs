@@ -215,8 +215,8 @@ async fn check_others_accept(broker: &Broker, new: &PeerTls) -> Result<(), Strin
     let metadata = broker.metadata();
     let others = metadata.serving_except(broker.identity.node);
     let tries = others.map(|(id, node)| async move {
-        match broker.links.probe(node, Some(new)).await {
-            Err(why) if !why.is_revoked && broker.links.probe(node, None).await.is_ok() => {
+        match broker.peers.probe(node, Some(new)).await {
+            Err(why) if !why.is_revoked && broker.peers.probe(node, None).await.is_ok() => {
                 Err(format!(
                     "with the new peer.pem and node-ca.pem, {id} is out of reach at {}",
                     why.text

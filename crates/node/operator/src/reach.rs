@@ -37,7 +37,7 @@ impl Reach {
         let metadata = broker.metadata();
         let others = metadata.serving_except(broker.identity.node);
         let tries = others.map(|(id, node)| async move {
-            Some(((*id, node.broker_epoch), broker.links.probe(node, None).await.err()?.text))
+            Some(((*id, node.broker_epoch), broker.peers.probe(node, None).await.err()?.text))
         });
         let failed = join_all(tries).await;
         let mut known = self.0.lock();

@@ -100,12 +100,12 @@ impl BrokerCluster {
         limit: Duration,
     ) -> Result<Bytes, PeerError> {
         let (at, storage) = self.address_of(node)?;
-        let asked = self.0.links.ask((&at.host, at.port), Some(storage), how, body, limit).await;
+        let asked = self.0.peers.ask((&at.host, at.port), Some(storage), how, body, limit).await;
         Ok(asked?.1)
     }
 
     fn identity(&self) -> PeerIdentity {
-        self.0.links.me()
+        self.0.peers.me()
     }
 }
 
@@ -204,7 +204,7 @@ impl Cluster for BrokerCluster {
     }
 
     async fn is_refused(&self, at: Address) -> bool {
-        self.0.links.is_refused(&at.host, at.port).await
+        self.0.peers.is_refused(&at.host, at.port).await
     }
 
     async fn beat(&self, leader: RaftId) -> Result<BeatReply, PeerError> {
@@ -247,7 +247,7 @@ impl Cluster for BrokerCluster {
         let storage = Some(StorageId::from(leader));
         let body = |to: PeerIdentity| request.encode(to.level);
         let asked = broker
-            .links
+            .peers
             .ask_in_form(at, storage, how, body, broker.controller.times.beat_max())
             .await;
         let (peer, answer) = asked?;

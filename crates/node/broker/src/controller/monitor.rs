@@ -232,8 +232,8 @@ pub fn sealed_of(chain: &Chain) -> Vec<retention::Segment> {
             written_at: None,
         }
     };
-    let links: Vec<(&SegmentKey, &Sealed)> = chain.sealed().iter().collect();
-    let mut segments: Vec<retention::Segment> = links.into_iter().rev().map(segment).collect();
+    let sealed: Vec<(&SegmentKey, &Sealed)> = chain.sealed().iter().collect();
+    let mut segments: Vec<retention::Segment> = sealed.into_iter().rev().map(segment).collect();
     segments.reverse();
     segments
 }

@@ -216,11 +216,11 @@ fn recover(
 /// After a crash, segments may be sealed in the metadata but not on disk: seals the newest ones, up
 /// to the first that is sealed.
 fn seal_on_disk(store: &Stores, chain: &walrus_metadata::Partition, id: TopicPartition) {
-    let links: Vec<_> = chain.chain().collect();
-    for link in links.iter().rev() {
-        let is_here = link.replicas().iter().any(|one| one.node == chain.open().leader.node);
-        let Some(end) = link.end().filter(|_| is_here) else { continue };
-        let segment = store.segment(segment_id(id, *link));
+    let segments: Vec<_> = chain.chain().collect();
+    for segment in segments.iter().rev() {
+        let is_here = segment.replicas().iter().any(|one| one.node == chain.open().leader.node);
+        let Some(end) = segment.end().filter(|_| is_here) else { continue };
+        let segment = store.segment(segment_id(id, *segment));
         let sealed = match segment.is_sealed() {
             Ok(true) => return,
             Ok(false) => segment.seal(end).map_err(|why| why.to_string()),

@@ -15,11 +15,11 @@ type Slot = Arc<OnceCell<Arc<Partition>>>;
 
 /// All partitions that are loaded or being loaded.
 #[derive(Debug, Default)]
-pub struct Registry {
+pub struct Partitions {
     slots: RwLock<HashMap<TopicPartition, Slot>>,
 }
 
-impl Registry {
+impl Partitions {
     pub fn loaded(&self, id: TopicPartition) -> Option<Arc<Partition>> {
         self.slots.read().get(&id)?.get().cloned()
     }

@@ -20,7 +20,7 @@ use crate::{
     bucket::{BucketFailure, entry_at},
     peer::PeerError,
     replica::{
-        Linked, Sources as _,
+        PeerSources, Sources as _,
         messages::{ReadRequest, Wanted},
     },
 };
@@ -188,7 +188,7 @@ pub async fn read(
 ) -> Result<Chunk, FetchFailure> {
     let metadata = broker.metadata();
     let id = place.segment.id();
-    let sources = Linked(Arc::clone(&broker.links));
+    let sources = PeerSources(Arc::clone(&broker.peers));
     let mut refused = Vec::new();
     for holder in place.holders.iter().filter(|holder| holder.node != broker.identity.node) {
         let node = metadata.node(holder.node).filter(|node| node.storage == holder.storage);

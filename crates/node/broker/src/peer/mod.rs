@@ -14,14 +14,14 @@
 //! has no answer; what the receiver reports about it is pushed back. Each [`Lane`] has a connection
 //! of its own, so that long messages do not delay urgent ones.
 //!
-//! `link.rs` sends requests, `server.rs` receives them, `hello.rs` is the handshake, `frame.rs` the
+//! `peers.rs` sends requests, `server.rs` receives them, `hello.rs` is the handshake, `frame.rs` the
 //! framing. `replication_stream.rs` sends the messages of `append.rs` in order.
 
 pub(crate) mod append;
 mod error;
 pub(crate) mod frame;
 pub(crate) mod hello;
-pub(crate) mod link;
+pub(crate) mod peers;
 mod misdirected_clients;
 pub mod replication_stream;
 pub mod server;
@@ -31,7 +31,7 @@ pub use append::{AnswerMessage, AppendAnswer, AppendMessage};
 pub use error::PeerError;
 pub use frame::Subject;
 pub use hello::{Hello, HelloRefusal, PeerIdentity};
-pub use link::{GreetError, Links};
+pub use peers::{GreetError, Peers};
 pub use replication_stream::{FollowerEvents, ReplicationStreams, StreamPeer};
 pub use server::{PeerHandler, ReplySender};
 pub use tls::PeerTls;

@@ -40,7 +40,7 @@ use super::{
     append::{AnswerMessage, AppendMessage, decode_answers},
     frame::{Kind, PeerReader, Subject},
     hello::PeerIdentity,
-    link::{ConnectError, Links, Opened},
+    peers::{ConnectError, Peers, Opened},
 };
 use crate::tasks::Tasks;
 
@@ -79,7 +79,7 @@ pub trait FollowerEvents: Send + Sync + 'static {
 
 /// The streams to all other brokers.
 pub struct ReplicationStreams {
-    links: Arc<Links>,
+    peers: Arc<Peers>,
     /// The brokers and the receiver of events; streams start when both are set.
     setting: Mutex<Setting>,
     streams: RwLock<BTreeMap<NodeId, Arc<ReplicationStream>>>,
@@ -140,10 +140,10 @@ impl Lost {
 
 impl ReplicationStreams {
     /// No streams yet.
-    pub fn new(links: Arc<Links>) -> Arc<Self> {
+    pub fn new(peers: Arc<Peers>) -> Arc<Self> {
         let setting = Mutex::default();
         let streams = RwLock::default();
-        Arc::new(Self { links, setting, streams, tasks: Tasks::default() })
+        Arc::new(Self { peers, setting, streams, tasks: Tasks::default() })
     }
 
     /// Starts the streams, which report to `events`. Must be called in a runtime.
@@ -168,7 +168,7 @@ impl ReplicationStreams {
 
     fn apply(self: &Arc<Self>, Setting { events, peers }: &Setting) {
         let Some(events) = events else { return };
-        let me = self.links.me().node;
+        let me = self.peers.me().node;
         let mut streams = self.streams.write();
         for stream in streams.values() {
             let wanted = peers.iter().find(|peer| peer.node == stream.node && peer.node != me);
@@ -309,9 +309,9 @@ impl ReplicationStreams {
         stream: &ReplicationStream,
         events: &Arc<dyn FollowerEvents>,
     ) -> Lost {
-        let mut named = self.links.watch_me();
+        let mut named = self.peers.watch_me();
         let me = *named.borrow_and_update();
-        let opened = self.links.open(me, &peer.host, peer.port, Lane::Append).await;
+        let opened = self.peers.open(me, &peer.host, peer.port, Lane::Append).await;
         let Opened { peer: there, mut reader, mut half, socket } = match opened {
             Ok(opened) => opened,
             Err(why) => return why.into(),

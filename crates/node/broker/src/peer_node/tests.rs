@@ -18,7 +18,7 @@ const SOON: Duration = Duration::from_secs(20);
 struct Node {
     number: i32,
     port: u16,
-    links: Arc<Links>,
+    peers: Arc<Peers>,
     serves: Arc<PeerNode>,
     metadata: Option<MetadataNode>,
     tasks: Tasks,
@@ -28,19 +28,19 @@ impl Node {
     async fn start(number: i32, storage: u128, cluster: Option<ClusterId>) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
-        let links = Links::new(PeerIdentity {
+        let peers = Peers::new(PeerIdentity {
             cluster,
             node: NodeId(number),
             storage: StorageId(Uuid::from_u128(storage)),
             broker_epoch: BrokerEpoch(1),
             level: walrus_metadata::FeatureLevel::NEWEST,
         });
-        let serves = PeerNode::new(Arc::clone(&links));
+        let serves = PeerNode::new(Arc::clone(&peers));
         let tasks = Tasks::default();
         let accepting =
             server::accept((listener, None), Arc::<PeerNode>::clone(&serves), tasks.clone());
         tasks.spawn("peers", accepting);
-        Self { number, port, links, serves, metadata: None, tasks }
+        Self { number, port, peers, serves, metadata: None, tasks }
     }
 
     fn peer(&self) -> RaftPeer {
@@ -49,8 +49,8 @@ impl Node {
 
     async fn open(&mut self, start: Start) {
         let disk: Arc<dyn Disk> = Arc::new(SimDisk::new(u64::from(self.port)));
-        let identity = Identity { storage: self.links.me().storage, cluster: CLUSTER };
-        let transport: Arc<dyn Transport> = Arc::<Links>::clone(&self.links);
+        let identity = Identity { storage: self.peers.me().storage, cluster: CLUSTER };
+        let transport: Arc<dyn Transport> = Arc::<Peers>::clone(&self.peers);
         let config = RaftConfig::default();
         let dir = PathBuf::from("/node/raft_meta");
         let opening = MetadataNode::open(disk, &dir, identity, start, transport, config);
@@ -65,15 +65,15 @@ impl Node {
 
     /// Joins the cluster of the broker at `port`.
     async fn join(&mut self, port: u16) -> Result<ClusterId, JoinError> {
-        let cluster = join(&self.links, ("127.0.0.1", port), self.peer()).await?;
-        self.links.joined(cluster);
+        let cluster = join(&self.peers, ("127.0.0.1", port), self.peer()).await?;
+        self.peers.joined(cluster);
         self.open(Start::Join).await;
         Ok(cluster)
     }
 
     async fn register(&self) -> Reply {
         let door = |port| Address { host: "127.0.0.1".into(), port };
-        let me = self.links.me();
+        let me = self.peers.me();
         let command = Command::Register(Register {
             node: me.node,
             storage: me.storage,
@@ -106,7 +106,7 @@ async fn founder() -> Node {
 async fn nodes_join_through_any_member_and_go_on_without_the_first() {
     let mut first = founder().await;
     let mut second = Node::start(2, 0x52, None).await;
-    assert_eq!(probe(&second.links, ("127.0.0.1", first.port)).await, Ok(CLUSTER));
+    assert_eq!(probe(&second.peers, ("127.0.0.1", first.port)).await, Ok(CLUSTER));
     assert_eq!(second.join(first.port).await, Ok(CLUSTER));
     second.register().await;
     let mut third = Node::start(3, 0x53, None).await;
@@ -114,7 +114,7 @@ async fn nodes_join_through_any_member_and_go_on_without_the_first() {
     third.register().await;
     let group = first.metadata().quorum();
     for node in [&second, &third] {
-        let id = RaftId::from(node.links.me().storage);
+        let id = RaftId::from(node.peers.me().storage);
         let began = Instant::now();
         while let Err(why) = group.promote(id).await {
             assert!(began.elapsed() < SOON, "{why}");
@@ -145,7 +145,7 @@ async fn a_node_with_another_disk_or_of_another_cluster_is_told_both_ids() {
         ),
         (stranger, [CLUSTER, ClusterId(Uuid::from_u128(0xC2))].map(|id| id.to_string())),
     ] {
-        let refused = join(&node.links, ("127.0.0.1", first.port), node.peer()).await;
+        let refused = join(&node.peers, ("127.0.0.1", first.port), node.peer()).await;
         let Err(JoinError::NoAnswer(why)) = refused else { panic!("{refused:?}") };
         assert!(ids.iter().all(|id| why.contains(id)), "{why}");
     }
@@ -167,7 +167,7 @@ async fn the_id_of_a_removed_node_is_free_for_another_disk_and_its_disk_is_not()
     }
     let welcomed = |storage| {
         let storage = StorageId(Uuid::from_u128(storage));
-        let from = PeerIdentity { storage, ..second.links.me() };
+        let from = PeerIdentity { storage, ..second.peers.me() };
         first.serves.judge(&from)
     };
     assert!(matches!(welcomed(0x52), Err(HelloRefusal::Removed { .. })));
@@ -179,6 +179,6 @@ async fn a_node_that_is_in_no_cluster_says_so() {
     let empty = Node::start(1, 0x51, None).await;
     let other = Node::start(2, 0x52, None).await;
     let at = ("127.0.0.1", empty.port);
-    assert_eq!(probe(&other.links, at).await, Err(JoinError::NoCluster));
-    assert_eq!(join(&other.links, at, other.peer()).await, Err(JoinError::NoCluster));
+    assert_eq!(probe(&other.peers, at).await, Err(JoinError::NoCluster));
+    assert_eq!(join(&other.peers, at, other.peer()).await, Err(JoinError::NoCluster));
 }

@@ -21,7 +21,7 @@ use super::{
     open::{SegmentState, segment_state},
     segment::{NotTaken, Replica},
 };
-use crate::peer::{Links, PeerError, Subject};
+use crate::peer::{Peers, PeerError, Subject};
 
 /// Timeout of a read on another broker.
 const READ_MAX: Duration = Duration::from_secs(10);
@@ -37,17 +37,17 @@ pub trait Sources: Send + Sync + 'static {
     -> BoxFuture<'static, Result<Bytes, PeerError>>;
 }
 
-/// [`Sources`] over [`Links`].
+/// [`Sources`] over [`Peers`].
 #[derive(Debug)]
-pub struct Linked(pub Arc<Links>);
+pub struct PeerSources(pub Arc<Peers>);
 
-impl Sources for Linked {
+impl Sources for PeerSources {
     fn read(
         &self,
         (host, port): PeerAddress,
         wanted: Wanted,
     ) -> BoxFuture<'static, Result<Bytes, PeerError>> {
-        let links = Arc::clone(&self.0);
+        let peers = Arc::clone(&self.0);
         let storage = match &wanted {
             Wanted::Batches(ReadRequest { storage, .. })
             | Wanted::Producers(ProducersRequest { storage, .. }) => *storage,
@@ -55,7 +55,7 @@ impl Sources for Linked {
         Box::pin(async move {
             let how = (Lane::Copy, Subject::Read);
             let body = messages::encode(&wanted);
-            let asked = links.ask((&host, port), Some(storage), how, body, READ_MAX).await;
+            let asked = peers.ask((&host, port), Some(storage), how, body, READ_MAX).await;
             let (_peer, found) = asked?;
             messages::decode_found(&found)
         })

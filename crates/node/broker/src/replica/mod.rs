@@ -48,7 +48,7 @@ use std::{
 };
 
 pub use consumers::Follower;
-pub use copy::{Linked, Pace, Sources};
+pub use copy::{PeerSources, Pace, Sources};
 pub use gap::Remains;
 pub use open::OpenError;
 use parking_lot::{Mutex, RwLock};

@@ -73,7 +73,7 @@ async fn carry_out(
                 .await
                 .map(|()| (Answer::Done, Bytes::new()))
         }
-        NodeRequest::Get { .. } => match frontend.queues.lend(frontend, &view).await {
+        NodeRequest::Get { .. } => match frontend.text_cursors.lend(frontend, &view).await {
             Ok(Some(Entry { partition, offset, entry })) => {
                 Ok((Answer::Entry { partition, offset }, entry))
             }
@@ -81,7 +81,7 @@ async fn carry_out(
             Err(why) => Err(RequestError::from(why)),
         },
         NodeRequest::Settle { partition, offset, .. } => {
-            frontend.queues.settle(topic, partition, offset).await;
+            frontend.text_cursors.settle(topic, partition, offset).await;
             Ok((Answer::Done, Bytes::new()))
         }
         NodeRequest::Read { partition, from, bytes_max, .. } => {

@@ -29,7 +29,7 @@ use walrus_wire::{
     text::{self, Command},
 };
 
-pub use self::queue::Queues;
+pub use self::queue::TextCursors;
 use self::{
     leader_read::ASK_MAX,
     put::{Put, wait_for_change},
@@ -229,7 +229,7 @@ async fn get_once(
     let coordinator = cursor::coordinator(frontend, &queue::group_of(&topic.topic.name)).await;
     let coordinator = coordinator.map_err(QueueError::from)?;
     if coordinator == frontend.broker.identity.node {
-        return Ok(frontend.queues.next(frontend, topic).await?);
+        return Ok(frontend.text_cursors.next(frontend, topic).await?);
     }
     let request = NodeRequest::Get { topic: topic.id() };
     match rpc::ask(&frontend.broker, coordinator, &request, &[], ASK_MAX).await? {

@@ -43,7 +43,7 @@ const SETTLING_MAX: Duration = Duration::from_secs(1);
 
 /// The cursors of all topics that clients read with GET.
 #[derive(Debug, Default)]
-pub struct Queues {
+pub struct TextCursors {
     topics: ShortLock<HashMap<TopicId, Arc<Mutex<Queue>>>>,
     /// The number of [`Hold`]s. While it is not 0, GET returns no entries here.
     held: Arc<AtomicUsize>,
@@ -122,7 +122,7 @@ impl From<RequestError> for QueueError {
     }
 }
 
-impl Queues {
+impl TextCursors {
     /// The next entry, for a client of this node; `None` if there is none.
     pub(super) async fn next(
         &self,
@@ -221,9 +221,9 @@ impl Queues {
                 () = tokio::time::sleep(COMMIT_EVERY) => false,
                 () = frontend.broker.draining() => true,
             };
-            frontend.queues.commit(&frontend).await;
+            frontend.text_cursors.commit(&frontend).await;
             if stopping {
-                frontend.queues.stopped.store(true, Ordering::Release);
+                frontend.text_cursors.stopped.store(true, Ordering::Release);
                 return;
             }
         }

@@ -196,19 +196,19 @@ impl FollowerEvents for Ear {
 }
 
 struct Leader {
-    links: Arc<Links>,
+    peers: Arc<Peers>,
     streams: Arc<ReplicationStreams>,
     heard: mpsc::UnboundedReceiver<Heard>,
 }
 
 impl Leader {
-    fn start(peers: Vec<StreamPeer>) -> Self {
-        let links = Links::new(identity(LEADER));
-        let streams = ReplicationStreams::new(Arc::clone(&links));
+    fn start(followers: Vec<StreamPeer>) -> Self {
+        let peers = Peers::new(identity(LEADER));
+        let streams = ReplicationStreams::new(Arc::clone(&peers));
         let (sender, heard) = mpsc::unbounded_channel();
         streams.start(Arc::new(Ear(sender)));
-        streams.set_peers(peers);
-        Self { links, streams, heard }
+        streams.set_peers(followers);
+        Self { peers, streams, heard }
     }
 
     async fn hears(&mut self) -> Heard {
@@ -410,9 +410,9 @@ async fn answers_that_are_given_together_leave_together() {
 async fn who_takes_no_answers_loses_the_connection() {
     let answers = REPLY_BYTES_MAX / 50;
     let mut node = Node::start(0, answers).await;
-    let links = Links::new(identity(LEADER));
+    let peers = Peers::new(identity(LEADER));
     let mut opened =
-        links.open(identity(LEADER), "127.0.0.1", node.port, Lane::Append).await.unwrap();
+        peers.open(identity(LEADER), "127.0.0.1", node.port, Lane::Append).await.unwrap();
     let mut frames = vec![message(1, "").frame()];
     frame::write_frames(&mut opened.half, &mut frames, |_bytes| {}).await.unwrap();
     node.pushed().await;
@@ -498,7 +498,7 @@ async fn each_broker_epoch_has_its_own_connection() {
     let mut next = message(1, "");
     next.append.from.broker_epoch = BrokerEpoch(2);
     assert!(!leader.streams.push(member(), &next), "it did not connect as that");
-    leader.links.set_broker_epoch(BrokerEpoch(2));
+    leader.peers.set_broker_epoch(BrokerEpoch(2));
     leader.is_disconnected().await;
     leader.is_connected().await;
     assert!(!leader.streams.push(member(), &message(1, "")), "that connection is over");

@@ -6,7 +6,7 @@ use walrus_replication::Refusal;
 use walrus_types::{BrokerEpoch, ClusterId, Epoch, NodeId, StorageId, TopicPartition};
 
 use super::*;
-use crate::peer::{AppendAnswer, HelloRefusal, Links, append::decode_answers};
+use crate::peer::{AppendAnswer, HelloRefusal, Peers, append::decode_answers};
 
 const SOON: Duration = Duration::from_secs(10);
 
@@ -58,24 +58,24 @@ async fn server() -> (u16, Tasks) {
     (port, tasks)
 }
 
-async fn ask(links: &Links, port: u16, body: &'static str) -> Result<Bytes, CallError> {
+async fn ask(peers: &Peers, port: u16, body: &'static str) -> Result<Bytes, CallError> {
     let how = (Lane::Control, Subject::Raft);
-    let asked = links.ask(("127.0.0.1", port), None, how, body.into(), SOON).await;
+    let asked = peers.ask(("127.0.0.1", port), None, how, body.into(), SOON).await;
     asked.map(|(_peer, answer)| answer)
 }
 
 #[tokio::test]
 async fn an_answer_finds_who_asked_while_others_wait() {
     let (port, _tasks) = server().await;
-    let links = Links::new(identity(2));
+    let peers = Peers::new(identity(2));
     let how = (Lane::Control, Subject::Raft);
     let at = ("127.0.0.1", port);
-    let hangs = links.ask(at, None, how, "wait".into(), Duration::from_millis(300));
+    let hangs = peers.ask(at, None, how, "wait".into(), Duration::from_millis(300));
     let (hung, first, second) =
-        tokio::join!(hangs, ask(&links, port, "one"), ask(&links, port, "two"));
+        tokio::join!(hangs, ask(&peers, port, "one"), ask(&peers, port, "two"));
     assert_eq!((first, second), (Ok("one".into()), Ok("two".into())));
     assert!(matches!(hung, Err(CallError::NoAnswer(_))), "{hung:?}");
-    assert_eq!(ask(&links, port, "three").await, Ok("three".into()));
+    assert_eq!(ask(&peers, port, "three").await, Ok("three".into()));
 }
 
 #[tokio::test]
@@ -93,10 +93,10 @@ async fn a_connection_may_take_longer_than_a_question_waits() {
             });
         }
     };
-    let links = Links::new(identity(2));
+    let peers = Peers::new(identity(2));
     let how = (Lane::Control, Subject::Raft);
     let asks = async {
-        while links.ask(at, None, how, "x".into(), Duration::from_millis(100)).await.is_err() {}
+        while peers.ask(at, None, how, "x".into(), Duration::from_millis(100)).await.is_err() {}
     };
     tokio::select! {
         () = passes_on => {}
@@ -107,12 +107,12 @@ async fn a_connection_may_take_longer_than_a_question_waits() {
 #[tokio::test]
 async fn nobody_but_the_expected_disk_is_asked() {
     let (port, _tasks) = server().await;
-    let links = Links::new(identity(2));
+    let peers = Peers::new(identity(2));
     let how = (Lane::Control, Subject::Raft);
     for (expected, sent) in [(1, true), (9, false)] {
         let expected = StorageId(Uuid::from_u128(expected));
         let at = ("127.0.0.1", port);
-        let asked = links.ask(at, Some(expected), how, "x".into(), SOON).await;
+        let asked = peers.ask(at, Some(expected), how, "x".into(), SOON).await;
         assert_eq!(asked.is_ok(), sent, "{asked:?}");
         assert!(sent || matches!(asked, Err(CallError::NotSent(_))));
     }
@@ -122,8 +122,8 @@ async fn nobody_but_the_expected_disk_is_asked() {
 async fn a_node_of_another_cluster_learns_both_ids() {
     let (port, _tasks) = server().await;
     let other = ClusterId(Uuid::from_u128(77));
-    let links = Links::new(PeerIdentity { cluster: Some(other), ..identity(2) });
-    let Err(CallError::NotSent(why)) = ask(&links, port, "x").await else {
+    let peers = Peers::new(PeerIdentity { cluster: Some(other), ..identity(2) });
+    let Err(CallError::NotSent(why)) = ask(&peers, port, "x").await else {
         panic!("it was let in");
     };
     assert!(why.contains(&other.to_string()), "{why}");
@@ -133,18 +133,18 @@ async fn a_node_of_another_cluster_learns_both_ids() {
 #[tokio::test]
 async fn a_lost_connection_is_no_answer_and_the_next_request_makes_another() {
     let (port, tasks) = server().await;
-    let links = Links::new(identity(2));
-    assert_eq!(ask(&links, port, "x").await, Ok("x".into()));
-    let (lost, _stopped) = tokio::join!(ask(&links, port, "wait"), async {
+    let peers = Peers::new(identity(2));
+    assert_eq!(ask(&peers, port, "x").await, Ok("x".into()));
+    let (lost, _stopped) = tokio::join!(ask(&peers, port, "wait"), async {
         tasks.stop(Duration::from_millis(50)).await;
     });
     assert!(matches!(lost, Err(CallError::NoAnswer(_) | CallError::NotSent(_))), "{lost:?}");
-    let refused = ask(&links, port, "x").await;
+    let refused = ask(&peers, port, "x").await;
     assert!(matches!(refused, Err(CallError::NotSent(_))), "nobody listens any more: {refused:?}");
     let listener = TcpListener::bind(("127.0.0.1", port)).await.unwrap();
     let again = Tasks::default();
     again.spawn("peers", accept((listener, None), Arc::new(Echo), again.clone()));
-    assert_eq!(ask(&links, port, "x").await, Ok("x".into()));
+    assert_eq!(ask(&peers, port, "x").await, Ok("x".into()));
 }
 
 #[tokio::test]
@@ -177,8 +177,8 @@ async fn what_is_no_peer_is_let_go_without_an_answer() {
 #[tokio::test]
 async fn a_push_that_makes_no_sense_ends_the_connection() {
     let (port, _tasks) = server().await;
-    let links = Links::new(identity(2));
-    let mut opened = links.open(identity(2), "127.0.0.1", port, Lane::Append).await.unwrap();
+    let peers = Peers::new(identity(2));
+    let mut opened = peers.open(identity(2), "127.0.0.1", port, Lane::Append).await.unwrap();
     let mut frames = vec![Outgoing::push(Subject::Append, b"nonsense", Bytes::new())];
     frame::write_frames(&mut opened.half, &mut frames, |_bytes| {}).await.unwrap();
     let next = tokio::time::timeout(SOON, opened.reader.next()).await.unwrap();
@@ -188,15 +188,15 @@ async fn a_push_that_makes_no_sense_ends_the_connection() {
 #[tokio::test]
 async fn another_broker_epoch_uses_another_connection() {
     let (port, _tasks) = server().await;
-    let links = Links::new(identity(2));
-    assert_eq!(ask(&links, port, "epoch").await, Ok("1".into()));
+    let peers = Peers::new(identity(2));
+    assert_eq!(ask(&peers, port, "epoch").await, Ok("1".into()));
     let at = ("127.0.0.1", port);
     let how = (Lane::Control, Subject::Raft);
-    let hangs = links.ask(at, None, how, "wait".into(), Duration::from_millis(300));
+    let hangs = peers.ask(at, None, how, "wait".into(), Duration::from_millis(300));
     let (hung, asked) = tokio::join!(hangs, async {
         tokio::task::yield_now().await;
-        links.set_broker_epoch(BrokerEpoch(2));
-        ask(&links, port, "epoch").await
+        peers.set_broker_epoch(BrokerEpoch(2));
+        ask(&peers, port, "epoch").await
     });
     assert_eq!(asked, Ok("2".into()));
     let Err(CallError::NoAnswer(why)) = hung else { panic!("{hung:?}") };
@@ -206,12 +206,12 @@ async fn another_broker_epoch_uses_another_connection() {
 #[tokio::test]
 async fn a_port_where_nobody_listens_is_told_from_one_that_cannot_be_reached() {
     let (port, tasks) = server().await;
-    let links = Links::new(identity(2));
-    assert!(!links.is_refused("127.0.0.1", port).await);
+    let peers = Peers::new(identity(2));
+    assert!(!peers.is_refused("127.0.0.1", port).await);
     tasks.stop(Duration::ZERO).await;
     while TcpStream::connect(("127.0.0.1", port)).await.is_ok() {}
-    assert!(links.is_refused("127.0.0.1", port).await);
-    assert!(!links.is_refused("no.such.host.invalid", port).await);
+    assert!(peers.is_refused("127.0.0.1", port).await);
+    assert!(!peers.is_refused("no.such.host.invalid", port).await);
 }
 
 #[tokio::test]

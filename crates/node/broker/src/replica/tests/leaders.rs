@@ -16,7 +16,7 @@ use crate::{
     partition::{
         Acks, AppendFailure, Partition, Prepared, Successor, leader_context::LeaderContext, roll,
     },
-    peer::{link::Links, replication_stream::ReplicationStreams},
+    peer::{peers::Peers, replication_stream::ReplicationStreams},
 };
 
 /// A segment at offset 0 on so many replicas, all of which must store a batch.
@@ -29,7 +29,7 @@ fn lead(store: &Store, lease: &Arc<Lease>, clock: Clock) -> Arc<Partition> {
     let (context, _ticks) = LeaderContext::new(
         writer(2, 1),
         roll::orders().0,
-        ReplicationStreams::new(Links::new(from(writer(2, 1)))),
+        ReplicationStreams::new(Peers::new(from(writer(2, 1)))),
         Arc::clone(lease),
         clock,
     );

@@ -58,7 +58,7 @@ pub async fn commit(
         retention_ms: u64::try_from(request.retention_time_ms).ok(),
         offsets,
     };
-    let cursor = frontend.queues.reload(frontend, &commit.group).await;
+    let cursor = frontend.text_cursors.reload(frontend, &commit.group).await;
     let mut reset = None;
     let asked = match frontend.groups.shard(&frontend.broker, &commit.group.clone()).await {
         Ok(shard) => {

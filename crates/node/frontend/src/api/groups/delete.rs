@@ -56,7 +56,7 @@ pub(crate) async fn delete(
 
 async fn delete_one(frontend: &Arc<Frontend>, group: &GroupId) -> Refused {
     let refusal = |why: Unready| Refusal::from(&why);
-    let _cursor = frontend.queues.reload(frontend, group).await;
+    let _cursor = frontend.text_cursors.reload(frontend, group).await;
     let shard = frontend.groups.shard(&frontend.broker, group).await.map_err(refusal)?;
     let asked = shard.ask(|coordinator, waiter, at, out| {
         coordinator.delete(group, waiter, at, out);
@@ -109,7 +109,7 @@ async fn forget(
             }
         }
     }
-    let _cursor = frontend.queues.reload(frontend, &request.group_id).await;
+    let _cursor = frontend.text_cursors.reload(frontend, &request.group_id).await;
     let shard =
         frontend.groups.shard(&frontend.broker, &request.group_id).await.map_err(refusal)?;
     let mut gone = Vec::new();

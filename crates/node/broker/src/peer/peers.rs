@@ -34,12 +34,12 @@ use super::{
 };
 
 /// Connections to other brokers; a cluster needs far fewer.
-const LINKS_MAX: usize = 4096;
+const CONNECTIONS_MAX: usize = 4096;
 /// Timeout of a connection attempt.
 const CONNECT_MAX: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-struct LinkKey {
+struct SlotKey {
     host: String,
     port: u16,
     lane: Lane,
@@ -47,15 +47,15 @@ struct LinkKey {
 
 /// The request connections of this broker.
 #[derive(Debug)]
-pub struct Links {
+pub struct Peers {
     /// The identity of this broker. Its cluster is added when it joins one.
     me: watch::Sender<PeerIdentity>,
     /// Memory for responses until they are delivered.
     budget: Arc<Semaphore>,
-    links: Mutex<HashMap<LinkKey, Arc<Link>>>,
+    slots: Mutex<HashMap<SlotKey, Arc<Slot>>>,
     /// The feature level that other brokers must support.
     needs: AtomicU16,
-    /// The last identity of each broker, from either end of a connection. [`LINKS_MAX`] at most.
+    /// The last identity of each broker, from either end of a connection. [`CONNECTIONS_MAX`] at most.
     met: Mutex<BTreeMap<NodeId, PeerIdentity>>,
     /// `None`: connections are not encrypted.
     tls: Option<Arc<PeerTls>>,
@@ -65,7 +65,7 @@ pub struct Links {
 
 /// A connection slot.
 #[derive(Debug, Default)]
-struct Link {
+struct Slot {
     /// Locked while connecting, so that concurrent requests share one connection.
     live: Arc<AsyncMutex<Option<Arc<Live>>>>,
 }
@@ -85,7 +85,7 @@ struct Live {
 /// Requests without a response yet; `None` when the connection is closed.
 type Waiting = Arc<Mutex<Option<HashMap<u64, oneshot::Sender<Bytes>>>>>;
 
-impl Links {
+impl Peers {
     /// Without TLS.
     pub fn new(me: PeerIdentity) -> Arc<Self> {
         Self::with_tls(me, None)
@@ -96,7 +96,7 @@ impl Links {
         Arc::new_cyclic(|own| Self {
             me: watch::Sender::new(me),
             budget,
-            links: Mutex::default(),
+            slots: Mutex::default(),
             needs: AtomicU16::new(FeatureLevel::FIRST.0),
             met: Mutex::default(),
             tls,
@@ -112,7 +112,7 @@ impl Links {
     /// Remembers a connected broker.
     pub(crate) fn note(&self, peer: PeerIdentity) {
         let mut met = self.met.lock();
-        if met.len() < LINKS_MAX || met.contains_key(&peer.node) {
+        if met.len() < CONNECTIONS_MAX || met.contains_key(&peer.node) {
             met.insert(peer.node, peer);
         }
     }
@@ -177,7 +177,7 @@ impl Links {
         self.ask_in_form((host, port), expected, (lane, subject), |_peer| body, limit).await
     }
 
-    /// Like [`Links::ask`], with a body that depends on the other broker: see
+    /// Like [`Peers::ask`], with a body that depends on the other broker: see
     /// [`PeerIdentity::level`].
     pub async fn ask_in_form(
         &self,
@@ -188,9 +188,9 @@ impl Links {
         limit: Duration,
     ) -> Result<(PeerIdentity, Bytes), CallError> {
         let until = Instant::now() + limit;
-        let link = self.link(LinkKey { host: host.to_owned(), port, lane })?;
+        let slot = self.slot(SlotKey { host: host.to_owned(), port, lane })?;
         let late = || CallError::NotSent(format!("{host}:{port}: connection timed out"));
-        let live = timeout_at(until, self.live(&link, host, port, lane));
+        let live = timeout_at(until, self.live(&slot, host, port, lane));
         let live = live.await.map_err(|_elapsed| late())??;
         if let Some(expected) = expected.filter(|expected| *expected != live.peer.storage) {
             let there = live.peer;
@@ -236,25 +236,25 @@ impl Links {
         })
     }
 
-    fn link(&self, place: LinkKey) -> Result<Arc<Link>, CallError> {
-        let mut links = self.links.lock();
-        if links.len() >= LINKS_MAX && !links.contains_key(&place) {
+    fn slot(&self, key: SlotKey) -> Result<Arc<Slot>, CallError> {
+        let mut slots = self.slots.lock();
+        if slots.len() >= CONNECTIONS_MAX && !slots.contains_key(&key) {
             return Err(CallError::NotSent(format!(
-                "limit of {LINKS_MAX} connections to other brokers reached"
+                "limit of {CONNECTIONS_MAX} connections to other brokers reached"
             )));
         }
-        Ok(Arc::clone(links.entry(place).or_default()))
+        Ok(Arc::clone(slots.entry(key).or_default()))
     }
 
     fn live<'a>(
         &'a self,
-        link: &'a Link,
+        slot: &'a Slot,
         host: &'a str,
         port: u16,
         lane: Lane,
     ) -> BoxFuture<'a, Result<Arc<Live>, CallError>> {
         Box::pin(async move {
-            let mut live = Arc::clone(&link.live).lock_owned().await;
+            let mut live = Arc::clone(&slot.live).lock_owned().await;
             let me = self.me();
             let is_known = |peer: &PeerIdentity| peer.level.0 >= self.needs.load(Ordering::Relaxed);
             let is_good =
@@ -265,12 +265,12 @@ impl Links {
             *live = None;
             let not_sent =
                 |why: &dyn std::fmt::Display| CallError::NotSent(format!("{host}:{port}: {why}"));
-            let links = self.own.upgrade().ok_or_else(|| not_sent(&"this broker is stopping"))?;
+            let peers = self.own.upgrade().ok_or_else(|| not_sent(&"this broker is stopping"))?;
             let at = host.to_owned();
             // A heartbeat waits only 75 ms. A slower connection attempt continues in the background,
             // for the next request.
             let connecting = tokio::spawn(async move {
-                let opened = links.open(me, &at, port, lane).await?;
+                let opened = peers.open(me, &at, port, lane).await?;
                 debug!(host = at, port, peer = %opened.peer.node, ?lane, "connected to a broker");
                 Ok::<_, ConnectError>(Arc::clone(live.insert(Arc::new(Live::start(me, opened)))))
             });
@@ -302,7 +302,7 @@ impl Links {
     }
 }
 
-impl Transport for Links {
+impl Transport for Peers {
     fn call(
         &self,
         to: Destination,
@@ -320,7 +320,7 @@ impl Transport for Links {
     }
 }
 
-/// Why [`Links::probe`] has failed.
+/// Why [`Peers::probe`] has failed.
 #[derive(Debug)]
 pub struct Unreached {
     pub text: String,
