@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use walrus_metadata::{AdoptedChain, Followed, Metadata, Partition as Chain, Topic};
+use walrus_metadata::{AdoptedChain, Chain, Followed, Metadata, Topic};
 use walrus_types::{Offset, TopicId, TopicPartition};
 
 use crate::{

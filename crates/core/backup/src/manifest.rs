@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use walrus_metadata::{Archived, Digest, FOLDED, Metadata, Partition as Chain, SegmentKey};
+use walrus_metadata::{Archived, Chain, Digest, FOLDED, Metadata, SegmentKey};
 use walrus_types::{TopicPartition, hash::Hasher};
 
 use crate::{

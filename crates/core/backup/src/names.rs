@@ -14,7 +14,7 @@
 
 use std::{collections::BTreeSet, fmt};
 
-use walrus_metadata::{Digest, Metadata, Partition as Chain, Sealed, Segment as Link, SegmentKey};
+use walrus_metadata::{Chain, Digest, Metadata, Sealed, Segment as Link, SegmentKey};
 use walrus_types::{
     ClusterId, Epoch, Offset, PartitionIndex, SegmentId, TopicId, TopicPartition, planted,
 };

@@ -11,8 +11,7 @@ use std::{
 };
 
 use walrus_metadata::{
-    AdoptedChain, Archived, Inherited, Metadata, Partition as Chain, SegmentKey,
-    recovery::EPOCH_JUMP,
+    AdoptedChain, Archived, Chain, Inherited, Metadata, SegmentKey, recovery::EPOCH_JUMP,
 };
 use walrus_types::{ClusterId, Epoch, Offset, TopicPartition, planted};
 

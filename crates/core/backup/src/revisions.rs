@@ -4,7 +4,7 @@
 //! has rewritten the earlier records that this one concerns. So a revision may only follow segments
 //! that are at least as new as they were when it was written.
 
-use walrus_metadata::{Partition as Chain, SegmentKey};
+use walrus_metadata::{Chain, SegmentKey};
 use walrus_types::{Offset, planted};
 
 /// Which revision is taken where the bucket has several that may follow.

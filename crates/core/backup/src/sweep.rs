@@ -10,7 +10,7 @@ use std::{
     sync::Arc,
 };
 
-use walrus_metadata::{Metadata, Partition as Chain, Segment as Link};
+use walrus_metadata::{Chain, Metadata, Segment as Link};
 use walrus_types::{Offset, TimestampMs, TopicId, TopicPartition, planted};
 
 use crate::names::{Object, ObjectName};

@@ -3,7 +3,7 @@
 //! Every node reaches the same order from the metadata. The first replica uploads; a later one does
 //! when it has nothing else to do and the segment has waited. Two uploads write the same records.
 
-use walrus_metadata::{Metadata, Partition as Chain, ReplicaId, Sealed};
+use walrus_metadata::{Chain, Metadata, ReplicaId, Sealed};
 use walrus_types::{SegmentId, hash::hash_128};
 
 /// The place of `me` in the order, from 0; `None` if it has nothing to upload. The leader of the

@@ -10,9 +10,7 @@ use walrus_backup::{
     restore::{Holdings, Plan},
     sweep::{Sweep, Window},
 };
-use walrus_metadata::{
-    Archived, BucketChange, Command, Metadata, Partition as Chain, Prune, Refold,
-};
+use walrus_metadata::{Archived, BucketChange, Chain, Command, Metadata, Prune, Refold};
 use walrus_testing::{
     metadata::{NOW, apply, cluster, member, partition, register, seal, upgrade},
     seeds::{self, Reached},

@@ -2,9 +2,7 @@
 
 use std::ops::Range;
 
-use walrus_metadata::{
-    Cleaned, Partition as Chain, Sealed, SegmentKey, limits::TOMBSTONE_RANGES_MAX,
-};
+use walrus_metadata::{Chain, Cleaned, Sealed, SegmentKey, limits::TOMBSTONE_RANGES_MAX};
 use walrus_types::{Offset, TimestampMs, limits::CHANGES_PER_COMMAND_MAX, planted};
 
 use crate::mark::Marked;

@@ -1,7 +1,7 @@
 //! Which committed offsets of the source a group gets here.
 
 use walrus_metadata::{
-    Partition,
+    Chain,
     link::{LinkedTopic, Stage},
 };
 use walrus_types::{Offset, TimestampMs, planted};
@@ -19,12 +19,7 @@ pub enum Here {
 
 impl Here {
     /// A commit that a client has made at the time `at`.
-    pub fn of_client(
-        topic: &LinkedTopic,
-        chain: &Partition,
-        offset: Offset,
-        at: TimestampMs,
-    ) -> Self {
+    pub fn of_client(topic: &LinkedTopic, chain: &Chain, offset: Offset, at: TimestampMs) -> Self {
         let rewound = chain.linked().and_then(|it| it.rewound.as_ref());
         if !topic.was_demoted || (topic.stage != Stage::Mirror && at >= topic.since) {
             Self::Own(offset)

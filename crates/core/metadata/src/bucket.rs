@@ -164,7 +164,7 @@ pub enum BucketChange {
         url: String,
         change: Vec<u8>,
     },
-    /// See [`Partition::inherited_state`](crate::Partition::inherited_state).
+    /// See [`Chain::inherited_state`](crate::Chain::inherited_state).
     InheritedStates(Vec<(TopicPartition, Vec<u8>)>),
     /// As [`BucketChange::Adopt`], for the records of the deleted topic with this id and name.
     Undelete(AdoptedTopic, TopicId, String),

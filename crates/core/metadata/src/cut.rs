@@ -1,6 +1,6 @@
 //! Cuts: the places where the log of a partition does not continue as it was written.
 //!
-//! Whatever has caused a cut, leaders, groups and queues learn of it from [`Partition::cuts`] and
+//! Whatever has caused a cut, leaders, groups and queues learn of it from [`Chain::cuts`] and
 //! obey the same rules (`docs/internals/cuts.md`). Each cause keeps the stored form in which it was
 //! released, and only this file knows all of them.
 
@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use walrus_types::{Epoch, Offset};
 
-use crate::{partition::Partition, segment::Reason};
+use crate::{partition::Chain, segment::Reason};
 
 /// What has cut a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,7 +41,7 @@ pub struct Cut {
 /// Positions without an epoch have a negative one, and no cut applies to them.
 const EARLIEST: Epoch = Epoch(0);
 
-impl Partition {
+impl Chain {
     /// All cuts that the chain still knows, in no particular order. Usually there are none.
     pub fn cuts(&self) -> Vec<Cut> {
         let mut cuts = Vec::new();

@@ -7,7 +7,7 @@ use walrus_types::{Epoch, NodeId, OperationId, TopicId, TopicPartition};
 use crate::{
     map::{Change, Map},
     metadata::Metadata,
-    partition::Partition,
+    partition::Chain,
     segment::{Sealed, SegmentKey},
     topic::Topic,
 };
@@ -83,7 +83,7 @@ impl Metadata {
 
 fn partitions(
     topic: &Topic,
-    old: &Map<walrus_types::PartitionIndex, Arc<Partition>>,
+    old: &Map<walrus_types::PartitionIndex, Arc<Chain>>,
     found: &mut Vec<Difference>,
 ) {
     topic.partitions.diff(old, Arc::ptr_eq, &mut |index, _| {
@@ -92,7 +92,7 @@ fn partitions(
     });
 }
 
-impl Partition {
+impl Chain {
     /// The segments of `old` that are not in the chain any more: their files can be deleted.
     /// Includes a segment that was open in `old` and was sealed without records.
     pub fn dropped_since(&self, old: &Self) -> Vec<SegmentKey> {

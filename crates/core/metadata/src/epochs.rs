@@ -11,7 +11,7 @@
 //! ```
 //!
 //! **A client learns of a truncation only where records were lost.** Consumers read committed
-//! records, and only a lossy seal or a restore takes those away. So [`Partition::lost_from`] looks at
+//! records, and only a lossy seal or a restore takes those away. So [`Chain::lost_from`] looks at
 //! these alone, and holds for whatever epoch a client or a committed offset has.
 //!
 //! `docs/internals/epochs.md` describes the effect on each request.
@@ -20,7 +20,7 @@ use walrus_types::{Epoch, Offset};
 
 use crate::{
     features::{Feature, Features},
-    partition::Partition,
+    partition::Chain,
     segment::{Open, Reason, Segment, SegmentKey},
 };
 
@@ -35,7 +35,7 @@ pub enum ClientEpoch {
     Ahead,
 }
 
-impl Partition {
+impl Chain {
     /// The leader epoch that clients get with the leader. It never falls.
     pub fn leader_epoch(&self) -> Epoch {
         self.led_since.unwrap_or(self.open.key.epoch)
@@ -52,7 +52,7 @@ impl Partition {
         }
     }
 
-    /// As [`Partition::judge`], for a consumer that reads from the replica in its rack. Another
+    /// As [`Chain::judge`], for a consumer that reads from the replica in its rack. Another
     /// leader means nothing to it, if no records were lost and the epochs of records do not depend
     /// on its own.
     pub fn judge_with_rack(&self, given: i32) -> ClientEpoch {

@@ -9,7 +9,7 @@
 //! ```
 //!
 //! An entry has the key of its first segment, the end of its last one, their bytes and their
-//! greatest timestamp. Readers [unfold](Partition::unfold) it in a clone of the chain.
+//! greatest timestamp. Readers [unfold](Chain::unfold) it in a clone of the chain.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use walrus_types::TopicPartition;
 
 use crate::{
     bucket::Archived,
-    partition::Partition,
+    partition::Chain,
     segment::{Digest, Reason, Sealed, SegmentKey},
 };
 
@@ -97,7 +97,7 @@ impl Archived {
     }
 }
 
-impl Partition {
+impl Chain {
     /// The entries before the first one with a replica. Only these are ever folded.
     pub fn remote(&self) -> impl Iterator<Item = (&SegmentKey, &Sealed)> {
         self.sealed.iter().take_while(|(_, sealed)| sealed.replicas.is_empty())

@@ -18,7 +18,7 @@ use crate::{
     map::Map,
     node::{Leader, Node, NodeState, ReplicaId},
     operation::Operation,
-    partition::Partition,
+    partition::Chain,
     schemas::Schemas,
     topic::Topic,
 };
@@ -159,12 +159,12 @@ impl Metadata {
         self.topics.len()
     }
 
-    pub fn partition(&self, of: TopicPartition) -> Option<&Arc<Partition>> {
+    pub fn partition(&self, of: TopicPartition) -> Option<&Arc<Chain>> {
         self.topics.get(&of.topic)?.partition(of.partition)
     }
 
     /// All partitions, by topic id and number.
-    pub fn partitions(&self) -> impl Iterator<Item = (TopicPartition, &Arc<Partition>)> {
+    pub fn partitions(&self) -> impl Iterator<Item = (TopicPartition, &Arc<Chain>)> {
         self.topics.iter().flat_map(|(id, topic)| {
             let with_id =
                 |(index, partition): (&PartitionIndex, _)| (place(*id, *index), partition);
@@ -309,7 +309,7 @@ impl Metadata {
         }
     }
 
-    pub(crate) fn partition_mut(&mut self, of: TopicPartition) -> Option<&mut Partition> {
+    pub(crate) fn partition_mut(&mut self, of: TopicPartition) -> Option<&mut Chain> {
         let topic = Arc::make_mut(self.topics.get_mut(&of.topic)?);
         topic.partitions.get_mut(&of.partition).map(Arc::make_mut)
     }

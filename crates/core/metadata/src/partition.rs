@@ -46,14 +46,14 @@ pub struct Assignment {
 /// start offset; only local sealed segments have gaps or unconfirmed members, and no unconfirmed
 /// member is a replica.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Partition {
+pub struct Chain {
     pub(crate) sealed: Map<SegmentKey, Sealed>,
     pub(crate) open: Open,
     pub(crate) log_start: Offset,
     /// By the segment that was sealed. It is in the chain only if some of its records were found.
     pub(crate) losses: Map<SegmentKey, Loss>,
     pub(crate) gaps: Map<SegmentKey, Arc<Gap>>,
-    /// See [`Partition::unconfirmed`]. No list is empty.
+    /// See [`Chain::unconfirmed`]. No list is empty.
     pub(crate) unconfirmed: Map<SegmentKey, Arc<[ReplicaId]>>,
     pub(crate) assignment: Option<Arc<Assignment>>,
     pub(crate) compaction: Option<Arc<Compaction>>,
@@ -65,7 +65,7 @@ pub struct Partition {
     pub(crate) linked: Option<Arc<LinkedPartition>>,
 }
 
-impl Partition {
+impl Chain {
     /// A partition without records.
     pub(crate) fn new(open: Open) -> Self {
         Self {
@@ -167,7 +167,7 @@ impl Partition {
         [replicas, self.unconfirmed(key)].concat()
     }
 
-    /// Whether `replica` is one of [`Partition::members`].
+    /// Whether `replica` is one of [`Chain::members`].
     pub fn is_member(&self, key: SegmentKey, replica: ReplicaId) -> bool {
         self.sealed.get(&key).is_some_and(|sealed| sealed.replicas.contains(&replica))
             || self.unconfirmed(key).contains(&replica)

@@ -14,7 +14,7 @@ use crate::{
     bucket::Inherited,
     metadata::Metadata,
     node::{Leader, NodeState, ReplicaId},
-    partition::Partition,
+    partition::Chain,
     segment::{Open, Segment},
 };
 
@@ -53,7 +53,7 @@ impl Outstanding {
 impl Metadata {
     /// The replicas that the partition is assigned to, without those whose nodes have left the
     /// cluster. Empty if there is no assignment.
-    pub fn assigned(&self, partition: &Partition) -> Vec<ReplicaId> {
+    pub fn assigned(&self, partition: &Chain) -> Vec<ReplicaId> {
         let to = partition.assignment.as_ref().map_or(&[][..], |assignment| &assignment.to);
         to.iter()
             .filter_map(|id| {
@@ -64,7 +64,7 @@ impl Metadata {
     }
 
     /// What remains of a reassignment; `None` if there is none. Looks at the whole chain.
-    pub fn outstanding(&self, partition: &Partition) -> Option<Outstanding> {
+    pub fn outstanding(&self, partition: &Chain) -> Option<Outstanding> {
         partition.assignment.as_ref()?;
         let to = self.assigned(partition);
         let mut adding = Vec::new();
@@ -153,14 +153,14 @@ impl Metadata {
 
     /// Whether clients can use the partition: the leader of the open segment may write, or the
     /// partition [is left to a node that serves](Self::is_left_to_its_node).
-    pub fn is_led(&self, partition: &Partition) -> bool {
+    pub fn is_led(&self, partition: &Chain) -> bool {
         self.may_lead(partition.open.leader) || self.is_left_to_its_node(partition)
     }
 
     /// Whether the only replica of the open segment is a node that led it and has restarted since.
     /// That node seals the segment and opens the next one with the first request for the partition.
     /// So a restart costs nothing for unused partitions.
-    pub fn is_left_to_its_node(&self, partition: &Partition) -> bool {
+    pub fn is_left_to_its_node(&self, partition: &Chain) -> bool {
         let Open { leader, replicas, .. } = &partition.open;
         matches!(replicas[..], [only] if only.node == leader.node
             && self.may_store(only)
@@ -172,17 +172,17 @@ impl Metadata {
     pub fn led_by(
         &self,
         which: impl Fn(Leader) -> bool,
-    ) -> impl Iterator<Item = (TopicPartition, &Arc<Partition>)> {
+    ) -> impl Iterator<Item = (TopicPartition, &Arc<Chain>)> {
         let led: u32 = self.leases().filter(|(leader, _)| which(*leader)).map(|(_, n)| n).sum();
         let led = usize::try_from(led).expect("no more than partitions");
-        let by_leader = move |(_, partition): &(_, &Arc<Partition>)| which(partition.open.leader);
+        let by_leader = move |(_, partition): &(_, &Arc<Chain>)| which(partition.open.leader);
         // `take(0)` looks at no partition.
         self.partitions().filter(by_leader).take(led)
     }
 
     /// The partitions whose leader is fenced or has restarted. Their open segments have to be
     /// sealed (M20).
-    pub fn left_open(&self) -> impl Iterator<Item = (TopicPartition, &Arc<Partition>)> {
+    pub fn left_open(&self) -> impl Iterator<Item = (TopicPartition, &Arc<Chain>)> {
         self.led_by(|leader| !self.may_lead(leader))
     }
 

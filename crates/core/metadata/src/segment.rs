@@ -269,7 +269,7 @@ pub enum Coverage {
     Quorum,
     /// Fewer than a write quorum could be reached in time (M4). Only these stay replicas, so repair
     /// finds a segment with few copies and starts with it. The others become
-    /// [unconfirmed members](crate::Partition::unconfirmed).
+    /// [unconfirmed members](crate::Chain::unconfirmed).
     Narrow(Vec<ReplicaId>),
     /// Committed records may be missing on every replica that answered: an operator forced the seal
     /// without enough answers (L19), or disks lost records that `walrus.durability` does not

@@ -38,7 +38,7 @@ use crate::{
     metadata::Metadata,
     node::{Leader, Node, ReplicaId},
     operation::Operation,
-    partition::{Assignment, Partition},
+    partition::{Assignment, Chain},
     schemas::{self, Schemas},
     segment::{Digest, Loss, Open, Reason, Sealed, SegmentKey},
     topic::{Topic, Undeleted},
@@ -392,7 +392,7 @@ fn topic_image(topic: &Topic, table: &mut ReplicaTable) -> TopicImage {
     }
 }
 
-fn partition_image(partition: &Partition, table: &mut ReplicaTable) -> PartitionImage {
+fn partition_image(partition: &Chain, table: &mut ReplicaTable) -> PartitionImage {
     let mut sealed_image = |(key, sealed): (&SegmentKey, &Sealed)| SealedImage {
         key: *key,
         end: sealed.end,
@@ -485,7 +485,7 @@ fn partition_of(
     image: PartitionImage,
     replicas: &[Arc<[ReplicaId]>],
     folders: &mut Folders,
-) -> Result<Partition, SnapshotError> {
+) -> Result<Chain, SnapshotError> {
     let list = |number: u32| {
         let list = usize::try_from(number).ok().and_then(|number| replicas.get(number));
         list.cloned().ok_or(SnapshotError::Broken("a list of replicas is not in the table"))
@@ -504,5 +504,5 @@ fn partition_of(
     let open = Open { key, leader, replicas, write_quorum, opened_at, reason };
     let losses = image.losses.into_iter().collect();
     let assignment = image.assignment.map(Arc::new);
-    Ok(Partition { sealed, log_start, losses, assignment, ..Partition::new(open) })
+    Ok(Chain { sealed, log_start, losses, assignment, ..Chain::new(open) })
 }

@@ -8,7 +8,7 @@ use walrus_types::{Epoch, PartitionIndex, TopicId};
 use crate::{
     link::{LinkedTopic, Stage},
     map::Map,
-    partition::Partition,
+    partition::Chain,
 };
 
 /// Invariant: partitions are numbered from 0 without gaps, and there is at least one.
@@ -25,7 +25,7 @@ pub struct Topic {
     pub(crate) configs: Arc<BTreeMap<String, String>>,
     pub(crate) linked: Option<Arc<LinkedTopic>>,
     pub(crate) undeleted: Option<Arc<Undeleted>>,
-    pub(crate) partitions: Map<PartitionIndex, Arc<Partition>>,
+    pub(crate) partitions: Map<PartitionIndex, Arc<Chain>>,
 }
 
 /// The deleted topic that a topic has brought back, so that its readers get their positions back.
@@ -38,12 +38,12 @@ pub struct Undeleted {
 }
 
 impl Topic {
-    pub fn partition(&self, index: PartitionIndex) -> Option<&Arc<Partition>> {
+    pub fn partition(&self, index: PartitionIndex) -> Option<&Arc<Chain>> {
         self.partitions.get(&index)
     }
 
     /// The partitions in the order of their numbers.
-    pub fn partitions(&self) -> &Map<PartitionIndex, Arc<Partition>> {
+    pub fn partitions(&self) -> &Map<PartitionIndex, Arc<Chain>> {
         &self.partitions
     }
 

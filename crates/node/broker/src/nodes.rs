@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use walrus_controller::placement::{Availability, Fullness, LeaderPolicy, Node, Nodes, Placed};
-use walrus_metadata::{Leader, Metadata, NodeState, Open, Partition, Placement};
+use walrus_metadata::{Chain, Leader, Metadata, NodeState, Open, Placement};
 use walrus_replication::{OpenSegment, ReplicaId};
 use walrus_types::{NodeId, TimestampMs, TopicId};
 
@@ -88,7 +88,7 @@ pub fn placement(placed: &Placed) -> Placement {
 }
 
 /// The brokers that an operator assigned the partition to.
-pub fn assigned(metadata: &Metadata, partition: &Partition) -> Vec<NodeId> {
+pub fn assigned(metadata: &Metadata, partition: &Chain) -> Vec<NodeId> {
     metadata.assigned(partition).iter().map(|member| member.node).collect()
 }
 

@@ -9,7 +9,7 @@ use tokio::task::spawn_blocking;
 use walrus_admin_api::{
     ApiError, finding::count, impact::NodeImpact, snapshot::NodeStats, topic::listed,
 };
-use walrus_metadata::{Metadata, NodeState, Partition, ReplicaId, Topic};
+use walrus_metadata::{Chain, Metadata, NodeState, ReplicaId, Topic};
 use walrus_types::NodeId;
 
 use crate::{
@@ -167,7 +167,7 @@ impl Outage {
     }
 
     /// The worst that happens to a partition.
-    fn trouble(&self, chain: &Partition, target: u8, lacks_nodes: bool) -> Option<Trouble> {
+    fn trouble(&self, chain: &Chain, target: u8, lacks_nodes: bool) -> Option<Trouble> {
         let left =
             |replicas: &[ReplicaId]| replicas.iter().filter(|it| self.stays(it.node)).count();
         let open = chain.open();

@@ -9,7 +9,7 @@ use walrus_admin_api::{
     usage::Flow,
 };
 use walrus_broker::controller::monitor;
-use walrus_metadata::{Partition, Topic};
+use walrus_metadata::{Chain, Topic};
 use walrus_types::{TimestampMs, TopicId, TopicPartition};
 
 use crate::{
@@ -98,7 +98,7 @@ async fn refresh(operator: Arc<Operator>, ids: Vec<TopicId>) -> Option<Arc<Statu
     for id in ids {
         let Some(view) = broker.topic_by_id(id) else { continue };
         let is_left =
-            |chain: &Partition| chain.open().leader.node == me.node && chain.open().leader != me;
+            |chain: &Chain| chain.open().leader.node == me.node && chain.open().leader != me;
         let left: Vec<i32> = view
             .topic
             .partitions()
@@ -177,11 +177,7 @@ pub(crate) fn led_bytes(operator: &Operator, topic: &Topic) -> Option<u64> {
 }
 
 /// `None` unless this node leads the partition.
-fn partition(
-    operator: &Operator,
-    id: TopicPartition,
-    chain: &Partition,
-) -> Option<PartitionStatus> {
+fn partition(operator: &Operator, id: TopicPartition, chain: &Chain) -> Option<PartitionStatus> {
     let segment = Some(chain.open()).filter(|open| open.leader == operator.broker.leader())?;
     // A segment that its leader has not loaded yet is empty.
     let open = others::open_here(operator, id).filter(|open| open.epoch >= segment.key.epoch);

@@ -11,7 +11,7 @@ use walrus_admin_api::{
     ApiError, Code,
     partition::{self, Chain, Loss, PAGE_MAX, PartitionList},
 };
-use walrus_metadata::{Metadata, Partition, Segment, Topic};
+use walrus_metadata::{Metadata, Segment, Topic};
 use walrus_operator::{node_stats, operations::refusal::broken_off};
 use walrus_types::{Epoch, NodeId, PartitionIndex, TimestampMs, TopicPartition};
 
@@ -89,7 +89,7 @@ fn shown(
     metadata: &Metadata,
     topic: &Topic,
     index: PartitionIndex,
-    chain: &Partition,
+    chain: &walrus_metadata::Chain,
 ) -> partition::Partition {
     let open = chain.open();
     partition::Partition {
@@ -123,7 +123,7 @@ pub(super) fn index_of(given: &str) -> Result<PartitionIndex, ApiError> {
 pub(super) fn partition_of(
     topic: &Topic,
     index: PartitionIndex,
-) -> Result<&Arc<Partition>, ApiError> {
+) -> Result<&Arc<walrus_metadata::Chain>, ApiError> {
     topic.partition(index).ok_or_else(|| {
         let name = &topic.name;
         let count = topic.partitions().len();
@@ -153,7 +153,7 @@ pub(super) async fn chain(
         None => node_stats::others::open_at(&operator, chain.open().leader.node, id).await,
         Some(_) => None,
     };
-    let newest_folded = |chain: &Partition| {
+    let newest_folded = |chain: &walrus_metadata::Chain| {
         newest(chain, before, limit)
             .into_iter()
             .rfind(|link| link.reason().depth() > 0)
@@ -192,7 +192,7 @@ pub(super) async fn chain(
 }
 
 /// The newest entries before an epoch, oldest first.
-fn newest(chain: &Partition, before: Option<i32>, limit: usize) -> Vec<Segment<'_>> {
+fn newest(chain: &walrus_metadata::Chain, before: Option<i32>, limit: usize) -> Vec<Segment<'_>> {
     let is_wanted = |link: &Segment<'_>| before.is_none_or(|it| link.key().epoch < Epoch(it));
     let mut wanted: Vec<_> = chain.chain().filter(is_wanted).collect();
     wanted.split_off(wanted.len().saturating_sub(limit))
@@ -201,7 +201,7 @@ fn newest(chain: &Partition, before: Option<i32>, limit: usize) -> Vec<Segment<'
 /// A segment for the response. `open` is what the leader reports; it is ignored if the partition
 /// was rolled since.
 fn link(
-    chain: &Partition,
+    chain: &walrus_metadata::Chain,
     segment: Segment<'_>,
     open: Option<node_stats::others::Open>,
 ) -> partition::Segment {

@@ -8,7 +8,7 @@ use walrus_broker::{
     replica::{feed, read_state},
 };
 use walrus_frontend::groups::Replayed;
-use walrus_metadata::{Metadata, Partition as Chain, recovery::Recovery};
+use walrus_metadata::{Chain, Metadata, recovery::Recovery};
 use walrus_operator::cuts::{Sketch, readers::Readers};
 use walrus_replication::{DividedTransaction, ProducerTable};
 use walrus_storage::{segment::CHUNK_BYTES_MAX, store::Stores};

@@ -12,8 +12,8 @@ use walrus_backup::{
     restore::{Holdings, Plan},
 };
 use walrus_metadata::{
-    Archived, BucketChange, Cleaned, Command, Compact, CompactStep, Metadata, Partition as Chain,
-    Replace, Reply, SegmentKey,
+    Archived, BucketChange, Chain, Cleaned, Command, Compact, CompactStep, Metadata, Replace,
+    Reply, SegmentKey,
 };
 use walrus_testing::{
     metadata::{CLUSTER, apply, cluster, member, partition, seal, upgrade},

@@ -11,8 +11,8 @@ use std::{
 
 use walrus_compaction::{Joining, Marked, Marking, Plan, Policy, Rewriting, Scratch, groups};
 use walrus_metadata::{
-    Command, Compact, CompactStep, Coverage, Digest, Metadata, Partition as Chain, Placement,
-    Reason, Replace, Reply, Roll, SealedAt, SegmentKey,
+    Chain, Command, Compact, CompactStep, Coverage, Digest, Metadata, Placement, Reason, Replace,
+    Reply, Roll, SealedAt, SegmentKey,
 };
 use walrus_testing::{
     metadata::{NOW, apply, cluster, partition, upgrade},

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use walrus_metadata::{
-    Command, LinkChange, LinkRefusal, Metadata, NewMirror, NewTopic, Partition, PartitionStep,
-    Reply, TopicStep, link::Stage,
+    Chain, Command, LinkChange, LinkRefusal, Metadata, NewMirror, NewTopic, PartitionStep, Reply,
+    TopicStep, link::Stage,
 };
 use walrus_replication::{
     Limits, OpenSegment, PartitionLeader, ProducerTable, RollLimits, WrittenBy,
@@ -98,7 +98,7 @@ impl Mirror {
         assert!(self.end() == base && base <= diverged);
     }
 
-    pub(crate) fn chain(&self) -> &Partition {
+    pub(crate) fn chain(&self) -> &Chain {
         self.cluster.metadata.partition(self.cluster.partition("t")).expect("it was created")
     }
 

@@ -13,7 +13,7 @@ use crate::{
     limits::{CONFIG_VALUE_BYTES_MAX, INHERITED_MAX, snapshot_bytes_max},
     manifest::Refold,
     metadata::Metadata,
-    partition::Partition,
+    partition::Chain,
     reply::{BucketRefusal, CreateRefusal},
     segment::{Digest, Sealed, SegmentKey},
     topic::Undeleted,
@@ -258,7 +258,7 @@ impl Metadata {
     }
 }
 
-impl Partition {
+impl Chain {
     fn check_adopted(&self, folders: u8, first_epoch: Epoch) -> Result<(), BucketRefusal> {
         let fits = self.inherited.len() <= INHERITED_MAX
             && self.sealed.iter().all(|(_, one)| one.folder <= folders)

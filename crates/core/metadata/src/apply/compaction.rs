@@ -6,7 +6,7 @@ use crate::{
     compaction::{Compact, CompactStep, Compaction, Replace},
     limits::TOMBSTONE_RANGES_MAX,
     metadata::Metadata,
-    partition::Partition,
+    partition::Chain,
     reply::CompactRefusal,
     segment::{Sealed, SegmentKey},
 };
@@ -46,7 +46,7 @@ impl Metadata {
 
 /// The segment that replaces the inputs, if they follow each other in the chain.
 fn joined(
-    chain: &Partition,
+    chain: &Chain,
     replace: &Replace,
     run: u32,
 ) -> Result<(SegmentKey, Sealed), CompactRefusal> {

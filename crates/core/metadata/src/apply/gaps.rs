@@ -7,7 +7,7 @@ use crate::{
     limits::GIVEN_UP_MAX,
     metadata::Metadata,
     node::{Leader, ReplicaId},
-    partition::Partition,
+    partition::Chain,
     reply::OperationRefusal,
 };
 
@@ -30,7 +30,7 @@ impl Metadata {
     }
 
     /// Whether the segment is still as the plan has found it.
-    fn is_lost(&self, chain: &Partition, lost: &LostSegment, asked: &[Leader]) -> bool {
+    fn is_lost(&self, chain: &Chain, lost: &LostSegment, asked: &[Leader]) -> bool {
         let Some(sealed) = chain.sealed.get(&lost.key) else { return false };
         let was_asked = |member: ReplicaId| {
             asked.iter().any(|node| node.node == member.node && self.may_lead(*node))
@@ -49,7 +49,7 @@ impl Metadata {
     }
 }
 
-impl Partition {
+impl Chain {
     fn give_up(&mut self, lost: &LostSegment) {
         let sealed = self.sealed.get_mut(&lost.key).expect("the caller has seen that it is sealed");
         let filled_bytes = lost.gap.batches(lost.key.epoch, sealed.max_timestamp).len() as u64;

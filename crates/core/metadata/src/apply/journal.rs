@@ -14,7 +14,7 @@ use crate::{
     journal::{Author, Change, Entry, NodeFacts, REPLICATION_FACTOR, Subject, Value},
     metadata::Metadata,
     node::{Leader, SETTINGS_CONFIG},
-    partition::Partition,
+    partition::Chain,
     schemas::{Schemas, Version},
     topic::Topic,
 };
@@ -121,7 +121,7 @@ impl Metadata {
 
     fn of_partition(&self, old: &Self, id: TopicPartition) -> Option<Vec<Value>> {
         let index = id.partition;
-        let values = |chain: &Partition| -> Values {
+        let values = |chain: &Chain| -> Values {
             let start =
                 (format!("log start offset of partition {index}"), chain.log_start().to_string());
             let assigned = chain.assignment().map(|assigned| {

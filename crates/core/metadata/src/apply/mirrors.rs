@@ -6,7 +6,7 @@ use std::sync::Arc;
 use walrus_types::{Epoch, Offset, TopicPartition, planted};
 
 use crate::{
-    Cleaned, LinkRefusal, Metadata, Partition, PartitionStep, Reason, Roll, SegmentKey,
+    Chain, Cleaned, LinkRefusal, Metadata, PartitionStep, Reason, Roll, SegmentKey,
     limits::OFFSETS,
     link::{Cut, EPOCH_LEAD, Stage},
     recovery::EPOCH_JUMP,
@@ -71,7 +71,7 @@ impl Metadata {
     }
 }
 
-impl Partition {
+impl Chain {
     /// Where the log ends without the segment that has `from`, and all later ones.
     pub fn rewound_end(&self, from: Offset) -> Offset {
         self.segment_at(from).map_or(from, |it| it.key().base.max(self.log_start).min(from))

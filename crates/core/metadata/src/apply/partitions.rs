@@ -8,7 +8,7 @@ use crate::{
     command::{Prune, Roll},
     features::Feature,
     metadata::Metadata,
-    partition::Partition,
+    partition::Chain,
     reply::{CoverageRefusal, PruneRefusal, Pruned, RollRefusal, Rolled},
     segment::{Coverage, Open, Reason, SealedAt, SegmentKey},
 };
@@ -119,7 +119,7 @@ fn is_forced(reason: Reason) -> bool {
 
 /// Whether the open segment can have this end: not below its base or the log start offset. If
 /// records remain, it has bytes and a replica that holds them; without offsets it has no bytes.
-fn is_end(partition: &Partition, sealed: SealedAt, coverage: &Coverage) -> bool {
+fn is_end(partition: &Chain, sealed: SealedAt, coverage: &Coverage) -> bool {
     let SealedAt { end, bytes, max_timestamp } = sealed;
     let base = partition.open.key.base;
     let first = base.max(partition.log_start);

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use crate::{
-    command::SetReplicas, metadata::Metadata, node::ReplicaId, partition::Partition,
+    command::SetReplicas, metadata::Metadata, node::ReplicaId, partition::Chain,
     reply::ReplicasRefusal, segment::SegmentKey,
 };
 
@@ -60,7 +60,7 @@ impl Metadata {
 
 /// Returns `replicas` as a list that the segment itself, its neighbours or the open segment already
 /// have, if there is one.
-fn shared(partition: &Partition, at: SegmentKey, replicas: &[ReplicaId]) -> Arc<[ReplicaId]> {
+fn shared(partition: &Chain, at: SegmentKey, replicas: &[ReplicaId]) -> Arc<[ReplicaId]> {
     let own = partition.sealed.last_where(|key| *key <= at);
     let before = partition.sealed.last_where(|key| *key < at);
     let near = [own, before].into_iter().flatten().map(|(_, sealed)| &sealed.replicas);

@@ -14,7 +14,7 @@ use crate::{
     link::Stage,
     map::Map,
     metadata::Metadata,
-    partition::Partition,
+    partition::Chain,
     reply::{
         AddRefusal, CreateRefusal, PartitionCountRefusal, PlacementRefusal, TopicCreated,
         UnknownTopic,
@@ -142,7 +142,7 @@ impl Metadata {
                 .map_err(|why| (number, why))?;
             replicas = Some(Arc::clone(&open.replicas));
             let index = PartitionIndex(number.try_into().expect("few partitions"));
-            topic.partitions.insert(index, Arc::new(Partition::new(open)));
+            topic.partitions.insert(index, Arc::new(Chain::new(open)));
         }
         Ok(())
     }

@@ -11,7 +11,7 @@ use crate::{
     bucket::Inherited,
     map::Map,
     node::{Leader, ReplicaId},
-    partition::Partition,
+    partition::Chain,
     segment::{Open, Reason, Sealed, SealedAt, Segment, SegmentKey},
 };
 
@@ -41,7 +41,7 @@ pub(super) struct Cut<'a> {
 type Link = (SegmentKey, Sealed);
 
 impl Cut<'_> {
-    pub(super) fn apply(&self, id: TopicPartition, chain: &mut Partition) -> Kept {
+    pub(super) fn apply(&self, id: TopicPartition, chain: &mut Chain) -> Kept {
         let log_start = chain.log_start;
         let left = chain.chain().filter_map(|link| Some((link.key(), self.left_of(id, link)?)));
         let left: Vec<Link> = left.filter(|(_, sealed)| sealed.end > log_start).collect();
@@ -100,7 +100,7 @@ impl Cut<'_> {
     }
 
     /// Opens a segment after the kept offsets, and records the cut for consumers and groups.
-    fn reopen(&self, id: TopicPartition, chain: &mut Partition, kept: Range<Offset>) {
+    fn reopen(&self, id: TopicPartition, chain: &mut Chain, kept: Range<Offset>) {
         let Range { start, end } = kept;
         let epoch = Epoch(chain.open.key.epoch.0.saturating_add(EPOCH_JUMP));
         chain.open = Open {

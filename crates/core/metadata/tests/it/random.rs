@@ -2,8 +2,8 @@
 
 use proptest::prelude::*;
 use walrus_metadata::{
-    AddPartitions, Assign, Assignment, BeginOperation, Command, ConfigResource, Coverage, Digest,
-    EndOperation, Fence, Metadata, NewTopic, NodeChange, NodeState, Outcome, Partition, Placement,
+    AddPartitions, Assign, Assignment, BeginOperation, Chain, Command, ConfigResource, Coverage,
+    Digest, EndOperation, Fence, Metadata, NewTopic, NodeChange, NodeState, Outcome, Placement,
     Prune, Reason, Register, Roll, SetConfigs, SetReplicas, Work,
 };
 use walrus_types::{BrokerEpoch, Epoch, NodeId, Offset, PlanId, TimestampMs, TopicPartition};
@@ -203,7 +203,7 @@ fn set_replicas(
 
 fn a_roll(
     partition: TopicPartition,
-    found: &Partition,
+    found: &Chain,
     exact: bool,
     past: i64,
     reason: Reason,

@@ -1,8 +1,8 @@
 //! Members that were absent at a forced seal, and sealed segments that are given up.
 
 use walrus_metadata::{
-    BeginOperation, Command, Coverage, Gap, GiveUp, Leader, LostSegment, Metadata, NodeChange,
-    OperationRefusal, Partition, Reason, Reply, Roll, SegmentKey, SetReplicas, Steer, Work,
+    BeginOperation, Chain, Command, Coverage, Gap, GiveUp, Leader, LostSegment, Metadata,
+    NodeChange, OperationRefusal, Reason, Reply, Roll, SegmentKey, SetReplicas, Steer, Work,
 };
 use walrus_testing::metadata::upgrade;
 use walrus_types::{
@@ -16,7 +16,7 @@ use crate::world::{
 
 const KEY: SegmentKey = SegmentKey::original(Offset(0), Epoch(1));
 
-fn chain(state: &Metadata) -> &Partition {
+fn chain(state: &Metadata) -> &Chain {
     state.partition(partition(1, 0)).unwrap()
 }
 

@@ -1,7 +1,7 @@
 //! Which leader epochs clients see, which of theirs are valid, and when they learn of a truncation.
 
 use walrus_metadata::{
-    ClientEpoch, Command, Compact, CompactStep, ConfigResource, Coverage, Metadata, Partition,
+    Chain, ClientEpoch, Command, Compact, CompactStep, ConfigResource, Coverage, Metadata,
     Reason::{self, Balance, Bytes, Entries, Failover, QuorumLost, Restart, Unsafe},
     Replace, Reply, Roll, SetConfigs,
     features::CONFIG,
@@ -12,10 +12,10 @@ use crate::world::{NOW, apply, fence, partition, prune, register, replica, roll,
 
 /// Why epoch 1, 2, 3 … ended and where, and which node leads the next one. Ends that repeat are
 /// segments without records.
-type Chain = &'static [(Reason, i64, i32)];
+type Rolls = &'static [(Reason, i64, i32)];
 
 /// Each with the first epoch of its last leadership.
-const CHAINS: [(Chain, i32); 11] = [
+const CHAINS: [(Rolls, i32); 11] = [
     (&[], 1),
     (&[(Entries, 5, 1), (Bytes, 9, 1)], 1),
     (&[(Entries, 0, 1), (Bytes, 9, 1)], 1),
@@ -40,7 +40,7 @@ fn finalise(state: &mut Metadata, level: u16) {
 
 /// The states of three nodes before and after each roll. Node 1 leads first. The cluster has
 /// feature level 2 until `upgraded_at` rolls are done, and level 3 from then on.
-fn states(rolls: Chain, upgraded_at: usize) -> Vec<Metadata> {
+fn states(rolls: Rolls, upgraded_at: usize) -> Vec<Metadata> {
     let mut state = world(3);
     finalise(&mut state, 2);
     let mut states = vec![state.clone()];
@@ -79,11 +79,11 @@ fn states(rolls: Chain, upgraded_at: usize) -> Vec<Metadata> {
     states
 }
 
-fn made(rolls: Chain, upgraded_at: usize) -> Metadata {
+fn made(rolls: Rolls, upgraded_at: usize) -> Metadata {
     states(rolls, upgraded_at).pop().unwrap()
 }
 
-fn chain(state: &Metadata) -> &Partition {
+fn chain(state: &Metadata) -> &Chain {
     state.partition(partition(1, 0)).unwrap()
 }
 
@@ -136,8 +136,8 @@ fn a_leader_epoch_lasts_while_its_node_leads_and_nothing_is_lost() {
 
 #[test]
 fn with_a_rack_an_old_epoch_is_refused_only_after_a_loss_or_before_the_upgrade() {
-    let moved: Chain = &[(Balance, 5, 2)];
-    let lost: Chain = &[(Unsafe, 5, 2)];
+    let moved: Rolls = &[(Balance, 5, 2)];
+    let lost: Rolls = &[(Unsafe, 5, 2)];
     for (rolls, upgraded_at, expected) in [
         (moved, 0, ClientEpoch::Holds),
         (moved, usize::MAX, ClientEpoch::Fenced),

@@ -8,7 +8,7 @@ use tracing::debug;
 use walrus_admin_api::bucket::{EXPOSED_MAX, Exposed};
 use walrus_backup::exposure::Exposure;
 use walrus_controller::retention::{self, Keep};
-use walrus_metadata::{BucketChange, Command, Partition as Chain, Prune};
+use walrus_metadata::{BucketChange, Chain, Command, Prune};
 use walrus_replication::RollReason;
 use walrus_types::{SegmentId, TimestampMs, TopicPartition};
 

@@ -9,7 +9,7 @@ use walrus_backup::{
     names::{Object, ObjectName},
 };
 use walrus_bucket::{Bucket, Part};
-use walrus_metadata::{Archived, Partition as Chain, SegmentKey};
+use walrus_metadata::{Archived, Chain, SegmentKey};
 use walrus_types::{Offset, TopicPartition};
 
 use super::{BucketFailure, ClusterBucket};

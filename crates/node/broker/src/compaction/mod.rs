@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep};
 use tracing::{debug, info, warn};
 use walrus_compaction::{Plan, Policy};
 use walrus_config::topic::TopicConfig;
-use walrus_metadata::{Command, Compact, CompactStep, Feature, Metadata, Partition as Chain};
+use walrus_metadata::{Chain, Command, Compact, CompactStep, Feature, Metadata};
 use walrus_types::{Offset, TopicPartition};
 
 pub use self::{output::answer, rate::RATE_CONFIG};

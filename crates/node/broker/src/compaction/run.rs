@@ -9,8 +9,7 @@ use walrus_compaction::{
     CompactionError, Joining, Marked, Marking, Plan, RECORDS_PER_RUN_MAX, Rewriting, groups,
 };
 use walrus_metadata::{
-    Command, Compact, CompactRefusal, CompactStep, Partition as Chain, ReplicaId, Reply, Sealed,
-    SegmentKey,
+    Chain, Command, Compact, CompactRefusal, CompactStep, ReplicaId, Reply, Sealed, SegmentKey,
 };
 use walrus_raft::ProposeError;
 use walrus_types::{Offset, SegmentId, TimestampMs};

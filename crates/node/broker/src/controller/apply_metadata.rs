@@ -8,8 +8,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use tokio::task::spawn_blocking;
 use tracing::{debug, info, warn};
 use walrus_metadata::{
-    Difference, Metadata, NodeState, Partition as Chain, ReplicaId, Segment as Link, SegmentKey,
-    Topic,
+    Chain, Difference, Metadata, NodeState, ReplicaId, Segment as Link, SegmentKey, Topic,
 };
 use walrus_replication::RollReason;
 use walrus_storage::store::{Leftover, Removal, RemoveError};

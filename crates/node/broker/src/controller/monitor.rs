@@ -11,9 +11,7 @@ use walrus_controller::retention::{
     self, Why,
     clock::{Change, Pause},
 };
-use walrus_metadata::{
-    Command, Metadata, Partition as Chain, Prune, Reply, Sealed, SegmentKey, Topic, link,
-};
+use walrus_metadata::{Chain, Command, Metadata, Prune, Reply, Sealed, SegmentKey, Topic, link};
 use walrus_replication::RollReason;
 use walrus_types::{
     TimestampMs, TopicPartition, limits,

@@ -7,7 +7,7 @@ use walrus_controller::{
     placement::{Nodes, Occasion, Previous, Refusal, Request, place},
     seal::{Outcome, SealDecision, UnsealedSegment},
 };
-use walrus_metadata::{Coverage, Metadata, Partition, Placement, Reason, Roll, SealedAt, Topic};
+use walrus_metadata::{Chain, Coverage, Metadata, Placement, Reason, Roll, SealedAt, Topic};
 use walrus_types::{NodeId, Offset, SegmentId, TimestampMs, TopicPartition};
 
 use crate::nodes::{TopicTerms, assigned, placement, salt};
@@ -22,7 +22,7 @@ pub(crate) enum NoRoll {
 }
 
 /// The open segment of `id` with its topic; `None` if it was sealed.
-fn still_open(metadata: &Metadata, id: SegmentId) -> Option<(&Arc<Topic>, &Arc<Partition>)> {
+fn still_open(metadata: &Metadata, id: SegmentId) -> Option<(&Arc<Topic>, &Arc<Chain>)> {
     let topic = metadata.topic(id.partition.topic)?;
     let partition = topic.partition(id.partition.partition)?;
     (partition.open().key.epoch == id.epoch).then_some((topic, partition))
@@ -30,7 +30,7 @@ fn still_open(metadata: &Metadata, id: SegmentId) -> Option<(&Arc<Topic>, &Arc<P
 
 /// Order of the work: internal topics first, then the partitions with the most data in their last
 /// sealed segment.
-pub(crate) fn hotness(topic: &Topic, partition: &Partition) -> u64 {
+pub(crate) fn hotness(topic: &Topic, partition: &Chain) -> u64 {
     let written = || partition.sealed().last().map_or(0, |(_, sealed)| sealed.bytes);
     if topic.name.starts_with("__") { u64::MAX } else { written() }
 }
@@ -38,7 +38,7 @@ pub(crate) fn hotness(topic: &Topic, partition: &Partition) -> u64 {
 /// A segment that a fenced broker left open, as input for the seal.
 pub(crate) fn unsealed_segment(
     id: TopicPartition,
-    partition: &Partition,
+    partition: &Chain,
     topic: &Topic,
     lax: bool,
 ) -> UnsealedSegment {

@@ -1,6 +1,6 @@
 //! Lets the leader of a partition obey the cuts in its chain.
 
-use walrus_metadata::{Metadata, Partition as Chain};
+use walrus_metadata::{Chain, Metadata};
 use walrus_replication::DividedTransaction;
 use walrus_types::Offset;
 

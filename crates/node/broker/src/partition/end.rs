@@ -41,7 +41,7 @@ pub struct Successor {
     /// Its record in the metadata.
     pub record: OpenSegment,
     pub written_by: WrittenBy,
-    /// See [`walrus_metadata::Partition::divided_before`].
+    /// See [`walrus_metadata::Chain::divided_before`].
     pub divided_before: Offset,
     pub segment: Arc<Segment>,
     /// Batches past the end of the previous segment, to be written to this one first.

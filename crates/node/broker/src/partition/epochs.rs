@@ -1,16 +1,16 @@
 //! Checks the leader epochs in client requests (KIP-320).
 //!
-//! The rule is [`Partition::judge`]. This file handles clients that are ahead: brokers apply a
+//! The rule is [`Chain::judge`]. This file handles clients that are ahead: brokers apply a
 //! roll at slightly different times, so a client may know a new epoch before the leader does. The
 //! request then waits a moment, because an error would cost the client a metadata refresh and a
 //! backoff.
 //!
-//! [`Partition::judge`]: walrus_metadata::Partition::judge
+//! [`Chain::judge`]: walrus_metadata::Chain::judge
 
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
-use walrus_metadata::{ClientEpoch, Partition as Chain};
+use walrus_metadata::{Chain, ClientEpoch};
 
 use super::{read::FetchFailure, registry::Unavailable, served::Served};
 use crate::broker::Broker;

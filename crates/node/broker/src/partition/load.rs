@@ -106,7 +106,7 @@ pub async fn load(
 async fn restarted(
     broker: &Arc<Broker>,
     id: TopicPartition,
-    chain: &Arc<walrus_metadata::Partition>,
+    chain: &Arc<walrus_metadata::Chain>,
 ) -> Result<(walrus_metadata::Open, ProducerTable, Arc<Segment>), Unavailable> {
     match broker.store.loss(chain.open().key.of(id)) {
         Some(Loss::Failed) => {
@@ -149,7 +149,7 @@ async fn restarted(
 async fn given_up(
     broker: &Arc<Broker>,
     id: TopicPartition,
-    chain: &walrus_metadata::Partition,
+    chain: &walrus_metadata::Chain,
 ) -> Result<(walrus_metadata::Open, ProducerTable, Arc<Segment>), Unavailable> {
     let end = chain.open().key.base.max(chain.log_start());
     let sealed = SealedAt { end, bytes: 0, max_timestamp: TimestampMs::NONE };
@@ -165,7 +165,7 @@ async fn given_up(
 async fn restart(
     broker: &Broker,
     id: TopicPartition,
-    chain: &walrus_metadata::Partition,
+    chain: &walrus_metadata::Chain,
     sealed: SealedAt,
     (coverage, reason): (Coverage, Reason),
 ) -> Result<walrus_metadata::Open, Unavailable> {
@@ -215,7 +215,7 @@ fn recover(
 
 /// After a crash, segments may be sealed in the metadata but not on disk: seals the newest ones, up
 /// to the first that is sealed.
-fn seal_on_disk(store: &Stores, chain: &walrus_metadata::Partition, id: TopicPartition) {
+fn seal_on_disk(store: &Stores, chain: &walrus_metadata::Chain, id: TopicPartition) {
     let segments: Vec<_> = chain.chain().collect();
     for segment in segments.iter().rev() {
         let is_here = segment.replicas().iter().any(|one| one.node == chain.open().leader.node);

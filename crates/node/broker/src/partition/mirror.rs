@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use walrus_metadata::{Metadata, Partition as Chain};
+use walrus_metadata::{Chain, Metadata};
 use walrus_replication::{AppendFailure, WrittenBy};
 use walrus_types::Offset;
 

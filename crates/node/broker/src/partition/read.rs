@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tokio::task::spawn_blocking;
-use walrus_metadata::{Partition as Chain, ReplicaId, Segment as Link};
+use walrus_metadata::{Chain, ReplicaId, Segment as Link};
 use walrus_storage::{
     segment::{Chunk, Held, HeldFor, Purpose, ReadError},
     store::Stores,

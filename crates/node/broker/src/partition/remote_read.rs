@@ -7,7 +7,7 @@ use bytes::Bytes;
 use tokio::time::Instant;
 use tracing::debug;
 use walrus_backup::names::Object;
-use walrus_metadata::Partition as Chain;
+use walrus_metadata::Chain;
 use walrus_storage::segment::{Chunk, HeldFor};
 use walrus_types::{Offset, TimestampMs, TopicPartition, batch::BatchHeader};
 

@@ -10,7 +10,7 @@ use tokio::{
     sync::Notify,
     time::{Instant, sleep},
 };
-use walrus_metadata::{Metadata, Partition as Chain};
+use walrus_metadata::{Chain, Metadata};
 use walrus_replication::{Aborted, ReplicaId};
 use walrus_types::{NodeId, Offset, PartitionIndex, TopicPartition};
 

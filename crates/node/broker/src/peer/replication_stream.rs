@@ -40,7 +40,7 @@ use super::{
     append::{AnswerMessage, AppendMessage, decode_answers},
     frame::{Kind, PeerReader, Subject},
     hello::PeerIdentity,
-    peers::{ConnectError, Peers, Opened},
+    peers::{ConnectError, Opened, Peers},
 };
 use crate::tasks::Tasks;
 

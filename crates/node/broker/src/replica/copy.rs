@@ -21,7 +21,7 @@ use super::{
     open::{SegmentState, segment_state},
     segment::{NotTaken, Replica},
 };
-use crate::peer::{Peers, PeerError, Subject};
+use crate::peer::{PeerError, Peers, Subject};
 
 /// Timeout of a read on another broker.
 const READ_MAX: Duration = Duration::from_secs(10);

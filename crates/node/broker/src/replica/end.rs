@@ -9,7 +9,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use tracing::{debug, error, info, warn};
-use walrus_metadata::{Difference, Metadata, Partition as Chain, SegmentKey};
+use walrus_metadata::{Chain, Difference, Metadata, SegmentKey};
 use walrus_replication::ReplicaSegment;
 use walrus_storage::{
     segment::{CutError, ReadError, Segment, StateError},

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tracing::{info, warn};
-use walrus_metadata::{Gap, Partition as Chain, Sealed};
+use walrus_metadata::{Chain, Gap, Sealed};
 use walrus_replication::{DividedTransaction, ProducerTable};
 use walrus_storage::store::Loss;
 use walrus_types::{Offset, SegmentId, TopicPartition, batch};

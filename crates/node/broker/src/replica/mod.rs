@@ -48,7 +48,7 @@ use std::{
 };
 
 pub use consumers::Follower;
-pub use copy::{PeerSources, Pace, Sources};
+pub use copy::{Pace, PeerSources, Sources};
 pub use gap::Remains;
 pub use open::OpenError;
 use parking_lot::{Mutex, RwLock};
@@ -56,7 +56,7 @@ pub use revision::Piece;
 pub use scrub::{HealedState, Scrubbed, StateOrigin};
 pub use table::{feed, read_state};
 use tokio::sync::{Mutex as AsyncMutex, watch};
-use walrus_metadata::{Metadata, Partition as Chain};
+use walrus_metadata::{Chain, Metadata};
 use walrus_replication::{Fences, ProducerTable, ReplicaId, ReplicaSegment, Writer};
 use walrus_storage::{segment::Segment, store::Stores};
 use walrus_types::{BrokerEpoch, Epoch, Offset, SegmentId, TopicPartition};

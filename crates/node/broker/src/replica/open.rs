@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tokio::{sync::OnceCell, time::Instant};
-use walrus_metadata::{Open, Partition as Chain, Sealed, SegmentKey};
+use walrus_metadata::{Chain, Open, Sealed, SegmentKey};
 use walrus_replication::{OnDisk, OpenSegment, ReplicaSegment, Writer};
 use walrus_types::{BrokerEpoch, SegmentId};
 

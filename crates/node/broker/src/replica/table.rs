@@ -9,7 +9,7 @@ use std::{ops::Range, sync::Arc, time::Duration};
 use futures::future::BoxFuture;
 use tracing::{debug, warn};
 use walrus_backup::names::Object;
-use walrus_metadata::{Metadata, Partition as Chain, Sealed, SegmentKey};
+use walrus_metadata::{Chain, Metadata, Sealed, SegmentKey};
 use walrus_replication::{ProducerTable, ReplicaId};
 use walrus_storage::segment::{ReadError, Segment};
 use walrus_storage::store::Loss;

@@ -7,7 +7,7 @@ use walrus_broker::{
     TopicView,
     partition::{EpochDeadline, read::FetchFailure, served::Served},
 };
-use walrus_metadata::Partition as Chain;
+use walrus_metadata::Chain;
 use walrus_types::{Epoch, Offset};
 use walrus_wire::kafka_protocol::messages::{
     OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse,

@@ -13,7 +13,7 @@ use walrus_backup::{
 };
 use walrus_broker::bucket::{self, BucketFailure};
 use walrus_bucket::{Bucket, BucketError, Listed, Part};
-use walrus_metadata::{Metadata, Partition as Chain};
+use walrus_metadata::{Chain, Metadata};
 use walrus_replication::ProducerTable;
 use walrus_types::TopicPartition;
 

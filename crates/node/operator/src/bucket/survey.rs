@@ -23,7 +23,7 @@ use walrus_broker::{
     bucket::{BucketFailure, read_end},
 };
 use walrus_bucket::{Bucket, BucketError, Listed};
-use walrus_metadata::{Archived, Metadata, Partition as Chain, Topic};
+use walrus_metadata::{Archived, Chain, Metadata, Topic};
 use walrus_types::{ClusterId, TimestampMs, TopicPartition, time::Utc};
 
 use super::reader::{Reader, each, for_all, usable};

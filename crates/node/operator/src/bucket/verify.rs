@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use walrus_admin_api::Code;
 use walrus_backup::names::Object;
 use walrus_broker::{Broker, backup::common::propose, bucket::BucketFailure};
-use walrus_metadata::{BucketChange, BucketRefusal, Metadata, Partition as Chain};
+use walrus_metadata::{BucketChange, BucketRefusal, Chain, Metadata};
 use walrus_types::{SegmentId, TopicPartition, size::Size, time::Span};
 
 use super::{

@@ -8,8 +8,7 @@ use walrus_admin_api::{ApiError, Code};
 use walrus_broker::replica::Remains;
 use walrus_frontend::transactions::verdicts::Purpose;
 use walrus_metadata::{
-    Gap, GiveUp, Leader, LostSegment, Metadata, Partition as Chain, ReplicaId, SegmentKey,
-    limits::GIVEN_UP_MAX,
+    Chain, Gap, GiveUp, Leader, LostSegment, Metadata, ReplicaId, SegmentKey, limits::GIVEN_UP_MAX,
 };
 use walrus_replication::DividedTransaction;
 use walrus_transactions::Verdict;

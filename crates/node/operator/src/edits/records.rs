@@ -16,7 +16,7 @@ use walrus_broker::{
 };
 use walrus_config::topic::TopicConfig;
 use walrus_controller::retention::{self, Segment};
-use walrus_metadata::{Metadata, Partition, ReplicaId, Topic};
+use walrus_metadata::{Chain, Metadata, ReplicaId, Topic};
 use walrus_types::{Offset, PartitionIndex, TimestampMs, size::Size, time::believed};
 
 use super::{
@@ -210,7 +210,7 @@ impl Touched {
 }
 
 /// The open segment; empty if its leader has not reported it.
-fn open_of(chain: &Partition, status: Option<&PartitionStatus>) -> Segment {
+fn open_of(chain: &Chain, status: Option<&PartitionStatus>) -> Segment {
     let key = chain.open().key;
     let opened_at = chain.open().opened_at;
     let sealed: u64 = chain.sealed().iter().map(|(_, it)| it.bytes).sum();

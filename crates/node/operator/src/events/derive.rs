@@ -12,7 +12,7 @@ use walrus_admin_api::{
 };
 use walrus_broker::controller::monitor;
 use walrus_controller::retention::{self, Keep, Why};
-use walrus_metadata::{Difference, Metadata, Open, Operation, Outcome, Partition, Topic};
+use walrus_metadata::{Chain, Difference, Metadata, Open, Operation, Outcome, Topic};
 use walrus_types::{Epoch, NodeId, Offset, OperationId, TimestampMs, TopicPartition};
 
 use super::journal::{facts, merged};
@@ -160,7 +160,7 @@ fn of_partition(
 
 /// The retention limit that deleted the last segment before `log_start`. `None` if no limit did: a
 /// client deleted the records.
-fn why_pruned(was: &Partition, log_start: Offset, keep: &Keep, now: TimestampMs) -> Option<String> {
+fn why_pruned(was: &Chain, log_start: Offset, keep: &Keep, now: TimestampMs) -> Option<String> {
     let sealed = monitor::sealed_of(was);
     let decision = retention::judge(&sealed, None, was.log_start(), keep, now);
     let taken = sealed.iter().zip(&decision.drop).take_while(|(one, _)| one.end <= log_start);
@@ -169,7 +169,7 @@ fn why_pruned(was: &Partition, log_start: Offset, keep: &Keep, now: TimestampMs)
 }
 
 /// The segments of a partition with a greater leader epoch, oldest first.
-fn since(chain: &Partition, epoch: Epoch) -> Vec<Step> {
+fn since(chain: &Chain, epoch: Epoch) -> Vec<Step> {
     let mut steps = Vec::new();
     // From the end, because a partition may have very many segments and few are new.
     let mut before = chain.open().key.base;
@@ -219,7 +219,7 @@ pub(super) fn past(metadata: &Metadata, now: TimestampMs) -> Vec<Event> {
             node(seen, *id, Some(&was), Some(&is), &mut out);
         }
     }
-    let mut newest: Vec<(TopicPartition, &Arc<Partition>)> = metadata.partitions().collect();
+    let mut newest: Vec<(TopicPartition, &Arc<Chain>)> = metadata.partitions().collect();
     newest.sort_by_key(|(_, chain)| Reverse(chain.open().opened_at));
     for (place, chain) in newest.into_iter().take(PAST_MAX) {
         let Some(of) = metadata.topic(place.topic) else { continue };

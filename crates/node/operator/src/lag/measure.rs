@@ -15,7 +15,7 @@ use walrus_controller::{
 };
 use walrus_frontend::groups;
 use walrus_groups::{Described, records::StoredQueue};
-use walrus_metadata::{Metadata, Partition as Chain, Segment as Link};
+use walrus_metadata::{Chain, Metadata, Segment as Link};
 use walrus_types::{NodeId, Offset, PartitionIndex, TimestampMs, TopicPartition, time::believed};
 
 use super::{

@@ -6,7 +6,7 @@
 use std::{collections::HashMap, sync::Arc};
 
 use walrus_controller::consumer_lag::{Growth, History, Known, Rate, pace};
-use walrus_metadata::Partition as Chain;
+use walrus_metadata::Chain;
 use walrus_replication::UptimeMs;
 use walrus_types::{Epoch, Offset, TopicPartition};
 

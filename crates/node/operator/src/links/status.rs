@@ -11,7 +11,7 @@ use walrus_admin_api::{
 };
 use walrus_link::settings::Settings;
 use walrus_metadata::{
-    Metadata, Partition as Chain, Topic,
+    Chain, Metadata, Topic,
     link::{LinkedTopic, Stage, Stop},
 };
 use walrus_types::TopicPartition;

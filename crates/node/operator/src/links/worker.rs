@@ -11,7 +11,7 @@ use walrus_broker::{
     partition::{AppendFailure, Partition, registry::Unavailable, remote_read},
 };
 use walrus_kafka_client::Located;
-use walrus_metadata::{LinkChange, Partition as Chain, PartitionStep, link::Stage};
+use walrus_metadata::{Chain, LinkChange, PartitionStep, link::Stage};
 use walrus_replication::RollReason;
 use walrus_storage::segment::HeldFor;
 use walrus_types::{Offset, TopicPartition};

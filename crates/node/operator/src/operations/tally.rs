@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use walrus_metadata::{Metadata, Partition as Chain, ReplicaId};
+use walrus_metadata::{Chain, Metadata, ReplicaId};
 use walrus_types::TopicPartition;
 
 /// Segments of a partition with the same replicas.

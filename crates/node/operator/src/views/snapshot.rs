@@ -16,7 +16,7 @@ use walrus_admin_api::{
 use walrus_broker::controller::monitor;
 use walrus_controller::retention;
 use walrus_frontend::groups;
-use walrus_metadata::{Metadata, Partition, Topic};
+use walrus_metadata::{Chain, Metadata, Topic};
 use walrus_types::{PartitionIndex, TimestampMs, UptimeMs};
 
 use super::changes::{self, Changed};
@@ -205,10 +205,10 @@ fn topics(
 pub(crate) fn topic_of<'a>(
     metadata: &Metadata,
     topic: &Topic,
-    partitions: impl Iterator<Item = (&'a PartitionIndex, &'a Arc<Partition>)>,
+    partitions: impl Iterator<Item = (&'a PartitionIndex, &'a Arc<Chain>)>,
     keep: retention::Keep,
 ) -> Arc<TopicEntry> {
-    let partition = |(index, chain): (&PartitionIndex, &Arc<Partition>)| {
+    let partition = |(index, chain): (&PartitionIndex, &Arc<Chain>)| {
         let open = chain.open();
         PartitionEntry {
             partition: *index,

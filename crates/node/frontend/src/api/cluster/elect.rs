@@ -19,7 +19,7 @@ use walrus_broker::controller::{
     broker_cluster,
     messages::{Order, Orders},
 };
-use walrus_metadata::{Metadata, Partition, Placement, Reason};
+use walrus_metadata::{Chain, Metadata, Placement, Reason};
 use walrus_types::{Epoch, NodeId, PartitionIndex, TopicPartition};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
@@ -146,7 +146,7 @@ fn judge(
 fn judge_one(
     metadata: &Metadata,
     id: TopicPartition,
-    chain: &Partition,
+    chain: &Chain,
     kind: i8,
     place: impl Fn(TopicPartition, NodeId) -> Result<Placement, Refusal>,
 ) -> Result<(Order, State), Refusal> {

@@ -14,7 +14,7 @@ use tokio::task::spawn_blocking;
 use tracing::warn;
 use walrus_admin_api::disk::{DiskState, NodeDisk};
 use walrus_broker::{Broker, disk};
-use walrus_metadata::{Metadata, Partition as Chain, Topic};
+use walrus_metadata::{Chain, Metadata, Topic};
 use walrus_types::{PartitionIndex, ReplicaId, SegmentId, TopicPartition};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,

@@ -12,7 +12,7 @@ use std::{
     sync::Arc,
 };
 
-use walrus_metadata::{Assign, Command, Metadata, Outstanding, Partition, Reply as Answer, Topic};
+use walrus_metadata::{Assign, Chain, Command, Metadata, Outstanding, Reply as Answer, Topic};
 use walrus_types::{NodeId, PartitionIndex, limits::CHANGES_PER_COMMAND_MAX};
 use walrus_wire::kafka_protocol::{
     messages::{
@@ -136,7 +136,7 @@ fn listed(
 fn of_topic<'m>(
     metadata: &Metadata,
     topic: &Topic,
-    partitions: impl Iterator<Item = (&'m PartitionIndex, &'m Arc<Partition>)>,
+    partitions: impl Iterator<Item = (&'m PartitionIndex, &'m Arc<Chain>)>,
 ) -> Option<OngoingTopicReassignment> {
     let under_way: Vec<OngoingPartitionReassignment> = partitions
         .filter_map(|(index, chain)| {

@@ -18,7 +18,7 @@ use walrus_broker::{
         served::Served,
     },
 };
-use walrus_metadata::Partition as Chain;
+use walrus_metadata::Chain;
 use walrus_quotas::Kind;
 use walrus_storage::segment::{Chunk, HeldFor};
 use walrus_types::{Epoch, NodeId, Offset, TopicPartition, batch};

@@ -17,7 +17,7 @@ use walrus_broker::{
         served::Served,
     },
 };
-use walrus_metadata::Partition as Chain;
+use walrus_metadata::Chain;
 use walrus_types::{Offset, TimestampMs, TopicPartition};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,

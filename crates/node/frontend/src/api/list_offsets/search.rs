@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use tracing::debug;
 use walrus_broker::partition::read::{FetchFailure, ReadSource, segment_id};
-use walrus_metadata::{Partition as Chain, Segment as Link};
+use walrus_metadata::{Chain, Segment as Link};
 use walrus_storage::{
     segment::{Chunk, Purpose},
     store::Stores,

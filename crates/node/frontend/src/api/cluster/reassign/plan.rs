@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use walrus_metadata::{
-    Assign, Assignment, Metadata, NodeState, Partition, Topic, limits::REPLICAS_MAX,
+    Assign, Assignment, Chain, Metadata, NodeState, Topic, limits::REPLICAS_MAX,
 };
 use walrus_types::{NodeId, PartitionIndex, TopicPartition};
 use walrus_wire::kafka_protocol::{
@@ -98,7 +98,7 @@ fn judge(
 /// still the replication factor; otherwise the partition stays where it is.
 fn cancel(
     topic: &Topic,
-    chain: &Partition,
+    chain: &Chain,
     known: Option<&Assignment>,
 ) -> Result<Option<Assignment>, Refusal> {
     let Some(Assignment { from, .. }) = known else {
