@@ -10,7 +10,7 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, ensure};
-use walrus_history::entry::{Entry, Span};
+use walrus_checker::entry::{Entry, Span};
 use walrus_load::topic::{self, Topics};
 use walrus_playbook::{
     run::{RunEntry, Sample},

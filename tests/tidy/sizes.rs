@@ -18,7 +18,7 @@ const LONGER: &[(&str, usize)] = &[];
 /// only shrink.
 const LONG_FUNCTIONS: &[(&str, usize)] = &[
     ("crates/node/frontend/src/api/mod.rs", 1),
-    ("crates/soak/history/src/check/tests.rs", 1),
+    ("crates/soak/checker/src/check/tests.rs", 1),
     ("tests/interop/differential/cases/mod.rs", 1),
     ("tests/nodes/keys/groups.rs", 1),
     ("tests/nodes/keys/table.rs", 2),

@@ -35,7 +35,7 @@ const KEPT: &[(&str, &str)] = &[("examples/rust/client.rs", "so many")];
 
 /// What users do not see.
 const INTERNAL: [&str; 5] =
-    ["tests/", "crates/testing/", "crates/soak/sim/", "crates/soak/history/", "storage/compare/"];
+    ["tests/", "crates/testing/", "crates/soak/sim/", "crates/soak/checker/", "storage/compare/"];
 
 /// The sentences of a file that users read: texts in the code, and the help of programs, which is
 /// written as doc comments.

@@ -9,7 +9,7 @@ use std::{
 
 use serde::Serialize;
 use walrus_admin_api::Kind;
-use walrus_history::{
+use walrus_checker::{
     check::{Checker, Error, Limits},
     files,
     verdict::{Anomaly, Example, Seen, Verdict},

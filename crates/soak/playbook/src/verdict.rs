@@ -2,7 +2,7 @@
 //! them.
 
 use serde::{Deserialize, Serialize};
-use walrus_history::verdict::{Example, Seen};
+use walrus_checker::verdict::{Example, Seen};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Verdict {

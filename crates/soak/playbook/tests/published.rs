@@ -6,7 +6,7 @@
 
 use std::{collections::BTreeSet, fs, path::PathBuf};
 
-use walrus_history::verdict::Kind as Anomaly;
+use walrus_checker::verdict::Kind as Anomaly;
 use walrus_playbook::{
     counts::{OF_CLUSTER, OF_WORKLOAD},
     language::{

@@ -210,7 +210,7 @@ fn verdict(seconds: u64, faults: u64) -> Value {
             budget("recovery", "ms", Some(10_000), 3_940),
             budget("bytes-moved", "bytes", None, faults * 73_400_320),
         ],
-        "seen": serde_json::to_value(walrus_history::verdict::Seen {
+        "seen": serde_json::to_value(walrus_checker::verdict::Seen {
             acked: records, read_back: records, ..Default::default()
         }).unwrap_or_default(),
     })

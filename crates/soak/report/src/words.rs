@@ -1,6 +1,6 @@
 //! Formats numbers, times and durations.
 
-use walrus_history::verdict::Example;
+use walrus_checker::verdict::Example;
 use walrus_playbook::verdict::{Outcome, Unit};
 
 /// Keeps a number and its unit on one line.

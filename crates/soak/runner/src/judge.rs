@@ -6,7 +6,7 @@ use std::{
     path::Path,
 };
 
-use walrus_history::{
+use walrus_checker::{
     check::{Limits, check},
     files,
     verdict::Verdict as Checked,

@@ -14,7 +14,7 @@ use std::{
 
 use tokio::time::sleep;
 use walrus_admin_client::Credentials;
-use walrus_history::entry::Entry;
+use walrus_checker::entry::Entry;
 use walrus_login::Secret;
 use walrus_playbook::{
     run::RunEntry,

@@ -2,7 +2,7 @@
 
 use std::{fs::File, io::Write as _, path::Path};
 
-use walrus_history::entry::Entry;
+use walrus_checker::entry::Entry;
 
 use crate::error::Error;
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use walrus_history::{
+use walrus_checker::{
     check::{Checker, Limits},
     entry::{Ending, Entry},
     verdict::Anomaly,

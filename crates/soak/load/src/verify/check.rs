@@ -7,9 +7,9 @@ use std::ops::Range;
 
 use anyhow::{Result, bail};
 use serde::Serialize;
-use walrus_history::check::{Checker, Limits};
-use walrus_history::entry::{Entry, Promise, Span};
-use walrus_history::verdict::{Example, Kind};
+use walrus_checker::check::{Checker, Limits};
+use walrus_checker::entry::{Entry, Promise, Span};
+use walrus_checker::verdict::{Example, Kind};
 
 use super::{History, Outcome, Sent, ValueId};
 

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::Result;
-use walrus_history::entry::Promise;
+use walrus_checker::entry::Promise;
 use walrus_playbook::spec::Churn;
 
 use super::read_back;

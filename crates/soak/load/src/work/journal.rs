@@ -13,7 +13,7 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use walrus_history::entry::{Entry, Span};
+use walrus_checker::entry::{Entry, Span};
 
 use super::clock::RunClock;
 

@@ -21,7 +21,7 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use walrus_history::entry::{Promise, Span};
+use walrus_checker::entry::{Promise, Span};
 use walrus_playbook::spec::{Consume, Produce};
 
 use super::produce::Source;

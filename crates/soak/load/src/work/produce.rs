@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 use rdkafka::ClientConfig;
-use walrus_history::entry::Promise;
+use walrus_checker::entry::Promise;
 use walrus_playbook::counts;
 use walrus_playbook::spec::{self, Codec, Keys, Produce, Sizes};
 use walrus_types::chance::Chance;

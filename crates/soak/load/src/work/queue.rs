@@ -8,7 +8,7 @@ use tokio::{
     runtime::Builder,
     time::{Instant, sleep},
 };
-use walrus_history::entry::{Entry, InQueue};
+use walrus_checker::entry::{Entry, InQueue};
 use walrus_kafka_client::{Client, Delivered, Limits, Security, Verdict, Worker};
 use walrus_playbook::{counts, spec::Consume};
 use walrus_types::chance::Chance;

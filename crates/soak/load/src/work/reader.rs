@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use anyhow::{Result, ensure};
 use rdkafka::consumer::{BaseConsumer, ConsumerContext};
 use rdkafka::message::{BorrowedMessage, Headers as _, Message as _};
-use walrus_history::entry::{Entry, InQueue, Span};
+use walrus_checker::entry::{Entry, InQueue, Span};
 use walrus_playbook::counts;
 use walrus_playbook::spec::Consume;
 

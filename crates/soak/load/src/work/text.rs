@@ -9,7 +9,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
-use walrus_history::entry::{Entry, Promise, Span};
+use walrus_checker::entry::{Entry, Promise, Span};
 use walrus_playbook::spec::Text;
 
 use super::journal::Book;

@@ -8,7 +8,7 @@ use rdkafka::consumer::ConsumerGroupMetadata;
 use rdkafka::error::{KafkaError, KafkaResult};
 use rdkafka::producer::Producer as _;
 use rdkafka::{ClientConfig, TopicPartitionList};
-use walrus_history::entry::{Ending, Promise};
+use walrus_checker::entry::{Ending, Promise};
 use walrus_playbook::counts;
 use walrus_playbook::spec::Transactions;
 

@@ -11,7 +11,7 @@ use rdkafka::producer::{
     BaseRecord, DeliveryResult, Producer as _, ProducerContext, PurgeConfig, ThreadedProducer,
 };
 use rdkafka::{ClientConfig, ClientContext};
-use walrus_history::entry::{Ending, Entry, Promise, Span};
+use walrus_checker::entry::{Ending, Entry, Promise, Span};
 
 use super::journal::Book;
 use super::shared::Work;

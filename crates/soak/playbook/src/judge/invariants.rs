@@ -1,6 +1,6 @@
 //! The invariants, which every run must keep.
 
-use walrus_history::verdict::{Kind, Seen};
+use walrus_checker::verdict::{Kind, Seen};
 
 use crate::{
     spec::{Acks, Does, Playbook},

@@ -9,7 +9,7 @@ mod tests;
 
 use std::borrow::Borrow;
 
-use walrus_history::verdict::{Anomaly, Kind, Seen, Verdict as Checked};
+use walrus_checker::verdict::{Anomaly, Kind, Seen, Verdict as Checked};
 
 use self::story::{Done, Story};
 use crate::{

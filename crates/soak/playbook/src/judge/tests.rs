@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::json;
-use walrus_history::verdict::Example;
+use walrus_checker::verdict::Example;
 use walrus_types::NodeId;
 
 use super::*;

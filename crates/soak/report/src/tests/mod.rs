@@ -8,7 +8,7 @@ const JUDGED: &str = include_str!("verdict.json");
 /// A verdict as the checker writes it: with every number of what it has seen.
 fn verdict() -> Value {
     let mut verdict: Value = serde_json::from_str(JUDGED).unwrap();
-    verdict["seen"] = serde_json::to_value(walrus_history::verdict::Seen::default()).unwrap();
+    verdict["seen"] = serde_json::to_value(walrus_checker::verdict::Seen::default()).unwrap();
     verdict
 }
 

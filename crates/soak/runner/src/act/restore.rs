@@ -14,7 +14,7 @@ use walrus_admin_api::{
     cluster::ClusterStatus,
 };
 use walrus_admin_client::Client;
-use walrus_history::entry::Entry;
+use walrus_checker::entry::Entry;
 use walrus_playbook::spec::RestoreCase;
 use walrus_types::TimestampMs;
 

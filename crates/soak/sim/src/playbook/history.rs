@@ -2,7 +2,7 @@
 
 mod entries;
 
-use walrus_history::entry::Entry;
+use walrus_checker::entry::Entry;
 use walrus_types::{Offset, batch::BatchHeader};
 
 pub(crate) use self::entries::History;

@@ -26,7 +26,7 @@ use std::{
     time::Duration,
 };
 
-use walrus_history::verdict::{Anomaly, Seen};
+use walrus_checker::verdict::{Anomaly, Seen};
 
 pub(crate) use self::{
     groups::{Offsets, Shard},

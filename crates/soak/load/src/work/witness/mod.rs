@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
-use walrus_history::entry::Entry;
+use walrus_checker::entry::Entry;
 use walrus_playbook::witnessed::{Position, Reply, Step, Transactor};
 
 use self::producer::Producer;

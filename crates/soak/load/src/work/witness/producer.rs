@@ -14,7 +14,7 @@ use rdkafka::producer::{
     BaseRecord, DeliveryResult, Producer as _, ProducerContext, ThreadedProducer,
 };
 use rdkafka::{ClientConfig, ClientContext};
-use walrus_history::entry::{Ending, Entry, Promise, Span};
+use walrus_checker::entry::{Ending, Entry, Promise, Span};
 
 use super::PARTITION;
 use crate::client::Producing;

@@ -10,7 +10,7 @@ use rdkafka::message::Message as _;
 use rdkafka::topic_partition_list::Offset;
 use tokio::runtime::Builder;
 use tokio::time::{sleep, timeout};
-use walrus_history::entry::InQueue;
+use walrus_checker::entry::InQueue;
 use walrus_kafka_client::{Client, Delivered, Verdict, Worker};
 use walrus_playbook::witnessed::Reply;
 

@@ -3,7 +3,7 @@
 use std::fs;
 
 use walrus_admin_api::bucket::{BucketTask, RestoredPartition, TaskRequest};
-use walrus_history::entry::{Entry, Undecided};
+use walrus_checker::entry::{Entry, Undecided};
 use walrus_playbook::witnessed::{Step, Transactor};
 use walrus_types::Offset;
 

@@ -1,7 +1,7 @@
 //! The failover of a link whose source is lost with an open transaction.
 
 use walrus_admin_api::link::{LinkAction, LinkList, LinkPlan, LinkRequest};
-use walrus_history::entry::Undecided;
+use walrus_checker::entry::Undecided;
 use walrus_kafka_client::{At, Client, Limits, NewTopic};
 use walrus_playbook::witnessed::{Position, Step, Transactor};
 use walrus_types::Offset;

@@ -7,7 +7,7 @@ use walrus_admin_api::{
     cut::CutOutcome,
     plan::{Plan, Wanted},
 };
-use walrus_history::entry::Undecided;
+use walrus_checker::entry::Undecided;
 use walrus_playbook::witnessed::Step;
 use walrus_types::{NodeId, Offset};
 

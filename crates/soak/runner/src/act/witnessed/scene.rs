@@ -12,7 +12,7 @@ use walrus_admin_api::{
     plan::{TopicOrPartition, Wanted, Which},
 };
 use walrus_admin_client::Client;
-use walrus_history::entry::{Entry, Undecided};
+use walrus_checker::entry::{Entry, Undecided};
 use walrus_kafka_client::{NewTopic, ResponseError};
 use walrus_types::{NodeId, Offset, PartitionIndex};
 

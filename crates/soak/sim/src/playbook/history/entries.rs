@@ -1,6 +1,6 @@
 //! Writes the history of the clients for the checker.
 
-use walrus_history::{
+use walrus_checker::{
     check::{Checker, Limits},
     entry::{Entry, Promise, Span},
     verdict::Verdict,

@@ -1,7 +1,7 @@
 //! How fast the checker is, and how much memory it takes: makes a history and checks it.
 //!
 //! ```sh
-//! cargo run --release -p walrus-history --example checker_speed -- 10000000 1
+//! cargo run --release -p walrus-checker --example checker_speed -- 10000000 1
 //! ```
 //!
 //! The first number is that of records. Each is acknowledged, read by a consumer, and read again when the
@@ -16,7 +16,7 @@ use std::{
     time::Instant,
 };
 
-use walrus_history::check::{Limits, check};
+use walrus_checker::check::{Limits, check};
 
 const WRITERS: u64 = 8;
 const PARTITIONS: u64 = 12;
