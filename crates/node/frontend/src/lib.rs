@@ -26,7 +26,7 @@ pub mod net;
 mod pattern;
 mod producer_ids;
 pub mod shards;
-mod share;
+pub mod share;
 pub mod text;
 mod throttle;
 pub mod transactions;

@@ -1,8 +1,13 @@
 //! What a leader keeps for share groups: their queues and the sessions of their members. The requests
-//! and the task of each queue are in `api/share/`.
+//! are in `api/share/`, and `task.rs` keeps a queue in step with its coordinator.
 
+mod letters;
 mod live;
+pub(crate) mod peers;
+pub(crate) mod serve;
 mod session;
+pub(crate) mod task;
+mod tools;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -15,6 +20,10 @@ use walrus_wire::kafka_protocol::error::ResponseError;
 pub(crate) use self::{
     live::{Live, Place},
     session::Session,
+};
+pub use self::{
+    serve::answer,
+    tools::{redeliver, statuses},
 };
 use crate::{codes::Refusal, net::clients::Connection};
 

@@ -25,7 +25,7 @@ use walrus_admin_api::{
     health::troubles,
     queue::{OFFSETS_MAX, Redelivery},
 };
-use walrus_frontend::{api::share, groups};
+use walrus_frontend::{groups, share};
 use walrus_types::NodeId;
 use walrus_wire::kafka_protocol::error::ResponseError;
 

@@ -102,7 +102,7 @@ pub(crate) fn begin(frontend: &Arc<Frontend>, head: Head, request: ListOffsetsRe
 }
 
 /// The offset that a timestamp of this request means in a partition that this node leads.
-pub(super) async fn offset_of(
+pub(crate) async fn offset_of(
     frontend: &Arc<Frontend>,
     (topic, index): (&TopicView, i32),
     timestamp: i64,

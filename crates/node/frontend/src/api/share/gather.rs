@@ -27,14 +27,13 @@ use walrus_storage::segment::HeldFor;
 use walrus_types::{Offset, TopicPartition, batch};
 use walrus_wire::kafka_protocol::error::ResponseError;
 
-use super::{serve::led, task};
 use crate::{
     Frontend, Refusal,
     api::{
         Head,
         fetch::{BUCKET_WAIT_MAX, NO_MEMORY, SLOW_BUCKET},
     },
-    share::{Live, Place, Session},
+    share::{Live, Place, Session, serve::led, task},
 };
 
 /// Of one partition, unless a batch is larger.

@@ -25,7 +25,7 @@ use walrus_wire::{
     },
 };
 
-use super::{serve, tools::statuses};
+use crate::share::{serve, statuses};
 use crate::{
     Frontend, Refusal,
     api::{

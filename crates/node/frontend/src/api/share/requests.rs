@@ -23,10 +23,7 @@ use walrus_wire::{
     },
 };
 
-use super::{
-    gather::Gathering,
-    peers::{leader, unknown},
-};
+use super::gather::Gathering;
 use crate::{
     Frontend, Refusal,
     api::{
@@ -39,7 +36,10 @@ use crate::{
         local_endpoint::LocalEndpoint,
         replies::{Frames, Reply},
     },
-    share::{Live, Session},
+    share::{
+        Live, Session,
+        peers::{leader, unknown},
+    },
 };
 
 /// A failover of the coordinator fits into it.

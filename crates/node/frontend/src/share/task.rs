@@ -30,7 +30,7 @@ const UNCLAIMED_MAX: Duration = Duration::from_secs(5);
 /// How long the last write may take when another node leads.
 const LAST_WRITE_MAX: Duration = Duration::from_millis(250);
 
-pub(super) fn open(
+pub(crate) fn open(
     frontend: &Arc<Frontend>,
     group: &Arc<str>,
     partition: Arc<Partition>,

@@ -27,7 +27,7 @@ const FAILURES_MAX: u32 = 6;
 /// Offsets with their delivery counts.
 type Owed = BTreeMap<Offset, (u8, Cause)>;
 
-pub(super) async fn write(frontend: &Arc<Frontend>, live: &Live) {
+pub(crate) async fn write(frontend: &Arc<Frontend>, live: &Live) {
     let mut changed = live.changed.subscribe();
     let mut failures = 0_u32;
     loop {

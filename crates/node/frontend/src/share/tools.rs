@@ -85,7 +85,7 @@ fn status(frontend: &Frontend, group: &str, saved: &Saved, seen: Seen) -> QueueS
     }
 }
 
-pub(super) fn unfinished(queue: &Queue, now: &Now<'_>) -> Unfinished {
+pub(crate) fn unfinished(queue: &Queue, now: &Now<'_>) -> Unfinished {
     let mut all = Unfinished::default();
     for run in queue.runs() {
         let (count, since, until) = match run.state {

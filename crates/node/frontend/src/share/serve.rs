@@ -51,7 +51,7 @@ async fn reply<T: Serialize>(work: impl Future<Output = Result<T, Refusal>>) -> 
 }
 
 /// At the coordinator. Returns when the change is committed.
-pub(super) async fn change(
+pub(crate) async fn change(
     frontend: &Frontend,
     group: &str,
     change: QueueChange,
@@ -85,7 +85,7 @@ async fn claim(
     Ok(change(frontend, group, claim).await?.map(|saved| (number, saved)))
 }
 
-pub(super) async fn led(
+pub(crate) async fn led(
     frontend: &Frontend,
     id: TopicPartition,
 ) -> Result<Arc<Partition>, Refusal> {

@@ -12,10 +12,10 @@ use walrus_wire::kafka_protocol::error::ResponseError;
 
 use crate::{Frontend, Refusal};
 
-pub(super) const ANSWER_MAX: Duration = Duration::from_secs(5);
+pub(crate) const ANSWER_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) enum Message {
+pub(crate) enum Message {
     /// Gets the number of the claim and the queue, if that exists or `first` creates it.
     Claim {
         group: Arc<str>,
@@ -43,7 +43,7 @@ pub(super) enum Message {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Look {
+pub(crate) struct Look {
     pub id: TopicPartition,
     pub claim: Option<u64>,
     /// Then the leader loads the queue, even if no member fetches.
@@ -51,7 +51,7 @@ pub(super) struct Look {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Seen {
+pub(crate) struct Seen {
     pub log: std::ops::Range<Offset>,
     /// `None` if the leader has not loaded the queue.
     pub unfinished: Option<Unfinished>,
@@ -59,13 +59,13 @@ pub(super) struct Seen {
 }
 
 /// An error is Kafka's code and a message.
-pub(super) type Outcome<T> = Result<T, (i16, String)>;
+pub(crate) type Outcome<T> = Result<T, (i16, String)>;
 
-pub(super) fn packed<T>(result: Result<T, Refusal>) -> Outcome<T> {
+pub(crate) fn packed<T>(result: Result<T, Refusal>) -> Outcome<T> {
     result.map_err(|why| (why.code.code(), why.message))
 }
 
-pub(super) fn unpacked<T>(outcome: Outcome<T>) -> Result<T, Refusal> {
+pub(crate) fn unpacked<T>(outcome: Outcome<T>) -> Result<T, Refusal> {
     outcome.map_err(|(code, why)| {
         Refusal::new(
             ResponseError::try_from_code(code).unwrap_or(ResponseError::UnknownServerError),
@@ -75,11 +75,11 @@ pub(super) fn unpacked<T>(outcome: Outcome<T>) -> Result<T, Refusal> {
 }
 
 /// The request may have been carried out.
-pub(super) fn unknown(why: impl ToString) -> Refusal {
+pub(crate) fn unknown(why: impl ToString) -> Refusal {
     Refusal::new(ResponseError::RequestTimedOut, why.to_string())
 }
 
-pub(super) fn leader(frontend: &Frontend, id: TopicPartition) -> Result<NodeId, Refusal> {
+pub(crate) fn leader(frontend: &Frontend, id: TopicPartition) -> Result<NodeId, Refusal> {
     frontend
         .broker
         .metadata()
@@ -88,7 +88,7 @@ pub(super) fn leader(frontend: &Frontend, id: TopicPartition) -> Result<NodeId, 
         .ok_or_else(Refusal::unknown_topic)
 }
 
-pub(super) async fn ask<T: DeserializeOwned>(
+pub(crate) async fn ask<T: DeserializeOwned>(
     frontend: &Arc<Frontend>,
     node: NodeId,
     message: &Message,
@@ -106,7 +106,7 @@ pub(super) async fn ask<T: DeserializeOwned>(
 }
 
 /// Gives up when the group gets another coordinator.
-pub(super) async fn ask_coordinator<T: DeserializeOwned>(
+pub(crate) async fn ask_coordinator<T: DeserializeOwned>(
     frontend: &Arc<Frontend>,
     group: &str,
     message: &Message,
