@@ -20,9 +20,10 @@ use std::{
 use serde::Serialize;
 use walrus_admin_api::{
     ApiError, Code, Document, ErrorDocument, Kind,
-    event::{Event, EventList, derive},
+    event::{Event, EventList},
     snapshot::{LONG_EVERY_MS, NodeStatsEntry, NodeStatsList, Snapshot},
 };
+use walrus_diagnosis::changes;
 use walrus_tui::{
     model::PartitionName,
     source::{
@@ -81,7 +82,7 @@ impl Stage {
         cluster.simulated.step();
         let now = self.snapshot(&cluster);
         if let Some(before) = cluster.snapshots.back() {
-            let new = derive::between(before, &now);
+            let new = changes::between(before, &now);
             cluster.events.extend(new);
         }
         let many = cluster.events.len().saturating_sub(EVENTS_MAX);
@@ -244,7 +245,7 @@ fn stream(stage: &Stage, out: &mut Sent<'_>, after: Option<u64>) -> io::Result<(
             let told = if in_full { told } else { told.in_short() };
             piece(out, &frame("vitals", None, &told)?)?;
         } else {
-            let new = derive::between(&before, &now);
+            let new = changes::between(&before, &now);
             piece(out, &frame("events", None, &events(&now, new))?)?;
             let told =
                 walrus_recording::between(&before, &now).unwrap_or_else(|| Snapshot::clone(&now));

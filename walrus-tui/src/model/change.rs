@@ -6,10 +6,11 @@
 /// Severity of a change.
 pub use walrus_admin_api::event::Severity as Level;
 use walrus_admin_api::{
-    event::{Event, EventKind, Seen, derive},
+    event::{Event, EventKind, Seen},
     node::Node,
     snapshot::Snapshot,
 };
+use walrus_diagnosis::changes;
 use walrus_recording::data::PartitionName;
 use walrus_types::TimestampMs;
 
@@ -75,8 +76,8 @@ impl From<Event> for Change {
 /// The differences between two snapshots. If the node sends events (`tells`), only differences that
 /// are not in the metadata, because events cover the rest.
 pub(super) fn between(before: &Snapshot, now: &Snapshot, tells: bool) -> Vec<Event> {
-    let mut events = if tells { Vec::new() } else { derive::between(before, now) };
-    events.extend(derive::witnessed(before, now));
+    let mut events = if tells { Vec::new() } else { changes::between(before, now) };
+    events.extend(changes::witnessed(before, now));
     events
 }
 
@@ -90,5 +91,5 @@ pub(super) fn other_cluster(now: &Snapshot) -> Event {
 /// The name of a node's state.
 #[must_use]
 pub fn state(node: &Node) -> &'static str {
-    derive::state_words(node.state, node.drains)
+    changes::state_words(node.state, node.drains)
 }

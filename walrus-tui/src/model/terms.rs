@@ -61,7 +61,8 @@ impl Terms {
 
 #[cfg(test)]
 mod tests {
-    use walrus_admin_api::event::{Seen, derive::elected};
+    use walrus_admin_api::event::Seen;
+    use walrus_diagnosis::changes::elected;
 
     use super::*;
     use crate::source::simulated::{Simulated, Size};

@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use walrus_admin_api::{
     cluster::{Affected, ClusterStatus, Segments},
-    health::{self, ClusterHealth, Finding, Severity},
+    health::{ClusterHealth, Finding, Severity},
     snapshot::{NodeEntry, Snapshot},
 };
+use walrus_diagnosis::health;
 use walrus_types::UptimeMs;
 
 use super::{Link, Model, change::Level, figures::Figures};

@@ -73,7 +73,7 @@ pub(super) fn table_of<'a>(nodes: impl Iterator<Item = &'a Node>) -> String {
                 (false, true) => "voter",
                 (false, false) => "learner",
             });
-            let state = walrus_admin_api::event::derive::state_words(node.state, node.drains);
+            let state = walrus_diagnosis::changes::state_words(node.state, node.drains);
             let Holding { leads, open, sealed, sole, .. } = node.holding;
             vec![
                 node.node.to_string(),

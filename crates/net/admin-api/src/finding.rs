@@ -119,43 +119,35 @@ impl Object {
     }
 
     /// A finding whose sentence begins with its name.
-    pub(crate) fn says(&self, severity: Severity, code: &str, rest: impl fmt::Display) -> Finding {
+    pub fn says(&self, severity: Severity, code: &str, rest: impl fmt::Display) -> Finding {
         finding(severity, code, &self.name, format!("{} {rest}", self.name))
             .about(Some(self.clone()))
     }
 }
 
 impl Finding {
-    pub(crate) fn next(self, next: impl Into<String>) -> Self {
+    pub fn next(self, next: impl Into<String>) -> Self {
         Self { next: Some(next.into()), ..self }
     }
 
-    pub(crate) fn about(self, object: Option<Object>) -> Self {
+    pub fn about(self, object: Option<Object>) -> Self {
         Self { object, ..self }
     }
 }
 
-pub(crate) fn critical(
-    code: &str,
-    subject: impl fmt::Display,
-    message: impl Into<String>,
-) -> Finding {
+pub fn critical(code: &str, subject: impl fmt::Display, message: impl Into<String>) -> Finding {
     finding(Severity::Critical, code, subject, message)
 }
 
-pub(crate) fn warning(
-    code: &str,
-    subject: impl fmt::Display,
-    message: impl Into<String>,
-) -> Finding {
+pub fn warning(code: &str, subject: impl fmt::Display, message: impl Into<String>) -> Finding {
     finding(Severity::Warning, code, subject, message)
 }
 
-pub(crate) fn note(code: &str, subject: impl fmt::Display, message: impl Into<String>) -> Finding {
+pub fn note(code: &str, subject: impl fmt::Display, message: impl Into<String>) -> Finding {
     finding(Severity::Note, code, subject, message)
 }
 
-pub(crate) fn finding(
+pub fn finding(
     severity: Severity,
     code: &str,
     subject: impl fmt::Display,
@@ -181,12 +173,12 @@ pub fn count(number: impl fmt::Display, noun: &str) -> String {
 }
 
 /// A duration in a sentence: whole seconds, or its two largest units.
-pub(crate) fn lasting(ms: u64) -> String {
+pub fn lasting(ms: u64) -> String {
     walrus_types::time::short_span(std::time::Duration::from_secs(ms / 1_000))
 }
 
 /// A latency in a sentence.
-pub(crate) fn millis(us: u64) -> String {
+pub fn millis(us: u64) -> String {
     format!("{:.*} ms", usize::from(us < 10_000), us as f64 / 1e3)
 }
 

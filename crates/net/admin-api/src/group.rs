@@ -250,7 +250,7 @@ impl GroupStatus {
 }
 
 impl GroupMember {
-    pub(crate) fn client(&self) -> String {
+    pub fn client(&self) -> String {
         format!("client {} at {}", self.client_id, self.client_host.trim_start_matches('/'))
     }
 }

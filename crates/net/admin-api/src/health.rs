@@ -1,26 +1,4 @@
-//! The health of a cluster: a verdict and the findings behind it.
-//!
-//! A pure function of the metadata and of the responses of the nodes, so that the API, `walrusctl
-//! cluster health` and the console agree.
-//!
-//! | severity | meaning | verdict |
-//! |---|---|---|
-//! | critical | clients cannot write or read now | failed |
-//! | warning | clients are served; the next failure may have an effect | degraded |
-//! | note | intended, or harmless | ok, unless other findings are worse |
-//!
-//! Each finding names the topics or nodes that it is about and a next step that cannot lose data.
-//! `docs/health.md` describes what to do when a disk is lost for good. Read next: `findings.rs` for
-//! the rules.
-
-mod causes;
-mod findings;
-pub mod limits;
-pub mod links;
-mod racks;
-pub mod reported;
-mod segments;
-pub mod troubles;
+//! The documents of the health check. `crates/net/diagnosis` has its rules.
 
 use std::fmt;
 
@@ -29,11 +7,7 @@ use utoipa::ToSchema;
 use walrus_types::NodeId;
 
 pub use crate::finding::{Finding, Severity, count};
-use crate::{
-    cluster::{ClusterStatus, SelfStatus},
-    document::Kind,
-    gc::RetentionPause,
-};
+use crate::{cluster::SelfStatus, document::Kind, gc::RetentionPause};
 
 /// The health of the cluster in one word.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -88,11 +62,11 @@ impl NodeCheck {
     }
 
     /// What the node says of itself, directly or through another one.
-    fn status(&self) -> Option<&SelfStatus> {
+    pub fn status(&self) -> Option<&SelfStatus> {
         self.answer.as_ref().or_else(|| self.relayed.as_ref()?.status.as_deref())
     }
 
-    fn has_full_disk(&self) -> bool {
+    pub fn has_full_disk(&self) -> bool {
         let relayed = self.relayed.as_ref().is_some_and(|relayed| relayed.disk_full);
         self.answer.as_ref().map_or(relayed, |answer| answer.disk_full)
     }
@@ -140,44 +114,3 @@ pub struct ClusterHealth {
 impl Kind for ClusterHealth {
     const KIND: &'static str = "ClusterHealth";
 }
-
-/// Judges a cluster. For nodes without an entry in `checks` only the metadata counts.
-pub fn judge(status: &ClusterStatus, checks: Vec<NodeCheck>) -> ClusterHealth {
-    let findings = causes::ordered(status, findings::of(status, &checks));
-    let verdict = match findings.iter().map(|finding| finding.severity).max() {
-        Some(Severity::Critical) => Verdict::Failed,
-        Some(Severity::Warning) => Verdict::Degraded,
-        Some(Severity::Note) | None => Verdict::Ok,
-    };
-    ClusterHealth {
-        verdict,
-        summary: summary(status, verdict, &findings),
-        cluster: status.cluster.clone(),
-        answered_by: status.answered_by,
-        metadata_version: status.metadata_version,
-        findings,
-        troubles: troubles::merged(
-            checks
-                .iter()
-                .filter_map(NodeCheck::status)
-                .flat_map(|it| it.troubles.clone())
-                .collect(),
-        ),
-        checks,
-    }
-}
-
-fn summary(status: &ClusterStatus, verdict: Verdict, findings: &[Finding]) -> String {
-    let worst = findings.iter().filter(|finding| finding.severity > Severity::Note);
-    match (findings.first().filter(|_| verdict != Verdict::Ok), worst.count()) {
-        (Some(first), 1) => format!("{verdict}: {}", first.message),
-        (Some(first), count) => format!("{verdict}: {} (and {} more)", first.message, count - 1),
-        (None, _) => {
-            let nodes = count(status.members().count(), "node");
-            format!("{verdict}: {nodes}, {}", count(status.partitions, "partition"))
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests;

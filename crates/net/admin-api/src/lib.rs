@@ -1,4 +1,4 @@
-//! The documents and errors of the admin API, and the rules that derive health and events from
+//! The documents and errors of the admin API. `crates/net/diagnosis` derives health and events from
 //! them.
 //!
 //! The documents are part of `/v1`: fields are added, never renamed or removed. The routes are in

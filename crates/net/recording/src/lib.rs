@@ -14,9 +14,10 @@ pub mod format;
 use std::sync::Arc;
 
 use walrus_admin_api::{
-    event::{Event, EventKind, Severity as Level, derive},
+    event::{Event, EventKind, Severity as Level},
     snapshot::Snapshot,
 };
+use walrus_diagnosis::changes;
 use walrus_types::{TimestampMs, UptimeMs};
 
 use self::body::Packer;
@@ -152,9 +153,9 @@ fn greatest(before: &Snapshot, now: &Snapshot) -> Option<Level> {
     if before.metadata_version > now.metadata_version {
         return None;
     }
-    derive::between(before, now)
+    changes::between(before, now)
         .iter()
-        .chain(&derive::witnessed(before, now))
+        .chain(&changes::witnessed(before, now))
         .map(|event| event.severity)
         .max()
 }

@@ -10,10 +10,11 @@ use walrus_admin_api::{
     ApiError, Code,
     disk::{DiskChange, DiskChanged, DiskList, DiskRequest, DiskState, NodeDisks},
     event::Severity,
-    health::{Finding, reported},
+    health::Finding,
     snapshot::NodeStats,
 };
 use walrus_broker::{Broker, disks::only_replicas, node_events, rpc::NodeRequest};
+use walrus_diagnosis::health::reported;
 use walrus_metadata::{Feature, NodeState};
 
 use crate::{

@@ -5,8 +5,9 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use parking_lot::Mutex;
-use walrus_admin_api::health::{Finding, reported};
+use walrus_admin_api::health::Finding;
 use walrus_broker::Broker;
+use walrus_diagnosis::health::reported;
 use walrus_types::{BrokerEpoch, NodeId};
 
 const TRY_EVERY: Duration = Duration::from_secs(10);

@@ -5,10 +5,11 @@ use std::sync::Arc;
 use walrus_admin_api::{
     ApiError, Code,
     finding::{Object, ObjectKind},
-    why::{self, Why},
+    why::Why,
 };
 use walrus_broker::rpc::NodeRequest;
 use walrus_controller::retention::Keep;
+use walrus_diagnosis::why;
 use walrus_types::NodeId;
 
 use crate::{
@@ -85,7 +86,7 @@ async fn with_links(
             why.evidence
                 .insert(0, format!("link {}: {}, lag {lag}", link.link, one.sum.state.word()));
             let found = one.partitions.iter().filter_map(|it| {
-                walrus_admin_api::health::links::of_partition(&link.link, &one.sum.topic, it)
+                walrus_diagnosis::health::links::of_partition(&link.link, &one.sum.topic, it)
             });
             why.cause = found
                 .fold(why.cause, |cause, it| if it.severity > cause.severity { it } else { cause });

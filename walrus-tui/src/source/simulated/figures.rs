@@ -9,8 +9,9 @@ use walrus_admin_api::{
     snapshot::{Snapshot, TopicEntry},
     topic::{PartitionStatus, TopicLag, TopicList, TopicStatus},
     usage::{ClientUsage, Flow, Latencies, Stage, Timing, Usage},
-    why::{self, Why},
+    why::Why,
 };
+use walrus_diagnosis::why;
 use walrus_types::Offset;
 
 use super::{Log, Simulated, node_id};

@@ -1,9 +1,9 @@
 //! Consumer groups of the simulated cluster: one without lag, a slow one and a stopped one.
 
-use walrus_admin_api::{
-    group::{GroupList, GroupMember, GroupStatus, GroupSummary, PartitionLag, ReadState, Risk},
-    why,
+use walrus_admin_api::group::{
+    GroupList, GroupMember, GroupStatus, GroupSummary, PartitionLag, ReadState, Risk,
 };
+use walrus_diagnosis::why;
 use walrus_types::{Offset, TimestampMs};
 
 use super::{Log, Simulated, node_id};

@@ -1,7 +1,7 @@
 //! Events: changes in the cluster.
 //!
 //! Each node derives them by comparing every metadata version that it applies with the previous
-//! one, and returns them (`GET /v1/events`, `GET /v1/stream`). [`derive`] decides which changes are
+//! one, and returns them (`GET /v1/events`, `GET /v1/stream`). `crates/net/diagnosis` decides which changes are
 //! events and has their texts. A console whose node is too old to send events derives them from
 //! snapshots.
 //!
@@ -11,7 +11,6 @@
 //! [`Event::id`] if the change has a number of its own (a leader epoch, a broker epoch, a term),
 //! and [`Repeats`] drops them. A change that is undone within one batch causes no event.
 
-pub mod derive;
 mod fold;
 pub mod playbook;
 mod repeats;

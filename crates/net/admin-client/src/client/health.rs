@@ -10,9 +10,10 @@ use hyper::Method;
 use walrus_admin_api::{
     Endpoint,
     cluster::ClusterStatus,
-    health::{ClusterHealth, NodeCheck, Relayed, judge},
+    health::{ClusterHealth, NodeCheck, Relayed},
     snapshot::{NodeEntry, Snapshot},
 };
+use walrus_diagnosis::health::judge;
 use walrus_types::NodeId;
 
 use super::{CHECK_MAX, Client, ClientError, Credentials, ask, ask_self, join_all};

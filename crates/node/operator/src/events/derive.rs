@@ -3,15 +3,15 @@
 use std::{cmp::Reverse, sync::Arc};
 
 use walrus_admin_api::{
-    event::{
-        Event, Seen,
-        derive::{NodeFacts, Step, TopicName, log_start, node, operation, rolls, settings, topic},
-    },
+    event::{Event, Seen},
     node::NodeState,
     operation::{self, OperationState},
 };
 use walrus_broker::controller::monitor;
 use walrus_controller::retention::{self, Keep, Why};
+use walrus_diagnosis::changes::{
+    NodeFacts, Step, TopicName, log_start, node, operation, rolls, settings, topic,
+};
 use walrus_metadata::{Chain, Difference, Metadata, Open, Operation, Outcome, Topic};
 use walrus_types::{Epoch, NodeId, Offset, OperationId, TimestampMs, TopicPartition};
 

@@ -3,12 +3,10 @@
 use std::collections::BTreeSet;
 
 use walrus_admin_api::{
-    event::{
-        Event, EventKind, Seen, Severity,
-        derive::{self, NodeFacts, TopicName},
-    },
+    event::{Event, EventKind, Seen, Severity},
     node::NodeState,
 };
+use walrus_diagnosis::changes::{self, NodeFacts, TopicName};
 use walrus_metadata::journal::{self, Change, Entry, Journal, Subject, Value};
 
 /// The events of the entries from the number `from` on, and then those of `derived` that say
@@ -25,7 +23,7 @@ pub(super) fn merged(
         let first = events.len();
         match change {
             Change::Node { id, old, new } => {
-                derive::node(
+                changes::node(
                     seen,
                     *id,
                     old.map(facts).as_ref(),
@@ -34,7 +32,7 @@ pub(super) fn merged(
                 );
             }
             Change::Topic { id, name, old, new } => {
-                derive::topic(
+                changes::topic(
                     seen,
                     TopicName { name, id: Some(&id.to_string()) },
                     (*old, *new),
@@ -71,7 +69,7 @@ fn of_value(seen: Seen, number: u64, value: Value) -> Event {
         Subject::Acl => EventKind::Acl,
         Subject::Quota => EventKind::Quota,
     };
-    let text = derive::value(&key, old.as_deref(), new.as_deref());
+    let text = changes::value(&key, old.as_deref(), new.as_deref());
     Event {
         node: if let Subject::NodeConfig(node) = of { Some(node) } else { None },
         topic: matches!(of, Subject::Topic | Subject::TopicConfig).then(|| name.clone()),

@@ -19,8 +19,9 @@ use tokio::{
     task::spawn_blocking,
     time::{Instant, sleep, sleep_until},
 };
-use walrus_admin_api::event::{Event, Folded, Seen, Severity, derive::elected};
+use walrus_admin_api::event::{Event, Folded, Seen, Severity};
 use walrus_broker::controller::monitor;
+use walrus_diagnosis::changes::elected;
 use walrus_metadata::{Metadata, Topic};
 use walrus_types::NodeId;
 

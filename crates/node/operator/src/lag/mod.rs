@@ -22,9 +22,9 @@ use walrus_admin_api::{
     ApiError, Code,
     finding::Severity,
     group::{GroupList, GroupStatus, GroupSummary, Missing},
-    health::troubles,
     queue::{OFFSETS_MAX, Redelivery},
 };
+use walrus_diagnosis::health::troubles;
 use walrus_frontend::{groups, share};
 use walrus_types::NodeId;
 use walrus_wire::kafka_protocol::error::ResponseError;

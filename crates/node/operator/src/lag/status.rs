@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use futures::future::join_all;
-use walrus_admin_api::{
-    group::{self, Deletion, GroupList, GroupMember, GroupStatus, PartitionLag, ReadState, Risk},
-    why,
+use walrus_admin_api::group::{
+    self, Deletion, GroupList, GroupMember, GroupStatus, PartitionLag, ReadState, Risk,
 };
 use walrus_controller::consumer_lag::{self, ConsumerLag, DeletionTime, Rate, State};
+use walrus_diagnosis::why;
 use walrus_frontend::{groups::Shard, share};
 use walrus_groups::{Coordinator, Described, DescribedMember};
 use walrus_types::{NodeId, Offset, PartitionIndex, TimestampMs, hash::hash_64};

@@ -6,9 +6,9 @@ use serde::{Deserialize, Serialize};
 use walrus_admin_api::{
     ApiError,
     finding::Finding,
-    health::links::{self, FAILING_MS_MAX},
     link::{LinkGroup, LinkList, LinkPartition, LinkState, LinkStatus, LinkSum, LinkTopic},
 };
+use walrus_diagnosis::health::links::{self, FAILING_MS_MAX};
 use walrus_link::settings::Settings;
 use walrus_metadata::{
     Chain, Metadata, Topic,

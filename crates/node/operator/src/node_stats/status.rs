@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use walrus_admin_api::{
     cluster::{Identity, SelfStatus},
-    health::{Finding, reported, troubles},
+    health::Finding,
 };
 use walrus_broker::gc;
+use walrus_diagnosis::health::{reported, troubles};
 use walrus_metadata::features::FeatureLevel;
 
 use crate::{Operator, State, limits, transactions::held};

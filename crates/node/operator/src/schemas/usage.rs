@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use walrus_admin_api::{
-    finding::Finding, health::reported, schema::InvalidRecords, topic::TopicStatus,
-};
+use walrus_admin_api::{finding::Finding, schema::InvalidRecords, topic::TopicStatus};
+use walrus_diagnosis::health::reported;
 use walrus_frontend::net::tally::Tally;
 use walrus_metadata::schemas::{SchemaId, Schemas};
 use walrus_types::TopicId;

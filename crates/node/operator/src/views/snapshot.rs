@@ -5,7 +5,7 @@ use std::sync::Arc;
 use walrus_admin_api::{
     Document,
     cluster::MetadataQuorum,
-    health::{ClusterHealth, judge},
+    health::ClusterHealth,
     node::NodeState,
     operation::{Operation, OperationState},
     snapshot::{
@@ -15,6 +15,7 @@ use walrus_admin_api::{
 };
 use walrus_broker::controller::monitor;
 use walrus_controller::retention;
+use walrus_diagnosis::health::judge;
 use walrus_frontend::groups;
 use walrus_metadata::{Chain, Metadata, Topic};
 use walrus_types::{PartitionIndex, TimestampMs, UptimeMs};

@@ -1,6 +1,6 @@
 //! The findings of links.
 
-use crate::{
+use walrus_admin_api::{
     finding::{Finding, critical, lasting, note, warning},
     link::{LinkPartition, LinkState},
 };

@@ -1,12 +1,10 @@
 //! Why a group, a client, a topic, a partition or a node is as it is. Pure functions of the other
 //! documents.
 
-mod answer;
 mod group;
 mod traffic;
 
 pub use self::{
-    answer::Why,
     group::{group, is_too_slow},
     traffic::{client, node, partition, topic},
 };

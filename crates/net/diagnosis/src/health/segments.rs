@@ -6,7 +6,7 @@ use super::{
     Finding, Severity, count,
     findings::{ADD_NODE, start},
 };
-use crate::{
+use walrus_admin_api::{
     cluster::{AffectedTopics, ClusterStatus},
     finding::{ObjectKind, finding},
     node::NodeState,

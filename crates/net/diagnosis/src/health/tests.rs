@@ -1,10 +1,11 @@
 use std::collections::BTreeMap;
 
-use walrus_types::{BrokerEpoch, StorageId, TimestampMs};
+use walrus_types::{BrokerEpoch, NodeId, StorageId, TimestampMs};
 
 use super::*;
-use crate::{
-    cluster::{Affected, AffectedTopics, MetadataQuorum, Segments},
+use walrus_admin_api::{
+    cluster::{Affected, AffectedTopics, MetadataQuorum, Segments, SelfStatus},
+    gc::RetentionPause,
     node::{Addresses, Holding, Node, NodeState, RaftPart},
 };
 

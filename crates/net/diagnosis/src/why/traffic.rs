@@ -1,19 +1,20 @@
 //! Why a client, a node, a topic or a partition is slow or unavailable.
 
-use walrus_types::{NodeId, size::Size};
-
-use super::answer::Why;
-use crate::{
+use walrus_admin_api::{
     finding::{
         Finding, Object, ObjectKind,
         Severity::{Critical, Note, Warning},
         count, lasting, millis,
     },
-    health::{ClusterHealth, troubles},
+    health::ClusterHealth,
     snapshot::{NodeEntry, PartitionEntry},
     topic::{TopicStatus, listed},
     usage::{ClientUsage, Stage, Timing, Usage},
+    why::Why,
 };
+use walrus_types::{NodeId, size::Size};
+
+use crate::health::troubles;
 
 /// Requests that take longer on average are slow.
 const SLOW_US: u64 = 100_000;
@@ -189,7 +190,7 @@ fn wrong(
 fn explained(
     object: &Object,
     wrong: Vec<Finding>,
-    now: crate::usage::Flow,
+    now: walrus_admin_api::usage::Flow,
     facts: Vec<String>,
 ) -> Why {
     let mut wrong = wrong.into_iter();

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use walrus_types::TimestampMs;
 
-use crate::finding::Severity;
+use walrus_admin_api::finding::Severity;
 
 fn with(mut base: Value, changes: &Value) -> Value {
     base.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());

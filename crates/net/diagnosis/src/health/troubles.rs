@@ -8,9 +8,9 @@ use std::{
 
 use walrus_types::NodeId;
 
-use crate::{
-    escape::in_shell,
+use walrus_admin_api::{
     finding::{Finding, Object, ObjectKind, Severity, lasting, note, warning},
+    in_shell,
     topic::listed,
     transaction::Hold,
 };

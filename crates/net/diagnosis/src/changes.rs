@@ -6,14 +6,13 @@
 
 use std::{cmp::Ordering, collections::BTreeMap, sync::Arc};
 
-use walrus_types::{BrokerEpoch, Epoch, NodeId, Offset, PartitionIndex, TimestampMs};
-
-use super::{Event, EventKind, Seen, Severity};
-use crate::{
+use walrus_admin_api::{
+    event::{Event, EventKind, Seen, Severity},
     node::NodeState,
     operation::{Operation, OperationState},
     snapshot::{NodeEntry, PartitionEntry, Snapshot, TopicEntry, unshared},
 };
+use walrus_types::{BrokerEpoch, Epoch, NodeId, Offset, PartitionIndex, TimestampMs};
 
 /// The setting that holds the cluster's feature level.
 const FEATURES: &str = "walrus.version";

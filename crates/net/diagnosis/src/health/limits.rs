@@ -2,7 +2,7 @@
 
 use walrus_types::{NodeId, size::Size};
 
-use crate::finding::{Finding, note, warning};
+use walrus_admin_api::finding::{Finding, note, warning};
 
 /// A limit is a finding from this share on.
 const PERCENT: u64 = 80;

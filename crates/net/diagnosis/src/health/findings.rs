@@ -9,7 +9,7 @@ use walrus_types::{
 };
 
 use super::{Finding, NodeCheck, Relayed, racks, segments};
-use crate::{
+use walrus_admin_api::{
     cluster::{ClusterStatus, SelfStatus},
     finding::{Object, critical, lasting, millis, note, warning},
     gc::RetentionPause,

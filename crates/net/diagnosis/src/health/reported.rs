@@ -2,7 +2,7 @@
 
 use walrus_types::NodeId;
 
-use crate::{
+use walrus_admin_api::{
     bucket::UnreadableSegment,
     disk::{DiskState, NodeDisk},
     finding::{Finding, critical, warning},
@@ -94,6 +94,6 @@ pub fn disks_unused(id: NodeId) -> Finding {
 
 pub fn invalid_records(topic: &str, client: &str, why: &str) -> Finding {
     let what = format!("records of {client} fail the schema validation of {topic}: {why}");
-    crate::finding::note("invalid_records", topic, what)
+    walrus_admin_api::finding::note("invalid_records", topic, what)
         .next(format!("walrusctl topic describe {topic} counts them by client"))
 }

@@ -2,19 +2,19 @@
 
 use std::cmp::Reverse;
 
-use walrus_types::TimestampMs;
-
-use super::answer::Why;
-use crate::{
-    escape::in_shell,
+use walrus_admin_api::{
     finding::{
         Finding, Object, ObjectKind, RecordAt,
         Severity::{Note, Warning},
         count, lasting,
     },
     group::{GroupMember, GroupStatus, PartitionLag, ReadState, Rebalances},
-    health::troubles::{self, SOON_MS},
+    in_shell,
+    why::Why,
 };
+use walrus_types::TimestampMs;
+
+use crate::health::troubles::{self, SOON_MS};
 
 /// A group whose next record was younger at its last commit keeps up.
 const DELAY_MS_MIN: u64 = 5_000;

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use crate::{cluster::ClusterStatus, finding::Finding};
+use walrus_admin_api::{cluster::ClusterStatus, finding::Finding};
 
 /// A node does not run, or cannot be reached. The first of these about a node explains the others.
 const DOWN: [&str; 4] = ["node_failed", "node_fenced", "node_unreachable", "node_not_ready"];

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{Finding, count};
-use crate::{
+use walrus_admin_api::{
     cluster::ClusterStatus,
     finding::{note, warning},
 };
