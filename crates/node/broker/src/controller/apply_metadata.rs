@@ -10,12 +10,11 @@ use tracing::{debug, info, warn};
 use walrus_metadata::{
     Chain, Difference, Metadata, NodeState, ReplicaId, Segment as Link, SegmentKey, Topic,
 };
-use walrus_replication::RollReason;
 use walrus_storage::store::{Leftover, Removal, RemoveError};
 use walrus_types::{NodeId, SegmentId, TopicPartition};
 
 use crate::{
-    Broker, INTERNAL_TOPICS, gc, nodes,
+    Broker, INTERNAL_TOPICS, gc,
     partition::{follower_events, roll},
 };
 
@@ -223,17 +222,7 @@ fn look_at_nodes(broker: &Arc<Broker>, now: &Metadata) {
     }
     broker.streams.set_peers(follower_events::peers(now, me.node));
     for partition in broker.partitions().all() {
-        let Some(chain) = now.partition(partition.id()) else { continue };
-        let mut has_quorum = true;
-        for member in nodes::open_segment(chain.open()).replicas {
-            let serves = now
-                .node(member.node)
-                .is_some_and(|node| node.state.serves() && node.storage == member.storage);
-            has_quorum = partition.set_live(member, serves);
-        }
-        if !has_quorum && partition.begin_roll(RollReason::QuorumLost, broker.clock.uptime()) {
-            info!(partition = %partition.id(), "segment lost its write quorum: rolling to a new one");
-        }
+        broker.look_at_members(&partition);
     }
 }
 

@@ -50,8 +50,8 @@ impl Broker {
                 Err(_) => {}
             }
             let partition = loaded?;
-            // A roll may have been applied between the lookup and the load: no partition was there
-            // to be updated.
+            // Until now, changes of the metadata have found no partition to update.
+            self.look_at_members(&partition);
             roll::settle(self, &partition, partition.marks().epoch).await;
             self.obey_cuts(&partition);
             Ok(partition)

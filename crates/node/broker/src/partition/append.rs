@@ -498,14 +498,6 @@ impl Partition {
         }
     }
 
-    /// Sets whether a replica's broker is in service. Returns false when the remaining replicas are
-    /// too few to commit.
-    pub fn set_live(&self, member: ReplicaId, live: bool) -> bool {
-        let mut core = self.core.lock();
-        core.leader.set_live(member, live);
-        core.leader.has_quorum()
-    }
-
     /// The in-sync replicas, including this broker.
     pub fn in_sync(&self) -> Vec<ReplicaId> {
         let core = self.core.lock();

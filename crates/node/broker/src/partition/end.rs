@@ -115,7 +115,7 @@ impl Partition {
         self.core.lock().wanted.take()
     }
 
-    fn begin_roll_locked(
+    pub(super) fn begin_roll_locked(
         self: &Arc<Self>,
         core: &mut Core,
         reason: RollReason,

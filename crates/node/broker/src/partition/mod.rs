@@ -20,6 +20,7 @@ pub mod leader_context;
 pub mod load;
 mod logged_rolls;
 mod markers;
+mod members;
 mod mirror;
 mod outcome;
 pub mod read;

@@ -234,6 +234,7 @@ pub async fn settle(broker: &Arc<Broker>, partition: &Arc<Partition>, expected: 
     let behind = partition.sealed(end, next, broker.clock.uptime());
     if mine {
         broker.obey_cuts(partition);
+        broker.look_at_members(partition);
     }
     if let Some(SealOutcome { sealed, end, producers, parked }) = behind {
         if let Some(parked) = parked {

@@ -56,7 +56,7 @@ async fn a_broker_that_cannot_copy_uncommitted_batches_to_the_next_segment_fence
         let partition = lead(store, &lease, clock);
         let batch = batch_of(0, 1, 1);
         let receipt = partition.append(Prepared::own(&batch), Acks::All, clock.uptime());
-        partition.set_live(member(3), false);
+        partition.with_leader(|leader| leader.set_live(member(3), false));
         assert!(partition.begin_roll(RollReason::QuorumLost, clock.uptime()));
 
         let segment = store.segment(segment(0, 2));
