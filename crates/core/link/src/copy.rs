@@ -112,6 +112,24 @@ pub fn is_copy(stored: &[u8], base: Offset, sent: &BatchHeader) -> bool {
     })
 }
 
+/// Whether a forwarded batch counts as copied although the mirror does not have it, because the source
+/// had compacted it before the link read it. Otherwise its producer would repeat it for ever.
+///
+/// `high_watermark` is that of the mirror before the batch was `sent`, and `at_source` is what the
+/// source has at `base` after its answer. A source that gives an offset below that high watermark has
+/// either recognised a repeated batch, or has lost records and stored the batch again. In the second
+/// case the batch is still there.
+pub fn is_compacted_copy(
+    sent: &BatchHeader,
+    base: Offset,
+    high_watermark: Offset,
+    at_source: &[u8],
+) -> bool {
+    let end = base.plus(sent.record_count.into());
+    let is_repeated = sent.producer_id.is_some() && end <= high_watermark;
+    is_repeated && BatchHeader::parse(at_source).is_ok() && !is_copy(at_source, base, sent)
+}
+
 /// Whether a promotion may cut a mirror whose source ends at `theirs`. `decided_end` is its end, if it
 /// has no open transaction.
 pub fn may_cut(decided_end: Option<Offset>, theirs: Offset) -> bool {

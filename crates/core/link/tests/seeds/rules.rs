@@ -14,7 +14,7 @@ use walrus_metadata::{
 };
 use walrus_testing::seeds;
 use walrus_types::{
-    Epoch, Offset,
+    Epoch, Offset, ProducerId,
     batch::{self, BatchHeader, HEADER_BYTES},
     chance::Chance,
     marker::Ending,
@@ -157,5 +157,25 @@ fn a_writer_changes_only_at_the_offset_that_the_leader_has_named() {
         mirror.cluster.roll("t", end, 1);
         assert_eq!(mirror.chain().link_cut(), cut);
         assert_eq!(mirror.change(LinkChange::Delete).is_ok(), cut.is_some());
+    }
+}
+
+#[test]
+fn a_repeated_batch_that_the_source_has_compacted_counts_as_copied() {
+    let base = Offset(5);
+    let plain = BatchHeader { base_offset: base, ..batch::plain_header(1) };
+    let idempotent = BatchHeader { producer_id: ProducerId(7), ..plain };
+    let unchanged = batch::build(&idempotent, &[0; 8]);
+    let compacted = batch::build(&batch::filler(Offset(0)..Offset(9)), &[]);
+    let cases: [(&str, &BatchHeader, i64, &[u8], bool); 5] = [
+        ("compacted before the link read it", &idempotent, 9, &compacted, true),
+        ("stored again by a source that has lost records", &idempotent, 9, &unchanged, false),
+        ("sent for the first time", &idempotent, 5, &compacted, false),
+        ("without a producer id nothing is recognised", &plain, 9, &compacted, false),
+        ("the source shows nothing", &idempotent, 9, &[], false),
+    ];
+    for (case, sent, high_watermark, at_source, expected) in cases {
+        let is_copied = copy::is_compacted_copy(sent, base, Offset(high_watermark), at_source);
+        assert_eq!(is_copied, expected, "{case}");
     }
 }

@@ -14,8 +14,8 @@ use walrus_frontend::{
     Refusal,
     linked::{Forwarded, MirrorWrite},
 };
-use walrus_kafka_client::{Client, Located, ResponseError};
-use walrus_link::copy::is_copy;
+use walrus_kafka_client::{Client, Isolation, Located, ResponseError};
+use walrus_link::copy::{is_compacted_copy, is_copy};
 use walrus_metadata::Metadata;
 use walrus_replication::Verdict;
 
@@ -126,6 +126,7 @@ async fn send(
 ) -> Result<Appended, Refusal> {
     let records = write.batch.header.record_count.unsigned_abs();
     shared.progress.lock().forwarded += u64::from(records);
+    let high_watermark_before = write.partition.marks().high_watermark;
     let sent = client.produce_batch(&to, std::mem::take(&mut write.batch.bytes).freeze()).await;
     let (base, log_append_time) = sent.map_err(|why| {
         shared.progress.lock().forwarded = 0;
@@ -151,10 +152,16 @@ async fn send(
     // Compaction may have rewritten a batch that is sent again. The producer state outlasts that.
     let header = &write.batch.header;
     let known = partition.with_leader(|it| it.producers().check(header));
-    let is_it = matches!(known, Ok(Verdict::Duplicate(batch)) if batch.base == base)
+    let mut is_copied = matches!(known, Ok(Verdict::Duplicate(batch)) if batch.base == base)
         || read(&operator, partition, base, 1).await.is_ok_and(|ours| is_copy(&ours, base, header));
+    if !is_copied {
+        let theirs = client.fetch((&to.topic, to.index), base, 1, Isolation::Uncommitted).await;
+        is_copied = theirs.is_ok_and(|theirs| {
+            is_compacted_copy(header, base, high_watermark_before, &theirs.batches)
+        });
+    }
     // The source may have lost the batch, and given its offsets to another one.
-    if cut.is_some_and(|cut| cut < end) || !is_it {
+    if cut.is_some_and(|cut| cut < end) || !is_copied {
         return Err(Refusal::from(&AppendFailure::Unknown));
     }
     Ok(Appended { base, log_append_time, log_start: partition.marks().log_start, flushed_at: None })
