@@ -10,11 +10,13 @@
 //!  bucket       opens the bucket and reads from it
 //!  scrub        checks sealed segments
 //!  peer         the peer port and the connections to it
+//!  ask          typed requests to other nodes, for the crates above
 //! ```
 //!
 //! This crate does not know clients or operators. Start reading at [`Broker`], which names the
 //! parts, and at [`start`] for what runs by itself.
 
+pub mod ask;
 pub mod backup;
 mod broker;
 pub mod bucket;

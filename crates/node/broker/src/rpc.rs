@@ -6,10 +6,11 @@
 //!
 //! Requests are never forwarded: a broker that cannot serve one says so, and the sender reads its
 //! metadata again. [`NodeRequest`] has a variant for each kind; the handlers are in the crates above.
+//! Where a variant says that a request follows, [`ask`](mod@crate::ask) encodes that request.
 //!
 //! ```text
-//!  request   postcard(NodeRequest), then the payload of a Put
-//!  response  postcard(Answer), then the entry, or the batches that were read
+//!  request   postcard(NodeRequest), then the payload of a Put, or a typed request
+//!  response  postcard(Answer), then the entry, the batches that were read, or a typed response
 //! ```
 
 use std::time::Duration;
