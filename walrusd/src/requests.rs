@@ -6,6 +6,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use walrus_admin_api::{ApiError, Code, features::FinishRequest};
 use walrus_broker::{
+    ask::Reply,
     compaction,
     disks::keeper,
     peer::PeerIdentity,
@@ -62,23 +63,23 @@ async fn carry_out(
     request: NodeRequest,
     payload: Bytes,
 ) -> (Answer, Bytes) {
-    let answer = match request {
+    let reply = match request {
         NodeRequest::Lag => lag::requests::answer(&operator, &payload).await,
         NodeRequest::Vitals => walrus_operator::inquiries::answer(&operator, &payload).await,
         NodeRequest::Operator => operations::requests::answer(&operator, &payload).await,
-        NodeRequest::TransactionTools => transactions::answer_other_node(&operator, &payload).await,
+        NodeRequest::TransactionTools => transactions::answer(&operator, &payload).await,
         NodeRequest::Bucket => bucket::check::answer(&operator, &payload).await,
         NodeRequest::Queue => walrus_frontend::share::answer(&operator.frontend, &payload).await,
         NodeRequest::Disk => disks::answer(&operator, &payload).await,
         NodeRequest::Leave(leave) => {
             keeper::roll(&operator.broker, leave).await;
-            Bytes::new()
+            Reply::empty()
         }
-        NodeRequest::Transaction => return operator.frontend.answer_transaction(payload).await,
+        NodeRequest::Transaction => operator.frontend.answer_transaction(payload).await,
         NodeRequest::Compacted(piece) => {
             return compaction::answer(&operator.broker, piece, payload).await;
         }
         of_client => return forwarded::answer(&operator.frontend, of_client, payload).await,
     };
-    (Answer::Done, answer)
+    reply.into_parts()
 }

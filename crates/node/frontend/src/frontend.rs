@@ -16,7 +16,7 @@ use tokio::{
 };
 use tracing::warn;
 use walrus_admin_api::{ApiError, Code};
-use walrus_broker::{Broker, HeldCursors, ServesClients, TopicView, rpc, tasks::Tasks};
+use walrus_broker::{Broker, HeldCursors, ServesClients, TopicView, ask, tasks::Tasks};
 use walrus_config::{ClientListener, Logins, Tls};
 use walrus_metadata::{Command, Reply as Answer, Topic, security::Change};
 use walrus_tls::Acceptor;
@@ -202,7 +202,7 @@ impl Frontend {
     }
 
     /// Handles a request of another node's transaction coordinator or leader.
-    pub fn answer_transaction(&self, request: Bytes) -> BoxFuture<'_, (rpc::Answer, Bytes)> {
+    pub fn answer_transaction(&self, request: Bytes) -> BoxFuture<'_, ask::Reply> {
         Box::pin(
             async move { self.transactions.answer(&self.broker, &self.groups, &request).await },
         )

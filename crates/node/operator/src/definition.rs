@@ -8,7 +8,7 @@ use walrus_admin_api::{
     finding::count,
     group::Missing,
 };
-use walrus_broker::INTERNAL_TOPICS;
+use walrus_broker::{INTERNAL_TOPICS, ask};
 use walrus_config::{
     access,
     dynamic::{self, Overrides},
@@ -16,11 +16,11 @@ use walrus_config::{
 use walrus_metadata::{Metadata, NodeState, OWN_CONFIGS, SETTINGS_CONFIG, Topic};
 use walrus_types::NodeId;
 
-use crate::{
-    Operator,
-    ask::{self, Question},
-    schemas::definition as schemas,
-};
+use crate::{Operator, schemas::definition as schemas};
+
+/// Asks a node for its settings.
+#[derive(Debug, Default)]
+pub(crate) struct GetSettings;
 
 pub fn of(metadata: &Metadata) -> Definition {
     let settings =
@@ -108,10 +108,10 @@ fn left_out(metadata: &Metadata) -> Vec<String> {
 
 /// The settings of all nodes; equal ones are one item.
 pub async fn settings(operator: &Arc<Operator>) -> SettingList {
-    let (lists, mut missing) =
-        ask::others::<SettingList>(operator, &Question::Settings, ask::ANSWER_MAX).await;
+    let others = ask::others(&operator.broker, GetSettings, ask::ANSWER_MAX).await;
+    let mut missing = others.missing;
     let mut nodes = BTreeMap::<SettingValue, Vec<NodeId>>::new();
-    for list in lists.into_iter().chain([settings_here(operator).await]) {
+    for list in others.received.into_iter().chain([settings_here(operator).await]) {
         missing.extend(list.missing);
         for mut item in list.items {
             let of = std::mem::take(&mut item.nodes);

@@ -2,8 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use bytes::Bytes;
 use futures::future::join_all;
+use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 use tracing::info;
 use walrus_admin_api::{
@@ -11,21 +11,37 @@ use walrus_admin_api::{
     disk::{DiskChange, DiskChanged, DiskList, DiskRequest, DiskState, NodeDisks},
     event::Severity,
     health::Finding,
-    snapshot::NodeStats,
 };
-use walrus_broker::{Broker, disks::only_replicas, node_events, rpc::NodeRequest};
+use walrus_broker::{
+    Broker,
+    ask::{self, Reply, Request, Service},
+    disks::only_replicas,
+    node_events,
+};
 use walrus_diagnosis::health::reported;
 use walrus_metadata::{Feature, NodeState};
 
 use crate::{
-    Operator,
-    ask::{self, Question},
-    cuts,
-    node_stats::others::PATIENCE,
+    Operator, cuts,
+    node_stats::others::{GetStats, PATIENCE},
     operations::refusal::broken_off,
 };
 
 const CHANGE_MAX: Duration = Duration::from_secs(20);
+
+/// Asks a node to change one of its disks.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(transparent)]
+struct ChangeDisk(DiskRequest);
+
+impl Request for ChangeDisk {
+    const SERVICE: Service = Service::Disk;
+    type Response = Result<DiskChanged, ApiError>;
+
+    fn into_message(self) -> impl Serialize {
+        self
+    }
+}
 
 /// Asks every node now.
 pub async fn list(operator: &Arc<Operator>) -> DiskList {
@@ -34,13 +50,7 @@ pub async fn list(operator: &Arc<Operator>) -> DiskList {
         let disks = if node == broker.identity.node {
             spawn_blocking(move || broker.disks.view()).await.map_err(|why| why.to_string())
         } else {
-            let stats = ask::node::<NodeStats>(
-                operator,
-                node,
-                NodeRequest::Vitals,
-                Question::NodeStats,
-                PATIENCE,
-            );
+            let stats = ask::node(&broker, node, GetStats, PATIENCE);
             stats.await.map(|stats| stats.disks).map_err(|why| why.to_string())
         };
         let too_old = disks
@@ -75,7 +85,7 @@ pub async fn change(
     if node == operator.broker.identity.node || !metadata.features().allows(Feature::Disks) {
         return change_here(operator, request).await;
     }
-    let asked = ask::node(operator, node, NodeRequest::Disk, request, CHANGE_MAX).await;
+    let asked = ask::node(&operator.broker, node, ChangeDisk(request), CHANGE_MAX).await;
     asked.map_err(|why| {
         ApiError::new(Code::Unknown, format!("{node} has not responded: {why}"))
             .hint("see walrusctl disk list; repeating the change does no harm")
@@ -83,9 +93,9 @@ pub async fn change(
 }
 
 /// Serves [`change`] of another node.
-pub async fn answer(operator: &Arc<Operator>, request: &[u8]) -> Bytes {
-    let Ok(request) = serde_json::from_slice(request) else { return Bytes::new() };
-    serde_json::to_vec(&change_here(operator, request).await).expect("plain data").into()
+pub async fn answer(operator: &Arc<Operator>, request: &[u8]) -> Reply {
+    let Ok(request) = Service::Disk.decode::<ChangeDisk>(request) else { return Reply::empty() };
+    request.reply(&change_here(operator, request.0.clone()).await)
 }
 
 async fn change_here(

@@ -4,8 +4,9 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::task::spawn_blocking;
 use walrus_admin_api::{ApiError, Code, health::ClusterHealth};
+use walrus_broker::ask::ANSWER_MAX;
 
-use crate::{Operator, ask::ANSWER_MAX, node_stats::others, views::snapshot::Look};
+use crate::{Operator, node_stats::others, views::snapshot::Look};
 
 /// Waits until each node has responded or failed to.
 ///

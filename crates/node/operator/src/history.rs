@@ -12,15 +12,16 @@ use walrus_admin_api::{
     group::GROUPS_PAGE_MAX,
     snapshot::Snapshot,
 };
+use walrus_broker::ask;
 use walrus_recording::{Recorder, data::Update};
 use walrus_types::UptimeMs;
 
 use crate::{
-    Operator,
-    ask::{self, Depth},
-    health,
+    Operator, health,
     history_files::Part,
-    lag, topics, usage,
+    lag,
+    topics::{self, Depth},
+    usage,
     views::snapshot::Look,
 };
 

@@ -6,15 +6,14 @@ use std::{
 };
 
 use tokio::task::spawn_blocking;
-use walrus_admin_api::{
-    ApiError, finding::count, impact::NodeImpact, snapshot::NodeStats, topic::listed,
-};
+use walrus_admin_api::{ApiError, finding::count, impact::NodeImpact, topic::listed};
+use walrus_broker::ask;
 use walrus_metadata::{Chain, Metadata, NodeState, ReplicaId, Topic};
 use walrus_types::NodeId;
 
 use crate::{
     Operator,
-    ask::{self, Question},
+    node_stats::others::GetStats,
     operations::{min_insync, node_change::no_such_node, refusal::broken_off},
 };
 
@@ -46,19 +45,20 @@ pub async fn of(
     accepts_unreplicated: bool,
 ) -> Result<NodeImpact, ApiError> {
     // A node is fenced only a while after it has stopped.
-    let (stats, silent) =
-        ask::others::<NodeStats>(operator, &Question::NodeStats, ask::ANSWER_MAX).await;
+    let stats = ask::others(&operator.broker, GetStats, ask::ANSWER_MAX).await;
     let metadata = operator.current_metadata().await?;
     if let Some(unknown) = gone.iter().find(|id| metadata.node(**id).is_none()) {
         return Err(no_such_node(*unknown));
     }
     let fenced = metadata.nodes().iter().filter(|(_, node)| node.state == NodeState::Fenced);
-    let unready =
-        stats.into_iter().filter_map(|it| it.status.filter(|it| it.state != "ready")?.identity);
+    let unready = stats
+        .received
+        .into_iter()
+        .filter_map(|it| it.status.filter(|it| it.state != "ready")?.identity);
     let down = fenced
         .map(|(id, _)| *id)
         .chain(unready.map(|it| it.node))
-        .chain(silent.iter().map(|it| it.node))
+        .chain(stats.missing.iter().map(|it| it.node))
         .collect();
     let voters = operator
         .broker

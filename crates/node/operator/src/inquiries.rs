@@ -1,46 +1,143 @@
-//! Answers what other nodes ask for their operators.
+//! What nodes ask each other for their operators, and how a node answers.
+//!
+//! Each request is declared in the module that sends it. The questions about cuts and links use the
+//! same service, and have their own lists in `cuts/questions.rs` and `links/questions.rs`.
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use tokio::task::spawn_blocking;
+use walrus_admin_api::{
+    definition::SettingList,
+    snapshot::NodeStats,
+    topic::TopicStatus,
+    usage::{ClientUsage, Usage},
+};
+use walrus_broker::{
+    ask::{Reply, Request as _, Service},
+    requests,
+};
 
 use crate::{
     Operator,
-    ask::{Question, json},
-    cuts, definition,
-    edits::keys,
-    lag, links,
-    node_stats::{self, others},
-    obstacles, topics, usage,
+    current_metadata::GetMetadataVersion,
+    cuts,
+    definition::{self, GetSettings},
+    edits::keys::{self, Sample, SampleKeys},
+    lag::{self, MeasureGroups, Statuses},
+    links::{
+        self,
+        questions::LinkQuestion,
+        status::{GetLinkStatus, Part},
+    },
+    node_stats::{
+        self,
+        others::{self, ClientPage, GetOpenSegment, GetStats, ListClients, Open},
+    },
+    obstacles::{self, GetObstacles, Obstacles},
+    topics::{self, DescribeTopics},
+    unavailable::Unavailable,
+    usage::{self, GetClientUsage, GetUsage},
     windows::Window,
 };
 
-/// The response is empty if this version does not know the question.
-pub async fn answer(operator: &Arc<Operator>, question: &[u8]) -> Bytes {
-    let Ok(question) = serde_json::from_slice(question) else { return Bytes::new() };
+requests! {
+    enum Question for Service::Vitals {
+        #[serde(rename = "Vitals")]
+        NodeStats(#[serde(skip)] GetStats) -> NodeStats,
+        Open(GetOpenSegment) -> Option<Open>,
+        Clients(ListClients) -> ClientPage,
+        Usage(#[serde(skip)] GetUsage) -> [Usage; 2],
+        ClientUsage(GetClientUsage) -> Vec<ClientUsage>,
+        Obstacles(#[serde(skip)] GetObstacles) -> Obstacles,
+        Topics(DescribeTopics) -> Vec<TopicStatus>,
+        Version(#[serde(skip)] GetMetadataVersion) -> u64,
+        Settings(#[serde(skip)] GetSettings) -> SettingList,
+        Groups(#[serde(skip)] MeasureGroups) -> Result<Statuses, Unavailable>,
+        Keys(SampleKeys) -> Result<Sample, Unavailable>,
+        Links(#[serde(skip)] GetLinkStatus) -> Vec<Part>,
+    }
+}
+
+/// Handles a request of another node. The reply is empty if this version does not know it.
+pub async fn answer(operator: &Arc<Operator>, request: &[u8]) -> Reply {
+    if let Ok(question) = Service::Vitals.decode::<Question>(request) {
+        return answer_question(operator, question).await;
+    }
+    if let Ok(question) = Service::Vitals.decode::<LinkQuestion>(request) {
+        return links::questions::answer(operator, question).await;
+    }
+    cuts::questions::answer(operator, request).await
+}
+
+async fn answer_question(operator: &Arc<Operator>, question: Question) -> Reply {
     match question {
-        Question::NodeStats => {
+        Question::NodeStats(request) => {
             let operator = Arc::clone(operator);
-            spawn_blocking(move || json(&node_stats::of_self(&operator))).await.unwrap_or_default()
+            let reply = spawn_blocking(move || request.reply(&node_stats::of_self(&operator)));
+            reply.await.unwrap_or_else(|_stopping| Reply::empty())
         }
-        Question::Clients { after, limit } => json(&others::clients_here(operator, after, limit)),
-        Question::Open(id) => json(&others::open_here(operator, id)),
-        Question::Usage => {
-            json(&[Window::Now, Window::Minutes].map(|it| operator.windows.lock().node(it)))
+        Question::Open(request) => request.reply(&others::open_here(operator, request.0)),
+        Question::Clients(request) => {
+            request.reply(&others::clients_here(operator, request.after, request.limit))
         }
-        Question::ClientUsage(only) => json(&usage::clients_here(operator, only.as_deref())),
-        Question::Version => json(&operator.broker.metadata().applied()),
-        Question::Settings => json(&definition::settings_here(operator).await),
-        Question::Groups => json(&lag::measured_now(operator).await),
-        Question::Keys(topic) => json(&keys::here(operator, topic).await),
-        Question::Links => json(&links::status::here(operator)),
-        Question::LinkEnds => json(&links::groups::ends_here(operator)),
-        Question::IsRemoved(id, version) => {
-            json(&links::topics::is_removed(operator, id, version).await)
+        Question::Usage(request) => {
+            let windows = [Window::Now, Window::Minutes];
+            request.reply(&windows.map(|window| operator.windows.lock().node(window)))
         }
-        Question::Cut(question) => cuts::questions::answer(operator, question).await,
-        Question::Obstacles => json(&obstacles::here(operator)),
-        Question::Topics(ids, depth) => json(&topics::here(operator, ids, depth).await),
+        Question::ClientUsage(request) => {
+            request.reply(&usage::clients_here(operator, request.0.as_deref()))
+        }
+        Question::Obstacles(request) => request.reply(&obstacles::here(operator)),
+        Question::Topics(request) => {
+            let DescribeTopics(ids, depth) = &request;
+            request.reply(&topics::here(operator, ids.clone(), *depth).await)
+        }
+        Question::Version(request) => request.reply(&operator.broker.metadata().applied()),
+        Question::Settings(request) => request.reply(&definition::settings_here(operator).await),
+        Question::Groups(request) => request.reply(&lag::measured_now(operator).await),
+        Question::Keys(request) => request.reply(&keys::here(operator, request.0).await),
+        Question::Links(request) => request.reply(&links::status::here(operator)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use walrus_broker::ask::encode;
+    use walrus_types::{TopicId, TopicPartition};
+
+    use super::*;
+    use crate::topics::Depth;
+
+    #[test]
+    fn questions_are_written_and_read_as_in_released_versions() {
+        let topic = TopicId::default();
+        for (sent, released) in [
+            (encode(GetStats), r#""Vitals""#),
+            (
+                encode(GetOpenSegment(TopicPartition::default())),
+                r#"{"Open":{"topic":"00000000-0000-0000-0000-000000000000","partition":0}}"#,
+            ),
+            (
+                encode(ListClients { after: Some(4), limit: 9 }),
+                r#"{"Clients":{"after":4,"limit":9}}"#,
+            ),
+            (encode(GetUsage), r#""Usage""#),
+            (encode(GetClientUsage(None)), r#"{"ClientUsage":null}"#),
+            (encode(GetClientUsage(Some("app".into()))), r#"{"ClientUsage":"app"}"#),
+            (encode(GetObstacles), r#""Obstacles""#),
+            (
+                encode(DescribeTopics(vec![topic], Depth::Sums)),
+                r#"{"Topics":[["00000000-0000-0000-0000-000000000000"],"Sums"]}"#,
+            ),
+            (encode(GetMetadataVersion), r#""Version""#),
+            (encode(GetSettings), r#""Settings""#),
+            (encode(MeasureGroups), r#""Groups""#),
+            (encode(SampleKeys(topic)), r#"{"Keys":"00000000-0000-0000-0000-000000000000"}"#),
+            (encode(GetLinkStatus), r#""Links""#),
+        ] {
+            assert_eq!(sent, released);
+            let read: Question = Service::Vitals.decode(released.as_bytes()).unwrap();
+            assert_eq!(serde_json::to_string(&read).unwrap(), released);
+        }
     }
 }

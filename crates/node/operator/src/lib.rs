@@ -22,10 +22,10 @@
 //!
 //! Read next: [`Operator`].
 
-pub mod ask;
 pub mod background;
 pub mod bucket;
 pub mod certificates;
+mod current_metadata;
 pub mod cuts;
 pub mod definition;
 pub mod disks;

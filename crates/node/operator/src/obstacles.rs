@@ -4,12 +4,16 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 use walrus_admin_api::transaction::{Hold, TRANSACTIONS_PAGE_MAX};
+use walrus_broker::ask;
 
 use crate::{
     Operator,
-    ask::{self, Question},
     transactions::{self, held},
 };
+
+/// Asks a node for its open transactions and throttled clients.
+#[derive(Debug, Default)]
+pub(crate) struct GetObstacles;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Obstacles {
@@ -30,7 +34,7 @@ pub(crate) fn here(operator: &Operator) -> Obstacles {
 /// Those of all nodes that respond. The partitions of the others have no known lag.
 pub(crate) async fn all(operator: &Arc<Operator>) -> Obstacles {
     let mut all = here(operator);
-    for other in ask::others::<Obstacles>(operator, &Question::Obstacles, ask::QUICK).await.0 {
+    for other in ask::others(&operator.broker, GetObstacles, ask::QUICK).await.received {
         all.holds.extend(other.holds);
         all.throttled.extend(other.throttled);
         all.clients.extend(other.clients);

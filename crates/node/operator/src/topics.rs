@@ -3,18 +3,18 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use serde::{Deserialize, Serialize};
 use tokio::{task::spawn_blocking, time::timeout};
 use walrus_admin_api::{
     topic::{PartitionStatus, TopicList, TopicStatus},
     usage::Flow,
 };
-use walrus_broker::controller::monitor;
+use walrus_broker::{ask, controller::monitor};
 use walrus_metadata::{Chain, Topic};
 use walrus_types::{TimestampMs, TopicId, TopicPartition};
 
 use crate::{
     Operator,
-    ask::{self, Depth, Question},
     lag::{self, Statuses},
     node_stats::others,
     views::snapshot::keeps_of,
@@ -23,6 +23,19 @@ use crate::{
 
 /// Client ids that a node names as writers of a topic, and as readers.
 const CLIENTS_MAX: usize = 20;
+
+/// How closely a node looks at topics.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Depth {
+    /// Opens no partition and measures no group.
+    AtHand,
+    Sums,
+    Partitions,
+}
+
+/// Asks a node for its part of these topics.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct DescribeTopics(pub(crate) Vec<TopicId>, pub(crate) Depth);
 
 /// A page of all topics.
 pub async fn list(
@@ -53,10 +66,10 @@ pub(crate) async fn gather(
     depth: Depth,
 ) -> TopicList {
     let ids: Vec<TopicId> = topics.iter().map(|topic| topic.id).collect();
-    let question = Question::Topics(ids.clone(), depth);
+    let request = DescribeTopics(ids.clone(), depth);
     let patience = if depth == Depth::Partitions { ask::QUICK } else { ask::ANSWER_MAX };
-    let others = ask::others::<Vec<TopicStatus>>(operator, &question, patience);
-    let (own, (others, missing)) = tokio::join!(here(operator, ids, depth), others);
+    let others = ask::others(&operator.broker, request, patience);
+    let (own, others) = tokio::join!(here(operator, ids, depth), others);
     let status = |topic: &&Arc<Topic>| TopicStatus {
         topic: topic.name.to_string(),
         partitions: topic.partitions().len() as u64,
@@ -65,12 +78,12 @@ pub(crate) async fn gather(
         ..TopicStatus::default()
     };
     let mut items: Vec<TopicStatus> = topics.iter().map(status).collect();
-    for part in others.into_iter().flatten().chain(own) {
+    for part in others.received.into_iter().flatten().chain(own) {
         if let Ok(at) = items.binary_search_by(|one| one.topic.cmp(&part.topic)) {
             items[at].add(part);
         }
     }
-    TopicList { items, next: None, missing }
+    TopicList { items, next: None, missing: others.missing }
 }
 
 /// The part of this node. Partitions that it leaves out count as unknown.

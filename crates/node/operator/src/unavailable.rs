@@ -3,6 +3,7 @@
 use std::{fmt, sync::Arc};
 
 use serde::{Deserialize, Serialize};
+use walrus_broker::ask::AskError;
 
 /// The reason, as text for people: no caller distinguishes the causes. Nodes send it to each other
 /// as a plain string.
@@ -14,6 +15,12 @@ impl Unavailable {
     /// With the text of an error.
     pub fn because(why: impl fmt::Display) -> Self {
         Self(why.to_string())
+    }
+}
+
+impl From<AskError> for Unavailable {
+    fn from(why: AskError) -> Self {
+        Self::because(why)
     }
 }
 

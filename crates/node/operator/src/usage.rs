@@ -2,22 +2,30 @@
 
 use std::{sync::Arc, time::Duration};
 
+use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 use walrus_admin_api::{
     group::Missing,
     usage::{CLIENTS_MAX, ClientUsage, Flow},
 };
-use walrus_broker::disk;
+use walrus_broker::{ask, disk};
 
 use crate::{
     Operator,
-    ask::{self, Question},
     windows::{Disk, Window},
 };
 
 const EVERY: Duration = Duration::from_secs(1);
 /// Topics that are named for a client.
 const TOPICS_MAX: usize = 20;
+
+/// Asks a node for its figures of the last 10 seconds and of the last minutes, in this order.
+#[derive(Debug, Default)]
+pub(crate) struct GetUsage;
+
+/// Asks a node for the figures of one client id, or of all.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct GetClientUsage(pub(crate) Option<String>);
 
 /// Samples until the node stops.
 pub async fn run(operator: Arc<Operator>) {
@@ -54,14 +62,14 @@ fn sample(operator: &Operator, ms: u64) {
 
 /// The clients of all nodes, the busiest first, or one client id.
 pub async fn clients(operator: &Operator, only: Option<&str>) -> (Vec<ClientUsage>, Vec<Missing>) {
-    let question = Question::ClientUsage(only.map(str::to_owned));
-    let (others, missing) = ask::others::<Vec<ClientUsage>>(operator, &question, ask::QUICK).await;
+    let request = GetClientUsage(only.map(str::to_owned));
+    let others = ask::others(&operator.broker, request, ask::QUICK).await;
     let mut all = clients_here(operator, only);
-    all.extend(others.into_iter().flatten());
+    all.extend(others.received.into_iter().flatten());
     let bytes = |one: &ClientUsage| one.now.flow.bytes_in + one.now.flow.bytes_out;
     all.sort_by(|one, other| bytes(other).total_cmp(&bytes(one)));
     all.truncate(CLIENTS_MAX);
-    (all, missing)
+    (all, others.missing)
 }
 
 pub(crate) fn clients_here(operator: &Operator, only: Option<&str>) -> Vec<ClientUsage> {

@@ -7,19 +7,18 @@ use walrus_admin_api::{
     finding::{Object, ObjectKind},
     why::Why,
 };
-use walrus_broker::rpc::NodeRequest;
+use walrus_broker::ask;
 use walrus_controller::retention::Keep;
 use walrus_diagnosis::why;
 use walrus_types::NodeId;
 
 use crate::{
-    Operator,
-    ask::{self, Question},
-    health,
+    Operator, health,
     lag::{self, NoStatus},
     node_stats::others::PATIENCE,
     operations::min_insync,
-    topics, usage,
+    topics,
+    usage::{self, GetUsage},
     views::snapshot::{Look, topic_of},
     windows::Window,
 };
@@ -144,7 +143,7 @@ async fn node(operator: &Operator, look: &Look, name: &str) -> Option<Why> {
     let usage = if id == operator.broker.identity.node {
         Some([Window::Now, Window::Minutes].map(|it| operator.windows.lock().node(it)))
     } else if entry.node.state.serves() {
-        ask::node(operator, id, NodeRequest::Vitals, Question::Usage, ask::QUICK).await.ok()
+        ask::node(&operator.broker, id, GetUsage, ask::QUICK).await.ok()
     } else {
         None
     };

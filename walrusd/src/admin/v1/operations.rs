@@ -17,7 +17,7 @@ use walrus_operator::{
     Operator, operations,
     operations::{
         Look, documents,
-        requests::{Question, ask},
+        requests::{get_plan, make_plan, run_plan},
     },
 };
 use walrus_types::{OperationId, PlanId};
@@ -33,24 +33,13 @@ fn id<T: FromStr<Err: std::fmt::Display>>(named: Named) -> Result<T, ApiError> {
 }
 
 pub(super) async fn plan(Live(operator): Live, Sent(wanted): Sent<Wanted>) -> Answer<Plan> {
-    Ok(Reply(plan_of(ask(&operator, Question::Plan(wanted)).await?)?))
+    Ok(Reply(make_plan(&operator, wanted).await?))
 }
 
 pub(super) async fn planned(Live(operator): Live, named: Named, uri: Uri) -> Answer<Plan> {
     parameters(&uri, &[])?;
     let id: PlanId = id(named)?;
-    Ok(Reply(plan_of(ask(&operator, Question::Planned(id)).await?)?))
-}
-
-fn plan_of(answer: operations::requests::Answer) -> Result<Plan, ApiError> {
-    match answer {
-        operations::requests::Answer::Plan(plan) => Ok(*plan),
-        operations::requests::Answer::Begun(_) => Err(other()),
-    }
-}
-
-fn other() -> ApiError {
-    ApiError::new(Code::Internal, "the controller sent an unexpected response")
+    Ok(Reply(get_plan(&operator, id).await?))
 }
 
 pub(super) async fn run(
@@ -61,22 +50,18 @@ pub(super) async fn run(
 ) -> Answer<Operation> {
     let id: PlanId = id(named)?;
     if who.role < Role::Admin {
-        let plan = plan_of(ask(&operator, Question::Planned(id)).await?)?;
+        let plan = get_plan(&operator, id).await?;
         who.need(role_for(&plan.wanted))?;
     }
     let request = RunRequest { actor: who.actor(request.actor), ..request };
-    match ask(&operator, Question::Run(id, request)).await? {
-        operations::requests::Answer::Begun(operation) => {
-            // This node may not have applied the entry that starts the operation yet.
-            let mut views = operator.broker.raft.watch();
-            let has_it = views.wait_for(|view| view.applied() >= operation.0).await;
-            has_it.map_err(|_stopped| {
-                ApiError::new(Code::Stopping, "the node is stopping").hint("use another node")
-            })?;
-            Ok(Reply(look(&operator, operation).await?))
-        }
-        operations::requests::Answer::Plan(_) => Err(other().into()),
-    }
+    let operation = run_plan(&operator, id, request).await?;
+    // This node may not have applied the entry that starts the operation yet.
+    let mut views = operator.broker.raft.watch();
+    let has_it = views.wait_for(|view| view.applied() >= operation.0).await;
+    has_it.map_err(|_stopped| {
+        ApiError::new(Code::Stopping, "the node is stopping").hint("use another node")
+    })?;
+    Ok(Reply(look(&operator, operation).await?))
 }
 
 /// The role that may run a plan. What removes a node, chooses voters or gives up records takes an

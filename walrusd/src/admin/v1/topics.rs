@@ -5,7 +5,7 @@ use axum::{
     http::Uri,
 };
 use walrus_admin_api::topic::{TOPICS_PAGE_MAX, TopicList, TopicStatus};
-use walrus_operator::{ask::Depth, topics};
+use walrus_operator::topics::{self, Depth};
 
 use super::{
     answer::{Answer, Live, Reply, named, parameter, parameters},

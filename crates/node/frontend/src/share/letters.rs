@@ -10,7 +10,7 @@ use walrus_storage::segment::HeldFor;
 use walrus_types::{Offset, PartitionIndex, TopicPartition, batch, limits::INFLATED_BYTES_MAX};
 use walrus_wire::records::{NewRecord, Record, Records, encode_record};
 
-use super::peers::{Message, ask, leader, unknown};
+use super::peers::{AppendLetters, ask, leader, unknown};
 use crate::{
     Frontend, Refusal,
     api::topics::{check_letters_name, find_or_create},
@@ -139,8 +139,8 @@ async fn write_some(frontend: &Arc<Frontend>, live: &Live, owed: &Owed) -> Resul
         topic: target.id(),
         partition: PartitionIndex(id.partition.0 % partitions),
     };
-    ask::<()>(frontend, leader(frontend, to)?, &Message::Letters(to, batch::build(&header, &body)))
-        .await?;
+    let letters = AppendLetters { id: to, batch: batch::build(&header, &body) };
+    ask(frontend, leader(frontend, to)?, letters).await?;
     live.with(|queue, now| queue.archive(&written, now));
     Ok(())
 }

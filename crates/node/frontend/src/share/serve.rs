@@ -2,17 +2,21 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use futures::future::{BoxFuture, join_all};
-use serde::Serialize;
 use tokio::time::timeout;
-use walrus_broker::partition::{Acks, Partition, Prepared};
+use walrus_broker::{
+    ask::{Reply, Request, Service},
+    partition::{Acks, Partition, Prepared},
+};
 use walrus_groups::{Answer, QueueChange};
 use walrus_queues::Saved;
-use walrus_types::{Epoch, Offset, TopicPartition, batch};
+use walrus_types::{TopicPartition, batch};
 
 use super::{
-    peers::{ANSWER_MAX, Look, Message, Seen, packed, unknown},
+    peers::{
+        ANSWER_MAX, AppendLetters, ClaimQueue, DescribeQueues, Look, Message, Outcome,
+        RedeliverRecords, Seen, WriteQueue, packed, unknown,
+    },
     task, tools,
 };
 use crate::{
@@ -20,34 +24,34 @@ use crate::{
     api::groups::{convert::unexpected, coordinator},
 };
 
-pub fn answer<'a>(frontend: &'a Arc<Frontend>, request: &'a [u8]) -> BoxFuture<'a, Bytes> {
+/// Handles a request of another node, or of this one.
+pub fn answer<'a>(frontend: &'a Arc<Frontend>, request: &'a [u8]) -> BoxFuture<'a, Reply> {
     Box::pin(async move {
-        match postcard::from_bytes(request) {
-            Ok(Message::Claim { group, id, epoch, first }) => {
-                reply(claim(frontend, &group, id, epoch, first)).await
-            }
-            Ok(Message::Write { group, id, claim, serial, saved }) => {
-                reply(change(frontend, &group, QueueChange::Write { id, claim, serial, saved }))
-                    .await
-            }
-            Ok(Message::Letters(id, batch)) => reply(append(frontend, id, &batch)).await,
-            Ok(Message::Look(group, all)) => {
-                let each = all.iter().map(|it| async { packed(look(frontend, &group, it).await) });
-                reply(async { Ok(join_all(each).await) }).await
-            }
-            Ok(Message::Redeliver { group, id, offsets, revives }) => {
-                reply(redeliver(frontend, &group, id, &offsets, revives)).await
-            }
-            Err(why) => reply(async { Err::<(), _>(Refusal::invalid(why.to_string())) }).await,
+        match Service::Queue.decode(request) {
+            Ok(Message::Claim(request)) => serve(frontend, request, claim).await,
+            Ok(Message::Write(request)) => serve(frontend, request, write).await,
+            Ok(Message::Letters(request)) => serve(frontend, request, append).await,
+            Ok(Message::Look(request)) => serve(frontend, request, describe).await,
+            Ok(Message::Redeliver(request)) => serve(frontend, request, redeliver).await,
+            // An error has the same bytes in the response to every request.
+            Err(why) => Reply::of::<WriteQueue>(&packed(Err(Refusal::invalid(why.to_string())))),
         }
     })
 }
 
-async fn reply<T: Serialize>(work: impl Future<Output = Result<T, Refusal>>) -> Bytes {
+/// Runs the handler of a request within the time limit.
+async fn serve<'a, T, R, Work>(
+    frontend: &'a Arc<Frontend>,
+    request: R,
+    handler: impl FnOnce(&'a Arc<Frontend>, R) -> Work,
+) -> Reply
+where
+    R: Request<Response = Outcome<T>>,
+    Work: Future<Output = Result<T, Refusal>>,
+{
     let late = |_elapsed| Err(unknown("the request timed out, and may still take effect"));
-    postcard::to_stdvec(&packed(timeout(ANSWER_MAX, work).await.unwrap_or_else(late)))
-        .expect("plain data")
-        .into()
+    let result = timeout(ANSWER_MAX, handler(frontend, request)).await.unwrap_or_else(late);
+    Reply::of::<R>(&packed(result))
 }
 
 /// At the coordinator. Returns when the change is committed.
@@ -67,12 +71,10 @@ pub(crate) async fn change(
 }
 
 async fn claim(
-    frontend: &Frontend,
-    group: &str,
-    id: TopicPartition,
-    epoch: Epoch,
-    first: Option<Saved>,
+    frontend: &Arc<Frontend>,
+    request: ClaimQueue,
 ) -> Result<Option<(u64, Saved)>, Refusal> {
+    let ClaimQueue { group, id, epoch, first } = request;
     let topic = frontend
         .broker
         .topic_by_id(id.topic)
@@ -82,7 +84,12 @@ async fn claim(
         .to_string();
     let number = rand::random();
     let claim = QueueChange::Claim { id, topic, number, epoch, first };
-    Ok(change(frontend, group, claim).await?.map(|saved| (number, saved)))
+    Ok(change(frontend, &group, claim).await?.map(|saved| (number, saved)))
+}
+
+async fn write(frontend: &Arc<Frontend>, request: WriteQueue) -> Result<Option<Saved>, Refusal> {
+    let WriteQueue { group, id, claim, serial, saved } = request;
+    change(frontend, &group, QueueChange::Write { id, claim, serial, saved }).await
 }
 
 pub(crate) async fn led(
@@ -93,9 +100,10 @@ pub(crate) async fn led(
     frontend.broker.leased(&topic, id.partition.0).await.map_err(|why| Refusal::from(&why))
 }
 
-async fn append(frontend: &Frontend, id: TopicPartition, bytes: &[u8]) -> Result<(), Refusal> {
+async fn append(frontend: &Arc<Frontend>, request: AppendLetters) -> Result<(), Refusal> {
+    let bytes = request.batch.as_slice();
     let header = batch::check(bytes).map_err(|why| Refusal::invalid(why.to_string()))?;
-    let partition = led(frontend, id).await?;
+    let partition = led(frontend, request.id).await?;
     partition.open_segment().room().await;
     let batch = Prepared { header, bytes: bytes.into(), stamped: false };
     partition
@@ -104,6 +112,14 @@ async fn append(frontend: &Frontend, id: TopicPartition, bytes: &[u8]) -> Result
         .await
         .map(drop)
         .map_err(unknown)
+}
+
+async fn describe(
+    frontend: &Arc<Frontend>,
+    request: DescribeQueues,
+) -> Result<Vec<Outcome<Seen>>, Refusal> {
+    let each = request.queues.iter().map(|queue| look(frontend, &request.group, queue));
+    Ok(join_all(each).await.into_iter().map(packed).collect())
 }
 
 async fn look(frontend: &Arc<Frontend>, group: &Arc<str>, look: &Look) -> Result<Seen, Refusal> {
@@ -127,17 +143,12 @@ async fn look(frontend: &Arc<Frontend>, group: &Arc<str>, look: &Look) -> Result
     Ok(seen)
 }
 
-async fn redeliver(
-    frontend: &Arc<Frontend>,
-    group: &Arc<str>,
-    id: TopicPartition,
-    offsets: &[Offset],
-    revives: bool,
-) -> Result<(), Refusal> {
-    let live = task::open(frontend, group, led(frontend, id).await?)?;
+async fn redeliver(frontend: &Arc<Frontend>, request: RedeliverRecords) -> Result<(), Refusal> {
+    let RedeliverRecords { group, id, offsets, revives } = request;
+    let live = task::open(frontend, &group, led(frontend, id).await?)?;
     live.saves(0).await;
     let serial =
-        live.with(|queue, now| queue.redeliver(offsets, revives, now).map(|()| queue.serial()));
+        live.with(|queue, now| queue.redeliver(&offsets, revives, now).map(|()| queue.serial()));
     match serial.transpose()? {
         Some(serial) if live.saves(serial).await => Ok(()),
         _ => Err(unknown("the leader has changed or the group was reset meanwhile")),

@@ -17,7 +17,7 @@ use walrus_wire::kafka_protocol::error::ResponseError;
 
 use super::{
     letters,
-    peers::{Message, ask_coordinator},
+    peers::{ClaimQueue, WriteQueue, ask_coordinator},
 };
 use crate::{Frontend, Refusal, api::list_offsets::offset_of, share::Live};
 
@@ -69,8 +69,8 @@ async fn save(frontend: &Arc<Frontend>, live: &Live) -> Option<()> {
             changed.changed().await.ok()?;
             continue;
         };
-        let write = Message::Write { group: Arc::clone(&live.group), id, claim, serial, saved };
-        let done = ask_coordinator::<Option<Saved>>(frontend, &live.group, &write).await;
+        let write = WriteQueue { group: Arc::clone(&live.group), id, claim, serial, saved };
+        let done = ask_coordinator(frontend, &live.group, write).await;
         if let Err(Refusal {
             code: ResponseError::FencedStateEpoch | ResponseError::GroupIdNotFound,
             ..
@@ -114,8 +114,8 @@ async fn claim(frontend: &Arc<Frontend>, live: &Live) -> Result<u64, Refusal> {
     let mut first = None;
     let (claim, mut saved): (u64, Saved) = loop {
         let epoch = live.partition.marks().epoch;
-        let request = Message::Claim { group: Arc::clone(&live.group), id, epoch, first };
-        match ask_coordinator(frontend, &live.group, &request).await? {
+        let request = ClaimQueue { group: Arc::clone(&live.group), id, epoch, first };
+        match ask_coordinator(frontend, &live.group, request).await? {
             Some(claimed) => break claimed,
             None => first = Some(new_queue(frontend, live).await?),
         }

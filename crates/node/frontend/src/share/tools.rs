@@ -9,7 +9,7 @@ use walrus_metadata::journal::{Subject, Value};
 use walrus_queues::{Now, Queue, Saved, State, Totals};
 use walrus_types::TopicPartition;
 
-use super::peers::{Look, Message, Outcome, Seen, ask, leader, unpacked};
+use super::peers::{DescribeQueues, Look, RedeliverRecords, Seen, ask, leader, unpacked};
 use crate::{Frontend, Refusal, api::groups::journal};
 
 /// Queues in one request.
@@ -37,10 +37,8 @@ pub async fn statuses(
                 claim: queues[id].stored.claim_number(),
                 owes_letters: queues[id].stored.saved.owes_letters(),
             });
-            let message = Message::Look(group.into(), looks.collect());
-            asks.push(
-                async move { (ids, ask::<Vec<Outcome<Seen>>>(frontend, *node, &message).await) },
-            );
+            let request = DescribeQueues { group: group.into(), queues: looks.collect() };
+            asks.push(async move { (ids, ask(frontend, *node, request).await) });
         }
     }
     for (ids, answer) in join_all(asks).await {
@@ -121,13 +119,9 @@ pub async fn redeliver(
         topic: frontend.broker.topic_by_name(topic).ok_or_else(Refusal::unknown_topic)?.id(),
         partition: *partition,
     };
-    let message = Message::Redeliver {
-        group: group.into(),
-        id,
-        offsets: offsets.clone(),
-        revives: *finished,
-    };
-    ask::<()>(frontend, leader(frontend, id)?, &message).await?;
+    let request =
+        RedeliverRecords { group: group.into(), id, offsets: offsets.clone(), revives: *finished };
+    ask(frontend, leader(frontend, id)?, request).await?;
     let each = offsets.iter().map(|at| {
         (
             format!("record {at} of {topic}/{partition}"),

@@ -6,7 +6,7 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::time::{Instant, sleep};
 use walrus_broker::{
-    Broker,
+    Broker, ask,
     partition::{Partition, registry::Unavailable},
 };
 use walrus_replication::Permit;
@@ -14,7 +14,7 @@ use walrus_transactions::{Sender, TransactionError};
 use walrus_types::marker::Producer;
 
 use super::{
-    messages::{self, Message, Question, Serials},
+    messages::{ANSWER_MAX, Question, Serials},
     shard::Shard,
 };
 use crate::shards::{Shards, Unready};
@@ -122,8 +122,8 @@ impl Shards<Shard> {
                         self.confirm_here(broker, &question).await.map_err(|why| why.to_string())
                     }
                     Some(node) => {
-                        let message = Message::Confirm(question.clone());
-                        messages::ask(broker, node, &message).await.map_err(|why| why.to_string())
+                        let asked = ask::node(broker, node, question.clone(), ANSWER_MAX);
+                        asked.await.map_err(|why| why.to_string())
                     }
                 };
             let why = match reply {

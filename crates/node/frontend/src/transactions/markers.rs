@@ -7,7 +7,7 @@ use futures::future::join_all;
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 use walrus_broker::{
-    Broker,
+    Broker, ask,
     partition::{AppendFailure, MarkerOrigin, MarkerSender, Partition, registry::Unavailable},
 };
 use walrus_groups::{Answer, Effect, GroupError};
@@ -19,7 +19,7 @@ use walrus_types::{
     marker::{Marker, Producer},
 };
 
-use super::messages::{self, MarkerOrder, Message, Unwritten, Written};
+use super::messages::{ANSWER_MAX, MarkerOrder, OrderWithoutEnds, Unwritten, Written};
 use crate::{
     groups::{self, Groups},
     shards::{LOAD_PATIENCE, Unready},
@@ -133,9 +133,9 @@ async fn send(broker: &Arc<Broker>, groups: &Groups, node: NodeId, order: Marker
     let all: Vec<TopicPartition> = order.partitions.iter().map(|(id, _)| *id).collect();
     let without_ends = |unwritten| Written { unwritten, ends: Vec::new() };
     let reply = if broker.metadata().features().allows(Feature::Cuts) {
-        messages::ask(broker, node, &Message::MarkersWithEnds(order)).await
+        ask::node(broker, node, order, ANSWER_MAX).await
     } else {
-        messages::ask(broker, node, &Message::Markers(order)).await.map(without_ends)
+        ask::node(broker, node, OrderWithoutEnds(order), ANSWER_MAX).await.map(without_ends)
     };
     reply.unwrap_or_else(|why| {
         without_ends(all.into_iter().map(|id| (id, why.to_string())).collect())

@@ -2,35 +2,30 @@
 
 use std::time::Duration;
 
-use bytes::Bytes;
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use walrus_broker::{
-    Broker,
-    partition::MarkerOrigin,
-    rpc::{self, NodeRequest, RequestError},
-};
+use serde::{Deserialize, Serialize};
+use walrus_broker::{ask::Service, partition::MarkerOrigin, requests};
 use walrus_transactions::{LogEnd, NamedPartition, TransactionError};
 use walrus_types::{
-    NodeId, TopicPartition,
+    TopicPartition,
     marker::{Marker, Producer},
 };
 
-use super::verdicts::Inquiry;
+use super::verdicts::{Inquiry, Verdicts};
 
 /// A node that takes longer is asked again, or its successor is.
-const ANSWER_MAX: Duration = Duration::from_secs(2);
+pub(super) const ANSWER_MAX: Duration = Duration::from_secs(2);
 
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) enum Message {
-    /// From a leader. The reply is [`Serials`].
-    Confirm(Question),
-    /// From a coordinator. The reply is [`Unwritten`].
-    Markers(MarkerOrder),
-    /// The same since feature level 4. The reply is [`Written`].
-    MarkersWithEnds(MarkerOrder),
-    /// From a node that has found transactions at a cut. The reply is `Verdicts`. Since feature
-    /// level 4.
-    Verdicts(Inquiry),
+requests! {
+    pub(super) enum Message for Service::Transaction {
+        /// From a leader.
+        Confirm(Question) -> Serials,
+        /// From a coordinator, below feature level 4.
+        Markers(OrderWithoutEnds) -> Unwritten,
+        /// From a coordinator, since feature level 4.
+        MarkersWithEnds(MarkerOrder) -> Written,
+        /// From a node that has found transactions at a cut, since feature level 4.
+        Verdicts(Inquiry) -> Verdicts,
+    }
 }
 
 /// Asks whether partitions belong to the open transaction of a producer.
@@ -57,6 +52,10 @@ pub(super) struct MarkerOrder {
     pub(super) partitions: Vec<(TopicPartition, MarkerOrigin)>,
 }
 
+/// A [`MarkerOrder`] for a leader that may not know how to report the ends of its logs.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct OrderWithoutEnds(pub(super) MarkerOrder);
+
 /// The partitions whose marker has to be sent again, each with the reason.
 pub(super) type Unwritten = Vec<(TopicPartition, String)>;
 
@@ -68,19 +67,28 @@ pub(super) struct Written {
     pub(super) ends: Vec<LogEnd>,
 }
 
-pub(super) fn encode(message: &impl Serialize) -> Bytes {
-    postcard::to_stdvec(message).expect("a message has only plain data").into()
-}
+#[cfg(test)]
+mod tests {
+    use walrus_broker::ask::encode;
+    use walrus_types::marker::Ending;
 
-/// Sends a request to another node.
-pub(super) async fn ask<T: DeserializeOwned>(
-    broker: &Broker,
-    node: NodeId,
-    message: &Message,
-) -> Result<T, RequestError> {
-    let request = encode(message);
-    let (_done, reply) =
-        rpc::ask(broker, node, &NodeRequest::Transaction, &request, ANSWER_MAX).await?;
-    postcard::from_bytes(&reply)
-        .map_err(|why| RequestError::Failed(format!("{node}: malformed: {why}")))
+    use super::*;
+
+    #[test]
+    fn requests_keep_the_bytes_of_released_versions() {
+        let producer = Producer::new(7, 1);
+        let question = Question {
+            transactional_id: "tx".into(),
+            producer,
+            partitions: vec![("t".into(), 3)],
+            add: true,
+            index: 9,
+        };
+        assert_eq!(encode(question), &b"\x00\x02tx\x0e\x02\x01\x01t\x06\x01\x09"[..]);
+
+        let marker = Marker { ending: Ending::Commit, coordinator_epoch: 2 };
+        let order = MarkerOrder { producer, marker, partitions: Vec::new() };
+        assert_eq!(encode(OrderWithoutEnds(order.clone())), &[1, 14, 2, 1, 4, 0][..]);
+        assert_eq!(encode(order), &[2, 14, 2, 1, 4, 0][..]);
+    }
 }

@@ -20,10 +20,12 @@ pub mod verdicts;
 
 use std::{sync::Arc, time::Duration};
 
-use bytes::Bytes;
 use futures::FutureExt as _;
 use tokio::time::{Instant, sleep};
-use walrus_broker::{Broker, rpc::Answer};
+use walrus_broker::{
+    Broker,
+    ask::{Reply, Request as _, Service},
+};
 use walrus_types::TimestampMs;
 
 use self::messages::Message;
@@ -87,29 +89,23 @@ impl Transactions {
     }
 
     /// Serves a request of another node.
-    pub async fn answer(
-        &self,
-        broker: &Arc<Broker>,
-        groups: &Groups,
-        request: &[u8],
-    ) -> (Answer, Bytes) {
-        match postcard::from_bytes(request) {
+    pub async fn answer(&self, broker: &Arc<Broker>, groups: &Groups, request: &[u8]) -> Reply {
+        match Service::Transaction.decode(request) {
             Ok(Message::Confirm(question)) => match self.confirm_here(broker, &question).await {
-                Ok(reply) => (Answer::Done, messages::encode(&reply)),
-                Err(why) => (Answer::NotHere(why.to_string()), Bytes::new()),
+                Ok(serials) => question.reply(&serials),
+                Err(why) => Reply::not_here(why),
             },
             Ok(Message::Markers(order)) => {
-                let written = markers::carry_out(broker, groups, &order).await;
-                (Answer::Done, messages::encode(&written.unwritten))
+                order.reply(&markers::carry_out(broker, groups, &order.0).await.unwritten)
             }
             Ok(Message::MarkersWithEnds(order)) => {
-                (Answer::Done, messages::encode(&markers::carry_out(broker, groups, &order).await))
+                order.reply(&markers::carry_out(broker, groups, &order).await)
             }
             Ok(Message::Verdicts(inquiry)) => match self.verdicts_here(broker, &inquiry).await {
-                Ok(reply) => (Answer::Done, messages::encode(&reply)),
-                Err(why) => (Answer::NotHere(why.to_string()), Bytes::new()),
+                Ok(verdicts) => inquiry.reply(&verdicts),
+                Err(why) => Reply::not_here(why),
             },
-            Err(why) => (Answer::Failed(format!("malformed: {why}")), Bytes::new()),
+            Err(why) => Reply::failed(format_args!("malformed: {why}")),
         }
     }
 }

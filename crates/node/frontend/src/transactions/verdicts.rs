@@ -10,16 +10,13 @@ use std::{
 use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
 use tracing::info;
-use walrus_broker::{Broker, TRANSACTIONS_TOPIC, partition::registry::Unavailable};
+use walrus_broker::{Broker, TRANSACTIONS_TOPIC, ask, partition::registry::Unavailable};
 use walrus_metadata::{CutCause, Feature, Metadata};
 use walrus_replication::DividedTransaction;
 use walrus_transactions::{Divided, State, Verdict};
 use walrus_types::{Epoch, NodeId, ProducerId, TopicPartition};
 
-use super::{
-    messages::{self, Message},
-    shard::Shard,
-};
+use super::{messages::ANSWER_MAX, shard::Shard};
 use crate::shards::{Shards, Unready};
 
 /// Why the coordinators are asked.
@@ -142,8 +139,8 @@ impl Shards<Shard> {
         let answer = if node == broker.identity.node {
             self.verdicts_here(broker, inquiry).await.map_err(|why| why.to_string())
         } else {
-            let message = Message::Verdicts(inquiry.clone());
-            messages::ask(broker, node, &message).await.map_err(|why| why.to_string())
+            let asked = ask::node(broker, node, inquiry.clone(), ANSWER_MAX);
+            asked.await.map_err(|why| why.to_string())
         };
         let why = match answer {
             Ok(answer) if answer.searched == partitions => return Ok(answer),

@@ -8,17 +8,17 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 use walrus_admin_api::{Code, event::Severity};
 use walrus_broker::{
+    ask::{self, Reply, Request, Service},
     backup::{common::propose, reclaim},
     bucket::BucketFailure,
     node_events,
-    rpc::NodeRequest,
 };
 use walrus_bucket::{Bucket, BucketError, Part, Url};
 use walrus_metadata::{BucketChange, BucketRefusal};
 use walrus_types::time::Span;
 
 use crate::{
-    Operator, ask,
+    Operator,
     bucket::tasks::{Failed, Task},
 };
 
@@ -35,10 +35,19 @@ const RULES: [&str; 2] = [
 ];
 
 /// An object that another node should read and delete.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 struct Probe {
     url: String,
     name: String,
+}
+
+impl Request for Probe {
+    const SERVICE: Service = Service::Bucket;
+    type Response = Result<(), String>;
+
+    fn into_message(self) -> impl Serialize {
+        self
+    }
 }
 
 pub(super) async fn add(operator: &Arc<Operator>, task: &Task, url: &str) -> Result<(), Failed> {
@@ -179,8 +188,8 @@ pub(super) async fn try_nodes(
         let tried = if *node == operator.broker.identity.node {
             try_here(operator, &probe).await
         } else {
-            let asked = ask::node(operator, *node, NodeRequest::Bucket, &probe, ANSWER_MAX).await;
-            asked.unwrap_or_else(|why| Err(why.into()))
+            let asked = ask::node(&operator.broker, *node, probe.clone(), ANSWER_MAX).await;
+            asked.unwrap_or_else(|why| Err(why.to_string()))
         };
         bucket.delete(vec![probe.name]).await?;
         task.advance();
@@ -208,10 +217,10 @@ async fn try_here(operator: &Operator, Probe { url, name }: &Probe) -> Result<()
 }
 
 /// Serves [`try_nodes`] of another node.
-pub async fn answer(operator: &Operator, request: &[u8]) -> Bytes {
-    let tried = match serde_json::from_slice(request) {
+pub async fn answer(operator: &Operator, request: &[u8]) -> Reply {
+    let tried = match Service::Bucket.decode(request) {
         Ok(probe) => try_here(operator, &probe).await,
         Err(why) => Err(why.to_string()),
     };
-    serde_json::to_vec(&tried).expect("plain data").into()
+    Reply::of::<Probe>(&tried)
 }

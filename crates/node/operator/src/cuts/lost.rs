@@ -19,7 +19,7 @@ use walrus_types::{
 
 use super::{
     Sketch, open_at,
-    questions::{self, CutQuestion},
+    questions::{self, GetRemains},
 };
 use crate::Operator;
 
@@ -89,15 +89,15 @@ async fn ask_all(
     id: TopicPartition,
     keys: &[SegmentKey],
 ) -> Result<Vec<Answer>, ApiError> {
-    let question = CutQuestion::Remains(keys.iter().map(|key| key.of(id)).collect());
+    let request = GetRemains(keys.iter().map(|key| key.of(id)).collect());
     let running: Vec<_> = metadata.nodes().iter().filter(|(_, node)| node.state.serves()).collect();
     let asked: Vec<_> = running
         .iter()
-        .map(|(node, _)| questions::ask(operator, **node, &question, LOOK_MAX))
+        .map(|(node, _)| questions::ask(operator, **node, request.clone(), LOOK_MAX))
         .collect();
     let mut answers = Vec::new();
     for ((node, known), remains) in running.iter().zip(join_all(asked).await) {
-        let remains: Vec<Remains> = remains.map_err(|why| {
+        let remains = remains.map_err(|why| {
             let what = format!("{node} has not said which records it has: {why}");
             ApiError::new(Code::Unavailable, what).hint("try again in a few seconds")
         })?;

@@ -21,7 +21,7 @@ pub(crate) mod seals;
 use std::sync::Arc;
 
 use walrus_admin_api::cut::{CutOutcome, CutReader, CutTransaction, PlannedCut};
-use walrus_broker::{GROUPS_TOPIC, INTERNAL_TOPICS, TRANSACTIONS_TOPIC};
+use walrus_broker::{GROUPS_TOPIC, INTERNAL_TOPICS, TRANSACTIONS_TOPIC, ask::ANSWER_MAX};
 use walrus_frontend::transactions::verdicts::{Purpose, Verdicts};
 use walrus_groups::Position;
 use walrus_metadata::{Feature, Metadata};
@@ -30,10 +30,10 @@ use walrus_transactions::Verdict;
 use walrus_types::{NodeId, Offset, SegmentId, TopicPartition, marker::Ending};
 
 use self::{
-    questions::{CutQuestion, Read},
+    questions::{GetOpenTransactions, Read},
     readers::Readers,
 };
-use crate::{Operator, ask::ANSWER_MAX};
+use crate::Operator;
 
 /// The cuts of one plan whose effects are looked up. A plan has to be made within seconds.
 pub(crate) const DESCRIBED_MAX: usize = 1_000;
@@ -256,7 +256,7 @@ async fn open_at(
     (segment, offset): (SegmentId, Offset),
     follows_gap: bool,
 ) -> Result<Vec<DividedTransaction>, String> {
-    let question = CutQuestion::OpenAt { segment, offset, follows_gap };
-    let answer = questions::ask(operator, node, &question, ANSWER_MAX).await;
+    let request = GetOpenTransactions { segment, offset, follows_gap };
+    let answer = questions::ask(operator, node, request, ANSWER_MAX).await;
     answer.unwrap_or_else(|why| Err(why.to_string())).map_err(|why| format!("{node}: {why}"))
 }

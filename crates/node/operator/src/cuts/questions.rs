@@ -2,30 +2,45 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use bytes::Bytes;
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{Deserialize, Serialize};
 use tokio::{task::spawn_blocking, time::timeout};
-use walrus_broker::rpc::NodeRequest;
+use walrus_broker::{
+    ask::{self, Reply, Request, Service},
+    replica::Remains,
+};
 use walrus_groups::GroupPosition;
+use walrus_replication::DividedTransaction;
 use walrus_types::{NodeId, Offset, SegmentId};
 
-use crate::{
-    Operator,
-    ask::{self, Question, json},
-    unavailable::Unavailable,
-};
+use crate::{Operator, unavailable::Unavailable};
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum CutQuestion {
-    /// What its disks have of these segments. The response is a list of `Remains`.
-    Remains(Vec<SegmentId>),
-    /// The transactions that are open at an offset of a segment that it has up to there.
-    OpenAt { segment: SegmentId, offset: Offset, follows_gap: bool },
-    /// The positions of the groups that it coordinates.
+/// The variant that tells these questions from the other requests of their service.
+#[derive(Debug, Serialize, Deserialize)]
+enum Message {
+    Cut(CutQuestion),
+}
+
+/// The names of the variants are part of the protocol.
+#[derive(Debug, Serialize, Deserialize)]
+enum CutQuestion {
+    Remains(GetRemains),
+    OpenAt(GetOpenTransactions),
     Positions(Read),
 }
 
-/// Whose positions are wanted.
+/// Asks a node what its disks have of these segments.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct GetRemains(pub(super) Vec<SegmentId>);
+
+/// Asks a node for the transactions that are open at an offset of a segment that it has up to there.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct GetOpenTransactions {
+    pub(super) segment: SegmentId,
+    pub(super) offset: Offset,
+    pub(super) follows_gap: bool,
+}
+
+/// Asks a node for the positions of the groups that it coordinates, in some topics.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Read {
     Topics(BTreeSet<String>),
@@ -33,37 +48,67 @@ pub(crate) enum Read {
     Deleted(String),
 }
 
-/// Asks one node, which may be this one.
-pub(super) async fn ask<T: DeserializeOwned>(
-    operator: &Operator,
-    node: NodeId,
-    question: &CutQuestion,
-    patience: Duration,
-) -> Result<T, Unavailable> {
-    if node != operator.broker.identity.node {
-        let question = Question::Cut(question.clone());
-        return ask::node(operator, node, NodeRequest::Vitals, &question, patience).await;
+impl Request for GetRemains {
+    const SERVICE: Service = Service::Vitals;
+    type Response = Vec<Remains>;
+
+    fn into_message(self) -> impl Serialize {
+        Message::Cut(CutQuestion::Remains(self))
     }
-    let response = timeout(patience, Box::pin(answer(operator, question.clone()))).await;
-    let response = response.map_err(|_elapsed| Unavailable::because("no response in time"))?;
-    serde_json::from_slice(&response).map_err(Unavailable::because)
 }
 
-pub(crate) async fn answer(operator: &Operator, question: CutQuestion) -> Bytes {
+impl Request for GetOpenTransactions {
+    const SERVICE: Service = Service::Vitals;
+    type Response = Result<Vec<DividedTransaction>, String>;
+
+    fn into_message(self) -> impl Serialize {
+        Message::Cut(CutQuestion::OpenAt(self))
+    }
+}
+
+impl Request for Read {
+    const SERVICE: Service = Service::Vitals;
+    type Response = Result<Vec<GroupPosition>, String>;
+
+    fn into_message(self) -> impl Serialize {
+        Message::Cut(CutQuestion::Positions(self))
+    }
+}
+
+/// Asks one node, which may be this one.
+pub(super) async fn ask<R: Request>(
+    operator: &Operator,
+    node: NodeId,
+    request: R,
+    patience: Duration,
+) -> Result<R::Response, Unavailable> {
+    if node != operator.broker.identity.node {
+        return Ok(ask::node(&operator.broker, node, request, patience).await?);
+    }
+    let request = ask::encode(request);
+    let reply = timeout(patience, Box::pin(answer(operator, &request))).await;
+    let reply = reply.map_err(|_elapsed| Unavailable::because("no response in time"))?;
+    Ok(reply.decode::<R>(node)?)
+}
+
+/// Handles a request. The reply is empty if this version does not know it.
+pub(crate) async fn answer(operator: &Operator, request: &[u8]) -> Reply {
+    let Ok(Message::Cut(question)) = Service::Vitals.decode(request) else { return Reply::empty() };
     match question {
-        CutQuestion::Remains(segments) => {
+        CutQuestion::Remains(request) => {
             let replicas = Arc::clone(&operator.broker.replicas);
             let look = move || {
-                let remains: Vec<_> = segments.into_iter().map(|id| replicas.remains(id)).collect();
-                json(&remains)
+                let remains = request.0.iter().map(|segment| replicas.remains(*segment)).collect();
+                request.reply(&remains)
             };
-            spawn_blocking(look).await.unwrap_or_default()
+            spawn_blocking(look).await.unwrap_or_else(|_stopping| Reply::empty())
         }
-        CutQuestion::OpenAt { segment, offset, follows_gap } => {
+        CutQuestion::OpenAt(request) => {
+            let GetOpenTransactions { segment, offset, follows_gap } = request;
             let open = operator.broker.replicas.open_at(segment, offset, follows_gap).await;
-            json(&open.map_err(|why| why.to_string()))
+            request.reply(&open.map_err(|why| why.to_string()))
         }
-        CutQuestion::Positions(read) => json(&positions(operator, &read).await),
+        CutQuestion::Positions(read) => read.reply(&positions(operator, &read).await),
     }
 }
 
@@ -79,4 +124,16 @@ async fn positions(operator: &Operator, read: &Read) -> Result<Vec<GroupPosition
         positions.extend(found.await.map_err(|why| why.to_string())?);
     }
     Ok(positions)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn questions_keep_the_bytes_of_released_versions() {
+        assert_eq!(ask::encode(GetRemains(Vec::new())), r#"{"Cut":{"Remains":[]}}"#);
+        let deleted = Read::Deleted("t".into());
+        assert_eq!(ask::encode(deleted), r#"{"Cut":{"Positions":{"Deleted":"t"}}}"#);
+    }
 }

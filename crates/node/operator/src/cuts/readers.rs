@@ -7,12 +7,12 @@ use std::{
 };
 
 use futures::future::join_all;
-use walrus_broker::GROUPS_TOPIC;
+use walrus_broker::{GROUPS_TOPIC, ask::ANSWER_MAX};
 use walrus_groups::GroupPosition;
 use walrus_types::{NodeId, PartitionIndex};
 
-use super::questions::{self, CutQuestion, Read};
-use crate::{Operator, ask::ANSWER_MAX};
+use super::questions::{self, Read};
+use crate::Operator;
 
 /// Every cut of a plan repeats these sentences.
 const UNCHECKED_MAX: usize = 3;
@@ -59,13 +59,10 @@ pub(crate) async fn all(operator: &Arc<Operator>, read: Read) -> Readers {
     let chains =
         metadata.topic_named(GROUPS_TOPIC).into_iter().flat_map(|topic| topic.partitions());
     let nodes: BTreeSet<NodeId> = chains.map(|(_, chain)| chain.open().leader.node).collect();
-    let question = CutQuestion::Positions(read);
-    let asked = nodes.iter().map(|node| questions::ask(operator, *node, &question, ANSWER_MAX));
+    let asked = nodes.iter().map(|node| questions::ask(operator, *node, read.clone(), ANSWER_MAX));
     let mut readers = Readers::default();
     for (node, answer) in nodes.iter().zip(join_all(asked).await) {
-        let answer: Result<Vec<GroupPosition>, String> =
-            answer.unwrap_or_else(|why| Err(why.to_string()));
-        match answer {
+        match answer.unwrap_or_else(|why| Err(why.to_string())) {
             Ok(positions) => readers.add(positions),
             Err(why) => readers.unchecked.push(format!(
                 "The groups that {node} coordinates are not listed, but follow the same rules: {why}."

@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use futures::{FutureExt as _, StreamExt as _, stream};
 use tokio::time::{Instant, timeout_at};
+use walrus_broker::ask::ANSWER_MAX;
 use walrus_metadata::{Metadata, Steer, Work};
 use walrus_types::{Offset, TopicPartition};
 
 use super::{DESCRIBED_MAX, Sketch, open_at};
-use crate::{Operator, ask::ANSWER_MAX};
+use crate::Operator;
 
 /// Partitions whose open transactions are looked up at the same time.
 const AT_ONCE: usize = 16;

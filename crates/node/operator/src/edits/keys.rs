@@ -18,6 +18,10 @@ const READS_MAX: usize = 4;
 const READ_BYTES_MAX: usize = 256 << 10;
 const INFLATED_BYTES_MAX: usize = 32 << 20;
 
+/// Asks a node for a sample of the keys of a topic, from the partitions that it leads.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct SampleKeys(pub(crate) TopicId);
+
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 pub(crate) struct Sample {
     pub records: u64,

@@ -7,7 +7,6 @@ use std::{
 };
 
 use futures::future::join_all;
-use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 use walrus_admin_api::{
     connection::{CLIENTS_PAGE_MAX, Client},
@@ -15,17 +14,19 @@ use walrus_admin_api::{
     topic::TopicList,
     usage::{CLIENTS_MAX, ClientUsage},
 };
-use walrus_broker::GROUPS_TOPIC;
+use walrus_broker::{
+    GROUPS_TOPIC,
+    ask::{self, Request},
+};
 use walrus_metadata::Topic;
 use walrus_types::{NodeId, Offset, PartitionIndex, TopicId};
 
-use super::keys::{self, Sample};
+use super::keys::{self, Sample, SampleKeys};
 use crate::{
     Operator,
-    ask::{self, Depth, Question},
-    lag,
+    lag::{self, MeasureGroups},
     node_stats::others,
-    topics,
+    topics::{self, Depth},
     unavailable::Unavailable,
     usage,
 };
@@ -58,7 +59,7 @@ impl Survey {
             survey.topics = topics::gather(operator, topics, Depth::Partitions).await;
             survey.lacks("partitions and producers", survey.topics.missing.clone());
         }
-        for groups in everywhere(operator, Question::Groups, lag::measured_now(operator)).await {
+        for groups in everywhere(operator, MeasureGroups, lag::measured_now(operator)).await {
             match groups {
                 Ok(groups) => survey.groups.extend(groups),
                 Err(why) => drop(survey.unknown.insert(format!("some groups are missing: {why}"))),
@@ -113,7 +114,7 @@ impl Survey {
     pub(super) async fn sample(&mut self, operator: &Operator, topics: Vec<TopicId>) {
         let asked: Vec<_> = topics
             .iter()
-            .map(|id| everywhere(operator, Question::Keys(*id), keys::here(operator, *id)))
+            .map(|id| everywhere(operator, SampleKeys(*id), keys::here(operator, *id)))
             .collect();
         for (parts, id) in join_all(asked).await.into_iter().zip(topics) {
             let sum = self.samples.entry(id).or_default();
@@ -133,17 +134,18 @@ impl Survey {
 }
 
 /// The answers of all nodes; `own` is that of this one.
-async fn everywhere<T: DeserializeOwned>(
+async fn everywhere<T>(
     operator: &Operator,
-    question: Question,
+    request: impl Request<Response = Result<T, Unavailable>>,
     own: impl Future<Output = Result<T, Unavailable>>,
 ) -> Vec<Result<T, Unavailable>> {
-    let others = ask::others(operator, &question, PATIENCE);
-    let (own, (mut all, missing)) = tokio::join!(timeout(PATIENCE, own), others);
+    let others = ask::others(&operator.broker, request, PATIENCE);
+    let (own, others) = tokio::join!(timeout(PATIENCE, own), others);
+    let mut all = others.received;
     all.push(own.unwrap_or_else(|_elapsed| Err(Unavailable::because("this node took too long"))));
-    all.extend(
-        missing.iter().map(|it| Err(Unavailable::because(format_args!("{}: {}", it.node, it.why)))),
-    );
+    for Missing { node, why } in others.missing {
+        all.push(Err(Unavailable::because(format_args!("{node}: {why}"))));
+    }
     all
 }
 

@@ -12,6 +12,7 @@ mod memory;
 mod progress;
 mod rates;
 pub mod requests;
+mod response;
 mod scrape;
 mod status;
 
@@ -41,6 +42,10 @@ const PAUSE_MS_PER_PARTITION: u64 = 5;
 const PAUSE_MS: (u64, u64) = (1_500, 30_000);
 /// A newer result than this is reused.
 const FRESH_MS: u64 = 2_000;
+
+/// Asks a node for the groups that it coordinates, measured now.
+#[derive(Debug, Default)]
+pub(crate) struct MeasureGroups;
 
 /// Why there is no lag for a group.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

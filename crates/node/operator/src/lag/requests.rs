@@ -1,27 +1,26 @@
 //! Requests between nodes about lag. The coordinator of a group knows its committed offsets, the
 //! leader of a partition its high watermark, and each replica the position of a record.
-//!
-//! They are sent by [`rpc`].
-//!
-//! ```text
-//! request  postcard(Request)
-//! response postcard(Response)
-//! ```
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use bytes::Bytes;
 use futures::{FutureExt as _, StreamExt as _, future::BoxFuture, stream};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::task::spawn_blocking;
 use walrus_admin_api::group::{GroupList, GroupStatus};
-use walrus_broker::rpc::{self, Answer, NodeRequest};
+use walrus_broker::{
+    ask::{self, Reply, Request, Service},
+    requests,
+};
 use walrus_controller::consumer_lag::Known;
 use walrus_metadata::features::Feature;
 use walrus_storage::segment::Purpose;
 use walrus_types::{NodeId, Offset, SegmentId, TimestampMs, TopicPartition, batch::BatchHeader};
 
-use super::{log_end::End, status};
+use super::{
+    log_end::End,
+    response::{DOCUMENT, ENDS, Json, RECORDS, Response, SPOTS},
+    status,
+};
 use crate::{operator::Operator, unavailable::Unavailable};
 
 /// Partitions or positions in one request, at most. More need several requests.
@@ -53,84 +52,83 @@ pub(super) struct Spot {
     pub(super) next: Option<Offset>,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
-enum Request {
-    Ends(Vec<TopicPartition>),
-    Spots(Vec<RecordAt>),
-    /// The groups that the receiver coordinates: a page of the list, as JSON.
-    List {
-        after: Option<String>,
-        limit: u32,
-    },
-    /// One of these groups, as JSON.
-    Group(String),
-    /// As `Spots`, without transaction markers.
-    Records(Vec<RecordAt>),
+/// One result for each item of a request, in the same order.
+type Each<T> = Vec<Result<T, Unavailable>>;
+
+requests! {
+    enum Message for Service::Lag {
+        Ends(GetEnds) -> Response<ENDS, Each<End>>,
+        Spots(FindBatches) -> Response<SPOTS, Each<(u64, TimestampMs)>>,
+        List(ListGroups) -> Response<DOCUMENT, Option<Json<GroupList>>>,
+        Group(GetGroup) -> Response<DOCUMENT, Option<Json<GroupStatus>>>,
+        Records(FindRecords) -> Response<RECORDS, Each<Spot>>,
+    }
 }
 
+/// Asks a leader for the state of partitions.
 #[derive(Debug, Serialize, Deserialize)]
-enum Response {
-    Ends(Vec<Result<End, Unavailable>>),
-    /// Position and timestamp.
-    Spots(Vec<Result<(u64, TimestampMs), Unavailable>>),
-    /// `None` if the group does not exist.
-    Json(Option<String>),
-    /// The receiver cannot answer, or not now.
-    Unavailable(Unavailable),
-    Records(Vec<Result<Spot, Unavailable>>),
+struct GetEnds(Vec<TopicPartition>);
+
+/// Asks a replica for the position and the timestamp of the batches with these records.
+#[derive(Debug, Serialize, Deserialize)]
+struct FindBatches(Vec<RecordAt>);
+
+/// As [`FindBatches`], and the replica also passes over transaction markers.
+#[derive(Debug, Serialize, Deserialize)]
+struct FindRecords(Vec<RecordAt>);
+
+/// Asks a node for a page of the groups that it coordinates.
+#[derive(Debug, Serialize, Deserialize)]
+struct ListGroups {
+    after: Option<String>,
+    limit: u32,
 }
+
+/// Asks a coordinator for one group. The response is `None` if the group does not exist.
+#[derive(Debug, Serialize, Deserialize)]
+struct GetGroup(String);
 
 /// Handles a request of another node.
-pub fn answer<'a>(operator: &'a Arc<Operator>, request: &'a [u8]) -> BoxFuture<'a, Bytes> {
+pub fn answer<'a>(operator: &'a Arc<Operator>, request: &'a [u8]) -> BoxFuture<'a, Reply> {
     Box::pin(respond(operator, request))
 }
 
-async fn respond(operator: &Arc<Operator>, request: &[u8]) -> Bytes {
-    let response = match postcard::from_bytes(request) {
-        Ok(Request::Ends(of)) => Response::Ends(ends_here(operator, &of).await),
-        Ok(Request::Spots(at)) => {
-            let spots = spots_here(operator, at).await.into_iter();
-            Response::Spots(spots.map(|it| it.map(|it| (it.position, it.timestamp))).collect())
+async fn respond(operator: &Arc<Operator>, request: &[u8]) -> Reply {
+    match Service::Lag.decode(request) {
+        Ok(Message::Ends(request)) => {
+            request.reply(&Response(Ok(ends_here(operator, &request.0).await)))
         }
-        Ok(Request::Records(at)) => Response::Records(spots_here(operator, at).await),
-        Ok(Request::List { after, limit }) => {
-            let limit = usize::try_from(limit).unwrap_or(usize::MAX);
-            let list = status::list_here(operator, after.as_deref(), limit).await;
-            list.map_or_else(Response::Unavailable, |list| json(Some(&list)))
+        Ok(Message::Spots(request)) => {
+            let spots = spots_here(operator, request.0.clone()).await.into_iter();
+            let batches = spots.map(|found| found.map(|spot| (spot.position, spot.timestamp)));
+            request.reply(&Response(Ok(batches.collect())))
         }
-        Ok(Request::Group(group)) => {
-            let found = status::group_here(operator, &group).await;
-            found.map_or_else(Response::Unavailable, |found| json(found.as_ref()))
+        Ok(Message::Records(request)) => {
+            request.reply(&Response(Ok(spots_here(operator, request.0.clone()).await)))
         }
-        Err(why) => Response::Unavailable(Unavailable::because(why)),
-    };
-    postcard::to_stdvec(&response).expect("plain data").into()
+        Ok(Message::List(request)) => {
+            let limit = usize::try_from(request.limit).unwrap_or(usize::MAX);
+            let list = status::list_here(operator, request.after.as_deref(), limit).await;
+            request.reply(&Response(list.and_then(|list| Json::of(&list)).map(Some)))
+        }
+        Ok(Message::Group(request)) => {
+            let found = status::group_here(operator, &request.0).await;
+            request
+                .reply(&Response(found.and_then(|found| found.as_ref().map(Json::of).transpose())))
+        }
+        // An error has the same bytes in the response to every request.
+        Err(why) => Reply::of::<GetEnds>(&Response(Err(Unavailable::because(why)))),
+    }
 }
 
-fn json(document: Option<&impl Serialize>) -> Response {
-    let text = document.map(serde_json::to_string).transpose();
-    text.map_or_else(|why| Response::Unavailable(Unavailable::because(why)), Response::Json)
-}
-
-async fn ask(
+async fn ask<const VARIANT: u32, T>(
     operator: &Operator,
     node: NodeId,
-    request: &Request,
-) -> Result<Response, Unavailable> {
-    let patience = match request {
-        Request::Ends(_) | Request::Spots(_) | Request::Records(_) => LOOK_MAX,
-        Request::List { .. } | Request::Group(_) => GROUPS_MAX,
-    };
-    let request = postcard::to_stdvec(request).expect("plain data");
-    let answer = rpc::ask(&operator.broker, node, &NodeRequest::Lag, &request, patience).await;
-    match answer.map_err(Unavailable::because)? {
-        (Answer::Done, bytes) => match postcard::from_bytes(&bytes) {
-            Ok(Response::Unavailable(why)) => Err(of(node, why)),
-            Ok(response) => Ok(response),
-            Err(why) => Err(of(node, why)),
-        },
-        (other, _) => Err(unexpected(node, &other)),
-    }
+    request: impl Request<Response = Response<VARIANT, T>>,
+    limit: Duration,
+) -> Result<T, Unavailable> {
+    let Response(result) = ask::node(&operator.broker, node, request, limit).await?;
+    result.map_err(|why| of(node, why))
 }
 
 /// The state of partitions that `node` leads, in the same order.
@@ -145,10 +143,8 @@ pub(super) async fn ends(
             found.extend(ends_here(operator, part).await);
             continue;
         }
-        match ask(operator, node, &Request::Ends(part.to_vec())).await {
-            Ok(Response::Ends(ends)) if ends.len() == part.len() => found.extend(ends),
-            other => found.resize(found.len() + part.len(), Err(reason(node, other))),
-        }
+        let response = ask(operator, node, GetEnds(part.to_vec()), LOOK_MAX).await;
+        found.extend(one_for_each(node, part.len(), response));
     }
     found.into_iter().map(|one| one.map_err(Into::into)).collect()
 }
@@ -160,37 +156,45 @@ pub(super) async fn spots(
     at: Vec<RecordAt>,
 ) -> Vec<Known<Spot>> {
     let skips = operator.broker.metadata().features().allows(Feature::LagWithoutMarkers);
-    let request = if skips { Request::Records } else { Request::Spots };
-    let spot = |(position, timestamp)| Spot { position, timestamp, next: None };
     let mut found = Vec::with_capacity(at.len());
     for part in at.chunks(ITEMS_MAX) {
         if node == operator.broker.identity.node {
             found.extend(spots_here(operator, part.to_vec()).await);
             continue;
         }
-        match ask(operator, node, &request(part.to_vec())).await {
-            Ok(Response::Spots(spots)) if spots.len() == part.len() => {
-                found.extend(spots.into_iter().map(|it| it.map(spot)));
-            }
-            Ok(Response::Records(spots)) if spots.len() == part.len() => found.extend(spots),
-            other => found.resize(found.len() + part.len(), Err(reason(node, other))),
-        }
+        let response = if skips {
+            ask(operator, node, FindRecords(part.to_vec()), LOOK_MAX).await
+        } else {
+            ask(operator, node, FindBatches(part.to_vec()), LOOK_MAX).await.map(spots_of_batches)
+        };
+        found.extend(one_for_each(node, part.len(), response));
     }
-
     found.into_iter().map(|one| one.map_err(Into::into)).collect()
+}
+
+fn spots_of_batches(batches: Each<(u64, TimestampMs)>) -> Each<Spot> {
+    let spot = |(position, timestamp)| Spot { position, timestamp, next: None };
+    batches.into_iter().map(|batch| batch.map(spot)).collect()
+}
+
+/// The results for the `count` items of a request. If the request has failed, each has its error.
+fn one_for_each<T: Clone + fmt::Debug>(
+    node: NodeId,
+    count: usize,
+    response: Result<Each<T>, Unavailable>,
+) -> Each<T> {
+    let why = match response {
+        Ok(each) if each.len() == count => return each,
+        Ok(each) => {
+            Unavailable::because(format_args!("{node} sent an unexpected response: {each:?}"))
+        }
+        Err(why) => why,
+    };
+    vec![Err(why); count]
 }
 
 fn of(node: NodeId, why: impl fmt::Display) -> Unavailable {
     Unavailable::because(format_args!("{node}: {why}"))
-}
-
-fn unexpected(node: NodeId, response: &impl fmt::Debug) -> Unavailable {
-    Unavailable::because(format_args!("{node} sent an unexpected response: {response:?}"))
-}
-
-/// The reason why a response lacks the requested data.
-fn reason(node: NodeId, response: Result<Response, Unavailable>) -> Unavailable {
-    response.map_or_else(|why| why, |other| unexpected(node, &other))
 }
 
 /// A page of the groups that another node coordinates.
@@ -201,8 +205,8 @@ pub(super) async fn list(
     limit: usize,
 ) -> Result<GroupList, Unavailable> {
     let limit = u32::try_from(limit).unwrap_or(u32::MAX);
-    let request = Request::List { after: after.map(str::to_owned), limit };
-    let list = document(node, ask(operator, node, &request).await)?;
+    let request = ListGroups { after: after.map(str::to_owned), limit };
+    let list = document(node, ask(operator, node, request, GROUPS_MAX).await?)?;
     list.ok_or_else(|| of(node, "the response has no list"))
 }
 
@@ -212,20 +216,14 @@ pub(super) async fn group(
     node: NodeId,
     group: &str,
 ) -> Result<Option<GroupStatus>, Unavailable> {
-    document(node, ask(operator, node, &Request::Group(group.to_owned())).await)
+    document(node, ask(operator, node, GetGroup(group.to_owned()), GROUPS_MAX).await?)
 }
 
-fn document<T: for<'a> Deserialize<'a>>(
+fn document<T: Serialize + DeserializeOwned>(
     node: NodeId,
-    response: Result<Response, Unavailable>,
+    json: Option<Json<T>>,
 ) -> Result<Option<T>, Unavailable> {
-    match response {
-        Ok(Response::Json(text)) => {
-            let read = text.map(|text| serde_json::from_str(&text)).transpose();
-            read.map_err(|why| of(node, why))
-        }
-        other => Err(reason(node, other)),
-    }
+    json.map(|json| json.read()).transpose().map_err(|why| of(node, why))
 }
 
 /// The state of partitions that this node leads.
@@ -301,11 +299,34 @@ mod tests {
     fn a_question_of_a_later_version_is_said_to_be_unknown() {
         // The first byte of an enum is its variant.
         let later = [99_u8, 1, 2, 3];
-        assert!(postcard::from_bytes::<Request>(&later).is_err());
-        let whole = postcard::to_stdvec(&Request::List { after: Some("g".into()), limit: 9 });
-        let whole = whole.unwrap();
+        assert!(postcard::from_bytes::<Message>(&later).is_err());
+        let whole = ask::encode(ListGroups { after: Some("g".into()), limit: 9 });
         for cut in 0..whole.len() {
-            assert!(postcard::from_bytes::<Request>(&whole[..cut]).is_err(), "cut at {cut}");
+            assert!(postcard::from_bytes::<Message>(&whole[..cut]).is_err(), "cut at {cut}");
+        }
+    }
+
+    #[test]
+    fn requests_and_responses_keep_the_bytes_of_released_versions() {
+        fn payload<R: Request>(response: &R::Response) -> bytes::Bytes {
+            Reply::of::<R>(response).into_parts().1
+        }
+        let list = ListGroups { after: Some("g".into()), limit: 300 };
+        for (sent, released) in [
+            (ask::encode(GetEnds(Vec::new())), &b"\x00\x00"[..]),
+            (ask::encode(FindBatches(Vec::new())), b"\x01\x00"),
+            (ask::encode(list), b"\x02\x01\x01g\xac\x02"),
+            (ask::encode(GetGroup("g".into())), b"\x03\x01g"),
+            (ask::encode(FindRecords(Vec::new())), b"\x04\x00"),
+            (payload::<GetEnds>(&Response(Ok(Vec::new()))), b"\x00\x00"),
+            (
+                payload::<FindBatches>(&Response(Ok(vec![Ok((7, TimestampMs(5)))]))),
+                b"\x01\x01\x00\x07\x0a",
+            ),
+            (payload::<GetGroup>(&Response(Ok(None))), b"\x02\x00"),
+            (payload::<FindRecords>(&Response(Ok(Vec::new()))), b"\x04\x00"),
+        ] {
+            assert_eq!(sent, released);
         }
     }
 
@@ -319,11 +340,9 @@ mod tests {
             max_timestamp: TimestampMs(5),
             age_ms: 8,
         };
-        let response = Response::Ends(vec![Ok(end), Err(Unavailable::because("no"))]);
-        let bytes = postcard::to_stdvec(&response).unwrap();
-        let Ok(Response::Ends(back)) = postcard::from_bytes(&bytes) else {
-            panic!("other: {bytes:?}")
-        };
+        let response = Response(Ok(vec![Ok(end), Err(Unavailable::because("no"))]));
+        let reply = Reply::of::<GetEnds>(&response);
+        let back = reply.decode::<GetEnds>(NodeId(1)).unwrap().0.unwrap();
         assert_eq!(back, [Ok(end), Err(Unavailable::because("no"))]);
     }
 }

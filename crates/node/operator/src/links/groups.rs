@@ -10,6 +10,7 @@ use std::{
 use futures::{StreamExt as _, stream};
 use tokio::time::{sleep, timeout};
 use walrus_admin_api::link::LinkGroup;
+use walrus_broker::ask::{self, ANSWER_MAX};
 use walrus_frontend::{Refusal, groups::Shard};
 use walrus_groups::{
     Answer, Commit, CommittedOffset, NO_LEADER_EPOCH, NewOffset, QueueChange, State,
@@ -22,10 +23,7 @@ use walrus_queues::{Saved, Stored};
 use walrus_types::{Offset, PartitionIndex, TimestampMs, TopicPartition, hash::hash_64};
 
 use super::source::{Contact, Halt, Source};
-use crate::{
-    Operator,
-    ask::{self, ANSWER_MAX, Question},
-};
+use crate::Operator;
 
 /// A copied offset never expires, and that is how it is known.
 const NEVER: Option<TimestampMs> = Some(TimestampMs(i64::MAX));
@@ -38,6 +36,10 @@ const REFUSED_AFTER: Duration = Duration::from_millis(250);
 
 /// Up to where both clusters have the same records.
 type Ends = BTreeMap<TopicPartition, Offset>;
+
+/// Asks a node for the ends of the linked partitions that it leads.
+#[derive(Debug, Default)]
+pub(crate) struct GetLinkEnds;
 
 /// A group as this cluster has it.
 struct Group<'a> {
@@ -300,9 +302,9 @@ pub(crate) fn ends_here(operator: &Operator) -> Vec<(TopicPartition, Offset)> {
 }
 
 async fn ends(operator: &Operator) -> Ends {
-    let (others, _without_an_end) =
-        ask::others::<Vec<_>>(operator, &Question::LinkEnds, ANSWER_MAX).await;
-    others.into_iter().flatten().chain(ends_here(operator)).collect()
+    // The partitions of a node that does not respond have no end.
+    let others = ask::others(&operator.broker, GetLinkEnds, ANSWER_MAX).await;
+    others.received.into_iter().flatten().chain(ends_here(operator)).collect()
 }
 
 /// Copies the offsets of this node's groups, and lists these. One that fails does not hold up the others.

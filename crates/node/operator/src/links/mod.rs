@@ -15,6 +15,7 @@ mod copy;
 mod forward;
 pub(crate) mod groups;
 mod plans;
+pub(crate) mod questions;
 pub mod requests;
 pub(crate) mod run;
 pub(crate) mod schemas;

@@ -8,6 +8,7 @@ use walrus_admin_api::{
     finding::Finding,
     link::{LinkGroup, LinkList, LinkPartition, LinkState, LinkStatus, LinkSum, LinkTopic},
 };
+use walrus_broker::ask::{self, ANSWER_MAX};
 use walrus_diagnosis::health::links::{self, FAILING_MS_MAX};
 use walrus_link::settings::Settings;
 use walrus_metadata::{
@@ -20,14 +21,15 @@ use super::{
     source::Halt,
     state::{Progress, elapsed_ms},
 };
-use crate::{
-    Operator,
-    ask::{self, ANSWER_MAX, Question},
-};
+use crate::Operator;
 
 /// Topics in the stats of a node, and findings in its status.
 const LISTED_MAX: usize = 100;
 const TRANSACTIONS_MAX: usize = 10;
+
+/// Asks a node for its part of each link.
+#[derive(Debug, Default)]
+pub(crate) struct GetLinkStatus;
 
 /// One node's part of a link.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -232,8 +234,8 @@ pub async fn list(operator: &Operator) -> Result<LinkList, ApiError> {
     if metadata.links().by_name.is_empty() {
         return Ok(LinkList::default());
     }
-    let (others, missing) = ask::others::<Vec<Part>>(operator, &Question::Links, ANSWER_MAX).await;
-    let parts: Vec<Part> = others.into_iter().flatten().chain(here(operator)).collect();
+    let others = ask::others(&operator.broker, GetLinkStatus, ANSWER_MAX).await;
+    let parts: Vec<Part> = others.received.into_iter().flatten().chain(here(operator)).collect();
     let items = metadata.links().by_name.iter().map(|(name, link)| {
         let parts = || parts.iter().filter(|part| part.link == *name);
         let topics = metadata.topics_of_link(name).into_iter().map(|(topic, linked)| {
@@ -277,5 +279,5 @@ pub async fn list(operator: &Operator) -> Result<LinkList, ApiError> {
             findings: findings.into_values().collect(),
         }
     });
-    Ok(LinkList { items: items.collect(), missing })
+    Ok(LinkList { items: items.collect(), missing: others.missing })
 }

@@ -2,20 +2,23 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
+use walrus_broker::ask::{self, ANSWER_MAX};
 use walrus_config::topic::copied::{Copied, is_copied};
 use walrus_kafka_client::{At, Config};
 use walrus_metadata::{LinkChange, Metadata, NewMirror, NewTopic, Topic};
 use walrus_types::{Epoch, Offset, TopicId, limits::TOPIC_PARTITIONS_MAX};
 
 use super::source::{Contact, Halt, Source};
-use crate::{
-    Operator,
-    ask::{self, ANSWER_MAX, Question},
-};
+use crate::Operator;
 
 /// The sentences about what a link leaves out.
 const LEFT_OUT_MAX: usize = 20;
+
+/// Asks a node whether it has no files of a topic, and has applied this version of the metadata.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct IsTopicRemoved(pub(crate) TopicId, pub(crate) u64);
 
 /// The topics of the source that are or become mirrors, and why others that it names do not.
 pub(super) fn chosen<'a>(
@@ -161,10 +164,10 @@ async fn unused(operator: &Operator, id: TopicId, name: &str) -> Result<TopicId,
     {
         return Err(Halt::Other("an earlier mirror of it was purged from the bucket, so this cluster cannot use its id again".into()));
     }
-    let (others, missing) =
-        ask::others::<bool>(operator, &Question::IsRemoved(id, metadata.applied()), ANSWER_MAX)
-            .await;
-    if !missing.is_empty() || others.contains(&false) || !is_removed(operator, id, 0).await {
+    let request = IsTopicRemoved(id, metadata.applied());
+    let others = ask::others(&operator.broker, request, ANSWER_MAX).await;
+    let may_remain = !others.missing.is_empty() || others.received.contains(&false);
+    if may_remain || !is_removed(operator, id, 0).await {
         return Err(Halt::Other(
             "not all nodes have removed the files of its deleted mirror yet".into(),
         ));

@@ -7,21 +7,34 @@
 
 use std::{sync::Arc, time::Duration};
 
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{Deserialize, Serialize};
 use walrus_admin_api::connection::{CLIENTS_PAGE_MAX, Client};
-use walrus_broker::rpc::NodeRequest;
+use walrus_broker::ask::{self, ANSWER_MAX};
 use walrus_types::{Epoch, NodeId, Offset, TimestampMs, TopicPartition};
 
-use crate::{
-    Operator,
-    ask::{self, ANSWER_MAX, Question},
-    unavailable::Unavailable,
-};
+use crate::{Operator, unavailable::Unavailable};
 
 /// How long a snapshot waits for the stats of other nodes.
 pub const PATIENCE: Duration = Duration::from_millis(300);
 /// How long a list of segments waits for the end of the open one.
 const END_MAX: Duration = Duration::from_millis(500);
+
+/// Asks a node for its stats.
+#[derive(Debug, Default)]
+pub(crate) struct GetStats;
+
+/// Asks a leader for the state of the open segment of a partition.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct GetOpenSegment(pub(crate) TopicPartition);
+
+/// Asks a node for its client connections.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct ListClients {
+    /// Only connections with greater numbers.
+    pub(crate) after: Option<u64>,
+    /// Connections in the page, at most.
+    pub(crate) limit: usize,
+}
 
 /// A page of the client connections of one node, oldest first.
 #[derive(Debug, Serialize, Deserialize)]
@@ -62,7 +75,8 @@ pub async fn gather(operator: &Arc<Operator>, patience: Duration) {
         // A task of its own, so that a response is cached even if it comes too late for this call.
         operator.tasks.spawn("node stats", async move {
             tokio::select! {
-                stats = ask(&asks, node, Question::NodeStats, ANSWER_MAX) => {
+                stats = ask::node(&asks.broker, node, GetStats, ANSWER_MAX) => {
+                    let stats = stats.map_err(Unavailable::from);
                     asks.node_stats.received(node, stats, asks.broker.clock.uptime());
                 }
                 () = stopping.requested() => {}
@@ -79,7 +93,7 @@ pub async fn open_at(operator: &Operator, leader: NodeId, id: TopicPartition) ->
     if leader == operator.broker.identity.node {
         return open_here(operator, id);
     }
-    ask(operator, leader, Question::Open(id), END_MAX).await.ok().flatten()
+    ask::node(&operator.broker, leader, GetOpenSegment(id), END_MAX).await.ok().flatten()
 }
 
 pub(crate) fn open_here(operator: &Operator, id: TopicPartition) -> Option<Open> {
@@ -103,7 +117,7 @@ pub async fn clients_of(
     if node == operator.broker.identity.node {
         return Ok(clients_here(operator, after, limit));
     }
-    ask(operator, node, Question::Clients { after, limit }, ANSWER_MAX).await
+    Ok(ask::node(&operator.broker, node, ListClients { after, limit }, ANSWER_MAX).await?)
 }
 
 pub(crate) fn clients_here(operator: &Operator, after: Option<u64>, limit: usize) -> ClientPage {
@@ -111,13 +125,4 @@ pub(crate) fn clients_here(operator: &Operator, after: Option<u64>, limit: usize
     let node = operator.broker.identity.node;
     let now = operator.broker.clock.uptime();
     ClientPage { items: page.iter().map(|one| one.statistics(node, now)).collect(), more }
-}
-
-async fn ask<T: DeserializeOwned>(
-    operator: &Operator,
-    node: NodeId,
-    question: Question,
-    patience: Duration,
-) -> Result<T, Unavailable> {
-    ask::node(operator, node, NodeRequest::Vitals, question, patience).await
 }

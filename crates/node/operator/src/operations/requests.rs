@@ -1,19 +1,19 @@
 //! Requests of operators to the controller: make a plan, run it. Any node accepts them and forwards
 //! them to the controller over the peer port.
-//!
-//! Request and response are JSON: [`Question`], and a `Result` of [`Answer`]. The names of the
-//! variants are part of the protocol.
 
 use std::{sync::Arc, time::Duration};
 
-use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tracing::info;
 use walrus_admin_api::{
     ApiError, Code,
     plan::{Danger, PLAN_LIVES_MS, Plan, RunRequest, Wanted},
 };
-use walrus_broker::rpc::{self, NodeRequest, RequestError};
+use walrus_broker::{
+    ask::{self, AskError, Request, Service},
+    requests,
+    rpc::RequestError,
+};
 use walrus_metadata::{
     BeginOperation, Command, EndOperation, Feature, Metadata, Outcome, Reply, Work,
 };
@@ -34,77 +34,119 @@ use crate::{
 /// The time limit of the controller's response.
 const ANSWER_MAX: Duration = Duration::from_secs(10);
 
-/// A request.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Question {
-    /// Make a plan.
-    Plan(Wanted),
-    /// Return a plan.
-    Planned(PlanId),
-    /// Run a plan.
-    Run(PlanId, RunRequest),
+requests! {
+    enum Message for Service::Operator {
+        Plan(MakePlan) -> Result<PlanResponse, ApiError>,
+        Planned(GetPlan) -> Result<PlanResponse, ApiError>,
+        Run(RunPlan) -> Result<RunResponse, ApiError>,
+    }
 }
 
-/// A response.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Answer {
-    Plan(Box<Plan>),
-    /// The operation that was started.
-    Begun(OperationId),
+#[derive(Debug, Serialize, Deserialize)]
+struct MakePlan(Wanted);
+
+#[derive(Debug, Serialize, Deserialize)]
+struct GetPlan(PlanId);
+
+#[derive(Debug, Serialize, Deserialize)]
+struct RunPlan(PlanId, RunRequest);
+
+#[derive(Debug, Serialize, Deserialize)]
+struct PlanResponse {
+    #[serde(rename = "Plan")]
+    plan: Box<Plan>,
 }
 
-/// Sends a request to the controller, which may be this node.
+#[derive(Debug, Serialize, Deserialize)]
+struct RunResponse {
+    #[serde(rename = "Begun")]
+    operation: OperationId,
+}
+
+/// Has the controller make a plan.
 ///
 /// # Errors
 /// The controller rejects the request, or does not respond.
-pub async fn ask(operator: &Arc<Operator>, question: Question) -> Result<Answer, ApiError> {
+pub async fn make_plan(operator: &Arc<Operator>, wanted: Wanted) -> Result<Plan, ApiError> {
+    Ok(*ask(operator, MakePlan(wanted)).await?.plan)
+}
+
+/// A plan that the controller has made.
+///
+/// # Errors
+/// The plan has expired, or the controller does not respond.
+pub async fn get_plan(operator: &Arc<Operator>, id: PlanId) -> Result<Plan, ApiError> {
+    Ok(*ask(operator, GetPlan(id)).await?.plan)
+}
+
+/// Has the controller run a plan. Returns the operation that was started.
+///
+/// # Errors
+/// The controller rejects the request, or does not respond.
+pub async fn run_plan(
+    operator: &Arc<Operator>,
+    id: PlanId,
+    request: RunRequest,
+) -> Result<OperationId, ApiError> {
+    Ok(ask(operator, RunPlan(id, request)).await?.operation)
+}
+
+/// Sends a request to the controller, which may be this node.
+async fn ask<T, R: Request<Response = Result<T, ApiError>>>(
+    operator: &Arc<Operator>,
+    request: R,
+) -> Result<T, ApiError> {
     operator.need_quorum()?;
-    if operator.broker.controller.is_controller() {
-        return here(operator, question).await;
-    }
-    let Some(node) = operator.broker.raft.quorum().leader_node() else {
-        let what = "there is no active controller at the moment";
-        return Err(ApiError::new(Code::Unavailable, what)
-            .hint("try again in a moment; see walrusctl raft status"));
+    let broker = &operator.broker;
+    let response = if broker.controller.is_controller() {
+        answer(operator, &ask::encode(request)).await.decode::<R>(broker.identity.node)
+    } else {
+        ask::controller(broker, request, ANSWER_MAX).await
     };
-    let request = serde_json::to_vec(&question).expect("plain data");
-    let answer =
-        rpc::ask(&operator.broker, node, &NodeRequest::Operator, &request, ANSWER_MAX).await;
-    let (_done, response) = answer.map_err(|why| match why {
-        RequestError::NotHere(why) => ApiError::new(Code::Unavailable, why).hint("try again"),
-        RequestError::Failed(why) => {
-            ApiError::new(Code::Unknown, why).hint("try again: repeating the request is safe")
-        }
-    })?;
-    serde_json::from_slice(&response).map_err(|why| {
-        let what = format!("{node} sent an unreadable response: {why}");
-        ApiError::new(Code::Unavailable, what).hint("check that all nodes run the same version")
-    })?
+    response.map_err(|why| not_answered(&why))?
 }
 
-/// Handles a request of another node. The response is empty if this version does not know it.
-pub async fn answer(operator: &Arc<Operator>, question: &[u8]) -> Bytes {
-    let Ok(question) = serde_json::from_slice(question) else { return Bytes::new() };
-    let response = here(operator, question).await;
-    serde_json::to_vec(&response).expect("plain data").into()
+fn not_answered(why: &AskError) -> ApiError {
+    let (code, hint) = match why {
+        AskError::NoController => {
+            (Code::Unavailable, "try again in a moment; see walrusctl raft status")
+        }
+        AskError::Request(RequestError::NotHere(_)) => (Code::Unavailable, "try again"),
+        AskError::Request(RequestError::Failed(_)) => {
+            (Code::Unknown, "try again: repeating the request is safe")
+        }
+        AskError::Unreadable(_) => (Code::Unavailable, "check that all nodes run the same version"),
+    };
+    ApiError::new(code, why.to_string()).hint(hint)
 }
 
-async fn here(operator: &Arc<Operator>, question: Question) -> Result<Answer, ApiError> {
-    if !operator.broker.controller.is_controller() {
-        let what = format!("{} is not the controller, or not yet", operator.broker.identity.node);
-        return Err(ApiError::new(Code::Unavailable, what).hint("try again in a moment"));
-    }
-    match question {
-        Question::Plan(wanted) => {
-            make(operator, wanted).await.map(|plan| Answer::Plan(plan.into()))
+/// Handles a request of another node, or of this one. The reply is empty if this version does not
+/// know the request.
+pub async fn answer(operator: &Arc<Operator>, request: &[u8]) -> ask::Reply {
+    match Service::Operator.decode(request) {
+        Ok(Message::Plan(request)) => request.reply(&make(operator, request.0.clone()).await),
+        Ok(Message::Planned(request)) => request.reply(&kept_plan(operator, request.0)),
+        Ok(Message::Run(request)) => {
+            let begun = run(operator, request.0, request.1.clone()).await;
+            request.reply(&begun.map(|operation| RunResponse { operation }))
         }
-        Question::Planned(id) => {
-            let kept =
-                operator.operations.plans.lock().of(id, operator.broker.clock.now()).cloned();
-            kept.map(|kept| Answer::Plan(kept.plan.into())).ok_or_else(|| expired(id))
-        }
-        Question::Run(id, request) => run(operator, id, request).await.map(Answer::Begun),
+        Err(_of_a_later_version) => ask::Reply::empty(),
     }
+}
+
+fn need_controller(operator: &Operator) -> Result<(), ApiError> {
+    if operator.broker.controller.is_controller() {
+        return Ok(());
+    }
+    let what = format!("{} is not the controller, or not yet", operator.broker.identity.node);
+    Err(ApiError::new(Code::Unavailable, what).hint("try again in a moment"))
+}
+
+fn kept_plan(operator: &Operator, id: PlanId) -> Result<PlanResponse, ApiError> {
+    need_controller(operator)?;
+    let kept = operator.operations.plans.lock().of(id, operator.broker.clock.now()).cloned();
+    let kept = kept.ok_or_else(|| expired(id))?;
+    Ok(PlanResponse { plan: Box::new(kept.plan) })
 }
 
 fn expired(id: PlanId) -> ApiError {
@@ -172,7 +214,8 @@ async fn clients_of(operator: &Arc<Operator>, node: NodeId) -> Option<u64> {
     stats.map(|(stats, _)| stats.traffic.connections)
 }
 
-async fn make(operator: &Arc<Operator>, wanted: Wanted) -> Result<Plan, ApiError> {
+async fn make(operator: &Arc<Operator>, wanted: Wanted) -> Result<PlanResponse, ApiError> {
+    need_controller(operator)?;
     let (look, mut judged, mut sketches) = judge(operator, &wanted).await?;
     if let Some(work) = &judged.work {
         sketches.extend(cuts::seals::sketches(operator, &look.metadata, work).await);
@@ -202,7 +245,7 @@ async fn make(operator: &Arc<Operator>, wanted: Wanted) -> Result<Plan, ApiError
     };
     let kept = Kept { plan: plan.clone(), work, segments };
     operator.operations.plans.lock().keep(kept, now);
-    Ok(plan)
+    Ok(PlanResponse { plan: Box::new(plan) })
 }
 
 async fn run(
@@ -210,6 +253,7 @@ async fn run(
     id: PlanId,
     request: RunRequest,
 ) -> Result<OperationId, ApiError> {
+    need_controller(operator)?;
     let metadata = operator.broker.metadata();
     let begun = metadata.operations().iter().find(|(_, known)| known.plan == id);
     if let Some((operation, _)) = begun {
@@ -284,5 +328,23 @@ pub async fn cancel(operator: &Operator, id: OperationId, actor: String) -> Resu
         Ok(Reply::Operation(Err(refused))) => Err(not_begun(&refused)),
         Ok(other) => Err(unexpected(&other)),
         Err(why) => Err(not_proposed(&why)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn requests_and_responses_keep_the_bytes_of_released_versions() {
+        let id = PlanId::of(0x9c1f);
+        let drain = MakePlan(Wanted::Drain { node: NodeId(2) });
+        assert_eq!(ask::encode(drain), r#"{"Plan":{"verb":"drain","node":2}}"#);
+        assert_eq!(ask::encode(GetPlan(id)), r#"{"Planned":"000000009c1f"}"#);
+
+        let run = RunPlan(id, RunRequest::default());
+        let (_done, begun) = run.reply(&Ok(RunResponse { operation: OperationId(7) })).into_parts();
+        assert_eq!(ask::encode(run), r#"{"Run":["000000009c1f",{"actor":"","reason":""}]}"#);
+        assert_eq!(begun, r#"{"Ok":{"Begun":7}}"#);
     }
 }

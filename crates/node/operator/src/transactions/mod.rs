@@ -9,7 +9,6 @@ mod requests;
 use std::{sync::Arc, time::Duration};
 
 use futures::future::join_all;
-use serde::de::DeserializeOwned;
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 use walrus_admin_api::{
@@ -17,18 +16,18 @@ use walrus_admin_api::{
     group::Missing,
     transaction::{HangingTransaction, TransactionList, TransactionStatus},
 };
-use walrus_broker::{TRANSACTIONS_TOPIC, rpc::NodeRequest};
+use walrus_broker::{
+    TRANSACTIONS_TOPIC,
+    ask::{self, ANSWER_MAX, Request},
+};
 use walrus_frontend::transactions::verdicts::coordinators;
 use walrus_metadata::{Metadata, NodeState};
 use walrus_transactions::State;
 use walrus_types::{NodeId, Offset, TimestampMs, TopicPartition, marker::Ending};
 
-pub use self::requests::answer_other_node;
-use self::requests::{Request, answer};
-use crate::{
-    Operator,
-    ask::{self, ANSWER_MAX},
-};
+pub use self::requests::answer;
+use self::requests::{AbortHanging, FindOpen, GetTransaction, ListTransactions};
+use crate::Operator;
 
 /// How often a node looks at the open transactions of the partitions that it leads.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -55,11 +54,11 @@ async fn look(operator: &Arc<Operator>) {
     if suspects.is_empty() {
         return;
     }
-    let request = Request::Open(suspects.iter().map(|(_, open)| open.producer.id.0).collect());
+    let request = FindOpen(suspects.iter().map(|(_, open)| open.producer.id.0).collect());
     let metadata = operator.broker.metadata();
     let answers = join_all(coordinators(&metadata).into_iter().map(|(node, partitions)| {
         let request = request.clone();
-        async move { (ask::<requests::Open>(operator, node, request).await, partitions) }
+        async move { (ask(operator, node, request).await, partitions) }
     }));
     let mut known = Vec::new();
     for (answer, partitions) in answers.await {
@@ -106,8 +105,8 @@ pub async fn list(
     let nodes = metadata.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed);
     let pages = nodes.map(|(node, _)| *node).collect::<Vec<_>>().into_iter().map(|node| {
         // One more than the limit shows whether a further page follows.
-        let request = Request::List { all, after: after.clone(), limit: limit + 1 };
-        async move { (node, ask::<TransactionList>(operator, node, request).await) }
+        let request = ListTransactions { all, after: after.clone(), limit: limit + 1 };
+        async move { (node, ask(operator, node, request).await) }
     });
     for (node, page) in join_all(pages).await {
         match page {
@@ -169,7 +168,7 @@ async fn ask_coordinator(
     }
     let node = operator.frontend.transactions.known_coordinator(&operator.broker, id);
     let node = node.ok_or_else(|| requests::unavailable("its coordinator is being elected"))?;
-    ask(operator, node, Request::One { id: id.to_owned(), abort }).await
+    ask(operator, node, GetTransaction { id: id.to_owned(), abort }).await
 }
 
 /// Writes an abort marker for the transaction that hangs at `first`.
@@ -182,21 +181,19 @@ pub async fn abort_hanging(
     partition: TopicPartition,
     first: Offset,
 ) -> Result<HangingTransaction, ApiError> {
-    ask(operator, leader, Request::AbortHanging { partition, first }).await
+    ask(operator, leader, AbortHanging { partition, first }).await
 }
 
-async fn ask<T: DeserializeOwned>(
+/// Asks one node, which may be this one.
+async fn ask<T, R: Request<Response = Result<T, ApiError>>>(
     operator: &Arc<Operator>,
     node: NodeId,
-    request: Request,
+    request: R,
 ) -> Result<T, ApiError> {
-    let answer: Result<T, ApiError> = if node == operator.broker.identity.node {
-        let answer = answer(operator, request).await;
-        serde_json::from_slice(&answer).map_err(requests::unavailable)?
+    let response = if node == operator.broker.identity.node {
+        answer(operator, &ask::encode(request)).await.decode::<R>(node)
     } else {
-        ask::node(operator, node, NodeRequest::TransactionTools, request, ANSWER_MAX)
-            .await
-            .map_err(requests::unavailable)?
+        ask::node(&operator.broker, node, request, ANSWER_MAX).await
     };
-    answer
+    response.map_err(requests::unavailable)?
 }

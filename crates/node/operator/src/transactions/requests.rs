@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeSet, fmt::Display, sync::Arc};
 
-use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 use walrus_admin_api::{
@@ -12,7 +11,11 @@ use walrus_admin_api::{
         TransactionStatus,
     },
 };
-use walrus_broker::partition::MarkerSender;
+use walrus_broker::{
+    ask::{Reply, Request as _, Service},
+    partition::MarkerSender,
+    requests,
+};
 use walrus_frontend::transactions::write_here;
 use walrus_transactions::{State, Transaction};
 use walrus_types::{
@@ -22,19 +25,42 @@ use walrus_types::{
 
 use crate::{Operator, transactions::held};
 
-/// As JSON, so the names are part of the protocol between nodes. Each response is a `Result` with an
-/// [`ApiError`].
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Request {
-    /// The response is a [`TransactionList`].
-    List { all: bool, after: Option<String>, limit: usize },
-    /// The response is a [`TransactionStatus`].
-    One { id: String, abort: Option<TimestampMs> },
-    /// The response is a [`HangingTransaction`].
-    AbortHanging { partition: TopicPartition, first: Offset },
-    /// The open transactions of these producer ids. The response is an `Open`.
-    Open(BTreeSet<i64>),
+requests! {
+    enum Message for Service::TransactionTools {
+        List(ListTransactions) -> Result<TransactionList, ApiError>,
+        One(GetTransaction) -> Result<TransactionStatus, ApiError>,
+        AbortHanging(AbortHanging) -> Result<HangingTransaction, ApiError>,
+        Open(FindOpen) -> Result<Open, ApiError>,
+    }
 }
+
+/// Asks a node for a page of its transactional ids, and for the transactions that hang there.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct ListTransactions {
+    /// Whether to include the ids without an open transaction.
+    pub(super) all: bool,
+    pub(super) after: Option<String>,
+    pub(super) limit: usize,
+}
+
+/// Asks a coordinator for one transactional id.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct GetTransaction {
+    pub(super) id: String,
+    /// The coordinator first aborts the open transaction if that began at this time.
+    pub(super) abort: Option<TimestampMs>,
+}
+
+/// Asks a leader to abort the transaction that hangs at an offset.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct AbortHanging {
+    pub(super) partition: TopicPartition,
+    pub(super) first: Offset,
+}
+
+/// Asks a node for the open transactions of these producer ids.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct FindOpen(pub(super) BTreeSet<i64>);
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Open {
@@ -44,27 +70,23 @@ pub(super) struct Open {
     pub(super) producers: Vec<(i64, TopicPartition)>,
 }
 
-/// Handles a request of another node. The response is empty if this version does not know it.
-pub async fn answer_other_node(operator: &Arc<Operator>, request: &[u8]) -> Bytes {
-    match serde_json::from_slice(request) {
-        Ok(request) => answer(operator, request).await.into(),
-        Err(_of_a_later_version) => Bytes::new(),
+/// Handles a request of another node, or of this one. The reply is empty if this version does not
+/// know the request.
+pub async fn answer(operator: &Arc<Operator>, request: &[u8]) -> Reply {
+    match Service::TransactionTools.decode(request) {
+        Ok(Message::List(request)) => {
+            let after = request.after.as_deref();
+            request.reply(&list(operator, request.all, after, request.limit).await)
+        }
+        Ok(Message::One(request)) => {
+            request.reply(&one(operator, &request.id, request.abort).await)
+        }
+        Ok(Message::AbortHanging(request)) => {
+            request.reply(&abort_hanging(operator, request.partition, request.first).await)
+        }
+        Ok(Message::Open(request)) => request.reply(&open(operator, &request.0).await),
+        Err(_of_a_later_version) => Reply::empty(),
     }
-}
-
-/// Carries out a request, and returns the response as JSON.
-pub(super) async fn answer(operator: &Arc<Operator>, request: Request) -> Vec<u8> {
-    let encoded = match request {
-        Request::List { all, after, limit } => {
-            serde_json::to_vec(&list(operator, all, after.as_deref(), limit).await)
-        }
-        Request::One { id, abort } => serde_json::to_vec(&one(operator, &id, abort).await),
-        Request::AbortHanging { partition, first } => {
-            serde_json::to_vec(&abort_hanging(operator, partition, first).await)
-        }
-        Request::Open(producers) => serde_json::to_vec(&open(operator, &producers).await),
-    };
-    encoded.expect("plain data")
 }
 
 pub(super) fn unknown(id: &str) -> ApiError {
@@ -197,4 +219,20 @@ pub(super) async fn abort_hanging(
     warn!(%partition, producer = %open.producer.id, "a hanging transaction was aborted");
     held::look(operator);
     Ok(shown)
+}
+
+#[cfg(test)]
+mod tests {
+    use walrus_broker::ask::encode;
+
+    use super::*;
+
+    #[test]
+    fn requests_keep_the_bytes_of_released_versions() {
+        let list = ListTransactions { all: true, after: None, limit: 5 };
+        assert_eq!(encode(list), r#"{"List":{"all":true,"after":null,"limit":5}}"#);
+        let abort = GetTransaction { id: "tx".into(), abort: Some(TimestampMs(9)) };
+        assert_eq!(encode(abort), r#"{"One":{"id":"tx","abort":9}}"#);
+        assert_eq!(encode(FindOpen([3, 4].into())), r#"{"Open":[3,4]}"#);
+    }
 }
