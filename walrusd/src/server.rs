@@ -129,14 +129,7 @@ async fn serve(
     }
     let mut data_dir = DataDir::open(&config.node.data_dir, config.node.id, None)?;
     let ports = Listeners::open(config).await?;
-    info!(
-        version = env!("CARGO_PKG_VERSION"),
-        node = %config.node.id,
-        storage = %data_dir.identity().storage_id,
-        broker_epoch = %data_dir.broker_epoch(),
-        folder = %data_dir.path().display(),
-        "starting"
-    );
+    log_start(config, &data_dir);
     let health = Health::new("reading the log").reported_to(systemd.clone());
     let tasks = Tasks::default();
     let hooks = config.node.test_hooks.then(|| Hooks {
@@ -194,6 +187,17 @@ async fn serve(
     peer_port.stop().await;
     admin.stop(ADMIN_STOP).await;
     ended
+}
+
+fn log_start(config: &Config, data_dir: &DataDir) {
+    info!(
+        version = env!("CARGO_PKG_VERSION"),
+        node = %config.node.id,
+        storage = %data_dir.identity().storage_id,
+        broker_epoch = %data_dir.broker_epoch(),
+        folder = %data_dir.path().display(),
+        "starting"
+    );
 }
 
 /// The identity that other nodes see. The cluster is added when it is known for certain.

@@ -128,21 +128,30 @@ async fn write_some(frontend: &Arc<Frontend>, live: &Live, owed: &Owed) -> Resul
             "the letter for offset {first} is too large: raise max.message.bytes of {name}"
         )));
     }
-    let now = broker.clock.now();
+    send(frontend, &target, id.partition, &body, count).await?;
+    live.with(|queue, now| queue.archive(&written, now));
+    Ok(())
+}
+
+/// Appends `count` letters to the partition of `target` that takes those of the partition `source`.
+async fn send(
+    frontend: &Arc<Frontend>,
+    target: &TopicView,
+    source: PartitionIndex,
+    body: &[u8],
+    count: i32,
+) -> Result<(), Refusal> {
+    let now = frontend.broker.clock.now();
     let header = batch::BatchHeader {
         base_timestamp: now,
         max_timestamp: now,
         ..batch::plain_header(count)
     };
     let partitions = i32::try_from(target.topic.partitions().len()).unwrap_or(i32::MAX).max(1);
-    let to = TopicPartition {
-        topic: target.id(),
-        partition: PartitionIndex(id.partition.0 % partitions),
-    };
-    let letters = AppendLetters { id: to, batch: batch::build(&header, &body) };
-    ask(frontend, leader(frontend, to)?, letters).await?;
-    live.with(|queue, now| queue.archive(&written, now));
-    Ok(())
+    let to =
+        TopicPartition { topic: target.id(), partition: PartitionIndex(source.0 % partitions) };
+    let letters = AppendLetters { id: to, batch: batch::build(&header, body) };
+    ask(frontend, leader(frontend, to)?, letters).await
 }
 
 async fn target(frontend: &Frontend, name: &str, source: &TopicView) -> Result<TopicView, Refusal> {
