@@ -13,10 +13,11 @@ use walrus_config::{
     access,
     dynamic::{self, Overrides},
 };
+use walrus_frontend::schema_edits as schemas;
 use walrus_metadata::{Metadata, NodeState, OWN_CONFIGS, SETTINGS_CONFIG, Topic};
 use walrus_types::NodeId;
 
-use crate::{Operator, schemas::definition as schemas};
+use crate::Operator;
 
 /// Asks a node for its settings.
 #[derive(Debug, Default)]

@@ -1,6 +1,4 @@
-//! The errors and lines of plans.
-
-use std::collections::BTreeMap;
+//! The errors of plans.
 
 use walrus_admin_api::{ApiError, Code};
 use walrus_frontend::Refusal;
@@ -17,18 +15,4 @@ pub(crate) fn refused(why: Refusal) -> ApiError {
         _ => Code::Refused,
     };
     ApiError::new(code, why.message)
-}
-
-/// The values that differ, as `OF: KEY: OLD -> NEW`.
-pub(crate) fn differences(
-    of: &str,
-    old: &BTreeMap<String, String>,
-    new: &BTreeMap<String, String>,
-) -> Vec<String> {
-    let keys = old.keys().chain(new.keys().filter(|key| !old.contains_key(*key)));
-    let lines = keys.filter(|key| old.get(*key) != new.get(*key)).map(|key| {
-        let [old, new] = [old, new].map(|set| set.get(key).map_or("not set", String::as_str));
-        format!("{of}: {key}: {old} -> {new}")
-    });
-    lines.collect()
 }

@@ -3,11 +3,12 @@
 use std::{sync::Arc, time::Duration};
 
 use tokio::{sync::Semaphore, task::spawn_blocking, time::timeout};
+use walrus_frontend::schema_edits::frozen;
 use walrus_metadata::{Command, Feature, Metadata, Reply, schemas::SchemaRefusal};
 use walrus_raft::ProposeError;
 use walrus_registry::{Code, Error, Outcome, Registry, Request, Rights};
 
-use crate::{Operator, links, schemas::definition::frozen};
+use crate::{Operator, links};
 
 /// Requests that are parsed at once.
 static DECISIONS: Semaphore = Semaphore::const_new(2);

@@ -15,7 +15,11 @@ use walrus_config::{
     dynamic::{self, Overrides, Settings},
     topic,
 };
-use walrus_frontend::api::manage::{self, NewTopic, Resource};
+use walrus_frontend::{
+    api::manage::{self, NewTopic, Resource},
+    plan_lines::differences,
+    schema_edits as schemas,
+};
 use walrus_metadata::{
     Command, LinkChange, Metadata, Topic, schemas::SchemaChange, security::Change,
 };
@@ -24,8 +28,7 @@ use walrus_types::limits::CHANGES_PER_COMMAND_MAX;
 use super::{order, replicas};
 use crate::{
     Operator, definition, links,
-    refusals::{differences, refusal, refused},
-    schemas::definition as schemas,
+    refusals::{refusal, refused},
     users,
 };
 

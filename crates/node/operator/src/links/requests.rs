@@ -8,7 +8,7 @@ use walrus_admin_api::{
     link::{LinkAction, LinkPlan, LinkRequest, LinkStatus},
     topic::listed,
 };
-use walrus_frontend::api::manage;
+use walrus_frontend::{api::manage, plan_lines::differences};
 use walrus_kafka_client::{At, Client, Limits};
 use walrus_link::settings::{self, Settings};
 use walrus_metadata::{
@@ -23,7 +23,7 @@ use super::{
 };
 use crate::{
     Operator,
-    refusals::{differences, refusal, refused},
+    refusals::{refusal, refused},
 };
 
 type Values = BTreeMap<String, String>;

@@ -6,16 +6,14 @@ use std::path::Path;
 use serde::de::IgnoredAny;
 use tokio::{task::spawn_blocking, time::Instant};
 use walrus_admin_api::schema::{self, Subjects};
+use walrus_frontend::schema_edits::{planned, subjects};
 use walrus_link::settings::Settings;
 use walrus_metadata::schemas::{SchemaChange, Schemas};
 use walrus_registry::{Request, settings};
 use walrus_schema_client::Registry;
 
 use super::source::{Halt, Source};
-use crate::{
-    Operator,
-    schemas::definition::{planned, subjects},
-};
+use crate::Operator;
 
 /// Returns when all is here that the source had at this call. Calls that wait share one pass.
 pub(super) async fn copy(operator: &Operator, source: &Source) -> Result<(), Halt> {

@@ -1,4 +1,4 @@
-//! What operators see and edit of the schema registry. `registry.rs` answers its clients.
+//! What operators see of the schema registry. `registry.rs` answers its clients, and
+//! `walrus_frontend::schema_edits` plans its edits.
 
-pub(crate) mod definition;
 pub(crate) mod usage;

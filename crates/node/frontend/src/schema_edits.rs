@@ -16,13 +16,13 @@ use walrus_registry::{
     Code, Error, Everything, Outcome, Registry, Request, check_subject, imported, settings,
 };
 
-use crate::refusals::differences;
+use crate::plan_lines::differences;
 
 /// Changes, and their lines in a plan.
 type Planned = (Vec<SchemaChange>, Vec<String>);
 
 /// Why the schemas are those of another registry.
-pub(crate) fn frozen(metadata: &Metadata) -> Option<String> {
+pub fn frozen(metadata: &Metadata) -> Option<String> {
     let by_link = |link| {
         format!(
             "link {link} copies the schemas until its last topic is promoted; change them at its source"
@@ -34,7 +34,7 @@ pub(crate) fn frozen(metadata: &Metadata) -> Option<String> {
     is_copy.or_else(|| metadata.schema_link().map(by_link))
 }
 
-pub(crate) fn subjects(state: &Schemas) -> Subjects {
+pub fn subjects(state: &Schemas) -> Subjects {
     let mut all = Subjects::new();
     for (scope, config) in state.settings() {
         all.entry(scope.clone()).or_default().config = Settings::clone(config);
@@ -66,7 +66,7 @@ pub(crate) fn subjects(state: &Schemas) -> Subjects {
 }
 
 /// Nothing if the state has the edit already, or if it is not about schemas.
-pub(crate) fn planned(state: &Schemas, edit: &Edit) -> Result<Planned, Error> {
+pub fn planned(state: &Schemas, edit: &Edit) -> Result<Planned, Error> {
     match edit {
         Edit::Schema { subject, version } => match version.id {
             Some(id) => import(state, subject, id, version.clone()),
