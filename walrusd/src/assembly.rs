@@ -109,7 +109,8 @@ pub(crate) fn assemble(
     let operator =
         Operator::new(frontend, tasks.clone(), admin_port, certificates.cloned(), history);
     let requests = Arc::new(RequestHandler(Arc::downgrade(&operator)));
-    operator.frontend.serve_links(Arc::<Operator>::downgrade(&operator));
+    let links = Arc::downgrade(&operator.links);
+    operator.frontend.serve_links(links);
     operator.frontend.serve_operators(Arc::<RequestHandler>::downgrade(&requests));
     peer_port.node.register_rpc(requests);
     (operator, Scheduled { rolls: roll_worker, ticks })

@@ -19,6 +19,6 @@ pub fn start(operator: &Arc<Operator>) {
     tasks.spawn("other nodes", Arc::clone(&operator.reach).run(Arc::clone(&operator.broker)));
     tasks.spawn("samples of the bucket", crate::bucket::sample::run(Arc::clone(&operator.broker)));
     tasks.spawn("segments of lost disks", crate::cuts::disks::run(Arc::clone(operator)));
-    tasks.spawn("links", crate::links::run::run(Arc::clone(operator)));
+    tasks.spawn("links", walrus_links::run(Arc::clone(&operator.links)));
     tasks.spawn("events", events::run(Arc::clone(operator)));
 }

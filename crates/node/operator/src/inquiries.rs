@@ -1,7 +1,7 @@
 //! What nodes ask each other for their operators, and how a node answers.
 //!
 //! Each request is declared in the module that sends it. The questions about cuts and links use the
-//! same service, and have their own lists in `cuts/questions.rs` and `links/questions.rs`.
+//! same service, and have their own lists in `cuts/questions.rs` and `walrus_links::questions`.
 
 use std::sync::Arc;
 
@@ -16,6 +16,7 @@ use walrus_broker::{
     ask::{Reply, Request as _, Service},
     requests,
 };
+use walrus_links::questions::LinkQuestion;
 
 use crate::{
     Operator,
@@ -26,7 +27,6 @@ use crate::{
     lag::{self, MeasureGroups, Statuses},
     links::{
         self,
-        questions::LinkQuestion,
         status::{GetLinkStatus, Part},
     },
     node_stats::{
@@ -64,7 +64,7 @@ pub async fn answer(operator: &Arc<Operator>, request: &[u8]) -> Reply {
         return answer_question(operator, question).await;
     }
     if let Ok(question) = Service::Vitals.decode::<LinkQuestion>(request) {
-        return links::questions::answer(operator, question).await;
+        return walrus_links::questions::answer(&operator.links, question).await;
     }
     cuts::questions::answer(operator, request).await
 }

@@ -16,7 +16,7 @@
 //!  impact ──────── what stops without some nodes
 //!  transactions ── lists and aborts them, and finds those that hang
 //!  bucket ──────── checks of a bucket, restores, forks
-//!  links ───────── copies topics and offsets of other clusters
+//!  links ───────── the status of links to other clusters, and their plans
 //!  metrics ─────── the page for Prometheus
 //! ```
 //!

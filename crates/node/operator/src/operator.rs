@@ -6,6 +6,7 @@ use parking_lot::Mutex;
 use walrus_admin_api::{ApiError, Code};
 use walrus_broker::{Broker, partition::follower_events::is_cut_off, tasks::Tasks};
 use walrus_frontend::Frontend;
+use walrus_links::Links;
 use walrus_types::NodeId;
 
 use crate::{
@@ -43,7 +44,8 @@ pub struct Operator {
     pub(crate) admin_port: u16,
     /// `None` without TLS.
     pub certificates: Option<Certificates>,
-    pub(crate) links: crate::links::state::LinkWork,
+    /// Copies from and to other clusters.
+    pub links: Arc<Links>,
     pub(crate) reach: Arc<crate::reach::Reach>,
 }
 
@@ -57,6 +59,7 @@ impl Operator {
     ) -> Arc<Self> {
         Arc::new(Self {
             broker: Arc::clone(&frontend.broker),
+            links: Links::new(Arc::clone(&frontend)),
             frontend,
             lags: Lags::default(),
             history,
@@ -69,7 +72,6 @@ impl Operator {
             tasks,
             admin_port,
             certificates,
-            links: crate::links::state::LinkWork::default(),
             reach: Arc::default(),
         })
     }

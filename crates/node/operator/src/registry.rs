@@ -8,7 +8,7 @@ use walrus_metadata::{Command, Feature, Metadata, Reply, schemas::SchemaRefusal}
 use walrus_raft::ProposeError;
 use walrus_registry::{Code, Error, Outcome, Registry, Request, Rights};
 
-use crate::{Operator, links};
+use crate::Operator;
 
 /// Requests that are parsed at once.
 static DECISIONS: Semaphore = Semaphore::const_new(2);
@@ -55,7 +55,7 @@ async fn up_to_date(
             Ok((Outcome::Text(text), _)) => return Ok(text),
             Ok((Outcome::Change(changes, response), seen)) => (changes, response, seen),
             Err(why) if why.code == Code::NoSchema && std::mem::take(&mut may_ask_source) => {
-                links::schemas::fetch(operator, request)
+                walrus_links::schemas::fetch(&operator.links, request)
                     .await
                     .map_err(|why| Code::Unavailable.because(why))?;
                 continue;

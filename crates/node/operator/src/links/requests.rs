@@ -11,28 +11,23 @@ use walrus_admin_api::{
 use walrus_frontend::{api::manage, plan_lines::differences};
 use walrus_kafka_client::{At, Client, Limits};
 use walrus_link::settings::{self, Settings};
+use walrus_links::{
+    schemas,
+    source::{Halt, Source},
+    topics,
+};
 use walrus_metadata::{
     Command, Feature, LinkChange, Metadata, PartitionStep, Topic, TopicStep, link::REGISTRY,
 };
 use walrus_types::{Offset, PartitionIndex, TopicPartition, limits::CHANGES_PER_COMMAND_MAX};
 
-use super::{
-    plans, schemas,
-    source::{Halt, Source},
-    status, topics,
-};
+use super::{plans, status};
 use crate::{
     Operator,
     refusals::{refusal, refused},
 };
 
 type Values = BTreeMap<String, String>;
-
-impl From<Halt> for ApiError {
-    fn from(why: Halt) -> Self {
-        refusal(why.to_string())
-    }
-}
 
 /// The settings as they are stored.
 pub(crate) fn checked(given: &Values) -> Result<Values, ApiError> {
@@ -212,8 +207,13 @@ impl<'a> Asked<'a> {
         {
             let last = async {
                 let contact = source.contact(&self.operator.broker).await?;
-                topics::copy_one(self.operator, (source, &contact), contact.topic(ours)?, true)
-                    .await
+                topics::copy_one(
+                    &self.operator.links,
+                    (source, &contact),
+                    contact.topic(ours)?,
+                    true,
+                )
+                .await
             };
             self.plan
                 .waits_for
@@ -221,7 +221,7 @@ impl<'a> Asked<'a> {
         }
         if !self.request.dry_run {
             self.plan.waits_for.extend(
-                schemas::copy(self.operator, source).await.err().map(|why| why.to_string()),
+                schemas::copy(&self.operator.links, source).await.err().map(|why| why.to_string()),
             );
         }
         let status = self.status().await?;

@@ -11,16 +11,16 @@ use walrus_admin_api::{
 use walrus_broker::ask::{self, ANSWER_MAX};
 use walrus_diagnosis::health::links::{self, FAILING_MS_MAX};
 use walrus_link::settings::Settings;
+use walrus_links::{
+    source::Halt,
+    state::{Progress, elapsed_ms},
+};
 use walrus_metadata::{
     Chain, Metadata, Topic,
     link::{LinkedTopic, Stage, Stop},
 };
 use walrus_types::TopicPartition;
 
-use super::{
-    source::Halt,
-    state::{Progress, elapsed_ms},
-};
 use crate::Operator;
 
 /// Topics in the stats of a node, and findings in its status.

@@ -21,7 +21,7 @@ use walrus_types::{
     marker::Producer,
 };
 
-use super::{
+use crate::{
     source::Halt,
     worker::{PATIENCE, Worker, committed, decided_end, read},
 };
@@ -42,7 +42,7 @@ struct Sending<'a> {
     next: Offset,
 }
 
-pub(super) async fn run(worker: &Worker) -> Result<(), Halt> {
+pub(crate) async fn run(worker: &Worker) -> Result<(), Halt> {
     sleep(SETTLE).await;
     let partition = worker.partition().await?;
     let (contact, to) = worker.locate().await?;
@@ -136,7 +136,7 @@ impl Sending<'_> {
             return Err(Halt::Other("the source has not committed the last request yet".into()));
         }
         if !header.is_control() && last >= marks.log_start {
-            let ours = read(&self.worker.operator, &self.partition, last, 1).await?;
+            let ours = read(&self.worker.links.broker, &self.partition, last, 1).await?;
             compare::overlap([&theirs, &ours], last, self.worker.topic()?.config.cleanup.compact)?;
         }
         Ok(())
@@ -144,7 +144,8 @@ impl Sending<'_> {
 
     /// Sends the next records, which are before `stable`.
     async fn send(&mut self, stable: Offset) -> Result<(), Halt> {
-        let ours = read(&self.worker.operator, &self.partition, self.next, READ_BYTES_MAX).await?;
+        let ours =
+            read(&self.worker.links.broker, &self.partition, self.next, READ_BYTES_MAX).await?;
         let decided = batch::batches(&ours)
             .flatten()
             .map(|(header, _)| header)
@@ -153,7 +154,7 @@ impl Sending<'_> {
             .fold((0, self.next, false), |(bytes, _, has), it| {
                 (bytes + it.batch_bytes, it.end(), has || it.is_transactional())
             });
-        let broker = &self.worker.operator.broker;
+        let broker = &self.worker.links.broker;
         let served = Served::Leader(Arc::clone(&self.partition));
         let aborted = if has_transactions {
             aborted_in(broker, &served, self.next..end).await?

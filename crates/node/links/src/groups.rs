@@ -22,8 +22,10 @@ use walrus_metadata::{Metadata, Topic, link::Stage};
 use walrus_queues::{Saved, Stored};
 use walrus_types::{Offset, PartitionIndex, TimestampMs, TopicPartition, hash::hash_64};
 
-use super::source::{Contact, Halt, Source};
-use crate::Operator;
+use crate::{
+    source::{Contact, Halt, Source},
+    state::Links,
+};
 
 /// A copied offset never expires, and that is how it is known.
 const NEVER: Option<TimestampMs> = Some(TimestampMs(i64::MAX));
@@ -39,7 +41,7 @@ type Ends = BTreeMap<TopicPartition, Offset>;
 
 /// Asks a node for the ends of the linked partitions that it leads.
 #[derive(Debug, Default)]
-pub(crate) struct GetLinkEnds;
+pub struct GetLinkEnds;
 
 /// A group as this cluster has it.
 struct Group<'a> {
@@ -78,14 +80,14 @@ fn as_commit(StoredQueue { stored, .. }: &StoredQueue) -> CommittedOffset {
 }
 
 impl<'a> Group<'a> {
-    async fn find(operator: &Operator, source: &'a Source, name: &'a str) -> Result<Self, Refusal> {
-        let shard = operator
+    async fn find(links: &Links, source: &'a Source, name: &'a str) -> Result<Self, Refusal> {
+        let shard = links
             .frontend
             .groups
-            .shard(&operator.broker, name)
+            .shard(&links.broker, name)
             .await
             .map_err(|why| Refusal::from(&why))?;
-        let metadata = operator.broker.metadata();
+        let metadata = links.broker.metadata();
         let known = |(topic, index, commit): (&str, i32, &CommittedOffset)| {
             let id = place(&metadata, &source.name, topic, index)?;
             let offset = Offset(commit.offset);
@@ -283,39 +285,39 @@ impl<'a> Group<'a> {
     }
 }
 
-fn lock<'a>(operator: &'a Operator, group: &str) -> &'a tokio::sync::Mutex<()> {
-    let locks = &operator.links.group_locks;
+fn lock<'a>(links: &'a Links, group: &str) -> &'a tokio::sync::Mutex<()> {
+    let locks = &links.group_locks;
     &locks[usize::from(hash_64(group.as_bytes()).to_le_bytes()[0]) % locks.len()]
 }
 
 /// For the linked partitions that this node leads, except promoted ones, which end at their cut.
-pub(crate) fn ends_here(operator: &Operator) -> Vec<(TopicPartition, Offset)> {
-    let metadata = operator.broker.metadata();
+pub(crate) fn ends_here(links: &Links) -> Vec<(TopicPartition, Offset)> {
+    let metadata = links.broker.metadata();
     let end = |id: &TopicPartition| {
-        let partition = operator.broker.partitions().loaded(*id)?;
+        let partition = links.broker.partitions().loaded(*id)?;
         let chain = metadata.partition(*id)?;
         let end =
             if chain.is_mirror() { partition.high_watermark_seen() } else { partition.sent_back() };
         (chain.link_cut() <= Some(end)).then_some((*id, end))
     };
-    operator.links.partitions.lock().keys().filter_map(end).collect()
+    links.partitions.lock().keys().filter_map(end).collect()
 }
 
-async fn ends(operator: &Operator) -> Ends {
+async fn ends(links: &Links) -> Ends {
     // The partitions of a node that does not respond have no end.
-    let others = ask::others(&operator.broker, GetLinkEnds, ANSWER_MAX).await;
-    others.received.into_iter().flatten().chain(ends_here(operator)).collect()
+    let others = ask::others(&links.broker, GetLinkEnds, ANSWER_MAX).await;
+    others.received.into_iter().flatten().chain(ends_here(links)).collect()
 }
 
 /// Copies the offsets of this node's groups, and lists these. One that fails does not hold up the others.
-pub(super) async fn copy_all(
-    operator: &Operator,
+pub(crate) async fn copy_all(
+    links: &Links,
     source: &Source,
     listed: &mut Vec<LinkGroup>,
 ) -> Result<(), Halt> {
-    let broker = &operator.broker;
-    let groups = &operator.frontend.groups;
-    let metadata = operator.broker.metadata();
+    let broker = &links.broker;
+    let groups = &links.frontend.groups;
+    let metadata = links.broker.metadata();
     let topics = metadata.topics_of_link(&source.name);
     for group in &mut *listed {
         group.is_current = false;
@@ -346,10 +348,10 @@ pub(super) async fn copy_all(
         source.settings.groups.matches(name)
             && groups.known_coordinator(broker, name) == Some(broker.identity.node)
     });
-    let ends = if names.is_empty() { Ends::new() } else { ends(operator).await };
+    let ends = if names.is_empty() { Ends::new() } else { ends(links).await };
     let each: Vec<_> = names
         .iter()
-        .map(|(name, is_there)| copy_one(operator, (source, &contact), name, *is_there, &ends))
+        .map(|(name, is_there)| copy_one(links, (source, &contact), name, *is_there, &ends))
         .collect();
     let results: Vec<_> = stream::iter(each).buffered(AT_ONCE_MAX).collect().await;
     *listed = results.iter().flatten().flatten().take(LISTED_MAX).cloned().collect();
@@ -357,14 +359,14 @@ pub(super) async fn copy_all(
 }
 
 async fn copy_one(
-    operator: &Operator,
+    links: &Links,
     (source, contact): (&Source, &Contact),
     name: &str,
     is_there: bool,
     ends: &Ends,
 ) -> Result<Option<LinkGroup>, Halt> {
-    let _alone = lock(operator, name).lock().await;
-    let group = Group::find(operator, source, name).await?;
+    let _alone = lock(links, name).lock().await;
+    let group = Group::find(links, source, name).await?;
     // Stable offsets are asked for at the end: a busy group with transactions seldom has any.
     let all = contact.client.group_offsets(name).await?;
     let theirs = group.linked(contact, &all);
@@ -393,22 +395,17 @@ async fn copy_one(
 }
 
 /// Refuses with a retriable error while the group works at the source of a link.
-pub(super) async fn admit(operator: &Operator, name: &str) -> Result<(), Refusal> {
-    let metadata = operator.broker.metadata();
-    let sources: Vec<_> = metadata
-        .links()
-        .by_name
-        .keys()
-        .filter_map(|link| operator.links.source(&metadata, link))
-        .collect();
+pub(crate) async fn admit(links: &Links, name: &str) -> Result<(), Refusal> {
+    let metadata = links.broker.metadata();
+    let sources: Vec<_> =
+        metadata.links().by_name.keys().filter_map(|link| links.source(&metadata, link)).collect();
     for source in sources.iter().filter(|it| it.settings.groups.matches(name)) {
-        let group = Group::find(operator, source, name).await?;
+        let group = Group::find(links, source, name).await?;
         if group.has_moved() || !metadata.topics().any(|it| is_followed(it, &source.name)) {
             continue;
         }
         let mut is_linked = !group.offsets.is_empty();
-        let why = match timeout(ADMIT_MAX, take_over(operator, source, name, &mut is_linked)).await
-        {
+        let why = match timeout(ADMIT_MAX, take_over(links, source, name, &mut is_linked)).await {
             Ok(Ok(())) => continue,
             // A source that is down must not stop the groups that have nothing to do with it.
             _ if !is_linked => continue,
@@ -427,14 +424,14 @@ pub(super) async fn admit(operator: &Operator, name: &str) -> Result<(), Refusal
 /// Copies the last offsets of a group that has left the source. Sets `is_linked` if the group may
 /// read topics of the link there.
 async fn take_over(
-    operator: &Operator,
+    links: &Links,
     source: &Source,
     name: &str,
     is_linked: &mut bool,
 ) -> Result<(), Halt> {
-    let contact = source.contact(&operator.broker).await?;
-    let _alone = lock(operator, name).lock().await;
-    let group = Group::find(operator, source, name).await?;
+    let contact = source.contact(&links.broker).await?;
+    let _alone = lock(links, name).lock().await;
+    let group = Group::find(links, source, name).await?;
     let is_there = contact.client.has_members(name).await?;
     let all = contact.client.group_offsets(name).await?;
     *is_linked |= (is_there && all.is_empty()) || !group.linked(&contact, &all).is_empty();
@@ -443,7 +440,7 @@ async fn take_over(
     }
     let all = contact.client.offsets_of_group(name, true).await?;
     let theirs = group.linked(&contact, &all);
-    let is_current = theirs.is_empty() || group.take(&theirs, &ends(operator).await).await?;
+    let is_current = theirs.is_empty() || group.take(&theirs, &ends(links).await).await?;
     if is_current {
         Ok(())
     } else {

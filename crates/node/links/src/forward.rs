@@ -19,22 +19,18 @@ use walrus_link::copy::{is_compacted_copy, is_copy};
 use walrus_metadata::Metadata;
 use walrus_replication::Verdict;
 
-use super::{
-    state::Shared,
+use crate::{
+    state::{Links, Shared},
     worker::{MOMENT, committed, read},
 };
-use crate::Operator;
 
 const COPIED_WITHIN: Duration = Duration::from_secs(30);
 
-pub(super) async fn begin(
-    operator: Arc<Operator>,
-    write: MirrorWrite,
-) -> Result<Forwarded, Refusal> {
-    let broker = &operator.broker;
+pub(crate) async fn begin(links: Arc<Links>, write: MirrorWrite) -> Result<Forwarded, Refusal> {
+    let broker = &links.broker;
     let id = write.partition.id();
     while Instant::now() < write.until && !write.partition.is_closed() {
-        let shared = operator.links.partitions.lock().get(&id).cloned().unwrap_or_default();
+        let shared = links.partitions.lock().get(&id).cloned().unwrap_or_default();
         let Ok(turn) = timeout_at(write.until, Arc::clone(&shared.forwarding).lock_owned()).await
         else {
             break;
@@ -45,11 +41,11 @@ pub(super) async fn begin(
             None if !is_mirror => return Ok(Forwarded::Promoted(write.batch)),
             None => {}
             Some(link) => {
-                check(&operator, &metadata, link, &write)?;
+                check(&links, &metadata, link, &write)?;
                 let route = shared.progress.lock().route.clone().filter(|_| is_mirror);
                 if let Some(route) = route {
                     return Ok(Forwarded::Sent(tokio::spawn(send(
-                        Arc::clone(&operator),
+                        Arc::clone(&links),
                         write,
                         shared,
                         route,
@@ -61,7 +57,7 @@ pub(super) async fn begin(
         drop(turn);
         sleep(MOMENT).await;
     }
-    refuse_next(&operator, &write);
+    refuse_next(&links, &write);
     Err(Refusal::new(
         ResponseError::NotLeaderOrFollower,
         "the link of this mirror cannot forward the batch now: see walrusctl link status",
@@ -69,14 +65,14 @@ pub(super) async fn begin(
 }
 
 fn check(
-    operator: &Operator,
+    links: &Links,
     metadata: &Metadata,
     link: &str,
     write: &MirrorWrite,
 ) -> Result<(), Refusal> {
     let header = &write.batch.header;
-    let now = operator.broker.clock.uptime();
-    let why = if !operator.links.source(metadata, link).is_some_and(|it| it.settings.forwards) {
+    let now = links.broker.clock.uptime();
+    let why = if !links.source(metadata, link).is_some_and(|it| it.settings.forwards) {
         "write to its source until walrusctl link promote"
     } else if metadata
         .topic(write.partition.id().topic)
@@ -92,9 +88,7 @@ fn check(
     } else {
         let before = match &write.origin {
             Some(origin) => origin.before(now),
-            None => {
-                operator.broker.leader_context().refused.before(write.partition.id(), header, now)
-            }
+            None => links.broker.leader_context().refused.before(write.partition.id(), header, now),
         };
         return before.map_or(Ok(()), |why| Err(Refusal::from(&why)));
     };
@@ -105,10 +99,10 @@ fn check(
 }
 
 /// The later batches of its producer must not overtake this one.
-fn refuse_next(operator: &Operator, write: &MirrorWrite) {
+fn refuse_next(links: &Links, write: &MirrorWrite) {
     let why = AppendFailure::NotLeader;
-    let now = operator.broker.clock.uptime();
-    operator.broker.leader_context().refused.note(
+    let now = links.broker.clock.uptime();
+    links.broker.leader_context().refused.note(
         write.partition.id(),
         &write.batch.header,
         &why,
@@ -118,7 +112,7 @@ fn refuse_next(operator: &Operator, write: &MirrorWrite) {
 }
 
 async fn send(
-    operator: Arc<Operator>,
+    links: Arc<Links>,
     mut write: MirrorWrite,
     shared: Arc<Shared>,
     (client, to): (Client, Located),
@@ -135,7 +129,7 @@ async fn send(
             .code()
             .filter(|code| !code.is_retriable() && *code != ResponseError::DuplicateSequenceNumber);
         if code.is_none() {
-            refuse_next(&operator, &write);
+            refuse_next(&links, &write);
         }
         Refusal::new(
             code.unwrap_or(ResponseError::RequestTimedOut),
@@ -147,13 +141,14 @@ async fn send(
     let end = base.plus(records.into());
 
     committed(partition, end, COPIED_WITHIN).await.map_err(|why| Refusal::from(&why))?;
-    let cut =
-        operator.broker.metadata().partition(partition.id()).and_then(|chain| chain.link_cut());
+    let cut = links.broker.metadata().partition(partition.id()).and_then(|chain| chain.link_cut());
     // Compaction may have rewritten a batch that is sent again. The producer state outlasts that.
     let header = &write.batch.header;
     let known = partition.with_leader(|it| it.producers().check(header));
     let mut is_copied = matches!(known, Ok(Verdict::Duplicate(batch)) if batch.base == base)
-        || read(&operator, partition, base, 1).await.is_ok_and(|ours| is_copy(&ours, base, header));
+        || read(&links.broker, partition, base, 1)
+            .await
+            .is_ok_and(|ours| is_copy(&ours, base, header));
     if !is_copied {
         let theirs = client.fetch((&to.topic, to.index), base, 1, Isolation::Uncommitted).await;
         is_copied = theirs.is_ok_and(|theirs| {

@@ -12,17 +12,19 @@ use walrus_metadata::schemas::{SchemaChange, Schemas};
 use walrus_registry::{Request, settings};
 use walrus_schema_client::Registry;
 
-use super::source::{Halt, Source};
-use crate::Operator;
+use crate::{
+    source::{Halt, Source},
+    state::Links,
+};
 
 /// Returns when all is here that the source had at this call. Calls that wait share one pass.
-pub(super) async fn copy(operator: &Operator, source: &Source) -> Result<(), Halt> {
+pub async fn copy(links: &Links, source: &Source) -> Result<(), Halt> {
     let called = Instant::now();
-    let broker = &operator.broker;
+    let broker = &links.broker;
     if broker.metadata().schema_link() != Some(&source.name) {
         return Ok(());
     }
-    let mut last = operator.links.schemas_copied.lock().await;
+    let mut last = links.schemas_copied.lock().await;
     if last.is_some_and(|began| began > called) {
         return Ok(());
     }
@@ -38,20 +40,20 @@ pub(super) async fn copy(operator: &Operator, source: &Source) -> Result<(), Hal
 }
 
 /// A consumer of a mirror may ask for an id before the next pass.
-pub(crate) async fn fetch(operator: &Operator, request: &Request) -> Result<(), String> {
-    let metadata = operator.broker.metadata();
-    let source = metadata.schema_link().and_then(|name| operator.links.source(&metadata, name));
+pub async fn fetch(links: &Links, request: &Request) -> Result<(), String> {
+    let metadata = links.broker.metadata();
+    let source = metadata.schema_link().and_then(|name| links.source(&metadata, name));
     let Some((source, path)) = source.zip(request.by_id_elsewhere()) else { return Ok(()) };
     let fetched = async {
         let exists =
             connect(&source).await?.find::<IgnoredAny>(&path).await.map_err(failed)?.is_some();
-        if exists { copy(operator, &source).await } else { Ok(()) }
+        if exists { copy(links, &source).await } else { Ok(()) }
     };
     Box::pin(fetched).await.map_err(|why| format!("link {}: {why}", source.name))
 }
 
 /// For the plan of a new link.
-pub(super) async fn effect(source: &Source) -> Result<String, Halt> {
+pub async fn effect(source: &Source) -> Result<String, Halt> {
     let count =
         connect(source).await?.get::<Vec<IgnoredAny>>("/subjects").await.map_err(failed)?.len();
     Ok(format!(

@@ -4,24 +4,29 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
-use walrus_broker::ask::{self, ANSWER_MAX};
+use walrus_broker::{
+    Broker,
+    ask::{self, ANSWER_MAX},
+};
 use walrus_config::topic::copied::{Copied, is_copied};
 use walrus_kafka_client::{At, Config};
 use walrus_metadata::{LinkChange, Metadata, NewMirror, NewTopic, Topic};
 use walrus_types::{Epoch, Offset, TopicId, limits::TOPIC_PARTITIONS_MAX};
 
-use super::source::{Contact, Halt, Source};
-use crate::Operator;
+use crate::{
+    source::{Contact, Halt, Source},
+    state::Links,
+};
 
 /// The sentences about what a link leaves out.
 const LEFT_OUT_MAX: usize = 20;
 
 /// Asks a node whether it has no files of a topic, and has applied this version of the metadata.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct IsTopicRemoved(pub(crate) TopicId, pub(crate) u64);
+pub struct IsTopicRemoved(pub(crate) TopicId, pub(crate) u64);
 
 /// The topics of the source that are or become mirrors, and why others that it names do not.
-pub(super) fn chosen<'a>(
+pub fn chosen<'a>(
     metadata: &Metadata,
     source: &Source,
     contact: &'a Contact,
@@ -51,20 +56,20 @@ pub(super) fn chosen<'a>(
 }
 
 /// Returns what is left out. A topic that fails does not hold up the others.
-pub(super) async fn copy(
-    operator: &Operator,
+pub(crate) async fn copy(
+    links: &Links,
     source: &Source,
     with_configs: bool,
 ) -> Result<Vec<String>, Halt> {
-    let contact = source.contact(&operator.broker).await?;
-    let metadata = operator.broker.metadata();
+    let contact = source.contact(&links.broker).await?;
+    let metadata = links.broker.metadata();
     if metadata.link(&source.name).is_some_and(|link| link.cluster.is_none()) {
-        source.propose(&operator.broker, LinkChange::Pin(contact.cluster.clone())).await?;
+        source.propose(&links.broker, LinkChange::Pin(contact.cluster.clone())).await?;
     }
     let (chosen, mut left_out) = chosen(&metadata, source, &contact);
     let mut failed = None;
     for theirs in chosen {
-        match copy_one(operator, (source, &contact), theirs, with_configs).await {
+        match copy_one(links, (source, &contact), theirs, with_configs).await {
             Ok(refused) => left_out
                 .extend(refused.iter().map(|why| format!("a config of {}: {why}", theirs.name))),
             Err(why) => failed = Some(Halt::Other(format!("{}: {why}", theirs.name))),
@@ -74,18 +79,18 @@ pub(super) async fn copy(
     failed.map_or(Ok(left_out), Err)
 }
 
-pub(super) async fn configs(contact: &Contact, topic: &str) -> Result<Copied, Halt> {
+pub async fn configs(contact: &Contact, topic: &str) -> Result<Copied, Halt> {
     Ok(Copied::of(contact.client.topic_configs(topic).await?.iter().filter_map(Config::parts)))
 }
 
 /// Returns why configs were refused.
-pub(super) async fn copy_one(
-    operator: &Operator,
+pub async fn copy_one(
+    links: &Links,
     (source, contact): (&Source, &Contact),
     theirs: &walrus_kafka_client::Topic,
     with_configs: bool,
 ) -> Result<Vec<String>, Halt> {
-    let broker = &operator.broker;
+    let broker = &links.broker;
     let count = theirs.partitions.len();
     let ours = broker.metadata().topic_named(&theirs.name).cloned();
     let has = ours.as_ref().map_or(0, |it| it.partitions().len());
@@ -110,7 +115,7 @@ pub(super) async fn copy_one(
     let id = match &ours {
         Some(ours) => ours.id,
         None if theirs.id.is_nil() => TopicId(uuid::Uuid::new_v4()),
-        None => unused(operator, TopicId(theirs.id), &theirs.name).await?,
+        None => unused(broker, TopicId(theirs.id), &theirs.name).await?,
     };
     let indexes: Vec<i32> = (0..).take(count).skip(has).collect();
     let at = source.settings.from.map_or(At::Beginning, |from| At::Time(from.0));
@@ -119,7 +124,7 @@ pub(super) async fn copy_one(
         .iter()
         .zip(&theirs.partitions[has..])
         .map(|(index, it)| (Offset(offsets[index]), Epoch(it.leader_epoch)));
-    let (partitions, replicas_target) = operator.frontend.place_partitions(id, has, more)?;
+    let (partitions, replicas_target) = links.frontend.place_partitions(id, has, more)?;
     let topic = NewTopic {
         id,
         name: theirs.name.clone(),
@@ -153,21 +158,21 @@ fn changes(
 }
 
 /// The id of a deleted topic returns only when nothing of that topic is left to delete.
-async fn unused(operator: &Operator, id: TopicId, name: &str) -> Result<TopicId, Halt> {
-    let metadata = operator.broker.metadata();
+async fn unused(broker: &Arc<Broker>, id: TopicId, name: &str) -> Result<TopicId, Halt> {
+    let metadata = broker.metadata();
     if !metadata.was_deleted(name) {
         return Ok(id);
     }
-    if walrus_broker::backup::is_purged(&operator.broker, id)
+    if walrus_broker::backup::is_purged(broker, id)
         .await
         .map_err(|why| Halt::Other(why.to_string()))?
     {
         return Err(Halt::Other("an earlier mirror of it was purged from the bucket, so this cluster cannot use its id again".into()));
     }
     let request = IsTopicRemoved(id, metadata.applied());
-    let others = ask::others(&operator.broker, request, ANSWER_MAX).await;
+    let others = ask::others(broker, request, ANSWER_MAX).await;
     let may_remain = !others.missing.is_empty() || others.received.contains(&false);
-    if may_remain || !is_removed(operator, id, 0).await {
+    if may_remain || !is_removed(broker, id, 0).await {
         return Err(Halt::Other(
             "not all nodes have removed the files of its deleted mirror yet".into(),
         ));
@@ -176,8 +181,8 @@ async fn unused(operator: &Operator, id: TopicId, name: &str) -> Result<TopicId,
 }
 
 /// Whether this node has applied a version of the metadata, and has no files of the topic.
-pub(crate) async fn is_removed(operator: &Operator, id: TopicId, version: u64) -> bool {
-    let broker = Arc::clone(&operator.broker);
+pub(crate) async fn is_removed(broker: &Arc<Broker>, id: TopicId, version: u64) -> bool {
+    let broker = Arc::clone(broker);
     let look = move || {
         broker.metadata().applied() >= version
             && broker.store.topics_on_disk().is_ok_and(|all| !all.contains(&id))

@@ -12,6 +12,7 @@ use std::{
 
 use parking_lot::Mutex;
 use tokio::{task::spawn_blocking, time::Instant};
+use walrus_admin_api::{ApiError, Code};
 use walrus_broker::{
     Broker,
     partition::{AppendFailure, read::FetchFailure, registry::Unavailable},
@@ -33,7 +34,7 @@ const WRITERS: usize = 8;
 
 /// Why the work of a link does not go on.
 #[derive(Debug, Clone, thiserror::Error)]
-pub(super) enum Halt {
+pub enum Halt {
     #[error(transparent)]
     Stop(#[from] Stop),
     #[error("the source has no such topic, or the link may not describe it")]
@@ -64,9 +65,15 @@ impl From<Unready> for Halt {
     }
 }
 
+impl From<Halt> for ApiError {
+    fn from(why: Halt) -> Self {
+        Self::new(Code::Refused, why.to_string())
+    }
+}
+
 /// Replaced when the settings of its link change.
 #[derive(Debug)]
-pub(super) struct Source {
+pub struct Source {
     pub name: String,
     pub settings: Settings,
     /// This node's share of the link's rate; 0 without one.
@@ -81,7 +88,7 @@ type Contacted = Result<Arc<Contact>, Halt>;
 
 /// The source at one moment.
 #[derive(Debug)]
-pub(super) struct Contact {
+pub struct Contact {
     pub client: Client,
     writers: Arc<[Client; WRITERS]>,
     pub cluster: String,
@@ -89,7 +96,7 @@ pub(super) struct Contact {
 }
 
 impl Source {
-    pub(super) fn new(name: &str, settings: Settings) -> Self {
+    pub fn new(name: &str, settings: Settings) -> Self {
         Self {
             name: name.to_owned(),
             settings,
@@ -100,7 +107,7 @@ impl Source {
         }
     }
 
-    pub(super) async fn contact(&self, broker: &Broker) -> Contacted {
+    pub async fn contact(&self, broker: &Broker) -> Contacted {
         let mut last = self.last.lock().await;
         let known = match last.clone() {
             Some((at, result)) if at.elapsed() < FRESH => return result,
@@ -144,7 +151,7 @@ impl Source {
         }))
     }
 
-    pub(super) fn session(&self, contact: &Contact, node: i32) -> Session {
+    pub(crate) fn session(&self, contact: &Contact, node: i32) -> Session {
         let rate = Arc::clone(&self.rate);
         let paid_at = Arc::clone(&self.paid_at);
         let pace = move |bytes: usize| match rate.load(Ordering::Relaxed) {
@@ -161,7 +168,7 @@ impl Source {
         sessions.entry(node).or_insert_with(|| Session::open(&contact.client, node, pace)).clone()
     }
 
-    pub(super) async fn propose(&self, broker: &Broker, change: LinkChange) -> Result<(), Refusal> {
+    pub(crate) async fn propose(&self, broker: &Broker, change: LinkChange) -> Result<(), Refusal> {
         manage::accepted(
             broker.raft.propose(&Command::Link(self.name.clone(), Box::new(change))).await?,
         )
@@ -170,18 +177,18 @@ impl Source {
 
 impl Contact {
     /// The topic that `ours` is a copy of.
-    pub(super) fn topic(&self, ours: &Topic) -> Result<&walrus_kafka_client::Topic, Halt> {
+    pub fn topic(&self, ours: &Topic) -> Result<&walrus_kafka_client::Topic, Halt> {
         let theirs = self.topics.get(&*ours.name).ok_or(Halt::Gone)?;
         if theirs.id.is_nil() || theirs.id == ours.id.0 { Ok(theirs) } else { Err(Halt::Recreated) }
     }
 
-    pub(super) fn locate(&self, ours: &Topic, index: i32) -> Result<Located, Halt> {
+    pub(crate) fn locate(&self, ours: &Topic, index: i32) -> Result<Located, Halt> {
         self.topic(ours)?
             .locate(index)
             .ok_or_else(|| Halt::Other("it has no leader at the source".into()))
     }
 
-    pub(super) fn writer(&self, to: &Located) -> &Client {
+    pub(crate) fn writer(&self, to: &Located) -> &Client {
         &self.writers
             [(usize::from(to.id.as_bytes()[0]) + to.index.unsigned_abs() as usize) % WRITERS]
     }

@@ -6,27 +6,27 @@ use walrus_broker::{
 };
 use walrus_types::{Offset, TopicPartition};
 
-use super::{
+use crate::{
     groups::{self, GetLinkEnds},
+    state::Links,
     topics::{self, IsTopicRemoved},
 };
-use crate::Operator;
 
 requests! {
     /// The names must differ from those of the other requests of the service.
-    pub(crate) enum LinkQuestion for Service::Vitals {
+    pub enum LinkQuestion for Service::Vitals {
         LinkEnds(#[serde(skip)] GetLinkEnds) -> Vec<(TopicPartition, Offset)>,
         IsRemoved(IsTopicRemoved) -> bool,
     }
 }
 
 /// Handles a request of another node.
-pub(crate) async fn answer(operator: &Operator, question: LinkQuestion) -> Reply {
+pub async fn answer(links: &Links, question: LinkQuestion) -> Reply {
     match question {
-        LinkQuestion::LinkEnds(request) => request.reply(&groups::ends_here(operator)),
+        LinkQuestion::LinkEnds(request) => request.reply(&groups::ends_here(links)),
         LinkQuestion::IsRemoved(request) => {
             let IsTopicRemoved(id, version) = request;
-            request.reply(&topics::is_removed(operator, id, version).await)
+            request.reply(&topics::is_removed(&links.broker, id, version).await)
         }
     }
 }

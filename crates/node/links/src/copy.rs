@@ -22,11 +22,13 @@ use walrus_metadata::{
 };
 use walrus_types::{Epoch, Offset};
 
-use super::{
+use crate::{
     source::{Contact, Halt},
     worker::{MOMENT, PATIENCE, Worker, committed, decided_end, read, rolled},
 };
 
+/// The name under which released versions log these lines, and `log.filter` selects them.
+const LOG_TARGET: &str = "walrus_operator::links::copy";
 /// A new leader of Kafka may show an older high watermark for `replica.lag.time.max.ms`.
 const SHORTER_MAX: Duration = Duration::from_secs(30);
 
@@ -38,7 +40,7 @@ struct Copying<'a> {
 }
 
 /// Returns when the partition has changed, or something fails.
-pub(super) async fn run(worker: &Worker) -> Result<(), Halt> {
+pub(crate) async fn run(worker: &Worker) -> Result<(), Halt> {
     let partition = worker.partition().await?;
     let (contact, located) = worker.locate().await?;
     let copying = Copying { worker, partition, contact, located };
@@ -62,13 +64,13 @@ impl Copying<'_> {
         let mut unchecked = self.last_batch().await?;
         let mut at_once = true;
         loop {
-            if worker.operator.links.is_disk_short.load(Ordering::Relaxed) {
+            if worker.links.is_disk_short.load(Ordering::Relaxed) {
                 return Err(Halt::Other("the disk of its leader is nearly full".into()));
             }
             let end = partition.marks().log_end;
             let from = unchecked.as_ref().map_or(end, |(from, _)| *from);
             let answer = session.fetch(located, from, at_once).await?;
-            worker.shared.progress.lock().waited_until(worker.operator.broker.clock.now());
+            worker.shared.progress.lock().waited_until(worker.links.broker.clock.now());
             let Answer { log_start, high_watermark, .. } = answer;
             if let Some((from, ours)) = &mut unchecked {
                 *from = compare::overlap(
@@ -115,7 +117,8 @@ impl Copying<'_> {
             return Ok(None);
         }
         committed(&self.partition, marks.log_end, PATIENCE).await?;
-        let ours = read(&self.worker.operator, &self.partition, marks.log_end.plus(-1), 1).await?;
+        let ours =
+            read(&self.worker.links.broker, &self.partition, marks.log_end.plus(-1), 1).await?;
         let Some((last, _)) = whole_batches(&ours, start).next().transpose()? else {
             return Ok(None);
         };
@@ -145,7 +148,7 @@ impl Copying<'_> {
         let Self { worker, partition, .. } = self;
         let topic = worker.topic()?;
         let marks = partition.marks();
-        let now = worker.operator.broker.clock.now();
+        let now = worker.links.broker.clock.now();
         let linked = topic.topic.linked().ok_or(Halt::Gone)?;
         let complete_at = {
             let progress = worker.shared.progress.lock();
@@ -205,7 +208,7 @@ impl Copying<'_> {
         let prune =
             Prune { partition: self.worker.id, expected: self.partition.marks().epoch, log_start };
         self.worker
-            .operator
+            .links
             .broker
             .raft
             .propose(&Command::Prune(vec![prune]))
@@ -249,8 +252,8 @@ impl Copying<'_> {
         // Before the step, which ends this task.
         let message =
             format!("link {} goes on at offset {start} of {worker}: {missed}", worker.source.name);
-        warn!("{message}");
-        node_events::add_own(&worker.operator.broker, Severity::Warn, message);
+        warn!(target: LOG_TARGET, "{message}");
+        node_events::add_own(&worker.links.broker, Severity::Warn, message);
         worker.propose(partition, PartitionStep::Skip(start)).await
     }
 }
@@ -266,7 +269,7 @@ async fn is_ours(worker: &Worker, contact: &Contact, end: Offset) -> Result<bool
         return Ok(end == marks.high_watermark);
     }
     let theirs = contact.client.fetch(place, last, 1, Isolation::Uncommitted).await?.batches;
-    let ours = read(&worker.operator, &partition, last, 1).await?;
+    let ours = read(&worker.links.broker, &partition, last, 1).await?;
     // A mirror has a greater epoch than its source. Only then may compaction explain a difference.
     let follows = contact.locate(&worker.topic()?.topic, place.1)?.epoch > marks.epoch.0;
     Ok(compare::overlap([&theirs, &ours], last, follows && worker.topic()?.config.cleanup.compact)
@@ -274,7 +277,7 @@ async fn is_ours(worker: &Worker, contact: &Contact, end: Offset) -> Result<bool
 }
 
 /// Finds records that were written at the source after the cut. A second site gets ours.
-pub(super) async fn watch(worker: &Worker) -> Result<(), Halt> {
+pub(crate) async fn watch(worker: &Worker) -> Result<(), Halt> {
     let (contact, located) = worker.locate().await?;
     let session = worker.source.session(&contact, located.leader);
     let cut = worker.chain()?.link_cut().unwrap_or(Offset::ZERO);

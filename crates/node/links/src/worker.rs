@@ -7,7 +7,7 @@ use tokio::{
     time::{Instant, sleep, timeout_at},
 };
 use walrus_broker::{
-    TopicView,
+    Broker, TopicView,
     partition::{AppendFailure, Partition, registry::Unavailable, remote_read},
 };
 use walrus_kafka_client::Located;
@@ -16,20 +16,19 @@ use walrus_replication::RollReason;
 use walrus_storage::segment::HeldFor;
 use walrus_types::{Offset, TopicPartition};
 
-use super::{
+use crate::{
     source::{Contact, Halt, Source},
-    state::Shared,
+    state::{Links, Shared},
 };
-use crate::Operator;
 
 /// The pause between two looks at what ends in a moment, such as a roll.
-pub(super) const MOMENT: Duration = Duration::from_millis(5);
+pub(crate) const MOMENT: Duration = Duration::from_millis(5);
 /// A step here that takes longer is reported, and begun again.
-pub(super) const PATIENCE: Duration = Duration::from_secs(5);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
-pub(super) struct Worker {
-    pub operator: Arc<Operator>,
+pub(crate) struct Worker {
+    pub links: Arc<Links>,
     pub source: Arc<Source>,
     pub id: TopicPartition,
     pub name: Arc<str>,
@@ -44,82 +43,76 @@ impl fmt::Display for Worker {
 }
 
 impl Worker {
-    pub(super) fn topic(&self) -> Result<TopicView, Halt> {
-        Ok(self.operator.broker.topic_by_id(self.id.topic).ok_or(Unavailable::Unknown)?)
+    pub(crate) fn topic(&self) -> Result<TopicView, Halt> {
+        Ok(self.links.broker.topic_by_id(self.id.topic).ok_or(Unavailable::Unknown)?)
     }
 
-    pub(super) fn chain(&self) -> Result<Arc<Chain>, Halt> {
-        Ok(self
-            .operator
-            .broker
-            .metadata()
-            .partition(self.id)
-            .cloned()
-            .ok_or(Unavailable::Unknown)?)
+    pub(crate) fn chain(&self) -> Result<Arc<Chain>, Halt> {
+        Ok(self.links.broker.metadata().partition(self.id).cloned().ok_or(Unavailable::Unknown)?)
     }
 
-    pub(super) async fn partition(&self) -> Result<Arc<Partition>, Halt> {
-        let partition = self.operator.broker.leased(&self.topic()?, self.id.partition.0).await?;
+    pub(crate) async fn partition(&self) -> Result<Arc<Partition>, Halt> {
+        let partition = self.links.broker.leased(&self.topic()?, self.id.partition.0).await?;
         if self.chain()?.is_reopened_since(partition.marks().epoch) {
             return Err(Unavailable::Sealing.into());
         }
         Ok(partition)
     }
 
-    pub(super) async fn locate(&self) -> Result<(Arc<Contact>, Located), Halt> {
-        let contact = self.source.contact(&self.operator.broker).await?;
+    pub(crate) async fn locate(&self) -> Result<(Arc<Contact>, Located), Halt> {
+        let contact = self.source.contact(&self.links.broker).await?;
         let located = contact.locate(&self.topic()?.topic, self.id.partition.0)?;
         Ok((contact, located))
     }
 
-    pub(super) async fn propose(
+    pub(crate) async fn propose(
         &self,
         partition: &Partition,
         step: PartitionStep,
     ) -> Result<(), Halt> {
         let change = LinkChange::Partition(self.id, partition.marks().epoch, step);
-        Ok(self.source.propose(&self.operator.broker, change).await?)
+        Ok(self.source.propose(&self.links.broker, change).await?)
     }
 
     /// Proposes a step that takes effect with the next segment, and rolls.
-    pub(super) async fn roll_with(
+    pub(crate) async fn roll_with(
         &self,
         partition: &Arc<Partition>,
         step: PartitionStep,
     ) -> Result<(), Halt> {
         rolled(partition).await?;
         self.propose(partition, step).await?;
-        partition.begin_roll(RollReason::Operator, self.operator.broker.clock.uptime());
+        partition.begin_roll(RollReason::Operator, self.links.broker.clock.uptime());
         rolled(partition).await
     }
 
     /// Gives the partition to the writer of the stage, unless its log has grown past `end`.
-    pub(super) async fn switch(&self, partition: &Arc<Partition>, end: Offset) -> Result<(), Halt> {
+    pub(crate) async fn switch(&self, partition: &Arc<Partition>, end: Offset) -> Result<(), Halt> {
         self.roll_with(partition, PartitionStep::Switch(self.stage, end)).await
     }
 
     /// Both clusters agree, and `lag` offsets are left to copy.
-    pub(super) fn works(
+    pub(crate) fn works(
         &self,
         (contact, located): (&Contact, &Located),
         source_end: Offset,
         lag: u64,
     ) {
         let mut progress = self.shared.progress.lock();
-        progress.saw(source_end, lag, self.operator.broker.clock.now());
+        progress.saw(source_end, lag, self.links.broker.clock.now());
         progress.problem.set(&self.source.name, self, None);
         progress.route.get_or_insert_with(|| (contact.writer(located).clone(), located.clone()));
     }
 }
 
 /// The end of the log, if it has no open transaction.
-pub(super) fn decided_end(partition: &Partition) -> Option<Offset> {
+pub(crate) fn decided_end(partition: &Partition) -> Option<Offset> {
     partition.with_leader(|it| {
         it.producers().transactions().open().is_empty().then(|| it.cursors().log_end())
     })
 }
 
-pub(super) async fn rolled(partition: &Partition) -> Result<(), Halt> {
+pub(crate) async fn rolled(partition: &Partition) -> Result<(), Halt> {
     let began = Instant::now();
     while partition.is_rolling() {
         if began.elapsed() > PATIENCE {
@@ -131,7 +124,7 @@ pub(super) async fn rolled(partition: &Partition) -> Result<(), Halt> {
 }
 
 /// Waits until the high watermark has reached `end`.
-pub(super) async fn committed(
+pub(crate) async fn committed(
     partition: &Partition,
     end: Offset,
     within: Duration,
@@ -145,15 +138,14 @@ pub(super) async fn committed(
 }
 
 /// Committed batches from the one with `from` on.
-pub(super) async fn read(
-    operator: &Operator,
+pub(crate) async fn read(
+    broker: &Arc<Broker>,
     partition: &Arc<Partition>,
     from: Offset,
     bytes_max: usize,
 ) -> Result<Vec<u8>, Halt> {
     let whose: HeldFor = Arc::new("a link");
-    let read =
-        remote_read::read_committed(&operator.broker, partition, from, bytes_max, &whose).await?;
+    let read = remote_read::read_committed(broker, partition, from, bytes_max, &whose).await?;
     let (_, chunk) = read
         .filter(|(at, _)| *at == from)
         .ok_or_else(|| Halt::Other(format!("offset {from} was deleted here")))?;

@@ -20,14 +20,16 @@ use walrus_frontend::{
 use walrus_metadata::{Metadata, PartitionStep, link::Stage};
 use walrus_types::{Epoch, TopicPartition};
 
-use super::{
+use crate::{
     back, copy, forward, groups, schemas,
     source::{Halt, Source},
+    state::Links,
     topics,
     worker::{Worker, decided_end},
 };
-use crate::Operator;
 
+/// The name under which released versions log these lines, and `log.filter` selects them.
+const LOG_TARGET: &str = "walrus_operator::links::run";
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// For new topics and partitions, and committed offsets.
@@ -36,7 +38,7 @@ const ROUND_EVERY: Duration = Duration::from_secs(5);
 const SCHEMAS_SHARE: u32 = 10;
 const CONFIGS_EVERY: Duration = Duration::from_secs(30);
 
-impl ServesLinks for Operator {
+impl ServesLinks for Links {
     fn admit(self: Arc<Self>, group: &str) -> BoxFuture<'_, Result<(), Refusal>> {
         Box::pin(async move { groups::admit(&self, group).await })
     }
@@ -74,14 +76,14 @@ struct Order {
 }
 
 /// Runs until the node stops.
-pub(crate) async fn run(operator: Arc<Operator>) {
-    let mut views = operator.broker.raft.watch();
+pub async fn run(links: Arc<Links>) {
+    let mut views = links.broker.raft.watch();
     let mut tasks = JoinSet::new();
     let mut running = BTreeMap::<Subject, (Order, AbortHandle)>::new();
     let mut subjects = HashMap::new();
     loop {
         let metadata = views.borrow_and_update().clone();
-        let orders = orders(&operator, &metadata);
+        let orders = orders(&links, &metadata);
         for (subject, (was, task)) in &running {
             if orders.get(subject).is_none_or(|it| {
                 !Arc::ptr_eq(&it.source, &was.source) || it.of_partition != was.of_partition
@@ -89,17 +91,13 @@ pub(crate) async fn run(operator: Arc<Operator>) {
                 task.abort();
             }
         }
-        operator
-            .links
-            .partitions
-            .lock()
-            .retain(|id, _| orders.contains_key(&Subject::Partition(*id)));
-        operator.links.sources.lock().retain(|name, _| metadata.link(name).is_some());
-        operator.links.rounds.lock().retain(|name, _| metadata.link(name).is_some());
+        links.partitions.lock().retain(|id, _| orders.contains_key(&Subject::Partition(*id)));
+        links.sources.lock().retain(|name, _| metadata.link(name).is_some());
+        links.rounds.lock().retain(|name, _| metadata.link(name).is_some());
         // The next task of a subject begins after the last one has ended.
         for (subject, order) in orders {
             running.entry(subject).or_insert_with_key(|subject| {
-                let task = tasks.spawn(work(Arc::clone(&operator), subject.clone(), order.clone()));
+                let task = tasks.spawn(work(Arc::clone(&links), subject.clone(), order.clone()));
                 subjects.insert(task.id(), subject.clone());
                 (order, task)
             });
@@ -108,7 +106,7 @@ pub(crate) async fn run(operator: Arc<Operator>) {
         let first = tokio::select! {
             Some(ended) = tasks.join_next_with_id() => Some(ended),
             Ok(()) = views.changed() => None,
-            () = operator.broker.draining() => return tasks.shutdown().await,
+            () = links.broker.draining() => return tasks.shutdown().await,
         };
         sleep(PAUSE_MIN).await;
         for ended in first.into_iter().chain(std::iter::from_fn(|| tasks.try_join_next_with_id())) {
@@ -122,11 +120,9 @@ pub(crate) async fn run(operator: Arc<Operator>) {
     }
 }
 
-fn orders(operator: &Operator, metadata: &Metadata) -> BTreeMap<Subject, Order> {
+fn orders(links: &Links, metadata: &Metadata) -> BTreeMap<Subject, Order> {
     let mut orders = BTreeMap::new();
-    for source in
-        metadata.links().by_name.keys().filter_map(|name| operator.links.source(metadata, name))
-    {
+    for source in metadata.links().by_name.keys().filter_map(|name| links.source(metadata, name)) {
         let mut mirrors = 0;
         let mut led = 0;
         for (topic, linked) in metadata.topics_of_link(&source.name) {
@@ -134,7 +130,7 @@ fn orders(operator: &Operator, metadata: &Metadata) -> BTreeMap<Subject, Order> 
                 mirrors += u64::from(chain.is_mirror());
                 let Some(one) = chain
                     .linked()
-                    .filter(|_| chain.open().leader.node == operator.broker.identity.node)
+                    .filter(|_| chain.open().leader.node == links.broker.identity.node)
                 else {
                     continue;
                 };
@@ -161,18 +157,18 @@ fn orders(operator: &Operator, metadata: &Metadata) -> BTreeMap<Subject, Order> 
     orders
 }
 
-async fn work(operator: Arc<Operator>, subject: Subject, Order { source, of_partition }: Order) {
+async fn work(links: Arc<Links>, subject: Subject, Order { source, of_partition }: Order) {
     let (Subject::Partition(id), Some((job, stage, name, _))) = (subject, of_partition) else {
-        return Box::pin(rounds(&operator, &source)).await;
+        return Box::pin(rounds(&links, &source)).await;
     };
-    let shared = Arc::clone(operator.links.partitions.lock().entry(id).or_default());
-    let worker = Worker { operator, source, id, name, stage, shared };
+    let shared = Arc::clone(links.partitions.lock().entry(id).or_default());
+    let worker = Worker { links, source, id, name, stage, shared };
     let mut pause = PAUSE_MIN;
     let mut problem = None;
     loop {
         {
             let mut progress = worker.shared.progress.lock();
-            progress.waited_until(worker.operator.broker.clock.now());
+            progress.waited_until(worker.links.broker.clock.now());
             pause = if progress.route.take().is_some() {
                 PAUSE_MIN
             } else {
@@ -211,30 +207,33 @@ async fn attempt(worker: &Worker, job: Job) -> Result<(), Halt> {
         Job::Copy | Job::SendBack | Job::Switch => Ok(()),
     };
     if let Err(Halt::Stop(why)) = &result {
-        error!(link = worker.source.name, partition = %worker, %why, "a link stops a partition");
+        error!(
+            target: LOG_TARGET,
+            link = worker.source.name, partition = %worker, %why, "a link stops a partition"
+        );
         worker.propose(&*worker.partition().await?, PartitionStep::Stop(why.clone())).await?;
     }
     result
 }
 
 /// Copies what is not records.
-async fn rounds(operator: &Operator, source: &Source) {
+async fn rounds(links: &Links, source: &Source) {
     let mut configs_at = Instant::now();
     let mut schemas_at = Instant::now();
     loop {
-        let broker = Arc::clone(&operator.broker);
+        let broker = Arc::clone(&links.broker);
         let is_short = spawn_blocking(move || {
             disk::space(&broker)
                 .is_some_and(|it| it.free_bytes / 2 < broker.config.storage.disk_reserve_bytes)
         });
-        operator.links.is_disk_short.store(is_short.await.unwrap_or(true), Ordering::Relaxed);
-        let mut round = operator.links.rounds.lock().get(&source.name).cloned().unwrap_or_default();
+        links.is_disk_short.store(is_short.await.unwrap_or(true), Ordering::Relaxed);
+        let mut round = links.rounds.lock().get(&source.name).cloned().unwrap_or_default();
         let mut problem = None;
-        if source.settings.is_paused || !operator.broker.controller.is_controller() {
+        if source.settings.is_paused || !links.broker.controller.is_controller() {
             round.left_out.clear();
         } else {
             let with_configs = Instant::now() >= configs_at;
-            match topics::copy(operator, source, with_configs).await {
+            match topics::copy(links, source, with_configs).await {
                 Ok(left_out) if with_configs => {
                     (round.left_out, configs_at) = (left_out, Instant::now() + CONFIGS_EVERY);
                 }
@@ -242,17 +241,17 @@ async fn rounds(operator: &Operator, source: &Source) {
             }
             let began = Instant::now();
             if began >= schemas_at {
-                match schemas::copy(operator, source).await {
+                match schemas::copy(links, source).await {
                     Ok(()) => schemas_at = began + began.elapsed() * SCHEMAS_SHARE,
                     Err(why) => problem = problem.or(Some(why)),
                 }
             }
         }
         if !source.settings.is_paused {
-            problem = problem.or(groups::copy_all(operator, source, &mut round.groups).await.err());
+            problem = problem.or(groups::copy_all(links, source, &mut round.groups).await.err());
         }
         round.problem.set(&source.name, &"topics and groups", problem);
-        operator.links.rounds.lock().insert(source.name.clone(), round);
+        links.rounds.lock().insert(source.name.clone(), round);
         sleep(ROUND_EVERY).await;
     }
 }
