@@ -1,45 +1,56 @@
-//! Limits the steps and the depth of a walk. Types that refer to each other can make both far larger
-//! than their text.
+//! Limits the steps and the depth of a walk over a schema or a payload. Types that refer to each
+//! other can make both far larger than their text.
 
 use std::{
     cell::{Cell, OnceCell},
     collections::BTreeSet,
+    fmt::Display,
     panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
 };
 
 use crate::fault::{Fault, require};
 
-pub(crate) const DEPTH_MAX: usize = 100;
+/// The levels of recursion in any walk.
+const DEPTH_MAX: usize = 100;
+/// The steps of any walk.
 const STEPS_MAX: usize = 2_000_000;
 const PAYLOAD_BYTES_MAX: usize = 4 << 20;
+/// The steps that an empty payload gets.
 const PAYLOAD_STEPS_MIN: usize = 2_000;
+/// The steps that each byte of a payload adds, so that a small record cannot cause much work.
 const STEPS_PER_BYTE: usize = 64;
-/// Bytes that are copied, or entries that are compared, for one step.
+/// One step pays for copying this many bytes, or for comparing this many entries.
 const SCANNED_PER_STEP: usize = 16;
 
+/// What one walk may still do.
 #[derive(Debug, Default)]
 pub(crate) struct Budget {
     steps_max: usize,
     steps: Cell<usize>,
     depth: Cell<usize>,
-    /// Final, also if the walk takes it for the failure of one alternative.
-    ended: OnceCell<Fault>,
+    /// Why the walk was aborted. It replaces the result of the walk, which may have mistaken it for
+    /// the failure of one alternative, or below `not` even for a success.
+    aborted: OnceCell<Fault>,
 }
 
-/// One level of depth, until it is dropped.
-pub(crate) struct Level<'a>(&'a Budget);
+/// Holds one level of depth until it is dropped.
+pub(crate) struct DepthGuard<'a> {
+    budget: &'a Budget,
+}
 
-impl Drop for Level<'_> {
+impl Drop for DepthGuard<'_> {
     fn drop(&mut self) {
-        self.0.depth.update(|depth| depth - 1);
+        self.budget.depth.update(|depth| depth - 1);
     }
 }
 
 impl Budget {
+    /// Runs a walk with the greatest budget.
     pub(crate) fn for_schema<T>(walk: impl FnOnce(&Self) -> Result<T, Fault>) -> Result<T, Fault> {
         Self::run(STEPS_MAX, walk)
     }
 
+    /// Runs a walk with a budget that grows with the size of `payload`.
     pub(crate) fn for_payload<T>(
         payload: &[u8],
         walk: impl FnOnce(&Self) -> Result<T, Fault>,
@@ -48,68 +59,91 @@ impl Budget {
             payload.len() <= PAYLOAD_BYTES_MAX,
             "it exceeds the limit of {PAYLOAD_BYTES_MAX} bytes"
         );
-        Self::run(STEPS_MAX.min(PAYLOAD_STEPS_MIN + payload.len() * STEPS_PER_BYTE), walk)
+        let steps = PAYLOAD_STEPS_MIN + payload.len() * STEPS_PER_BYTE;
+        Self::run(steps.min(STEPS_MAX), walk)
     }
 
     fn run<T>(steps_max: usize, walk: impl FnOnce(&Self) -> Result<T, Fault>) -> Result<T, Fault> {
         let budget = Self { steps_max, ..Self::default() };
-        // The Protobuf library trusts descriptors. `parse.rs` refuses those that are known to make it panic.
-        let result = catch_unwind(AssertUnwindSafe(|| walk(&budget))).unwrap_or_else(|panic| {
-            if cfg!(debug_assertions) {
-                resume_unwind(panic)
-            }
-            Err(Fault::new("it cannot be processed; please report it"))
-        });
-        budget.ended.into_inner().map_or(result, Err)
+        // The Protobuf library trusts its descriptors. `protobuf/parse.rs` rejects those that are
+        // known to make it panic, and an unknown one must not stop a node. Tests do see the panic.
+        let result = match catch_unwind(AssertUnwindSafe(|| walk(&budget))) {
+            Ok(result) => result,
+            Err(panic) if cfg!(debug_assertions) => resume_unwind(panic),
+            Err(_) => Err(Fault::new("it cannot be processed; please report it")),
+        };
+        match budget.aborted.into_inner() {
+            Some(fault) => Err(fault),
+            None => result,
+        }
     }
 
-    /// Ends the walk without a verdict.
-    pub(crate) fn end(&self, why: impl std::fmt::Display) -> Fault {
-        self.ended.get_or_init(|| Fault::new(why)).clone()
+    /// Ends the walk without a verdict. Returns the reason of the first abort.
+    pub(crate) fn abort(&self, why: impl Display) -> Fault {
+        self.aborted.get_or_init(|| Fault::new(why)).clone()
     }
 
+    /// Pays for `steps`. After an abort this always fails, so that the walk ends soon.
     pub(crate) fn spend(&self, steps: usize) -> Result<(), Fault> {
         self.steps.update(|spent| spent.saturating_add(steps));
-        if self.steps.get() > self.steps_max || self.ended.get().is_some() {
-            return Err(self.end(format_args!("it exceeds the limit of {} steps", self.steps_max)));
+        if self.steps.get() > self.steps_max || self.aborted.get().is_some() {
+            return Err(
+                self.abort(format_args!("it exceeds the limit of {} steps", self.steps_max))
+            );
         }
         Ok(())
     }
 
+    /// Pays for one pass over `length` bytes or entries.
     pub(crate) fn scan(&self, length: usize) -> Result<(), Fault> {
         self.spend(length.div_ceil(SCANNED_PER_STEP))
     }
 
-    pub(crate) fn enter(&self) -> Result<Level<'_>, Fault> {
+    /// Pays for one step and one level of recursion.
+    pub(crate) fn enter(&self) -> Result<DepthGuard<'_>, Fault> {
         self.spend(1)?;
         if self.depth.get() == DEPTH_MAX {
-            return Err(self.end(format_args!("it exceeds the limit of {DEPTH_MAX} nested levels")));
+            return Err(
+                self.abort(format_args!("it exceeds the limit of {DEPTH_MAX} nested levels"))
+            );
         }
         self.depth.update(|depth| depth + 1);
-        Ok(Level(self))
+        Ok(DepthGuard { budget: self })
     }
 }
 
-/// Pairs of types that count as compatible while they are compared, so that recursive types end.
+/// A type of the reader and a type of the writer, each by a number that identifies it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct TypePair {
+    pub(crate) reader: usize,
+    pub(crate) writer: usize,
+}
+
+/// The pairs of types that count as compatible. A pair counts as soon as its comparison begins, so
+/// that the comparison of recursive types ends.
 #[derive(Debug, Default)]
-pub(crate) struct Assumed {
-    all: BTreeSet<(usize, usize)>,
-    order: Vec<(usize, usize)>,
+pub(crate) struct Assumptions {
+    pairs: BTreeSet<TypePair>,
+    /// The same pairs, the oldest first.
+    history: Vec<TypePair>,
 }
 
-impl Assumed {
-    /// A mark for [`Self::revoke`]; `None` if the pair is assumed already.
-    pub(crate) fn add(&mut self, pair: (usize, usize)) -> Option<usize> {
-        self.all.insert(pair).then(|| {
-            self.order.push(pair);
-            self.order.len() - 1
-        })
+impl Assumptions {
+    /// Assumes that `pair` is compatible, and returns a mark for [`Self::revoke`]. Returns `None`
+    /// if the pair is assumed already, and so needs no comparison.
+    pub(crate) fn assume(&mut self, pair: TypePair) -> Option<usize> {
+        if !self.pairs.insert(pair) {
+            return None;
+        }
+        let mark = self.history.len();
+        self.history.push(pair);
+        Some(mark)
     }
 
-    /// Forgets a pair that has failed, and all that may have relied on it.
+    /// Forgets a pair that has failed, and all later ones, because they may have relied on it.
     pub(crate) fn revoke(&mut self, mark: usize) {
-        for pair in self.order.drain(mark..) {
-            self.all.remove(&pair);
+        for pair in self.history.drain(mark..) {
+            self.pairs.remove(&pair);
         }
     }
 }

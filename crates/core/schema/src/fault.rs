@@ -2,33 +2,40 @@
 
 use std::fmt::{self, Display, Write as _};
 
-/// Messages quote their input, which may be long.
+/// A message is cut to this length, because it may quote a long input.
 const WHY_BYTES_MAX: usize = 500;
+/// The same limit for each step of a path.
 const STEP_BYTES_MAX: usize = 80;
 
+/// Why a schema or a payload is rejected. It is shown as `/path/to/field: reason`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fault {
-    /// The innermost step first.
+    /// The innermost step comes first, because each level adds its step while the walk returns.
     path: Vec<String>,
     why: String,
 }
 
 impl Fault {
     pub(crate) fn new(why: impl Display) -> Self {
-        Self { path: Vec::new(), why: cut(why, WHY_BYTES_MAX) }
+        Self { path: Vec::new(), why: truncated(why, WHY_BYTES_MAX) }
     }
 
     /// The same fault, seen from one level further out.
     pub(crate) fn at(mut self, step: impl Display) -> Self {
-        self.path.push(cut(step, STEP_BYTES_MAX));
+        self.path.push(truncated(step, STEP_BYTES_MAX));
         self
     }
 }
 
 impl Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.path.iter().rev().try_for_each(|step| write!(f, "/{step}"))?;
-        write!(f, "{}{}", if self.path.is_empty() { "" } else { ": " }, self.why)
+        for step in self.path.iter().rev() {
+            write!(f, "/{step}")?;
+        }
+        if !self.path.is_empty() {
+            f.write_str(": ")?;
+        }
+        f.write_str(&self.why)
     }
 }
 
@@ -45,36 +52,44 @@ macro_rules! require {
 }
 pub(crate) use require;
 
-/// The first success. Otherwise the deepest fault, since that alternative was probably meant, or
-/// `none` if all fail at once.
-pub(crate) fn any(
-    tries: impl Iterator<Item = Result<(), Fault>>,
-    none: impl FnOnce() -> Fault,
+/// Makes `attempts` until one succeeds.
+///
+/// If all fail, the fault with the longest path is returned, because that alternative was probably
+/// the intended one. If no attempt gets below the top level, the fault is `none_fits`.
+pub(crate) fn first_success(
+    attempts: impl Iterator<Item = Result<(), Fault>>,
+    none_fits: impl FnOnce() -> Fault,
 ) -> Result<(), Fault> {
     let mut deepest: Option<Fault> = None;
-    for result in tries {
-        let Err(fault) = result else { return Ok(()) };
-        if fault.path.len() > deepest.as_ref().map_or(0, |it| it.path.len()) {
+    for attempt in attempts {
+        let Err(fault) = attempt else { return Ok(()) };
+        let depth_max = deepest.as_ref().map_or(0, |deepest| deepest.path.len());
+        if fault.path.len() > depth_max {
             deepest = Some(fault);
         }
     }
-    Err(deepest.unwrap_or_else(none))
+    Err(deepest.unwrap_or_else(none_fits))
 }
 
-fn cut(text: impl Display, room: usize) -> String {
-    struct Short(String, usize);
-
-    impl fmt::Write for Short {
-        fn write_str(&mut self, more: &str) -> fmt::Result {
-            let fits = more.floor_char_boundary(self.1 - self.0.len());
-            self.0.push_str(&more[..fits]);
-            if fits == more.len() { Ok(()) } else { Err(fmt::Error) }
-        }
+/// The first `bytes_max` bytes of `text`. The rest is never formatted, because it may be megabytes.
+fn truncated(text: impl Display, bytes_max: usize) -> String {
+    let mut limited = LimitedText { text: String::new(), bytes_max };
+    if write!(limited, "{text}").is_err() {
+        limited.text.push('…');
     }
+    limited.text
+}
 
-    let mut short = Short(String::new(), room);
-    if write!(short, "{text}").is_err() {
-        short.0.push('…');
+/// A text that takes what fits, and then stops the formatter with an error.
+struct LimitedText {
+    text: String,
+    bytes_max: usize,
+}
+
+impl fmt::Write for LimitedText {
+    fn write_str(&mut self, more: &str) -> fmt::Result {
+        let fitting_bytes = more.floor_char_boundary(self.bytes_max - self.text.len());
+        self.text.push_str(&more[..fitting_bytes]);
+        if fitting_bytes == more.len() { Ok(()) } else { Err(fmt::Error) }
     }
-    short.0
 }

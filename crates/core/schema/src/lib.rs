@@ -4,6 +4,16 @@
 //! Schemas and payloads come from outside. Each walk over one has a budget (`budget.rs`), and a
 //! reference is resolved only among the imports that the caller passes. The libraries for Avro and
 //! JSON Schema have no limit on their steps, so only Protobuf is parsed and decoded by one.
+//!
+//! The words of this crate:
+//!
+//! | word | meaning |
+//! |---|---|
+//! | print | a schema as text in one fixed layout, which is compared in place of the given text |
+//! | writer | the schema with which a record was written |
+//! | reader | the schema with which that record is to be read |
+//! | fault | why a schema or a payload is rejected |
+//! | flaw | a fault that prevents the registration of a schema, but not its use |
 
 mod avro;
 mod budget;
@@ -15,10 +25,10 @@ pub mod wire;
 
 use std::{fmt, str::FromStr};
 
-use crate::budget::Budget;
 pub use crate::fault::Fault;
+use crate::{budget::Budget, fault::require};
 
-/// The schemas that one schema can refer to, directly or not.
+/// The number of schemas that one schema can refer to, directly or not.
 pub const IMPORTS_MAX: usize = 1_000;
 /// The longest chain of references.
 pub const IMPORTS_DEPTH_MAX: usize = 32;
@@ -27,6 +37,7 @@ pub const TEXT_BYTES_MAX: usize = 4 << 20;
 /// The size of a record as JSON.
 const JSON_BYTES_MAX: usize = 64 << 20;
 
+/// The language in which a schema is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Format {
     Avro,
@@ -57,7 +68,7 @@ impl FromStr for Format {
     type Err = Fault;
 
     fn from_str(given: &str) -> Result<Self, Fault> {
-        let found = Self::ALL.into_iter().find(|it| it.name().eq_ignore_ascii_case(given));
+        let found = Self::ALL.into_iter().find(|format| format.name().eq_ignore_ascii_case(given));
         found.ok_or_else(|| Fault::new(format_args!("{given:?} is not AVRO, JSON or PROTOBUF")))
     }
 }
@@ -65,7 +76,7 @@ impl FromStr for Format {
 /// A schema that another one refers to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Import {
-    /// Avro's full name, Protobuf's path, or the `$ref`.
+    /// Avro's full name, Protobuf's path, or the `$ref` of JSON Schema.
     pub name: String,
     pub text: String,
 }
@@ -73,20 +84,23 @@ pub struct Import {
 /// How JSON Schemas that allow additional properties are compared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Policy {
+    /// A producer may write any property that its schema allows, with any type.
     Strict,
     /// Producers are trusted to write only the properties that their schema names.
     Lenient,
 }
 
+/// A schema that is ready to be compared with others, and to read and write records.
 #[derive(Debug)]
 pub struct Parsed {
-    /// Equal for schemas that differ only in layout.
+    /// The schema in a fixed layout. Schemas that differ only in layout have the same print.
     pub print: String,
-    /// Also equal if they differ in an order that has no meaning.
+    /// The print with everything sorted whose order has no meaning.
     pub normal: String,
-    /// Why it cannot be registered, although its records can be read. Old registries have such schemas.
+    /// Why the schema cannot be registered, although its records can be read. Old registries have
+    /// such schemas, and they can be imported.
     pub flaw: Option<Fault>,
-    /// Of its text and its imports.
+    /// The size of the text and of its imports.
     pub bytes: usize,
     model: Model,
 }
@@ -99,13 +113,12 @@ enum Model {
 }
 
 impl Parsed {
-    /// Each of `imports` stands after those that it refers to.
+    /// Parses `text`. Each of `imports` must stand after the imports that it refers to.
     pub fn new(format: Format, text: &str, imports: &[Import]) -> Result<Self, Fault> {
-        if bytes(text, imports) > TEXT_BYTES_MAX {
-            return Err(Fault::new(format_args!(
-                "with its references it exceeds {TEXT_BYTES_MAX} bytes"
-            )));
-        }
+        require!(
+            text_bytes(text, imports) <= TEXT_BYTES_MAX,
+            "with its references it exceeds {TEXT_BYTES_MAX} bytes"
+        );
         Budget::for_schema(|budget| match format {
             Format::Avro => avro::parse(text, imports, budget),
             Format::Json => json::parse(text, imports, budget),
@@ -113,21 +126,25 @@ impl Parsed {
         })
     }
 
-    /// What a registry stores for the text `given`. A Protobuf file keeps its comments.
+    /// What a registry stores for the text `given`, from which this schema was parsed.
     pub fn stored<'a>(&'a self, given: &'a str, normalizes: bool) -> &'a str {
         match &self.model {
+            // The print of a Protobuf file lacks its comments.
             Model::Protobuf(schema) if schema.is_from_text => given,
             Model::Avro(_) | Model::Json(_) if normalizes => &self.normal,
-            _ => &self.print,
+            Model::Avro(_) | Model::Json(_) | Model::Protobuf(_) => &self.print,
         }
     }
 
-    /// Protobuf's `FileDescriptorProto` in base64.
+    /// Protobuf's `FileDescriptorProto` in base64. The other formats have no such form.
     pub fn serialized(&self) -> Option<String> {
-        if let Model::Protobuf(schema) = &self.model { Some(schema.serialized()) } else { None }
+        match &self.model {
+            Model::Protobuf(schema) => Some(protobuf::serialize(schema)),
+            Model::Avro(_) | Model::Json(_) => None,
+        }
     }
 
-    /// Whether this schema reads all that `writer` can write. The fault names a remedy.
+    /// Checks that this schema reads all that `writer` can write. The fault names a remedy.
     pub fn reads(&self, writer: &Self, policy: Policy) -> Result<(), Fault> {
         Budget::for_schema(|budget| match (&self.model, &writer.model) {
             (Model::Avro(reader), Model::Avro(writer)) => avro::reads(reader, writer, budget),
@@ -139,54 +156,64 @@ impl Parsed {
         })
     }
 
-    /// Appends the whole payload as one line of JSON.
+    /// Appends the whole payload to `out`, as one line of JSON.
     pub fn decode(&self, body: wire::Body<'_>, out: &mut Vec<u8>) -> Result<(), Fault> {
         Budget::for_payload(body.payload, |budget| match &self.model {
             Model::Avro(schema) => avro::decode(schema, body.payload, budget, out),
             Model::Json(_) => json::decode(body.payload, out),
-            Model::Protobuf(schema) => schema.decode(body, budget, out),
+            Model::Protobuf(schema) => protobuf::decode(schema, body, budget, out),
         })
     }
 
-    /// Whether the whole payload is a value of this schema.
+    /// Checks that the whole payload is a value of this schema.
     pub fn check(&self, body: wire::Body<'_>) -> Result<(), Fault> {
         Budget::for_payload(body.payload, |budget| match &self.model {
             Model::Avro(schema) => avro::decode(schema, body.payload, budget, &mut Vec::new()),
-            Model::Json(schema) => schema.validate(&json::read(body.payload)?, budget),
-            Model::Protobuf(schema) => schema.check(body, budget).map(drop),
+            Model::Json(schema) => json::validate(schema, &json::read(body.payload)?, budget),
+            Model::Protobuf(schema) => protobuf::check(schema, body, budget),
         })
     }
 
-    /// A key or value with its prefix, from JSON. Without a `message`, Protobuf takes the first one.
+    /// Encodes the JSON in `text` as a key or value, with the prefix that names the schema `id`.
+    /// Without a `message`, Protobuf takes the first one of the file.
     pub fn encode(&self, id: i32, message: Option<&str>, text: &[u8]) -> Result<Vec<u8>, Fault> {
         let value = json::read(text)?;
+        let is_protobuf = matches!(self.model, Model::Protobuf(_));
+        require!(is_protobuf || message.is_none(), "only Protobuf schemas have messages");
         let mut out = wire::prefix(id);
-        // Defaults take steps that the text has not paid for.
+        // The budget of a payload would be too small: defaults take steps, but no bytes of `text`.
         Budget::for_schema(|budget| match &self.model {
-            Model::Protobuf(schema) => schema.encode(message, &value, &mut out),
-            _ if message.is_some() => Err(Fault::new("only Protobuf schemas have messages")),
             Model::Avro(schema) => avro::encode(schema, &value, budget, &mut out),
-            Model::Json(schema) => schema.validate(&value, budget).map(|()| out.extend(text)),
+            Model::Json(schema) => {
+                json::validate(schema, &value, budget)?;
+                out.extend(text);
+                Ok(())
+            }
+            Model::Protobuf(schema) => protobuf::encode(schema, message, &value, &mut out),
         })?;
         Ok(out)
     }
 
-    /// The name that subjects have under the strategies that go by the record.
+    /// The name of the record's type, after which serializers name subjects under
+    /// `RecordNameStrategy` and `TopicRecordNameStrategy`.
     pub fn record_name(&self, body: wire::Body<'_>) -> Option<String> {
         match &self.model {
             Model::Avro(schema) => Some(schema.name().to_owned()),
             Model::Json(schema) => schema.title().map(str::to_owned),
-            Model::Protobuf(schema) => Some(schema.message(body).ok()?.0.full_name().to_owned()),
+            Model::Protobuf(schema) => protobuf::message_name(schema, body),
         }
     }
 }
 
-fn bytes(text: &str, imports: &[Import]) -> usize {
-    imports.iter().map(|it| it.text.len()).sum::<usize>() + text.len()
-}
-
 /// The text of a schema on several lines, for people.
 pub fn pretty(text: &str) -> String {
-    let json = ordered::parse(text).ok().and_then(|it| serde_json::to_string_pretty(&it).ok());
-    json.as_deref().unwrap_or(text).lines().map(|line| line.replace('\t', "  ") + "\n").collect()
+    // A text that is not JSON is a Protobuf file, which has its own lines.
+    let json = ordered::parse(text).ok();
+    let indented = json.and_then(|json| serde_json::to_string_pretty(&json).ok());
+    let lines = indented.as_deref().unwrap_or(text).lines();
+    lines.map(|line| line.replace('\t', "  ") + "\n").collect()
+}
+
+fn text_bytes(text: &str, imports: &[Import]) -> usize {
+    text.len() + imports.iter().map(|import| import.text.len()).sum::<usize>()
 }

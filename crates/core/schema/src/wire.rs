@@ -1,4 +1,4 @@
-//! How a record names its schema.
+//! How a record names its schema, and the numbers that Avro and Protobuf encode alike.
 //!
 //! ```text
 //! before the payload   0 · i32 id, big-endian · [Protobuf: indexes of the message]
@@ -12,23 +12,30 @@ use uuid::Uuid;
 
 use crate::fault::Fault;
 
+/// The first byte of a tag with an id.
+const MAGIC_ID: u8 = 0;
+/// The first byte of a tag with a GUID.
+const MAGIC_GUID: u8 = 1;
+
+/// The parts of a record that can have a schema.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Part {
     Key,
     Value,
 }
 
+/// The name that a record gives for its schema.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Tag {
     Id(i32),
     Guid(Uuid),
 }
 
-/// What follows a [`Tag`].
+/// A key or value without its [`Tag`].
 #[derive(Debug, Clone, Copy)]
 pub struct Body<'a> {
-    /// The rest of the header, if the tag was in one.
-    pub(crate) of_header: Option<&'a [u8]>,
+    /// What follows the tag in its header. It is `None` if the tag stood before the payload.
+    pub(crate) header_rest: Option<&'a [u8]>,
     pub(crate) payload: &'a [u8],
 }
 
@@ -40,6 +47,7 @@ impl Part {
         }
     }
 
+    /// The name of the header that can have the tag of this part.
     pub const fn header(self) -> &'static str {
         match self {
             Self::Key => "__key_schema_id",
@@ -47,18 +55,20 @@ impl Part {
         }
     }
 
-    /// The schema that this part of a record names, if any.
+    /// Finds the tag of this part of a record, in its `headers` or else at the start of its
+    /// `bytes`. Returns `None` if the part names no schema.
     pub fn split<'a>(
         self,
         bytes: &'a [u8],
         headers: impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)>,
     ) -> Option<(Tag, Body<'a>)> {
-        match headers.filter(|(name, _)| *name == self.header().as_bytes()).last() {
-            Some((_, Some(header))) => {
-                tag(header).map(|(tag, rest)| (tag, Body { of_header: Some(rest), payload: bytes }))
-            }
-            _ => tag(bytes).map(|(tag, payload)| (tag, Body { of_header: None, payload })),
+        let last_header = headers.filter(|(name, _)| *name == self.header().as_bytes()).last();
+        if let Some((_, Some(header))) = last_header {
+            let (tag, rest) = split_tag(header)?;
+            return Some((tag, Body { header_rest: Some(rest), payload: bytes }));
         }
+        let (tag, payload) = split_tag(bytes)?;
+        Some((tag, Body { header_rest: None, payload }))
     }
 }
 
@@ -71,24 +81,37 @@ impl fmt::Display for Tag {
     }
 }
 
+/// The tag at the start of `bytes`, and what follows it.
 #[inline]
-fn tag(bytes: &[u8]) -> Option<(Tag, &[u8])> {
-    match bytes.split_first()? {
-        (0, rest) => {
+fn split_tag(bytes: &[u8]) -> Option<(Tag, &[u8])> {
+    let (magic, rest) = bytes.split_first()?;
+    match *magic {
+        MAGIC_ID => {
             let (id, rest) = rest.split_first_chunk()?;
-            Some((Tag::Id(Some(i32::from_be_bytes(*id)).filter(|id| *id > 0)?), rest))
+            let id = i32::from_be_bytes(*id);
+            // Ids begin at 1, so this is a binary value that happens to begin with a zero.
+            if id <= 0 {
+                return None;
+            }
+            Some((Tag::Id(id), rest))
         }
-        (1, rest) => {
-            rest.split_first_chunk().map(|(guid, rest)| (Tag::Guid(Uuid::from_bytes(*guid)), rest))
+        MAGIC_GUID => {
+            let (guid, rest) = rest.split_first_chunk()?;
+            Some((Tag::Guid(Uuid::from_bytes(*guid)), rest))
         }
         _ => None,
     }
 }
 
+/// The bytes before a payload that name the schema `id`.
 pub(crate) fn prefix(id: i32) -> Vec<u8> {
-    [&[0], &id.to_be_bytes()[..]].concat()
+    let mut prefix = vec![MAGIC_ID];
+    prefix.extend(id.to_be_bytes());
+    prefix
 }
 
+/// Removes `length` bytes from the start of `rest`. The length comes from the payload, so it may
+/// be negative or too large.
 pub(crate) fn take<'a>(
     rest: &mut &'a [u8],
     length: impl TryInto<usize>,
@@ -101,15 +124,17 @@ pub(crate) fn read_varint(rest: &mut &[u8]) -> Result<u64, Fault> {
     decode_varint(rest).map_err(|_invalid| Fault::new("a number is cut off or too long"))
 }
 
+/// Reads a varint whose lowest bit is the sign.
 pub(crate) fn read_zigzag(rest: &mut &[u8]) -> Result<i64, Fault> {
-    read_varint(rest).map(|raw| (raw >> 1).cast_signed() ^ -(raw & 1).cast_signed())
+    let raw = read_varint(rest)?;
+    Ok((raw >> 1).cast_signed() ^ -(raw & 1).cast_signed())
 }
 
 pub(crate) fn write_zigzag(number: i64, out: &mut Vec<u8>) {
     encode_varint(((number << 1) ^ (number >> 63)).cast_unsigned(), out);
 }
 
-/// A length or an index, as a zigzag number.
+/// Writes a length or an index as a zigzag number.
 pub(crate) fn write_count(count: usize, out: &mut Vec<u8>) {
     encode_varint((count as u64) << 1, out);
 }

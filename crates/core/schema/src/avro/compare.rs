@@ -1,40 +1,41 @@
-//! The schema resolution of Avro's specification.
+//! Whether a reader reads all that a writer can write: the schema resolution of Avro's
+//! specification.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    iter,
+};
 
-use super::model::{Field, Kind, Schema, Type, split};
+use super::model::{Enum, Field, Kind, Schema, Type, TypeIndex, short_name};
 use crate::{
-    budget::{Assumed, Budget},
-    fault::{self, Fault, require},
+    budget::{Assumptions, Budget, TypePair},
+    fault::{Fault, first_success, require},
 };
 
 pub(crate) fn reads(reader: &Schema, writer: &Schema, budget: &Budget) -> Result<(), Fault> {
-    Pair { reader, writer, budget, assumed: Assumed::default() }.reads(reader.root, writer.root)
+    let mut comparison = Comparison { reader, writer, budget, assumptions: Assumptions::default() };
+    comparison.reads(reader.root, writer.root)
 }
 
-struct Pair<'a> {
+struct Comparison<'a> {
     reader: &'a Schema,
     writer: &'a Schema,
     budget: &'a Budget,
-    assumed: Assumed,
+    assumptions: Assumptions,
 }
 
-impl Pair<'_> {
-    fn reads(&mut self, reader: usize, writer: usize) -> Result<(), Fault> {
-        let _level = self.budget.enter()?;
-        let read = &self.reader.types[reader];
-        let written = &self.writer.types[writer];
-        let ours = &read.name;
-        let theirs = &written.name;
-        match (&read.kind, &written.kind) {
-            (_, Kind::Union(all)) => all.iter().try_for_each(|it| self.reads(reader, *it)),
-            (Kind::Union(all), _) => {
-                fault::any(all.iter().map(|it| self.reads(*it, writer)), || {
-                    Fault::new(format_args!(
-                        "no branch of the reader's union reads {theirs}; keep that type in both"
-                    ))
-                })
+impl Comparison<'_> {
+    /// Checks that a type of the reader reads a type of the writer.
+    fn reads(&mut self, reader_index: TypeIndex, writer_index: TypeIndex) -> Result<(), Fault> {
+        let _depth = self.budget.enter()?;
+        let reader = &self.reader.types[reader_index];
+        let writer = &self.writer.types[writer_index];
+        match (&reader.kind, &writer.kind) {
+            // The writer may choose any of its branches.
+            (_, Kind::Union(branches)) => {
+                branches.iter().try_for_each(|branch| self.reads(reader_index, *branch))
             }
+            (Kind::Union(branches), _) => self.some_branch_reads(branches, writer_index),
             (Kind::Null, Kind::Null)
             | (Kind::Boolean, Kind::Boolean)
             | (Kind::Int, Kind::Int)
@@ -42,68 +43,110 @@ impl Pair<'_> {
             | (Kind::Float, Kind::Int | Kind::Long | Kind::Float)
             | (Kind::Double, Kind::Int | Kind::Long | Kind::Float | Kind::Double)
             | (Kind::Bytes | Kind::String, Kind::Bytes | Kind::String) => Ok(()),
-            (Kind::Array(one), Kind::Array(other)) => {
-                self.reads(*one, *other).map_err(|it| it.at("items"))
+            (Kind::Array(reader_items), Kind::Array(writer_items)) => {
+                self.reads(*reader_items, *writer_items).map_err(|fault| fault.at("items"))
             }
-            (Kind::Map(one), Kind::Map(other)) => {
-                self.reads(*one, *other).map_err(|it| it.at("values"))
+            (Kind::Map(reader_values), Kind::Map(writer_values)) => {
+                self.reads(*reader_values, *writer_values).map_err(|fault| fault.at("values"))
             }
-            (Kind::Fixed(one), Kind::Fixed(other)) => {
+            (Kind::Fixed(reader_size), Kind::Fixed(writer_size)) => {
                 require!(
-                    one == other,
-                    "the reader has {one} bytes and the writer {other}; keep the size"
+                    reader_size == writer_size,
+                    "the reader has {reader_size} bytes and the writer {writer_size}; keep the size"
                 );
-                self.names(read, written)
+                self.compare_names(reader, writer)
             }
-            (Kind::Enum { symbols, has_default }, Kind::Enum { symbols: all, .. }) => {
-                self.names(read, written)?;
-                self.budget.spend(symbols.len() + all.len())?;
-                let known: BTreeSet<_> = symbols.iter().collect();
-                let lacks = all.iter().find(|it| !has_default && !known.contains(it));
-                let why = "the reader lacks this symbol; keep it in both, or give the reader's enum a default";
-                lacks.map_or(Ok(()), |symbol| Err(Fault::new(why).at(symbol)))
+            (Kind::Enum(reader_enum), Kind::Enum(writer_enum)) => {
+                self.compare_names(reader, writer)?;
+                self.compare_symbols(reader_enum, writer_enum)
             }
-            (Kind::Record(one), Kind::Record(other)) => {
-                self.names(read, written)?;
-                let Some(mark) = self.assumed.add((reader, writer)) else { return Ok(()) };
-                self.fields(one, other).inspect_err(|_| self.assumed.revoke(mark))
+            (Kind::Record(reader_fields), Kind::Record(writer_fields)) => {
+                self.compare_names(reader, writer)?;
+                let pair = TypePair { reader: reader_index, writer: writer_index };
+                let Some(mark) = self.assumptions.assume(pair) else { return Ok(()) };
+                let verdict = self.compare_fields(reader_fields, writer_fields);
+                if verdict.is_err() {
+                    self.assumptions.revoke(mark);
+                }
+                verdict
             }
             _ => Err(Fault::new(format_args!(
-                "{ours} cannot read {theirs}; keep the type, and add a field for the new one"
+                "{} cannot read {}; keep the type, and add a field for the new one",
+                reader.name, writer.name
             ))),
         }
     }
 
-    fn names(&self, read: &Type, Type { name, .. }: &Type) -> Result<(), Fault> {
-        self.budget.scan(read.aliases.len())?;
-        let is_same = split(&read.name).1 == split(name).1 || read.aliases.contains(name);
+    fn some_branch_reads(
+        &mut self,
+        branches: &[TypeIndex],
+        writer_index: TypeIndex,
+    ) -> Result<(), Fault> {
+        let name = &self.writer.types[writer_index].name;
+        let attempts = branches.iter().map(|branch| self.reads(*branch, writer_index));
+        first_success(attempts, || {
+            Fault::new(format_args!(
+                "no branch of the reader's union reads {name}; keep that type in both"
+            ))
+        })
+    }
+
+    /// Named types match if their names do without the namespaces, or by an alias of the reader.
+    fn compare_names(&self, reader: &Type, writer: &Type) -> Result<(), Fault> {
+        self.budget.scan(reader.aliases.len())?;
+        let name = &writer.name;
         require!(
-            is_same,
+            short_name(&reader.name) == short_name(name) || reader.aliases.contains(name),
             "the reader has another name for {name}; keep it, or add it to the reader's aliases"
         );
         Ok(())
     }
 
-    fn fields(&mut self, read: &[Field], written: &[Field]) -> Result<(), Fault> {
-        self.budget.spend(written.len())?;
-        let written: BTreeMap<_, _> = written.iter().map(|it| (&it.name, it.of)).collect();
-        read.iter().try_for_each(|Field { name, aliases, of, default }| {
-            self.budget.spend(1 + aliases.len())?;
-            let mut found = [name]
-                .into_iter()
-                .chain(aliases.iter().filter(|it| *it != name))
-                .filter_map(|it| written.get(it));
-            let result = match found.next() {
-                Some(_) if found.next().is_some() => {
-                    Err(Fault::new("it matches several fields of the writer; remove an alias"))
-                }
-                Some(theirs) => self.reads(*of, *theirs),
-                None if default.is_some() => Ok(()),
-                None => Err(Fault::new(
-                    "only the reader has this field; give it a default, or keep it in both",
-                )),
-            };
-            result.map_err(|why| why.at(name))
-        })
+    fn compare_symbols(&self, reader: &Enum, writer: &Enum) -> Result<(), Fault> {
+        self.budget.spend(reader.symbols.len() + writer.symbols.len())?;
+        if reader.has_default {
+            return Ok(());
+        }
+        let known: BTreeSet<&String> = reader.symbols.iter().collect();
+        if let Some(unknown) = writer.symbols.iter().find(|symbol| !known.contains(symbol)) {
+            let why = "the reader lacks this symbol; keep it in both, or give the reader's enum a default";
+            return Err(Fault::new(why).at(unknown));
+        }
+        Ok(())
+    }
+
+    /// Only the reader's fields count, because a reader skips the fields that it does not know.
+    fn compare_fields(&mut self, reader: &[Field], writer: &[Field]) -> Result<(), Fault> {
+        self.budget.spend(writer.len())?;
+        let writer_types: BTreeMap<&String, TypeIndex> =
+            writer.iter().map(|field| (&field.name, field.type_index)).collect();
+        for field in reader {
+            self.budget.spend(1 + field.aliases.len())?;
+            self.compare_field(field, &writer_types).map_err(|fault| fault.at(&field.name))?;
+        }
+        Ok(())
+    }
+
+    /// Compares a field of the reader with the writer's field that has its name or an alias of it.
+    fn compare_field(
+        &mut self,
+        field: &Field,
+        writer_types: &BTreeMap<&String, TypeIndex>,
+    ) -> Result<(), Fault> {
+        let aliases = field.aliases.iter().filter(|alias| **alias != field.name);
+        let names = iter::once(&field.name).chain(aliases);
+        let mut matches = names.filter_map(|name| writer_types.get(name));
+        let Some(writer_type) = matches.next() else {
+            require!(
+                field.default.is_some(),
+                "only the reader has this field; give it a default, or keep it in both"
+            );
+            return Ok(());
+        };
+        require!(
+            matches.next().is_none(),
+            "it matches several fields of the writer; remove an alias"
+        );
+        self.reads(field.type_index, *writer_type)
     }
 }

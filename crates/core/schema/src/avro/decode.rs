@@ -1,11 +1,12 @@
-//! From Avro's binary encoding to JSON. Unions are bare, and bytes are base64.
+//! From Avro's binary encoding to JSON. A union is shown as the value of its branch, without the
+//! branch's name. Bytes are shown as base64.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde::Serialize;
 
 use super::{
     logical::Logical,
-    model::{Field, Kind, Schema, Type},
+    model::{Field, Kind, Schema, Type, TypeIndex},
 };
 use crate::{
     JSON_BYTES_MAX,
@@ -14,6 +15,7 @@ use crate::{
     wire::{read_zigzag, take},
 };
 
+/// Appends the whole `payload` to `out` as JSON.
 pub(crate) fn decode(
     schema: &Schema,
     payload: &[u8],
@@ -22,128 +24,176 @@ pub(crate) fn decode(
 ) -> Result<(), Fault> {
     let mut decoder = Decoder { schema, rest: payload, budget, out };
     if schema.is_bare_bytes() {
-        return decoder.bytes(payload, None);
+        return decoder.write_bytes(payload, None);
     }
     decoder.value(schema.root)?;
     require!(decoder.rest.is_empty(), "{} bytes follow the value", decoder.rest.len());
     Ok(())
 }
 
+/// Methods named `read_…` take from the payload, and those named `write_…` add to the JSON. The
+/// others do both.
 struct Decoder<'a> {
     schema: &'a Schema,
+    /// The part of the payload that is still to be read.
     rest: &'a [u8],
     budget: &'a Budget,
     out: &'a mut Vec<u8>,
 }
 
 impl<'a> Decoder<'a> {
-    fn value(&mut self, of: usize) -> Result<(), Fault> {
-        let _level = self.budget.enter()?;
+    fn value(&mut self, index: TypeIndex) -> Result<(), Fault> {
+        let _depth = self.budget.enter()?;
         require!(self.out.len() <= JSON_BYTES_MAX, "it exceeds {JSON_BYTES_MAX} bytes as JSON");
-        let Type { kind, logical, .. } = &self.schema.types[of];
+        let Type { kind, logical, .. } = &self.schema.types[index];
         match kind {
             Kind::Null => self.write(()),
             Kind::Boolean => {
-                let [byte] = self.fixed()?;
+                let [byte] = self.read_array()?;
                 require!(byte < 2, "a boolean is neither 0 nor 1");
                 self.write(byte == 1)
             }
-            Kind::Int | Kind::Long => {
+            Kind::Int => {
                 let number = read_zigzag(&mut self.rest)?;
-                require!(
-                    matches!(kind, Kind::Long) || i32::try_from(number).is_ok(),
-                    "an int is too large"
-                );
-                if let Some(Logical::Clock(clock)) = logical
-                    && let Some(time) = clock.show(number)
-                {
-                    return self.write(time);
-                }
-                self.write(number)
+                require!(i32::try_from(number).is_ok(), "an int is too large");
+                self.write_integer(number, *logical)
             }
-            Kind::Float => self.fixed().and_then(|it| self.float(f32::from_le_bytes(it))),
-            Kind::Double => self.fixed().and_then(|it| self.float(f64::from_le_bytes(it))),
-            Kind::Bytes => self.sized().and_then(|it| self.bytes(it, *logical)),
+            Kind::Long => {
+                let number = read_zigzag(&mut self.rest)?;
+                self.write_integer(number, *logical)
+            }
+            Kind::Float => {
+                let number = f32::from_le_bytes(self.read_array()?);
+                self.write_float(number)
+            }
+            Kind::Double => {
+                let number = f64::from_le_bytes(self.read_array()?);
+                self.write_float(number)
+            }
+            Kind::Bytes => {
+                let bytes = self.read_with_length()?;
+                self.write_bytes(bytes, *logical)
+            }
             Kind::Fixed(size) => {
-                take(&mut self.rest, *size).and_then(|it| self.bytes(it, *logical))
+                let bytes = take(&mut self.rest, *size)?;
+                self.write_bytes(bytes, *logical)
             }
             Kind::String => self.string(),
-            Kind::Enum { symbols, .. } => self.choice(symbols).and_then(|it| self.write(it)),
-            Kind::Union(branches) => self.choice(branches).and_then(|it| self.value(*it)),
-            Kind::Array(items) => self.blocks(*b"[]", |this| this.value(*items)),
-            Kind::Map(values) => self.blocks(*b"{}", |this| {
-                this.string()?;
-                this.out.push(b':');
-                this.value(*values)
-            }),
+            Kind::Enum(enumeration) => {
+                let symbol = self.read_choice(&enumeration.symbols)?;
+                self.write(symbol)
+            }
+            Kind::Union(branches) => {
+                let branch = self.read_choice(branches)?;
+                self.value(*branch)
+            }
+            Kind::Array(items) => self.array(*items),
+            Kind::Map(values) => self.map(*values),
             Kind::Record(fields) => self.record(fields),
         }
     }
 
     fn record(&mut self, fields: &[Field]) -> Result<(), Fault> {
         self.out.push(b'{');
-        for (at, Field { name, of, .. }) in fields.iter().enumerate() {
-            self.out.extend((at > 0).then_some(b','));
-            self.write(name)?;
+        for (position, field) in fields.iter().enumerate() {
+            if position > 0 {
+                self.out.push(b',');
+            }
+            self.write(&field.name)?;
             self.out.push(b':');
-            self.value(*of).map_err(|why| why.at(name))?;
+            self.value(field.type_index).map_err(|fault| fault.at(&field.name))?;
         }
         self.out.push(b'}');
         Ok(())
     }
 
-    fn blocks(
-        &mut self,
-        [open, close]: [u8; 2],
-        item: impl Fn(&mut Self) -> Result<(), Fault>,
-    ) -> Result<(), Fault> {
-        self.out.push(open);
-        let mut at = 0_usize;
-        while let count @ (..=-1 | 1..) = read_zigzag(&mut self.rest)? {
-            // The size of the block follows a negative count.
+    fn array(&mut self, items: TypeIndex) -> Result<(), Fault> {
+        self.out.push(b'[');
+        self.blocks(|decoder| decoder.value(items))?;
+        self.out.push(b']');
+        Ok(())
+    }
+
+    fn map(&mut self, values: TypeIndex) -> Result<(), Fault> {
+        self.out.push(b'{');
+        self.blocks(|decoder| {
+            decoder.string()?;
+            decoder.out.push(b':');
+            decoder.value(values)
+        })?;
+        self.out.push(b'}');
+        Ok(())
+    }
+
+    /// Decodes the elements of an array or a map, with commas between them. They come in blocks,
+    /// each with its count before it. An empty block is the end.
+    fn blocks(&mut self, element: impl Fn(&mut Self) -> Result<(), Fault>) -> Result<(), Fault> {
+        let mut position = 0_usize;
+        loop {
+            let count = read_zigzag(&mut self.rest)?;
+            if count == 0 {
+                return Ok(());
+            }
+            // The size of the block follows a negative count, for readers that skip the block.
             if count < 0 {
                 read_zigzag(&mut self.rest)?;
             }
             for _ in 0..count.unsigned_abs() {
-                self.out.extend((at > 0).then_some(b','));
-                item(self).map_err(|why| why.at(at))?;
-                at += 1;
+                if position > 0 {
+                    self.out.push(b',');
+                }
+                element(self).map_err(|fault| fault.at(position))?;
+                position += 1;
             }
         }
-        self.out.push(close);
-        Ok(())
-    }
-
-    fn choice<T>(&mut self, all: &'a [T]) -> Result<&'a T, Fault> {
-        let found = usize::try_from(read_zigzag(&mut self.rest)?).ok().and_then(|at| all.get(at));
-        found.ok_or_else(|| Fault::new("the schema has no such branch or symbol"))
-    }
-
-    fn fixed<const N: usize>(&mut self) -> Result<[u8; N], Fault> {
-        take(&mut self.rest, N)?.try_into().map_err(Fault::new)
-    }
-
-    fn sized(&mut self) -> Result<&'a [u8], Fault> {
-        read_zigzag(&mut self.rest).and_then(|length| take(&mut self.rest, length))
     }
 
     fn string(&mut self) -> Result<(), Fault> {
-        let text = str::from_utf8(self.sized()?).map_err(Fault::new)?;
+        let text = str::from_utf8(self.read_with_length()?).map_err(Fault::new)?;
         self.write(text)
     }
 
-    fn bytes(&mut self, bytes: &[u8], logical: Option<Logical>) -> Result<(), Fault> {
+    /// Reads the position of a union's branch or an enum's symbol, and returns that one.
+    fn read_choice<T>(&mut self, choices: &'a [T]) -> Result<&'a T, Fault> {
+        let position = read_zigzag(&mut self.rest)?;
+        let chosen = usize::try_from(position).ok().and_then(|position| choices.get(position));
+        chosen.ok_or_else(|| Fault::new("the schema has no such branch or symbol"))
+    }
+
+    fn read_array<const N: usize>(&mut self) -> Result<[u8; N], Fault> {
+        take(&mut self.rest, N)?.try_into().map_err(Fault::new)
+    }
+
+    fn read_with_length(&mut self) -> Result<&'a [u8], Fault> {
+        let length = read_zigzag(&mut self.rest)?;
+        take(&mut self.rest, length)
+    }
+
+    /// A date or time is written as text, unless it is outside the calendar.
+    fn write_integer(&mut self, number: i64, logical: Option<Logical>) -> Result<(), Fault> {
+        if let Some(Logical::Temporal(temporal)) = logical
+            && let Some(text) = temporal.format(number)
+        {
+            return self.write(text);
+        }
+        self.write(number)
+    }
+
+    fn write_bytes(&mut self, bytes: &[u8], logical: Option<Logical>) -> Result<(), Fault> {
         let Some(Logical::Decimal(decimal)) = logical else {
             return self.write(BASE64_STANDARD.encode(bytes));
         };
-        self.write(decimal.show(bytes).ok_or_else(|| Fault::new("a decimal is too long"))?)
+        let digits = decimal.format(bytes).ok_or_else(|| Fault::new("a decimal is too long"))?;
+        self.write(digits)
     }
 
-    fn float(&mut self, number: impl Into<f64> + Serialize + Copy) -> Result<(), Fault> {
+    /// JSON has only finite numbers, so the others are written as words.
+    fn write_float(&mut self, number: impl Into<f64> + Serialize + Copy) -> Result<(), Fault> {
         match number.into() {
             f64::INFINITY => self.write("Infinity"),
             f64::NEG_INFINITY => self.write("-Infinity"),
-            wide if wide.is_nan() => self.write("NaN"),
+            double if double.is_nan() => self.write("NaN"),
+            // A float keeps its own type: as a double, 0.1 would be shown as 0.10000000149011612.
             _ => self.write(number),
         }
     }

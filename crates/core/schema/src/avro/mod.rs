@@ -1,4 +1,4 @@
-//! Avro.
+//! Avro. `parse.rs` makes the types of `model.rs`, and the other files walk over them.
 
 mod compare;
 mod decode;

@@ -1,18 +1,25 @@
-//! The types of a schema. They refer to each other by their index.
+//! The types of an Avro schema. They refer to each other by their index, because a record can
+//! contain itself.
 
 use super::logical::Logical;
 
+/// The position of a type in [`Schema::types`].
+pub(super) type TypeIndex = usize;
+
 #[derive(Debug, Default)]
 pub(crate) struct Schema {
+    /// The types of the imports come first, and then those of the schema itself.
     pub(super) types: Vec<Type>,
-    pub(super) root: usize,
+    /// The type of a whole payload.
+    pub(super) root: TypeIndex,
 }
 
 #[derive(Debug)]
 pub(super) struct Type {
     pub kind: Kind,
-    /// The full name, or a word like `int` or `array`.
+    /// The full name of a record, an enum or a fixed. Other types have a word like `int` or `array`.
     pub name: String,
+    /// The full names under which a writer may know this type.
     pub aliases: Vec<String>,
     pub logical: Option<Logical>,
 }
@@ -27,19 +34,30 @@ pub(super) enum Kind {
     Double,
     Bytes,
     String,
+    /// The number is the size in bytes.
     Fixed(usize),
-    Enum { symbols: Vec<String>, has_default: bool },
-    Array(usize),
-    Map(usize),
-    Union(Vec<usize>),
+    Enum(Enum),
+    /// The index is that of the items.
+    Array(TypeIndex),
+    /// The index is that of the values. Keys are always strings.
+    Map(TypeIndex),
+    Union(Vec<TypeIndex>),
     Record(Vec<Field>),
+}
+
+#[derive(Debug)]
+pub(super) struct Enum {
+    pub symbols: Vec<String>,
+    /// A reader with a default reads symbols that it does not know.
+    pub has_default: bool,
 }
 
 #[derive(Debug)]
 pub(super) struct Field {
     pub name: String,
+    /// The names under which a writer may know this field.
     pub aliases: Vec<String>,
-    pub of: usize,
+    pub type_index: TypeIndex,
     pub default: Option<serde_json::Value>,
 }
 
@@ -48,13 +66,18 @@ impl Schema {
         &self.types[self.root].name
     }
 
-    /// Serializers write such a value without its length.
+    /// Whether the whole payload is plain `bytes`. Serializers write those without their length.
     pub(super) fn is_bare_bytes(&self) -> bool {
         matches!(self.types[self.root], Type { kind: Kind::Bytes, logical: None, .. })
     }
 }
 
-/// The namespace of a full name, and the rest.
-pub(super) fn split(name: &str) -> (&str, &str) {
-    name.rsplit_once('.').unwrap_or(("", name))
+/// The part of a full name before its last dot. It is empty for a name without a dot.
+pub(super) fn namespace_of(full_name: &str) -> &str {
+    full_name.rsplit_once('.').map_or("", |(namespace, _)| namespace)
+}
+
+/// A full name without its namespace.
+pub(super) fn short_name(full_name: &str) -> &str {
+    full_name.rsplit_once('.').map_or(full_name, |(_, name)| name)
 }

@@ -1,233 +1,349 @@
-//! Reads a schema, and prints it as Avro's Java library does.
+//! Parses an Avro schema, and prints it as Avro's Java library does.
+//!
+//! One pass makes the types and their print, because the print has what the types do not need:
+//! documentation and custom properties.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     encode::check_defaults,
     logical::Logical,
-    model::{Field, Kind, Schema, Type, split},
+    model::{Enum, Field, Kind, Schema, Type, TypeIndex, namespace_of, short_name},
 };
 use crate::{
     Import, Model, Parsed,
     budget::Budget,
     fault::{Fault, require},
-    ordered::{self, Mapping, Ordered},
+    ordered::{self, Mapping, Order, Ordered},
+    text_bytes,
 };
 
 const NAME_BYTES_MAX: usize = 1024;
-/// Other keys are properties.
-const OF_TYPES: [&str; 10] =
+/// The keys that Avro defines for a type. Any other key is a custom property.
+const TYPE_KEYS: [&str; 10] =
     ["type", "name", "namespace", "doc", "aliases", "fields", "items", "values", "symbols", "size"];
-const OF_FIELDS: [&str; 6] = ["name", "type", "doc", "default", "order", "aliases"];
+/// The keys that Avro defines for a field.
+const FIELD_KEYS: [&str; 6] = ["name", "type", "doc", "default", "order", "aliases"];
 
 pub(crate) fn parse(text: &str, imports: &[Import], budget: &Budget) -> Result<Parsed, Fault> {
-    let read = |text: &str, sorts: bool| {
-        let mut parser = Parser {
-            schema: Schema::default(),
-            names: BTreeMap::new(),
-            first_own: 0,
-            flaw: None,
-            sorts,
-            budget,
-        };
-        for Import { name, text } in imports {
-            parser
-                .file(text)
-                .map_err(|why| Fault::new(format_args!("in the reference {name}: {why}")))?;
-        }
-        parser.file(text).map(|print| (parser, print))
-    };
-    let (Parser { schema, flaw, first_own, .. }, print) = read(text, false)?;
-    let (_, normal) = read(text, true)?;
-    let flaw = flaw.or_else(|| check_defaults(&schema, first_own, budget).err());
-    Ok(Parsed {
-        print,
-        normal,
-        flaw,
-        bytes: crate::bytes(text, imports),
-        model: Model::Avro(schema),
-    })
+    let mut parser = Parser::new(Order::AsGiven, budget);
+    let print = parser.file_with_imports(text, imports)?;
+    let normal = Parser::new(Order::Sorted, budget).file_with_imports(text, imports)?;
+    let Parser { schema, flaw, first_of_file, .. } = parser;
+    let flaw = flaw.or_else(|| check_defaults(&schema, first_of_file, budget).err());
+    Ok(Parsed { print, normal, flaw, bytes: text_bytes(text, imports), model: Model::Avro(schema) })
 }
 
 struct Parser<'a> {
     schema: Schema,
-    names: BTreeMap<String, usize>,
-    /// The types before this one are from other files.
-    first_own: usize,
+    /// The records, enums and fixed types by their full names.
+    named: BTreeMap<String, TypeIndex>,
+    /// The first type of the file that is being parsed. The types before it are from imports.
+    first_of_file: TypeIndex,
+    /// The last flaw of that file. The flaws of an import do not concern the schema.
     flaw: Option<Fault>,
-    /// Whether properties are printed in the order of their names.
-    sorts: bool,
+    /// The order in which custom properties are printed.
+    order: Order,
     budget: &'a Budget,
 }
 
-/// A type, and its print.
-type Read = Result<(usize, Ordered), Fault>;
+struct ParsedType {
+    index: TypeIndex,
+    print: Ordered,
+}
 
-impl Parser<'_> {
+struct ParsedField {
+    field: Field,
+    print: Ordered,
+}
+
+impl<'a> Parser<'a> {
+    fn new(order: Order, budget: &'a Budget) -> Self {
+        Self {
+            schema: Schema::default(),
+            named: BTreeMap::new(),
+            first_of_file: 0,
+            flaw: None,
+            order,
+            budget,
+        }
+    }
+
+    /// Parses the imports and then `text`, whose print it returns.
+    fn file_with_imports(&mut self, text: &str, imports: &[Import]) -> Result<String, Fault> {
+        for Import { name, text } in imports {
+            self.file(text)
+                .map_err(|fault| Fault::new(format_args!("in the reference {name}: {fault}")))?;
+        }
+        self.file(text)
+    }
+
     fn file(&mut self, text: &str) -> Result<String, Fault> {
-        (self.first_own, self.flaw) = (self.schema.types.len(), None);
-        let (root, print) = self.any(&ordered::parse(text)?, "")?;
-        self.schema.root = root;
-        ordered::print(&print)
+        self.first_of_file = self.schema.types.len();
+        self.flaw = None;
+        let root = self.any_type(&ordered::parse(text)?, "")?;
+        self.schema.root = root.index;
+        ordered::print(&root.print)
     }
 
-    fn add(&mut self, kind: Kind, name: &str, given: &Ordered) -> usize {
-        let logical = Logical::of(given);
-        self.schema.types.push(Type { kind, name: name.to_owned(), aliases: Vec::new(), logical });
-        self.schema.types.len() - 1
-    }
-
-    fn any(&mut self, given: &Ordered, space: &str) -> Read {
-        let _level = self.budget.enter()?;
+    /// Parses a type in any of its forms: a list for a union, a name, or an object. `namespace` is
+    /// that of the record around it.
+    fn any_type(&mut self, given: &Ordered, namespace: &str) -> Result<ParsedType, Fault> {
+        let _depth = self.budget.enter()?;
         if let Some(branches) = given.as_sequence() {
-            return self.union(branches, space);
+            return self.union(branches, namespace);
         }
-        let word = given.as_str().map_or_else(|| text(given, "type"), Ok)?;
-        let mut print = Mapping::from_iter([("type".into(), word.into())]);
-        let mut inner = |key: &str| {
-            let (inner, shown) = self.any(needed(given, key)?, space).map_err(|why| why.at(key))?;
-            print.insert(key.into(), shown);
-            Ok::<_, Fault>(inner)
+        let word = match given.as_str() {
+            Some(word) => word,
+            None => string_at(given, "type")?,
         };
-        let kind = match (primitive(word), word) {
-            (Some(kind), _) => kind,
-            _ if given.is_string() => return self.reference(word, space),
-            (_, "array") => Kind::Array(inner("items")?),
-            (_, "map") => Kind::Map(inner("values")?),
-            (_, "record" | "error" | "enum" | "fixed") => return self.named(given, space, print),
-            _ => return self.reference(word, space),
-        };
-        self.properties(given, &OF_TYPES, &mut print)?;
-        Ok((self.add(kind, word, given), if print.len() == 1 { word.into() } else { print.into() }))
+        if let Some(kind) = primitive(word) {
+            return self.unnamed_type(kind, word, given, begin_print(word));
+        }
+        // The words below begin a definition only in an object. Alone they are names like any other.
+        if given.is_string() {
+            return self.reference(word, namespace);
+        }
+        match word {
+            "array" => {
+                let mut print = begin_print(word);
+                let items = self.element_type(given, "items", namespace, &mut print)?;
+                self.unnamed_type(Kind::Array(items), word, given, print)
+            }
+            "map" => {
+                let mut print = begin_print(word);
+                let values = self.element_type(given, "values", namespace, &mut print)?;
+                self.unnamed_type(Kind::Map(values), word, given, print)
+            }
+            "record" | "error" | "enum" | "fixed" => self.named_type(word, given, namespace),
+            _ => self.reference(word, namespace),
+        }
     }
 
-    fn reference(&self, name: &str, space: &str) -> Read {
-        let found = self
-            .names
-            .get_key_value(&self.full(name, space)?)
-            .or_else(|| self.names.get_key_value(name));
-        let (name, index) = found.ok_or_else(|| {
-            Fault::new(format_args!(
+    /// Parses the type of the items of an array, or of the values of a map.
+    fn element_type(
+        &mut self,
+        given: &Ordered,
+        key: &str,
+        namespace: &str,
+        print: &mut Mapping,
+    ) -> Result<TypeIndex, Fault> {
+        let given_element = value_at(given, key)?;
+        let element = self.any_type(given_element, namespace).map_err(|fault| fault.at(key))?;
+        print.insert(key.into(), element.print);
+        Ok(element.index)
+    }
+
+    /// Adds a primitive type, an array or a map.
+    fn unnamed_type(
+        &mut self,
+        kind: Kind,
+        word: &str,
+        given: &Ordered,
+        mut print: Mapping,
+    ) -> Result<ParsedType, Fault> {
+        print.extend(self.custom_properties(given, &TYPE_KEYS)?);
+        let index = self.add_type(kind, word, Logical::of(given));
+        // `{"type": "int"}` is printed as `"int"`.
+        let print = if print.len() == 1 { word.into() } else { print.into() };
+        Ok(ParsedType { index, print })
+    }
+
+    /// Finds a type that was defined earlier: in `namespace`, or else without a namespace.
+    fn reference(&self, name: &str, namespace: &str) -> Result<ParsedType, Fault> {
+        let in_namespace = self.named.get_key_value(&self.full_name(name, namespace)?);
+        let Some((full_name, index)) = in_namespace.or_else(|| self.named.get_key_value(name))
+        else {
+            return Err(Fault::new(format_args!(
                 "the type {name:?} is not defined; define it first, or add a reference"
-            ))
-        })?;
-        Ok((*index, relative(name, space).into()))
-    }
-
-    fn union(&mut self, given: &[Ordered], space: &str) -> Read {
-        let read = given.iter().map(|branch| self.any(branch, space));
-        let (branches, prints): (Vec<_>, Vec<_>) = read.collect::<Result<_, _>>()?;
-        let types = || branches.iter().map(|it| &self.schema.types[*it]);
-        require!(
-            !types().any(|it| matches!(it.kind, Kind::Union(_))),
-            "a union cannot contain a union"
-        );
-        distinct(types().map(|it| &it.name))?;
-        Ok((self.add(Kind::Union(branches), "union", &Ordered::Null), prints.into()))
-    }
-
-    fn named(&mut self, given: &Ordered, outer: &str, mut print: Mapping) -> Read {
-        let name = self.full(text(given, "name")?, given["namespace"].as_str().unwrap_or(outer))?;
-        let (space, short) = split(&name);
-        self.check_name(short)?;
-        let index = self.add(Kind::Null, &name, given);
-        let is_new = self.names.insert(name.clone(), index).is_none_or(|it| it < self.first_own);
-        require!(is_new && primitive(&name).is_none(), "the type {name} is defined twice");
-        print.insert("name".into(), short.into());
-        print.extend((space != outer).then(|| ("namespace".into(), space.into())));
-        print.extend(doc(given));
-        self.schema.types[index].kind = match text(given, "type")? {
-            "fixed" => {
-                let size = given["size"].as_u64().and_then(|it| it.try_into().ok());
-                print.extend(entry(given, "size"));
-                Kind::Fixed(
-                    size.ok_or_else(|| Fault::new(format_args!("{name} needs a \"size\"")))?,
-                )
-            }
-            "enum" => self.symbols(given, &mut print)?,
-            _ => {
-                let read = list(given, "fields")?.iter().map(|field| self.field(field, space));
-                let (fields, prints): (Vec<_>, Vec<_>) = read.collect::<Result<_, _>>()?;
-                distinct(fields.iter().map(|it| &it.name))?;
-                print.insert("fields".into(), prints.into());
-                Kind::Record(fields)
-            }
+            )));
         };
-        self.properties(given, &OF_TYPES, &mut print)?;
-        let aliases: Vec<_> =
-            aliases(given)?.iter().map(|it| self.full(it, space)).collect::<Result<_, _>>()?;
-        if !aliases.is_empty() {
-            print.insert("aliases".into(), aliases.iter().map(|it| relative(it, space)).collect());
-        }
-        self.schema.types[index].aliases = aliases;
-        Ok((index, print.into()))
+        Ok(ParsedType { index: *index, print: relative_name(full_name, namespace).into() })
     }
 
-    fn symbols(&mut self, given: &Ordered, print: &mut Mapping) -> Result<Kind, Fault> {
-        let symbols = words(given, "symbols")?;
+    fn union(&mut self, given: &[Ordered], namespace: &str) -> Result<ParsedType, Fault> {
+        let mut branches = Vec::new();
+        let mut prints = Vec::new();
+        for given_branch in given {
+            let branch = self.any_type(given_branch, namespace)?;
+            branches.push(branch.index);
+            prints.push(branch.print);
+        }
+        let types = || branches.iter().map(|index| &self.schema.types[*index]);
+        let has_union = types().any(|branch| matches!(branch.kind, Kind::Union(_)));
+        require!(!has_union, "a union cannot contain a union");
+        require_distinct(types().map(|branch| &branch.name))?;
+        let index = self.add_type(Kind::Union(branches), "union", None);
+        Ok(ParsedType { index, print: prints.into() })
+    }
+
+    /// Parses the definition of a record, an enum or a fixed, as `word` says.
+    fn named_type(
+        &mut self,
+        word: &str,
+        given: &Ordered,
+        outer_namespace: &str,
+    ) -> Result<ParsedType, Fault> {
+        let given_namespace = given["namespace"].as_str().unwrap_or(outer_namespace);
+        let name = self.full_name(string_at(given, "name")?, given_namespace)?;
+        let namespace = namespace_of(&name);
+        let index = self.declare(&name, given)?;
+
+        let mut print = begin_print(word);
+        print.insert("name".into(), short_name(&name).into());
+        if namespace != outer_namespace {
+            print.insert("namespace".into(), namespace.into());
+        }
+        copy_doc(given, &mut print);
+        let kind = match word {
+            "fixed" => fixed(&name, given, &mut print)?,
+            "enum" => self.enumeration(given, &mut print)?,
+            _ => self.record(given, namespace, &mut print)?,
+        };
+        print.extend(self.custom_properties(given, &TYPE_KEYS)?);
+        let aliases = self.type_aliases(given, namespace, &mut print)?;
+
+        let declared = &mut self.schema.types[index];
+        declared.kind = kind;
+        declared.aliases = aliases;
+        Ok(ParsedType { index, print: print.into() })
+    }
+
+    /// Adds a named type before its kind is known, so that its own fields can refer to it.
+    fn declare(&mut self, name: &str, given: &Ordered) -> Result<TypeIndex, Fault> {
+        self.check_name(short_name(name))?;
+        let index = self.add_type(Kind::Null, name, Logical::of(given));
+        let earlier = self.named.insert(name.to_owned(), index);
+        // A file may define a type of an import again: two imports often contain the same one.
+        let is_new = earlier.is_none_or(|earlier| earlier < self.first_of_file);
+        require!(is_new && primitive(name).is_none(), "the type {name} is defined twice");
+        Ok(index)
+    }
+
+    fn enumeration(&mut self, given: &Ordered, print: &mut Mapping) -> Result<Kind, Fault> {
+        let symbols = strings_at(given, "symbols")?;
+        for symbol in &symbols {
+            self.check_name(symbol)?;
+        }
+        require_distinct(symbols.iter())?;
         let default = given["default"].as_str();
-        symbols.iter().try_for_each(|it| self.check_name(it))?;
-        distinct(symbols.iter())?;
-        if let Some(other) = default.filter(|default| !symbols.iter().any(|it| it == default)) {
-            self.flaw = Some(Fault::new(format_args!("the default {other:?} is not a symbol")));
+        if let Some(default) = default
+            && !symbols.iter().any(|symbol| symbol == default)
+        {
+            self.flaw = Some(Fault::new(format_args!("the default {default:?} is not a symbol")));
         }
-        print.extend(entry(given, "symbols").into_iter().chain(entry(given, "default")));
-        Ok(Kind::Enum { symbols, has_default: default.is_some() })
+        copy_key(given, "symbols", print);
+        copy_key(given, "default", print);
+        Ok(Kind::Enum(Enum { symbols, has_default: default.is_some() }))
     }
 
-    fn field(&mut self, given: &Ordered, space: &str) -> Result<(Field, Ordered), Fault> {
-        let name = text(given, "name")?;
-        let aliases = aliases(given)?;
+    fn record(
+        &mut self,
+        given: &Ordered,
+        namespace: &str,
+        print: &mut Mapping,
+    ) -> Result<Kind, Fault> {
+        let mut fields = Vec::new();
+        let mut prints = Vec::new();
+        for given_field in list_at(given, "fields")? {
+            let parsed = self.field(given_field, namespace)?;
+            fields.push(parsed.field);
+            prints.push(parsed.print);
+        }
+        require_distinct(fields.iter().map(|field| &field.name))?;
+        print.insert("fields".into(), prints.into());
+        Ok(Kind::Record(fields))
+    }
+
+    fn field(&mut self, given: &Ordered, namespace: &str) -> Result<ParsedField, Fault> {
+        let name = string_at(given, "name")?;
+        let aliases = given_aliases(given)?;
         self.check_name(name)?;
-        let (of, shown) =
-            needed(given, "type").and_then(|it| self.any(it, space)).map_err(|why| why.at(name))?;
-        let mut print = Mapping::from_iter([("name".into(), name.into()), ("type".into(), shown)]);
-        print.extend(doc(given).into_iter().chain(entry(given, "default")));
-        print.extend(entry(given, "order").filter(|(_, order)| order != "ascending"));
-        print.extend(entry(given, "aliases").filter(|_| !aliases.is_empty()));
-        self.properties(given, &OF_FIELDS, &mut print)?;
+        let field_type = value_at(given, "type")
+            .and_then(|given_type| self.any_type(given_type, namespace))
+            .map_err(|fault| fault.at(name))?;
+
+        let mut print = Mapping::new();
+        print.insert("name".into(), name.into());
+        print.insert("type".into(), field_type.print);
+        copy_doc(given, &mut print);
+        copy_key(given, "default", &mut print);
+        // The print leaves out what equals the default.
+        if given["order"] != "ascending" {
+            copy_key(given, "order", &mut print);
+        }
+        if !aliases.is_empty() {
+            copy_key(given, "aliases", &mut print);
+        }
+        print.extend(self.custom_properties(given, &FIELD_KEYS)?);
+
         let default = given.get("default").map(ordered::sorted).transpose()?;
-        Ok((Field { name: name.to_owned(), aliases, of, default }, print.into()))
+        let field = Field { name: name.to_owned(), aliases, type_index: field_type.index, default };
+        Ok(ParsedField { field, print: print.into() })
     }
 
-    fn properties(
+    /// Returns the aliases of a named type as full names, and prints them.
+    fn type_aliases(
         &self,
         given: &Ordered,
-        known: &[&str],
+        namespace: &str,
         print: &mut Mapping,
-    ) -> Result<(), Fault> {
-        let all = given
-            .as_mapping()
-            .into_iter()
-            .flatten()
-            .filter(|(key, _)| !known.iter().any(|it| *key == it));
-        let own: Mapping = all.map(|(key, value)| (key.clone(), value.clone())).collect();
-        print.extend(if self.sorts {
-            serde_json::from_value(ordered::sorted(&own.into())?).map_err(Fault::new)?
-        } else {
-            own
-        });
-        Ok(())
+    ) -> Result<Vec<String>, Fault> {
+        let mut aliases = Vec::new();
+        for alias in given_aliases(given)? {
+            aliases.push(self.full_name(&alias, namespace)?);
+        }
+        if !aliases.is_empty() {
+            let relative = aliases.iter().map(|alias| relative_name(alias, namespace));
+            print.insert("aliases".into(), relative.collect());
+        }
+        Ok(aliases)
     }
 
-    fn full(&self, name: &str, space: &str) -> Result<String, Fault> {
+    /// The entries of `given` that Avro does not define, in the order of the print.
+    fn custom_properties(&self, given: &Ordered, avro_keys: &[&str]) -> Result<Mapping, Fault> {
+        let mut properties = Mapping::new();
+        for (key, value) in given.as_mapping().into_iter().flatten() {
+            if !avro_keys.iter().any(|avro_key| key == avro_key) {
+                properties.insert(key.clone(), value.clone());
+            }
+        }
+        match self.order {
+            Order::AsGiven => Ok(properties),
+            Order::Sorted => {
+                let sorted = ordered::sorted(&properties.into())?;
+                serde_json::from_value(sorted).map_err(Fault::new)
+            }
+        }
+    }
+
+    fn add_type(&mut self, kind: Kind, name: &str, logical: Option<Logical>) -> TypeIndex {
+        let index = self.schema.types.len();
+        self.schema.types.push(Type { kind, name: name.to_owned(), aliases: Vec::new(), logical });
+        index
+    }
+
+    /// Puts `name` into `namespace`, unless it has a dot and so names its own.
+    fn full_name(&self, name: &str, namespace: &str) -> Result<String, Fault> {
         require!(
-            name.len() + space.len() <= NAME_BYTES_MAX,
+            name.len() + namespace.len() <= NAME_BYTES_MAX,
             "a name exceeds {NAME_BYTES_MAX} bytes"
         );
-        self.budget.scan(space.len())?;
-        Ok(if space.is_empty() || name.contains('.') {
-            name.trim_start_matches('.').to_owned()
-        } else {
-            format!("{space}.{name}")
-        })
+        // The text has a namespace once, but each name in it makes a copy.
+        self.budget.scan(namespace.len())?;
+        if namespace.is_empty() || name.contains('.') {
+            return Ok(name.trim_start_matches('.').to_owned());
+        }
+        Ok(format!("{namespace}.{name}"))
     }
 
+    /// Rejects a name that is too long. Wrong characters are only a flaw, because they do not
+    /// affect the encoding of records.
     fn check_name(&mut self, name: &str) -> Result<(), Fault> {
         require!(name.len() <= NAME_BYTES_MAX, "a name exceeds {NAME_BYTES_MAX} bytes");
-        if !name.starts_with(|it: char| !it.is_numeric())
-            || !name.chars().all(|it| it.is_alphanumeric() || it == '_')
-        {
+        let is_valid = name.starts_with(|first: char| !first.is_numeric())
+            && name.chars().all(|character| character.is_alphanumeric() || character == '_');
+        if !is_valid {
             self.flaw =
                 Some(Fault::new(format_args!("{name:?} is not a name: use letters, digits and _")));
         }
@@ -236,27 +352,36 @@ impl Parser<'_> {
 }
 
 fn primitive(word: &str) -> Option<Kind> {
-    Some(match word {
-        "null" => Kind::Null,
-        "boolean" => Kind::Boolean,
-        "int" => Kind::Int,
-        "long" => Kind::Long,
-        "float" => Kind::Float,
-        "double" => Kind::Double,
-        "bytes" => Kind::Bytes,
-        "string" => Kind::String,
-        _ => return None,
-    })
-}
-
-fn relative<'a>(name: &'a str, space: &str) -> &'a str {
-    match split(name) {
-        (own, short) if own == space && primitive(short).is_none() => short,
-        _ => name,
+    match word {
+        "null" => Some(Kind::Null),
+        "boolean" => Some(Kind::Boolean),
+        "int" => Some(Kind::Int),
+        "long" => Some(Kind::Long),
+        "float" => Some(Kind::Float),
+        "double" => Some(Kind::Double),
+        "bytes" => Some(Kind::Bytes),
+        "string" => Some(Kind::String),
+        _ => None,
     }
 }
 
-fn distinct<'a>(names: impl Iterator<Item = &'a String>) -> Result<(), Fault> {
+fn fixed(name: &str, given: &Ordered, print: &mut Mapping) -> Result<Kind, Fault> {
+    let Some(size) = given["size"].as_u64().and_then(|size| usize::try_from(size).ok()) else {
+        return Err(Fault::new(format_args!("{name} needs a \"size\"")));
+    };
+    copy_key(given, "size", print);
+    Ok(Kind::Fixed(size))
+}
+
+/// How `full_name` is written inside `namespace`. A type `shop.int` keeps its namespace even there,
+/// or it would be read as the primitive type.
+fn relative_name<'a>(full_name: &'a str, namespace: &str) -> &'a str {
+    let short = short_name(full_name);
+    let is_unambiguous = namespace_of(full_name) == namespace && primitive(short).is_none();
+    if is_unambiguous { short } else { full_name }
+}
+
+fn require_distinct<'a>(names: impl Iterator<Item = &'a String>) -> Result<(), Fault> {
     let mut seen = BTreeSet::new();
     for name in names {
         require!(seen.insert(name), "{name} occurs twice");
@@ -264,34 +389,45 @@ fn distinct<'a>(names: impl Iterator<Item = &'a String>) -> Result<(), Fault> {
     Ok(())
 }
 
-fn entry(given: &Ordered, key: &str) -> Option<(Ordered, Ordered)> {
-    Some((key.into(), given.get(key)?.clone()))
+/// The print of a type has `type` as its first key.
+fn begin_print(word: &str) -> Mapping {
+    Mapping::from_iter([("type".into(), word.into())])
 }
 
-fn doc(given: &Ordered) -> Option<(Ordered, Ordered)> {
-    entry(given, "doc").filter(|(_, doc)| doc.is_string())
+/// Copies an entry to the print, if `given` has it.
+fn copy_key(given: &Ordered, key: &str, print: &mut Mapping) {
+    if let Some(value) = given.get(key) {
+        print.insert(key.into(), value.clone());
+    }
 }
 
-fn needed<'a>(given: &'a Ordered, key: &str) -> Result<&'a Ordered, Fault> {
+/// Some clients write `"doc": null`, which must not make another schema.
+fn copy_doc(given: &Ordered, print: &mut Mapping) {
+    if given["doc"].is_string() {
+        copy_key(given, "doc", print);
+    }
+}
+
+fn given_aliases(given: &Ordered) -> Result<Vec<String>, Fault> {
+    if given["aliases"].is_null() { Ok(Vec::new()) } else { strings_at(given, "aliases") }
+}
+
+fn value_at<'a>(given: &'a Ordered, key: &str) -> Result<&'a Ordered, Fault> {
     given.get(key).ok_or_else(|| Fault::new(format_args!("{key:?} is missing")))
 }
 
-fn text<'a>(given: &'a Ordered, key: &str) -> Result<&'a str, Fault> {
-    needed(given, key)?.as_str().ok_or_else(|| Fault::new(format_args!("{key:?} must be a string")))
+fn string_at<'a>(given: &'a Ordered, key: &str) -> Result<&'a str, Fault> {
+    let string = value_at(given, key)?.as_str();
+    string.ok_or_else(|| Fault::new(format_args!("{key:?} must be a string")))
 }
 
-fn list<'a>(given: &'a Ordered, key: &str) -> Result<&'a Vec<Ordered>, Fault> {
-    needed(given, key)?
-        .as_sequence()
-        .ok_or_else(|| Fault::new(format_args!("{key:?} must be a list")))
+fn list_at<'a>(given: &'a Ordered, key: &str) -> Result<&'a Vec<Ordered>, Fault> {
+    let list = value_at(given, key)?.as_sequence();
+    list.ok_or_else(|| Fault::new(format_args!("{key:?} must be a list")))
 }
 
-fn words(given: &Ordered, key: &str) -> Result<Vec<String>, Fault> {
-    let all: Option<_> =
-        list(given, key)?.iter().map(|it| it.as_str().map(str::to_owned)).collect();
-    all.ok_or_else(|| Fault::new(format_args!("{key:?} must be strings")))
-}
-
-fn aliases(given: &Ordered) -> Result<Vec<String>, Fault> {
-    if given["aliases"].is_null() { Ok(Vec::new()) } else { words(given, "aliases") }
+fn strings_at(given: &Ordered, key: &str) -> Result<Vec<String>, Fault> {
+    let strings: Option<Vec<String>> =
+        list_at(given, key)?.iter().map(|value| value.as_str().map(str::to_owned)).collect();
+    strings.ok_or_else(|| Fault::new(format_args!("{key:?} must be strings")))
 }

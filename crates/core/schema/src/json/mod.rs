@@ -1,21 +1,19 @@
 //! JSON Schema, drafts 4 to 2020-12. `format` is not checked, and dynamic references are static.
+//!
+//! A schema stays the JSON that it is. `parse.rs` only replaces its references by pointers. In these
+//! files a `Schema` is the whole with its imports, and a *node* is any schema object inside it.
 
 mod compare;
+mod constraints;
 mod model;
 mod parse;
+mod payload;
 mod validate;
 
-pub(crate) use self::{compare::reads, model::Schema, parse::parse};
-use crate::fault::Fault;
-
-pub(crate) fn read<T: serde::de::DeserializeOwned>(payload: &[u8]) -> Result<T, Fault> {
-    let not = |why: &dyn std::fmt::Display| Fault::new(format_args!("it is not JSON: {why}"));
-    serde_json::from_str(str::from_utf8(payload).map_err(|why| not(&why))?).map_err(|why| not(&why))
-}
-
-pub(crate) fn decode(payload: &[u8], out: &mut Vec<u8>) -> Result<(), Fault> {
-    read::<serde::de::IgnoredAny>(payload)?;
-    // No string of JSON contains a line end.
-    out.extend(payload.iter().filter(|byte| !matches!(byte, b'\n' | b'\r')));
-    Ok(())
-}
+pub(crate) use self::{
+    compare::reads,
+    model::Schema,
+    parse::parse,
+    payload::{decode, read},
+    validate::validate,
+};

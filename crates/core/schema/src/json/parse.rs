@@ -1,114 +1,188 @@
-//! Checks the keywords of a schema, and resolves its references among the imports.
+//! Checks the keywords of a JSON Schema, and resolves its references among the imports.
+//!
+//! A *pointer* is a JSON pointer into the list of files: `/0` is the schema itself, and
+//! `/1/properties/id` is a node of its first import.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use percent_encoding::percent_decode_str;
 use regex_lite::{Regex, RegexBuilder};
 use serde_json::Value;
-use url::Url;
+use url::{Position, Url};
 
-use super::model::{REFS, Schema, TYPES, entries, list};
+use super::{
+    model::{REFERENCE_KEYWORDS, Schema, Type, entries, list},
+    payload::read,
+};
 use crate::{
     Import, Model, Parsed,
     budget::Budget,
     fault::{Fault, require},
-    ordered,
+    ordered, text_bytes,
 };
 
 const PATTERNS_MAX: usize = 500;
+/// The size of one compiled pattern.
 const PATTERN_BYTES_MAX: usize = 128 << 10;
-/// The base of files without an `$id`.
-const BASE: &str = "registry:/";
+/// The base URL of a file without an `$id`.
+const DEFAULT_BASE: &str = "registry:/";
+/// The pointer to the schema itself.
+const ROOT_POINTER: &str = "/0";
 
 pub(crate) fn parse(text: &str, imports: &[Import], budget: &Budget) -> Result<Parsed, Fault> {
-    let texts = [text].into_iter().chain(imports.iter().map(|it| &*it.text));
-    let mut files: Value =
-        texts.map(|it| super::read::<Value>(it.as_bytes())).collect::<Result<_, _>>()?;
+    let mut files = read_files(text, imports)?;
     let print = ordered::print(&ordered::parse(text)?)?;
     let normal = files[0].to_string();
-    let is_ref_alone = !files[0]["$schema"].as_str().is_some_and(|it| it.contains("/draft/"));
-    let mut found = Found::default();
-    for (at, name) in [""].into_iter().chain(imports.iter().map(|it| &*it.name)).enumerate() {
-        let base = Url::parse(BASE).and_then(|it| it.join(name)).map_err(Fault::new)?;
-        found.named.entry(base.to_string()).or_insert(format!("/{at}"));
-        found.named.extend((at > 0).then(|| (name.to_owned(), format!("/{at}"))));
-        found.walk(&files[at], &format!("/{at}"), &base, budget)?;
+    // Only the drafts after 7 have URLs of the form `…/draft/2019-09/…`.
+    let is_after_draft_7 = files[0]["$schema"].as_str().is_some_and(|url| url.contains("/draft/"));
+
+    let mut parser = Parser::new(budget);
+    parser.walk_file(&files, 0, "")?;
+    for (index, import) in (1..).zip(imports) {
+        parser.walk_file(&files, index, &import.name)?;
     }
-    let mut resolved = Vec::new();
-    while let Some((at, given, url)) = found.refs.pop() {
-        let target = found.resolve(&given, &url).and_then(|it| Some((files.pointer(&it)?, it)));
-        let is_draft = url.host_str() == Some("json-schema.org");
-        require!(
-            target.is_some() || is_draft,
-            "the $ref {given:?} is not found; add a reference with that name"
-        );
-        // It may stand below a keyword that no draft has.
-        target
-            .iter()
-            .try_for_each(|(schema, pointer)| found.walk(schema, pointer, &url, budget))?;
-        resolved.push((at, target.map(|(_, pointer)| pointer)));
-    }
-    for (at, pointer) in resolved {
-        if let Some(reference) = files.pointer_mut(&at) {
-            *reference = pointer.into();
+    for Resolved { keyword_pointer, target_pointer } in parser.resolve_references(&files)? {
+        if let Some(reference) = files.pointer_mut(&keyword_pointer) {
+            *reference = target_pointer.into();
         }
     }
-    let schema = Schema { files, patterns: found.patterns, is_ref_alone };
-    Ok(Parsed {
-        print,
-        normal,
-        flaw: found.flaw,
-        bytes: crate::bytes(text, imports),
-        model: Model::Json(schema),
-    })
+
+    let Parser { patterns, flaw, .. } = parser;
+    let schema = Schema { files, patterns, ignores_ref_siblings: !is_after_draft_7 };
+    Ok(Parsed { print, normal, flaw, bytes: text_bytes(text, imports), model: Model::Json(schema) })
 }
 
-#[derive(Default)]
-struct Found {
+/// The list of the schema and then its imports.
+fn read_files(text: &str, imports: &[Import]) -> Result<Value, Fault> {
+    let mut files = vec![read(text.as_bytes())?];
+    for import in imports {
+        files.push(read(import.text.as_bytes())?);
+    }
+    Ok(Value::Array(files))
+}
+
+struct Parser<'a> {
+    /// The pointers to the nodes that were walked.
     walked: BTreeSet<String>,
-    /// The pointer to each file, `$id` and anchor.
+    /// The pointer for each name that a reference can use: that of a file, an `$id` or an anchor.
     named: BTreeMap<String, String>,
-    /// The pointer to each reference, its text and its URL.
-    refs: Vec<(String, String, Url)>,
+    /// These wait until all files are walked, because a reference may precede its target.
+    unresolved: Vec<Reference>,
     patterns: BTreeMap<String, Option<Regex>>,
+    /// The first flaw of the schema itself. The flaws of an import do not concern it.
     flaw: Option<Fault>,
+    budget: &'a Budget,
 }
 
-impl Found {
-    fn walk(
-        &mut self,
-        schema: &Value,
-        at: &str,
-        outer: &Url,
-        budget: &Budget,
-    ) -> Result<(), Fault> {
-        let _level = budget.enter()?;
-        budget.scan(at.len() + outer.as_str().len())?;
-        require!(schema.is_object() || schema.is_boolean(), "a schema is an object, true or false");
-        if !self.walked.insert(at.to_owned()) {
+struct Reference {
+    /// Where the `$ref` or its like stands.
+    keyword_pointer: String,
+    /// The reference as it is written.
+    text: String,
+    /// The same as an absolute URL.
+    url: Url,
+}
+
+struct Resolved {
+    keyword_pointer: String,
+    /// It is `None` for a reference to the meta-schema of a draft, which then accepts everything.
+    target_pointer: Option<String>,
+}
+
+/// A node inside the value of a keyword.
+struct Child<'a> {
+    /// The pointer from the node with the keyword to this one, without the first slash.
+    path: String,
+    node: &'a Value,
+}
+
+impl<'a> Parser<'a> {
+    fn new(budget: &'a Budget) -> Self {
+        Self {
+            walked: BTreeSet::new(),
+            named: BTreeMap::new(),
+            unresolved: Vec::new(),
+            patterns: BTreeMap::new(),
+            flaw: None,
+            budget,
+        }
+    }
+
+    /// Walks the file at `index`. An import is found by its `name`, as written or as a URL.
+    fn walk_file(&mut self, files: &Value, index: usize, name: &str) -> Result<(), Fault> {
+        let pointer = format!("/{index}");
+        let base = join_default_base(name).map_err(Fault::new)?;
+        self.named.entry(base.to_string()).or_insert_with(|| pointer.clone());
+        if index > 0 {
+            self.named.insert(name.to_owned(), pointer.clone());
+        }
+        self.walk(&files[index], &pointer, &base)
+    }
+
+    /// Collects the names, references and patterns of `node` and of all nodes inside it.
+    fn walk(&mut self, node: &Value, pointer: &str, outer_base: &Url) -> Result<(), Fault> {
+        let _depth = self.budget.enter()?;
+        self.budget.scan(pointer.len() + outer_base.as_str().len())?;
+        require!(node.is_object() || node.is_boolean(), "a schema is an object, true or false");
+        if !self.walked.insert(pointer.to_owned()) {
             return Ok(());
         }
-        let id =
-            schema["$id"].as_str().or(schema["id"].as_str()).and_then(|it| outer.join(it).ok());
-        let base = id.as_ref().unwrap_or(outer);
-        let anchors = ["$anchor", "$dynamicAnchor"]
-            .map(|key| base.join(&format!("#{}", schema[key].as_str()?)).ok());
-        for name in id.iter().chain(anchors.iter().flatten()) {
-            self.named
-                .entry(name.as_str().trim_end_matches('#').to_owned())
-                .or_insert_with(|| at.to_owned());
+
+        // Draft 4 writes `id`.
+        let id = node["$id"].as_str().or(node["id"].as_str());
+        let own_base = id.and_then(|id| outer_base.join(id).ok());
+        if let Some(own_base) = &own_base {
+            self.add_name(own_base, pointer);
         }
-        for (key, given) in REFS.iter().filter_map(|key| Some((key, schema[key].as_str()?))) {
-            let url = base
-                .join(given)
-                .or_else(|_opaque| Url::parse(BASE)?.join(given))
-                .map_err(Fault::new)?;
-            self.refs.push((format!("{at}/{key}"), given.to_owned(), url));
+        let base = own_base.as_ref().unwrap_or(outer_base);
+        self.add_anchors(node, pointer, base);
+        self.add_references(node, pointer, base)?;
+        self.add_patterns(node)?;
+
+        for (keyword, value) in entries(node) {
+            self.check_keyword(pointer, keyword, value);
+            for child in children(keyword, value) {
+                let child_pointer = format!("{pointer}/{}", child.path);
+                self.walk(child.node, &child_pointer, base)
+                    .map_err(|fault| fault.at(child.path))?;
+            }
         }
-        for pattern in entries(&schema["patternProperties"])
-            .map(|(it, _)| &**it)
-            .chain(schema["pattern"].as_str())
-        {
+        Ok(())
+    }
+
+    /// The first node with a name keeps it.
+    fn add_name(&mut self, url: &Url, pointer: &str) {
+        let name = url.as_str().trim_end_matches('#');
+        self.named.entry(name.to_owned()).or_insert_with(|| pointer.to_owned());
+    }
+
+    fn add_anchors(&mut self, node: &Value, pointer: &str, base: &Url) {
+        for keyword in ["$anchor", "$dynamicAnchor"] {
+            if let Some(anchor) = node[keyword].as_str()
+                && let Ok(url) = base.join(&format!("#{anchor}"))
+            {
+                self.add_name(&url, pointer);
+            }
+        }
+    }
+
+    fn add_references(&mut self, node: &Value, pointer: &str, base: &Url) -> Result<(), Fault> {
+        for keyword in REFERENCE_KEYWORDS {
+            let Some(text) = node[keyword].as_str() else { continue };
+            // No path can be joined to an opaque base like `urn:shop`.
+            let url = base.join(text).or_else(|_opaque| join_default_base(text));
+            self.unresolved.push(Reference {
+                keyword_pointer: format!("{pointer}/{keyword}"),
+                text: text.to_owned(),
+                url: url.map_err(Fault::new)?,
+            });
+        }
+        Ok(())
+    }
+
+    fn add_patterns(&mut self, node: &Value) -> Result<(), Fault> {
+        let for_names = entries(&node["patternProperties"]).map(|(pattern, _)| pattern.as_str());
+        for pattern in for_names.chain(node["pattern"].as_str()) {
             let compile = || RegexBuilder::new(pattern).size_limit(PATTERN_BYTES_MAX).build().ok();
             self.patterns.entry(pattern.to_owned()).or_insert_with(compile);
             require!(
@@ -116,81 +190,127 @@ impl Found {
                 "it exceeds the limit of {PATTERNS_MAX} patterns"
             );
         }
-        for (key, value) in entries(schema) {
-            if !is_well_formed(key, value) && self.flaw.is_none() && at.starts_with("/0") {
-                self.flaw = Some(Fault::new(format_args!("{}/{key} cannot be {value}", &at[2..])));
-            }
-            for (step, inner) in subschemas(key, value) {
-                self.walk(inner, &format!("{at}/{step}"), base, budget)
-                    .map_err(|why| why.at(step))?;
-            }
-        }
         Ok(())
     }
 
-    fn resolve(&mut self, given: &str, url: &Url) -> Option<String> {
+    /// Records a keyword with a value of the wrong form as a flaw.
+    fn check_keyword(&mut self, pointer: &str, keyword: &str, value: &Value) {
+        if self.flaw.is_none()
+            && let Some(path) = pointer.strip_prefix(ROOT_POINTER)
+            && !is_well_formed(keyword, value)
+        {
+            self.flaw = Some(Fault::new(format_args!("{path}/{keyword} cannot be {value}")));
+        }
+    }
+
+    /// Finds the target of each reference. Nothing is fetched: a target is in one of the files.
+    fn resolve_references(&mut self, files: &Value) -> Result<Vec<Resolved>, Fault> {
+        let mut resolved = Vec::new();
+        while let Some(reference) = self.unresolved.pop() {
+            let target_pointer = self.walk_target(files, &reference)?;
+            let is_meta_schema = reference.url.host_str() == Some("json-schema.org");
+            require!(
+                target_pointer.is_some() || is_meta_schema,
+                "the $ref {:?} is not found; add a reference with that name",
+                reference.text
+            );
+            resolved.push(Resolved { keyword_pointer: reference.keyword_pointer, target_pointer });
+        }
+        Ok(resolved)
+    }
+
+    /// Walks the target of `reference` and returns its pointer, if it exists. The walk of its file
+    /// has missed a target that stands below a keyword which no draft defines.
+    fn walk_target(
+        &mut self,
+        files: &Value,
+        reference: &Reference,
+    ) -> Result<Option<String>, Fault> {
+        let Some(pointer) = self.target_pointer(reference) else { return Ok(None) };
+        let Some(target) = files.pointer(&pointer) else { return Ok(None) };
+        self.walk(target, &pointer, &reference.url)?;
+        Ok(Some(pointer))
+    }
+
+    fn target_pointer(&mut self, reference: &Reference) -> Option<String> {
+        let Reference { text, url, .. } = reference;
         let fragment = percent_decode_str(url.fragment().unwrap_or("")).decode_utf8().ok()?;
-        if !fragment.is_empty() && !fragment.starts_with('/') {
+        let is_anchor = !fragment.is_empty() && !fragment.starts_with('/');
+        if is_anchor {
             return self.named.get(url.as_str()).cloned();
         }
-        let file = |name: &str| self.named.get(name.split('#').next()?);
-        let file = file(url.as_str()).or(file(given)).or(self.named.get(given))?.clone();
-        // References within the file go by this URL.
-        self.named.insert(url[..url::Position::AfterQuery].to_owned(), file.clone());
-        Some(file + &fragment)
+        let file_names = [without_fragment(url.as_str()), without_fragment(text), text.as_str()];
+        let file_pointer = file_names.into_iter().find_map(|name| self.named.get(name))?.clone();
+        // The target is walked with this URL as its base, so its own references will use it.
+        self.named.insert(url[..Position::AfterQuery].to_owned(), file_pointer.clone());
+        Some(file_pointer + &fragment)
     }
 }
 
-/// Each with its pointer from the schema that has the keyword.
-fn subschemas<'a>(key: &str, value: &'a Value) -> Vec<(String, &'a Value)> {
-    match (key, value) {
-        ("allOf" | "anyOf" | "oneOf" | "prefixItems" | "items", Value::Array(all)) => {
-            all.iter().enumerate().map(|(at, it)| (format!("{key}/{at}"), it)).collect()
+fn join_default_base(path: &str) -> Result<Url, url::ParseError> {
+    Url::parse(DEFAULT_BASE)?.join(path)
+}
+
+fn without_fragment(url: &str) -> &str {
+    url.split_once('#').map_or(url, |(before, _)| before)
+}
+
+/// The nodes in the value of a keyword: a list of them, a map of them, or a single one.
+fn children<'a>(keyword: &str, value: &'a Value) -> Vec<Child<'a>> {
+    let by_position = || {
+        let child = |(position, node)| Child { path: format!("{keyword}/{position}"), node };
+        list(value).iter().enumerate().map(child)
+    };
+    let by_name = || {
+        entries(value).map(|(name, node)| {
+            let escaped = name.replace('~', "~0").replace('/', "~1");
+            Child { path: format!("{keyword}/{escaped}"), node }
+        })
+    };
+    match keyword {
+        "allOf" | "anyOf" | "oneOf" | "prefixItems" => by_position().collect(),
+        "items" if value.is_array() => by_position().collect(),
+        "properties" | "patternProperties" | "definitions" | "$defs" | "dependentSchemas" => {
+            by_name().collect()
         }
-        (
-            "properties" | "patternProperties" | "definitions" | "$defs" | "dependentSchemas"
-            | "dependencies",
-            _,
-        ) => {
-            let all = entries(value).filter(|(_, it)| key != "dependencies" || !it.is_array());
-            all.map(|(name, it)| {
-                (format!("{key}/{}", name.replace('~', "~0").replace('/', "~1")), it)
-            })
-            .collect()
-        }
-        (
-            "items"
-            | "additionalItems"
-            | "additionalProperties"
-            | "unevaluatedItems"
-            | "unevaluatedProperties"
-            | "contains"
-            | "propertyNames"
-            | "not"
-            | "if"
-            | "then"
-            | "else",
-            _,
-        ) => vec![(key.to_owned(), value)],
+        // A dependency is either a node, or a list of required names.
+        "dependencies" => by_name().filter(|child| !child.node.is_array()).collect(),
+        "items"
+        | "additionalItems"
+        | "additionalProperties"
+        | "unevaluatedItems"
+        | "unevaluatedProperties"
+        | "contains"
+        | "propertyNames"
+        | "not"
+        | "if"
+        | "then"
+        | "else" => vec![Child { path: keyword.to_owned(), node: value }],
         _ => Vec::new(),
     }
 }
 
-fn is_well_formed(key: &str, value: &Value) -> bool {
-    let is_type = |it: &Value| TYPES.iter().any(|known| it == known);
-    match key {
-        "type" => {
-            is_type(value)
-                || (1..=TYPES.len()).contains(&list(value).len()) && list(value).iter().all(is_type)
-        }
+/// Whether `value` has the form that `keyword` needs. Unknown keywords may have any value.
+fn is_well_formed(keyword: &str, value: &Value) -> bool {
+    match keyword {
+        "type" => is_type_name(value) || is_list_of_type_names(value),
         "required" => value.is_array() && list(value).iter().all(Value::is_string),
         "enum" | "allOf" | "anyOf" | "oneOf" | "prefixItems" => value.is_array(),
         "properties" | "patternProperties" | "dependencies" | "dependentRequired"
         | "dependentSchemas" => value.is_object(),
         "minimum" | "maximum" | "minLength" | "maxLength" | "minItems" | "maxItems"
         | "minProperties" | "maxProperties" => value.is_number(),
-        "multipleOf" => value.as_f64() > Some(0.0),
+        "multipleOf" => value.as_f64().is_some_and(|factor| factor > 0.0),
         "pattern" | "$ref" => value.is_string(),
         _ => true,
     }
+}
+
+fn is_type_name(value: &Value) -> bool {
+    Type::ALL.iter().any(|known| value == known.name())
+}
+
+fn is_list_of_type_names(value: &Value) -> bool {
+    let names = list(value);
+    (1..=Type::ALL.len()).contains(&names.len()) && names.iter().all(is_type_name)
 }

@@ -1,134 +1,180 @@
-//! Compares messages by their names, and fields by their numbers.
+//! Whether a reader reads all that a writer can write. Messages are matched by their names, and
+//! fields by their numbers.
 
 use std::collections::BTreeSet;
 
 use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor, OneofDescriptor, Syntax};
 
-use super::{
-    payload::{Schema, oneof},
-    print::type_name,
-};
+use super::model::{Schema, declared_oneof, type_name};
 use crate::fault::{Fault, require};
 
-pub(crate) fn reads(
-    Schema { file: reader, .. }: &Schema,
-    Schema { file: writer, .. }: &Schema,
-) -> Result<(), Fault> {
-    let ours = reader.package_name();
-    let theirs = writer.package_name();
+/// The writer's messages that are still to be compared.
+type Pending = Vec<MessageDescriptor>;
+
+pub(crate) fn reads(reader: &Schema, writer: &Schema) -> Result<(), Fault> {
+    let reader_package = reader.file.package_name();
+    let writer_package = writer.file.package_name();
     require!(
-        ours == theirs,
-        "the reader has the package {ours:?} and the writer {theirs:?}; keep the package"
+        reader_package == writer_package,
+        "the reader has the package {reader_package:?} and the writer {writer_package:?}; keep the \
+         package"
     );
-    // Those of the file, and the imported ones that both use.
-    let own = writer
-        .parent_pool()
-        .all_messages()
-        .filter(|it| it.parent_file() == *writer && !it.is_map_entry());
-    let mut left: Vec<_> = own.collect();
-    let mut seen = BTreeSet::new();
-    while let Some(written) = left.pop() {
-        let name = written.full_name();
-        if seen.insert(name.to_owned()) {
-            let read = reader.parent_pool().get_message_by_name(name);
-            let read =
-                read.ok_or_else(|| Fault::new("the reader lacks this message; keep it in both"));
-            read.and_then(|read| message(&read, &written, &mut left))
-                .map_err(|why| why.at(name))?;
+    // Any message of the file can be a payload. An imported message is added when a field that both
+    // schemas have uses it.
+    let mut pending: Pending =
+        writer.own_messages().filter(|message| !message.is_map_entry()).collect();
+    let mut compared = BTreeSet::new();
+    while let Some(writer_message) = pending.pop() {
+        let name = writer_message.full_name();
+        if !compared.insert(name.to_owned()) {
+            continue;
+        }
+        let Some(reader_message) = reader.file.parent_pool().get_message_by_name(name) else {
+            return Err(Fault::new("the reader lacks this message; keep it in both").at(name));
+        };
+        compare_messages(&reader_message, &writer_message, &mut pending)
+            .map_err(|fault| fault.at(name))?;
+    }
+    Ok(())
+}
+
+fn compare_messages(
+    reader: &MessageDescriptor,
+    writer: &MessageDescriptor,
+    pending: &mut Pending,
+) -> Result<(), Fault> {
+    check_required_in_both(reader, writer)?;
+    check_required_in_both(writer, reader)?;
+
+    let reader_oneofs: Vec<_> = reader.oneofs().filter(|oneof| !oneof.is_synthetic()).collect();
+    let oneof_names: BTreeSet<&str> = reader_oneofs.iter().map(OneofDescriptor::name).collect();
+    for writer_field in writer.fields() {
+        let at_field = |fault: Fault| fault.at(writer_field.name());
+        let reader_field = reader.get_field(writer_field.number());
+        check_stays_in_oneof(reader_field.as_ref(), &writer_field, &oneof_names)
+            .map_err(at_field)?;
+        // A reader skips the fields that it does not know.
+        if let Some(reader_field) = reader_field {
+            compare_fields(&reader_field, &writer_field, pending).map_err(at_field)?;
+        }
+    }
+    for oneof in &reader_oneofs {
+        check_writer_sets_one(oneof, writer).map_err(|fault| fault.at(oneof.name()))?;
+    }
+    Ok(())
+}
+
+/// Checks that `other` requires each field that `message` requires.
+fn check_required_in_both(
+    message: &MessageDescriptor,
+    other: &MessageDescriptor,
+) -> Result<(), Fault> {
+    for field in message.fields().filter(FieldDescriptor::is_required) {
+        let counterpart = other.get_field(field.number());
+        if !counterpart.is_some_and(|counterpart| counterpart.is_required()) {
+            let why = "only one schema requires it; keep required fields, and add optional ones";
+            return Err(Fault::new(why).at(field.name()));
         }
     }
     Ok(())
 }
 
-fn message(
-    read: &MessageDescriptor,
-    written: &MessageDescriptor,
-    left: &mut Vec<MessageDescriptor>,
+/// A reader that keeps a oneof must keep its fields in it. Otherwise it would find the oneof unset
+/// although the writer has set it.
+fn check_stays_in_oneof(
+    reader: Option<&FieldDescriptor>,
+    writer: &FieldDescriptor,
+    reader_oneofs: &BTreeSet<&str>,
 ) -> Result<(), Fault> {
-    for (one, other) in [(read, written), (written, read)] {
-        let is_required = |number| other.get_field(number).is_some_and(|it| it.is_required());
-        if let Some(field) = one.fields().find(|it| it.is_required() && !is_required(it.number())) {
-            return Err(Fault::new(
-                "only one schema requires it; keep required fields, and add optional ones",
-            )
-            .at(field.name()));
-        }
+    let Some(writer_oneof) = declared_oneof(writer) else { return Ok(()) };
+    if !reader_oneofs.contains(writer_oneof.name()) {
+        return Ok(());
     }
-    let oneofs: Vec<_> = read.oneofs().filter(|it| !it.is_synthetic()).collect();
-    let names: BTreeSet<_> = oneofs.iter().map(OneofDescriptor::name).collect();
-    let oneof_name = |field: &FieldDescriptor| oneof(field).map(|it| it.name().to_owned());
-    for theirs in written.fields() {
-        let ours = read.get_field(theirs.number());
-        let was = oneof_name(&theirs);
-        if was.as_deref().is_some_and(|it| names.contains(it))
-            && ours.as_ref().and_then(oneof_name) != was
-        {
-            return Err(Fault::new("the reader's oneof lacks this field; keep it there in both")
-                .at(theirs.name()));
-        }
-        ours.map_or(Ok(()), |ours| field(&ours, &theirs, left))
-            .map_err(|why| why.at(theirs.name()))?;
-    }
-    for one in &oneofs {
-        // The writer can set one field of each of these at once.
-        let places = one
-            .fields()
-            .filter_map(|it| written.get_field(it.number()))
-            .map(|it| oneof_name(&it).ok_or(it.number()));
-        if places.collect::<BTreeSet<_>>().len() > 1 {
-            return Err(Fault::new(
-                "the writer can set several fields of this oneof; give them new numbers",
-            )
-            .at(one.name()));
-        }
-    }
+    let reader_oneof = reader.and_then(declared_oneof);
+    require!(
+        reader_oneof.is_some_and(|reader_oneof| reader_oneof.name() == writer_oneof.name()),
+        "the reader's oneof lacks this field; keep it there in both"
+    );
     Ok(())
 }
 
-fn field(
-    read: &FieldDescriptor,
-    written: &FieldDescriptor,
-    left: &mut Vec<MessageDescriptor>,
-) -> Result<(), Fault> {
-    let has_label = |it: &FieldDescriptor| {
-        it.is_list()
-            || it.field_descriptor_proto().proto3_optional()
-            || it.parent_file().syntax() == Syntax::Proto2
-    };
-    let is_number = !matches!(read.kind(), Kind::String | Kind::Bytes | Kind::Message(_));
-    let is_relabelled =
-        is_number && has_label(read) && has_label(written) && read.is_list() != written.is_list();
+/// A part of a message that holds one value at most.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Slot {
+    Oneof(String),
+    Field(u32),
+}
+
+/// Checks that the writer can set only one field of the reader's `oneof` at a time. Of several, the
+/// reader would lose all but the last.
+fn check_writer_sets_one(oneof: &OneofDescriptor, writer: &MessageDescriptor) -> Result<(), Fault> {
+    let mut slots = BTreeSet::new();
+    for reader_field in oneof.fields() {
+        let Some(writer_field) = writer.get_field(reader_field.number()) else { continue };
+        slots.insert(match declared_oneof(&writer_field) {
+            Some(writer_oneof) => Slot::Oneof(writer_oneof.name().to_owned()),
+            None => Slot::Field(writer_field.number()),
+        });
+    }
     require!(
-        !is_relabelled,
-        "it is repeated in only one schema; keep the label, or use a new number"
+        slots.len() <= 1,
+        "the writer can set several fields of this oneof; give them new numbers"
     );
-    let kinds = |it: &FieldDescriptor| match it.kind() {
-        Kind::Message(entry) if read.is_map() && written.is_map() => {
-            entry.fields().map(|it| it.kind()).collect()
-        }
-        other => vec![other],
-    };
-    for (ours, theirs) in kinds(read).iter().zip(kinds(written)) {
-        let is_same = encoding(ours) == encoding(&theirs) && read.is_group() == written.is_group();
+    Ok(())
+}
+
+fn compare_fields(
+    reader: &FieldDescriptor,
+    writer: &FieldDescriptor,
+    pending: &mut Pending,
+) -> Result<(), Fault> {
+    // Repeated numbers may be packed, which a reader of a single number cannot read.
+    let is_number = !matches!(reader.kind(), Kind::String | Kind::Bytes | Kind::Message(_));
+    if is_number && has_label(reader) && has_label(writer) {
         require!(
-            is_same,
-            "{} cannot read {}; keep the type, or use a new number",
-            type_name(ours),
-            type_name(&theirs)
+            reader.is_list() == writer.is_list(),
+            "it is repeated in only one schema; keep the label, or use a new number"
         );
-        left.extend(theirs.as_message().cloned());
+    }
+
+    // The entry of a map is named after its field, which may be renamed. So only the types of the
+    // key and the value count.
+    let are_maps = reader.is_map() && writer.is_map();
+    let kinds_of = |field: &FieldDescriptor| match field.kind() {
+        Kind::Message(entry) if are_maps => entry.fields().map(|part| part.kind()).collect(),
+        kind => vec![kind],
+    };
+    for (reader_kind, writer_kind) in kinds_of(reader).into_iter().zip(kinds_of(writer)) {
+        let is_same_encoding = encoding(&reader_kind) == encoding(&writer_kind);
+        require!(
+            is_same_encoding && reader.is_group() == writer.is_group(),
+            "{} cannot read {}; keep the type, or use a new number",
+            type_name(&reader_kind),
+            type_name(&writer_kind)
+        );
+        if let Kind::Message(message) = writer_kind {
+            pending.push(message);
+        }
     }
     Ok(())
+}
+
+/// Whether the field is `repeated`, `optional` or `required`. A plain field of proto3 has no label.
+fn has_label(field: &FieldDescriptor) -> bool {
+    field.is_list()
+        || field.field_descriptor_proto().proto3_optional()
+        || field.parent_file().syntax() == Syntax::Proto2
 }
 
 /// One name for all types that read each other.
 fn encoding(kind: &Kind) -> String {
-    type_name(match kind {
+    let representative = match kind {
         Kind::Int32 | Kind::Uint32 | Kind::Uint64 | Kind::Bool | Kind::Enum(_) => &Kind::Int64,
         Kind::Sint32 => &Kind::Sint64,
         Kind::String => &Kind::Bytes,
         Kind::Sfixed32 => &Kind::Fixed32,
         Kind::Sfixed64 => &Kind::Fixed64,
         other => other,
-    })
+    };
+    type_name(representative)
 }

@@ -1,44 +1,47 @@
-//! The files that serializers import without a reference, beside `google/protobuf/*`: only the names
-//! and numbers that records need.
+//! The files that serializers import without a reference, beside `google/protobuf/*`. Their sources
+//! are generated here, with only the names and numbers that records need.
 
-/// Defines the options that Confluent's converters use, also without an import.
-pub(super) const META: &str = "confluent/meta.proto";
+/// The file that defines the options of Confluent's converters. Their schemas use these options
+/// even without an import.
+pub(super) const CONFLUENT_META: &str = "confluent/meta.proto";
 
+/// The text of the file with this path, if it is a known one.
 pub(super) fn source(path: &str) -> Option<String> {
-    let (folder, name) = path.strip_suffix(".proto")?.rsplit_once('/')?;
-    let body = match (folder, name) {
-        ("confluent", "meta") => meta(),
+    let (directory, name) = path.strip_suffix(".proto")?.rsplit_once('/')?;
+    let body = match (directory, name) {
+        ("confluent", "meta") => confluent_meta(),
         ("confluent/type", "decimal") => {
             message("Decimal", "bytes value, uint32 precision, int32 scale")
         }
-        ("google/type", _) => of_google(name)?,
+        ("google/type", _) => google_type(name)?,
         _ => return None,
     };
-    Some(format!("syntax = 'proto3'; package {}; {body}", folder.replace('/', ".")))
+    let package = directory.replace('/', ".");
+    Some(format!("syntax = 'proto3'; package {package}; {body}"))
 }
 
-fn meta() -> String {
-    let targets = [
+fn confluent_meta() -> String {
+    let mut body = import("descriptor");
+    body += &message("Meta", "string doc, map<string,string> params, repeated string tags");
+    for (target, prefix) in [
         ("File", "file"),
         ("Message", "message"),
         ("Field", "field"),
         ("Enum", "enum"),
         ("EnumValue", "enum_value"),
-    ];
-    let options = targets.map(|(of, name)| {
-        format!("extend google.protobuf.{of}Options {{ Meta {name}_meta = 1088; }}")
-    });
-    import("descriptor")
-        + &message("Meta", "string doc, map<string,string> params, repeated string tags")
-        + &options.concat()
+    ] {
+        body += &format!("extend google.protobuf.{target}Options {{ Meta {prefix}_meta = 1088; }}");
+    }
+    body
 }
 
+/// The body of `google/type/NAME.proto`.
 #[rustfmt::skip]
-fn of_google(name: &str) -> Option<String> {
+fn google_type(name: &str) -> Option<String> {
     const DATE: &str = "int32 year, int32 month, int32 day";
     const TIME: &str = "int32 hours, int32 minutes, int32 seconds, int32 nanos";
     Some(match name {
-        "calendar_period" => constants("CalendarPeriod", "CALENDAR_PERIOD_UNSPECIFIED, DAY, WEEK, FORTNIGHT, MONTH, QUARTER, HALF, YEAR"),
+        "calendar_period" => enumeration("CalendarPeriod", "CALENDAR_PERIOD_UNSPECIFIED, DAY, WEEK, FORTNIGHT, MONTH, QUARTER, HALF, YEAR"),
         "color" => import("wrappers") + &message("Color", "float red, float green, float blue, google.protobuf.FloatValue alpha"),
         "date" => message("Date", DATE),
         "datetime" => format!(
@@ -47,7 +50,7 @@ fn of_google(name: &str) -> Option<String> {
             numbered("google.protobuf.Duration utc_offset, TimeZone time_zone", 8),
             message("TimeZone", "string id, string version"),
         ),
-        "dayofweek" => constants("DayOfWeek", "DAY_OF_WEEK_UNSPECIFIED, MONDAY, TUESDAY, WEDNESDAY, THURSDAY, FRIDAY, SATURDAY, SUNDAY"),
+        "dayofweek" => enumeration("DayOfWeek", "DAY_OF_WEEK_UNSPECIFIED, MONDAY, TUESDAY, WEDNESDAY, THURSDAY, FRIDAY, SATURDAY, SUNDAY"),
         "decimal" => message("Decimal", "string value"),
         "expr" => message("Expr", "string expression, string title, string description, string location"),
         "fraction" => message("Fraction", "int64 numerator, int64 denominator"),
@@ -55,7 +58,7 @@ fn of_google(name: &str) -> Option<String> {
         "latlng" => message("LatLng", "double latitude, double longitude"),
         "localized_text" => message("LocalizedText", "string text, string language_code"),
         "money" => message("Money", "string currency_code, int64 units, int32 nanos"),
-        "month" => constants("Month", "MONTH_UNSPECIFIED, JANUARY, FEBRUARY, MARCH, APRIL, MAY, JUNE, JULY, AUGUST, \
+        "month" => enumeration("Month", "MONTH_UNSPECIFIED, JANUARY, FEBRUARY, MARCH, APRIL, MAY, JUNE, JULY, AUGUST, \
             SEPTEMBER, OCTOBER, NOVEMBER, DECEMBER"),
         "phone_number" => format!(
             "message PhoneNumber {{ {} oneof kind {{ {} }} string extension = 3; }}",
@@ -75,14 +78,17 @@ fn import(name: &str) -> String {
     format!("import 'google/protobuf/{name}.proto';")
 }
 
+/// A message whose fields are numbered from 1, in the order of the list.
 fn message(name: &str, fields: &str) -> String {
     format!("message {name} {{ {} }}", numbered(fields, 1))
 }
 
-fn constants(name: &str, all: &str) -> String {
-    format!("enum {name} {{ {} }}", numbered(all, 0))
+/// An enum whose values are numbered from 0, in the order of the list.
+fn enumeration(name: &str, values: &str) -> String {
+    format!("enum {name} {{ {} }}", numbered(values, 0))
 }
 
-fn numbered(all: &str, first: u32) -> String {
-    all.split(", ").zip(first..).map(|(one, number)| format!("{one} = {number};")).collect()
+/// Turns a list like `int32 a, int32 b` into `int32 a = 1;int32 b = 2;`.
+fn numbered(list: &str, first: u32) -> String {
+    list.split(", ").zip(first..).map(|(entry, number)| format!("{entry} = {number};")).collect()
 }

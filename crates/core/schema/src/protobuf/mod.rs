@@ -1,9 +1,20 @@
-//! Protobuf, as text or as a descriptor in base64.
+//! Protobuf. A schema is one file, given as text or as a descriptor in base64. The library `protox`
+//! compiles it, and `prost_reflect` converts its messages.
 
 mod compare;
+mod descriptor;
 mod known;
+mod model;
+mod options;
 mod parse;
 mod payload;
 mod print;
+mod validate;
 
-pub(crate) use self::{compare::reads, parse::parse, payload::Schema};
+pub(crate) use self::{
+    compare::reads,
+    descriptor::serialize,
+    model::Schema,
+    parse::parse,
+    payload::{check, decode, encode, message_name},
+};

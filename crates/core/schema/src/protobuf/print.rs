@@ -1,71 +1,267 @@
-//! Prints a file as text, with full type names and without comments. So a text and its descriptor
-//! have the same print.
+//! Prints a Protobuf file as text, with full type names and without comments. So a text and its
+//! descriptor have the same print.
 
 use std::{
-    collections::{BTreeMap, VecDeque},
-    ops::RangeInclusive,
+    collections::VecDeque,
+    fmt::Display,
+    ops::{Range, RangeInclusive},
 };
 
 use prost_reflect::{
     Cardinality, DynamicMessage, EnumDescriptor, ExtensionDescriptor, FieldDescriptor,
-    FileDescriptor, Kind, MessageDescriptor, ServiceDescriptor, Syntax, Value,
-    prost_types::FieldDescriptorProto,
+    FileDescriptor, Kind, MessageDescriptor, MethodDescriptor, OneofDescriptor, ServiceDescriptor,
+    Syntax, prost_types::FieldDescriptorProto,
 };
 
-use super::payload::oneof;
+use super::{
+    model::{declared_oneof, type_name},
+    options::{default_option, in_brackets, option_list, quoted},
+};
 use crate::{
     budget::Budget,
     fault::{Fault, require},
+    ordered::Order,
 };
 
-/// With `sorts` the result is only good for comparing.
-pub(super) fn print(file: &FileDescriptor, sorts: bool, budget: &Budget) -> Result<String, Fault> {
-    let is_proto2 = file.syntax() == Syntax::Proto2;
-    let mut printer = Printer { out: String::new(), depth: 0, is_proto2, sorts, budget };
-    printer.line(&format!("syntax = \"proto{}\";", if is_proto2 { 2 } else { 3 }))?;
-    if !file.package_name().is_empty() {
-        printer.line(&format!("package {};", file.package_name()))?;
-    }
-    let raw = file.file_descriptor_proto();
-    let import = |(name, at): (&String, i32)| {
-        format!(
-            "import {}{};",
-            if raw.public_dependency.contains(&at) { "public " } else { "" },
-            quoted(name)
-        )
-    };
-    let mut imports: Vec<_> = raw.dependency.iter().zip(0..).map(import).collect();
-    if sorts {
-        imports.sort();
-    }
-    imports.iter().try_for_each(|it| printer.line(it))?;
-    printer.options(&file.options())?;
-    file.messages().try_for_each(|it| printer.message(&it))?;
-    file.enums().try_for_each(|it| printer.constants(&it))?;
-    file.extensions().try_for_each(|it| printer.extension(&it))?;
-    file.services().try_for_each(|it| printer.service(&it))?;
+/// Prints `file`. The sorted print is only for comparing, and may not compile.
+pub(super) fn print(file: &FileDescriptor, order: Order, budget: &Budget) -> Result<String, Fault> {
+    let mut printer =
+        Printer { out: String::new(), depth: 0, syntax: file.syntax(), order, budget };
+    printer.file(file)?;
     Ok(printer.out)
 }
 
 struct Printer<'a> {
     out: String,
+    /// The number of open blocks.
     depth: usize,
-    is_proto2: bool,
-    sorts: bool,
+    syntax: Syntax,
+    /// The order of imports and fields.
+    order: Order,
     budget: &'a Budget,
 }
 
-type Printed = Result<(), Fault>;
-
 impl Printer<'_> {
-    fn line(&mut self, text: &str) -> Printed {
-        self.out.extend([&*"  ".repeat(self.depth), text, "\n"]);
-        self.budget.scan(text.len() + self.depth)
+    fn file(&mut self, file: &FileDescriptor) -> Result<(), Fault> {
+        self.line(match self.syntax {
+            Syntax::Proto2 => "syntax = \"proto2\";",
+            Syntax::Proto3 => "syntax = \"proto3\";",
+        })?;
+        if !file.package_name().is_empty() {
+            self.line(&format!("package {};", file.package_name()))?;
+        }
+        self.imports(file)?;
+        self.options(&file.options())?;
+        for message in file.messages() {
+            self.message(&message)?;
+        }
+        for enumeration in file.enums() {
+            self.enumeration(&enumeration)?;
+        }
+        for extension in file.extensions() {
+            self.extension(&extension)?;
+        }
+        for service in file.services() {
+            self.service(&service)?;
+        }
+        Ok(())
     }
 
-    fn block(&mut self, head: &str, body: impl FnOnce(&mut Self) -> Printed) -> Printed {
-        let _level = self.budget.enter()?;
-        self.out.extend((self.depth == 0).then_some('\n'));
+    fn imports(&mut self, file: &FileDescriptor) -> Result<(), Fault> {
+        let descriptor = file.file_descriptor_proto();
+        let mut lines = Vec::new();
+        for (index, path) in (0..).zip(&descriptor.dependency) {
+            let is_public = descriptor.public_dependency.contains(&index);
+            let modifier = if is_public { "public " } else { "" };
+            lines.push(format!("import {modifier}{};", quoted(path)));
+        }
+        if self.order == Order::Sorted {
+            lines.sort();
+        }
+        lines.iter().try_for_each(|line| self.line(line))
+    }
+
+    fn message(&mut self, message: &MessageDescriptor) -> Result<(), Fault> {
+        self.block(&format!("message {}", message.name()), |printer| printer.message_body(message))
+    }
+
+    fn message_body(&mut self, message: &MessageDescriptor) -> Result<(), Fault> {
+        self.options(&message.options())?;
+        self.fields_and_nested_messages(message)?;
+        for enumeration in message.child_enums() {
+            self.enumeration(&enumeration)?;
+        }
+        for extension in message.child_extensions() {
+            self.extension(&extension)?;
+        }
+        self.ranges("extensions", message.extension_ranges().map(inclusive))?;
+        self.ranges("reserved", message.reserved_ranges().map(inclusive))?;
+        self.reserved_names(message.reserved_names())
+    }
+
+    /// A record names a nested message by its position, so the print must keep the positions. Maps
+    /// and groups declare nested messages too, which is why fields and messages are interleaved.
+    fn fields_and_nested_messages(&mut self, message: &MessageDescriptor) -> Result<(), Fault> {
+        let mut fields: Vec<_> = message.fields().collect();
+        let mut unprinted: VecDeque<_> = message.child_messages().collect();
+        match self.order {
+            Order::AsGiven => fields.sort_by_key(|field| position_in_file(field.path())),
+            Order::Sorted => {
+                fields.sort_by_key(FieldDescriptor::number);
+                // Sorting moves the maps and groups, so all messages are printed before them.
+                while let Some(nested) = unprinted.pop_front() {
+                    self.message(&nested)?;
+                }
+            }
+        }
+        // Each run is either fields of one oneof, or a single field.
+        for run in fields.chunk_by(are_in_one_oneof) {
+            for field in run.iter().filter(|field| field.is_map() || field.is_group()) {
+                self.messages_before(field, &mut unprinted)?;
+            }
+            match declared_oneof(&run[0]) {
+                Some(oneof) => self.oneof(&oneof, run)?,
+                None => self.field(&run[0])?,
+            }
+        }
+        unprinted.iter().try_for_each(|nested| self.message(nested))
+    }
+
+    /// Prints the messages before the one that a map or group declares. That one is only removed
+    /// from `unprinted`, because `field` stands for it.
+    fn messages_before(
+        &mut self,
+        field: &FieldDescriptor,
+        unprinted: &mut VecDeque<MessageDescriptor>,
+    ) -> Result<(), Fault> {
+        let kind = field.kind();
+        while let Some(nested) = unprinted.pop_front() {
+            if kind.as_message() == Some(&nested) {
+                break;
+            }
+            self.message(&nested)?;
+        }
+        Ok(())
+    }
+
+    fn oneof(&mut self, oneof: &OneofDescriptor, fields: &[FieldDescriptor]) -> Result<(), Fault> {
+        self.block(&format!("oneof {}", oneof.name()), |printer| {
+            printer.options(&oneof.options())?;
+            fields.iter().try_for_each(|field| printer.field(field))
+        })
+    }
+
+    fn field(&mut self, field: &FieldDescriptor) -> Result<(), Fault> {
+        let label = self.label(field.cardinality(), field.field_descriptor_proto());
+        let name = field.name();
+        let ending = format!("= {}{}", field.number(), in_brackets(&field_options(field)?));
+        match &field.kind() {
+            Kind::Message(entry) if field.is_map() => {
+                let types: Vec<_> = entry.fields().map(|part| type_name(&part.kind())).collect();
+                self.line(&format!("map<{}> {name} {ending};", types.join(", ")))
+            }
+            Kind::Message(group) if field.is_group() => {
+                let head = format!("{label}group {} {ending}", group.name());
+                self.block(&head, |printer| printer.message_body(group))
+            }
+            kind => self.line(&format!("{label}{} {name} {ending};", type_name(kind))),
+        }
+    }
+
+    /// Each extension gets an `extend` block of its own.
+    fn extension(&mut self, extension: &ExtensionDescriptor) -> Result<(), Fault> {
+        let name = extension.name();
+        require!(!extension.is_group(), "the extension {name} is a group, which is not supported");
+        let label = self.label(extension.cardinality(), extension.field_descriptor_proto());
+        let type_name = type_name(&extension.kind());
+        let options = in_brackets(&extension_options(extension)?);
+        let field = format!("{label}{type_name} {name} = {}{options};", extension.number());
+        let head = format!("extend .{}", extension.containing_message().full_name());
+        self.block(&head, |printer| printer.line(&field))
+    }
+
+    /// The word before the type of a field, with its space.
+    fn label(&self, cardinality: Cardinality, field: &FieldDescriptorProto) -> &'static str {
+        // In proto2, only the fields of a oneof go without a label.
+        let needs_label = self.syntax == Syntax::Proto2 && field.oneof_index.is_none();
+        match cardinality {
+            Cardinality::Repeated => "repeated ",
+            Cardinality::Required => "required ",
+            Cardinality::Optional if needs_label || field.proto3_optional() => "optional ",
+            Cardinality::Optional => "",
+        }
+    }
+
+    fn enumeration(&mut self, enumeration: &EnumDescriptor) -> Result<(), Fault> {
+        // Even the sorted print keeps the order of the file, because the first value is the default.
+        let mut values: Vec<_> = enumeration.values().collect();
+        values.sort_by_key(|value| position_in_file(value.path()));
+        self.block(&format!("enum {}", enumeration.name()), |printer| {
+            printer.options(&enumeration.options())?;
+            for value in values {
+                let options = in_brackets(&option_list(&value.options())?);
+                printer.line(&format!("{} = {}{options};", value.name(), value.number()))?;
+            }
+            printer.ranges("reserved", enumeration.reserved_ranges())?;
+            printer.reserved_names(enumeration.reserved_names())
+        })
+    }
+
+    fn service(&mut self, service: &ServiceDescriptor) -> Result<(), Fault> {
+        self.block(&format!("service {}", service.name()), |printer| {
+            printer.options(&service.options())?;
+            service.methods().try_for_each(|method| printer.method(&method))
+        })
+    }
+
+    fn method(&mut self, method: &MethodDescriptor) -> Result<(), Fault> {
+        let modifier = |is_stream| if is_stream { "stream " } else { "" };
+        let head = format!(
+            "rpc {}({}.{}) returns ({}.{})",
+            method.name(),
+            modifier(method.is_client_streaming()),
+            method.input().full_name(),
+            modifier(method.is_server_streaming()),
+            method.output().full_name(),
+        );
+        self.block(&head, |printer| printer.options(&method.options()))
+    }
+
+    fn options(&mut self, options: &DynamicMessage) -> Result<(), Fault> {
+        for option in option_list(options)? {
+            self.line(&format!("option {option};"))?;
+        }
+        Ok(())
+    }
+
+    fn ranges<T: Display>(
+        &mut self,
+        keyword: &str,
+        ranges: impl Iterator<Item = RangeInclusive<T>>,
+    ) -> Result<(), Fault> {
+        for range in ranges {
+            self.line(&format!("{keyword} {} to {};", range.start(), range.end()))?;
+        }
+        Ok(())
+    }
+
+    fn reserved_names<'n>(&mut self, names: impl Iterator<Item = &'n str>) -> Result<(), Fault> {
+        for name in names {
+            self.line(&format!("reserved {};", quoted(name)))?;
+        }
+        Ok(())
+    }
+
+    /// Prints `head`, and then in braces what `body` prints.
+    fn block(
+        &mut self,
+        head: &str,
+        body: impl FnOnce(&mut Self) -> Result<(), Fault>,
+    ) -> Result<(), Fault> {
+        let _depth = self.budget.enter()?;
+        if self.depth == 0 {
+            self.out.push('\n');
+        }
         self.line(&format!("{head} {{"))?;
         self.depth += 1;
         body(self)?;
@@ -73,229 +269,61 @@ impl Printer<'_> {
         self.line("}")
     }
 
-    fn options(&mut self, all: &DynamicMessage) -> Printed {
-        options(all)?.iter().try_for_each(|it| self.line(&format!("option {it};")))
-    }
-
-    fn message(&mut self, of: &MessageDescriptor) -> Printed {
-        self.block(&format!("message {}", of.name()), |this| this.body(of))
-    }
-
-    fn body(&mut self, of: &MessageDescriptor) -> Printed {
-        self.options(&of.options())?;
-        let mut fields: Vec<_> = of.fields().collect();
-        let mut nested: VecDeque<_> = of.child_messages().collect();
-        if self.sorts {
-            fields.sort_by_key(FieldDescriptor::number);
-            nested.drain(..).try_for_each(|it| self.message(&it))?;
-        } else {
-            fields.sort_by_key(|it| it.path().last().copied());
-        }
-        for some in fields.chunk_by(|one, other| oneof(one).is_some() && oneof(one) == oneof(other))
-        {
-            // Maps and groups declare messages too, and records name a message by its position.
-            for declared in
-                some.iter().filter(|it| it.is_map() || it.is_group()).map(FieldDescriptor::kind)
-            {
-                while let Some(earlier) =
-                    nested.pop_front().filter(|it| Some(it) != declared.as_message())
-                {
-                    self.message(&earlier)?;
-                }
-            }
-            match oneof(&some[0]) {
-                None => self.field(&some[0])?,
-                Some(oneof) => self.block(&format!("oneof {}", oneof.name()), |this| {
-                    this.options(&oneof.options())?;
-                    some.iter().try_for_each(|it| this.field(it))
-                })?,
-            }
-        }
-        nested.iter().try_for_each(|it| self.message(it))?;
-        of.child_enums().try_for_each(|it| self.constants(&it))?;
-        of.child_extensions().try_for_each(|it| self.extension(&it))?;
-        let closed = |it: std::ops::Range<u32>| it.start..=it.end.saturating_sub(1);
-        self.ranges("extensions", of.extension_ranges().map(closed))?;
-        self.ranges("reserved", of.reserved_ranges().map(closed))?;
-        of.reserved_names().try_for_each(|it| self.line(&format!("reserved {};", quoted(it))))
-    }
-
-    fn ranges<T: std::fmt::Display>(
-        &mut self,
-        word: &str,
-        mut all: impl Iterator<Item = RangeInclusive<T>>,
-    ) -> Printed {
-        all.try_for_each(|it| self.line(&format!("{word} {} to {};", it.start(), it.end())))
-    }
-
-    fn label(&self, cardinality: Cardinality, raw: &FieldDescriptorProto) -> &'static str {
-        match cardinality {
-            Cardinality::Repeated => "repeated ",
-            Cardinality::Required => "required ",
-            _ if raw.proto3_optional() || self.is_proto2 && raw.oneof_index.is_none() => {
-                "optional "
-            }
-            Cardinality::Optional => "",
-        }
-    }
-
-    fn field(&mut self, of: &FieldDescriptor) -> Printed {
-        let raw = of.field_descriptor_proto();
-        let kind = of.kind();
-        let name = of.name();
-        let mut all = Vec::from_iter(default(raw, || of.default_value(), &kind)?);
-        if of.json_name() != camel_case(name) {
-            all.push(format!("json_name = {}", quoted(of.json_name())));
-        }
-        all.extend(options(&of.options())?);
-        let label = self.label(of.cardinality(), raw);
-        let end = format!("= {}{}", of.number(), bracketed(&all));
-        match &kind {
-            Kind::Message(entry) if of.is_map() => {
-                let parts: Vec<_> = entry.fields().map(|it| type_name(&it.kind())).collect();
-
-                self.line(&format!("map<{}> {name} {end};", parts.join(", ")))
-            }
-            Kind::Message(group) if of.is_group() => {
-                self.block(&format!("{label}group {} {end}", group.name()), |this| this.body(group))
-            }
-            _ => self.line(&format!("{label}{} {name} {end};", type_name(&kind))),
-        }
-    }
-
-    fn extension(&mut self, of: &ExtensionDescriptor) -> Printed {
-        require!(!of.is_group(), "the extension {} is a group, which is not supported", of.name());
-        let raw = of.field_descriptor_proto();
-        let kind = of.kind();
-        let all =
-            [Vec::from_iter(default(raw, || of.default_value(), &kind)?), options(&of.options())?]
-                .concat();
-        let field = format!(
-            "{}{} {} = {}{};",
-            self.label(of.cardinality(), raw),
-            type_name(&kind),
-            of.name(),
-            of.number(),
-            bracketed(&all)
-        );
-        self.block(&format!("extend .{}", of.containing_message().full_name()), |this| {
-            this.line(&field)
-        })
-    }
-
-    fn constants(&mut self, of: &EnumDescriptor) -> Printed {
-        let mut all: Vec<_> = of.values().collect();
-        // The first one is the default.
-        all.sort_by_key(|it| it.path().last().copied());
-        self.block(&format!("enum {}", of.name()), |this| {
-            this.options(&of.options())?;
-            for one in all {
-                this.line(&format!(
-                    "{} = {}{};",
-                    one.name(),
-                    one.number(),
-                    bracketed(&options(&one.options())?)
-                ))?;
-            }
-            this.ranges("reserved", of.reserved_ranges())?;
-            of.reserved_names().try_for_each(|it| this.line(&format!("reserved {};", quoted(it))))
-        })
-    }
-
-    fn service(&mut self, of: &ServiceDescriptor) -> Printed {
-        let side = |streams, of: MessageDescriptor| {
-            format!("({}.{})", if streams { "stream " } else { "" }, of.full_name())
-        };
-        self.block(&format!("service {}", of.name()), |this| {
-            this.options(&of.options())?;
-            of.methods().try_for_each(|it| {
-                let takes = side(it.is_client_streaming(), it.input());
-                let returns = side(it.is_server_streaming(), it.output());
-                this.block(&format!("rpc {}{takes} returns {returns}", it.name()), |this| {
-                    this.options(&it.options())
-                })
-            })
-        })
+    fn line(&mut self, text: &str) -> Result<(), Fault> {
+        self.out.push_str(&"  ".repeat(self.depth));
+        self.out.push_str(text);
+        self.out.push('\n');
+        self.budget.scan(text.len() + self.depth)
     }
 }
 
-pub(super) fn type_name(kind: &Kind) -> String {
-    match kind {
-        Kind::Message(it) => format!(".{}", it.full_name()),
-        Kind::Enum(it) => format!(".{}", it.full_name()),
-        scalar => format!("{scalar:?}"),
+fn field_options(field: &FieldDescriptor) -> Result<Vec<String>, Fault> {
+    let mut options = Vec::new();
+    if field.field_descriptor_proto().default_value.is_some() {
+        options.push(default_option(&field.default_value(), &field.kind())?);
     }
-}
-
-fn default(
-    raw: &FieldDescriptorProto,
-    read: impl Fn() -> Value,
-    kind: &Kind,
-) -> Result<Option<String>, Fault> {
-    raw.default_value
-        .as_ref()
-        .map(|_| Ok(format!("default = {}", values(&read(), kind)?.concat())))
-        .transpose()
-}
-
-fn options(all: &DynamicMessage) -> Result<Vec<String>, Fault> {
-    assignments(all, ['(', ')'], " =")
-}
-
-/// A line for each value of each field. The names of extensions stand in brackets.
-fn assignments(
-    of: &DynamicMessage,
-    [open, close]: [char; 2],
-    sign: &str,
-) -> Result<Vec<String>, Fault> {
-    require!(of.unknown_fields().next().is_none(), "it has an option that no import defines");
-    let fields = of.fields().map(|(it, value)| (it.name().to_owned(), it.kind(), value));
-    let extensions = of
-        .extensions()
-        .map(|(it, value)| (format!("{open}{}{close}", it.full_name()), it.kind(), value));
-    let mut all = Vec::new();
-    for (name, kind, value) in fields.chain(extensions) {
-        all.extend(values(value, &kind)?.iter().map(|value| format!("{name}{sign} {value}")));
+    // A descriptor may state the default JSON name, which its text leaves out.
+    if field.json_name() != default_json_name(field.name()) {
+        options.push(format!("json_name = {}", quoted(field.json_name())));
     }
-    Ok(all)
+    options.extend(option_list(&field.options())?);
+    Ok(options)
 }
 
-fn values(value: &Value, kind: &Kind) -> Result<Vec<String>, Fault> {
-    Ok(vec![match (value, kind) {
-        (Value::List(all), _) => {
-            return all.iter().map(|it| Ok(values(it, kind)?.concat())).collect();
+fn extension_options(extension: &ExtensionDescriptor) -> Result<Vec<String>, Fault> {
+    let mut options = Vec::new();
+    if extension.field_descriptor_proto().default_value.is_some() {
+        options.push(default_option(&extension.default_value(), &extension.kind())?);
+    }
+    options.extend(option_list(&extension.options())?);
+    Ok(options)
+}
+
+/// The JSON name of a field that declares none: `order_id` has `orderId`.
+fn default_json_name(name: &str) -> String {
+    let mut json_name = String::new();
+    let mut begins_word = false;
+    for character in name.chars() {
+        if character != '_' {
+            json_name.push(if begins_word { character.to_ascii_uppercase() } else { character });
         }
-        (Value::Map(all), Kind::Message(entry)) => {
-            let kind = entry.map_entry_value_field().kind();
-            let pairs = BTreeMap::from_iter(all).into_iter().map(|(key, it)| {
-                Ok(format!(
-                    "{{ key: {} value: {} }}",
-                    Value::from(key.clone()),
-                    values(it, &kind)?.concat()
-                ))
-            });
-            return pairs.collect();
-        }
-        (Value::Message(it), _) => format!("{{ {} }}", assignments(it, ['[', ']'], ":")?.join(" ")),
-        (Value::EnumNumber(number), Kind::Enum(all)) => {
-            all.get_value(*number).map_or_else(|| number.to_string(), |it| it.name().to_owned())
-        }
-        (Value::F32(_) | Value::F64(_), _) => value.to_string().to_lowercase(),
-        _ => value.to_string(),
-    }])
+        begins_word = character == '_';
+    }
+    json_name
 }
 
-fn bracketed(options: &[String]) -> String {
-    if options.is_empty() { String::new() } else { format!(" [{}]", options.join(", ")) }
+/// The library lists fields and the values of an enum by number. The last step of their `path` is
+/// their position among their siblings in the file.
+fn position_in_file(path: &[i32]) -> Option<i32> {
+    path.last().copied()
 }
 
-fn quoted(text: &str) -> String {
-    Value::String(text.to_owned()).to_string()
+fn are_in_one_oneof(left: &FieldDescriptor, right: &FieldDescriptor) -> bool {
+    let oneof = declared_oneof(left);
+    oneof.is_some() && oneof == declared_oneof(right)
 }
 
-/// The JSON name of a field that declares none.
-fn camel_case(name: &str) -> String {
-    let pairs =
-        name.chars().zip([' '].into_iter().chain(name.chars())).filter(|(it, _)| *it != '_');
-    pairs.map(|(it, before)| if before == '_' { it.to_ascii_uppercase() } else { it }).collect()
+/// A descriptor has the end of a range of field numbers, and a text has the last number.
+fn inclusive(range: Range<u32>) -> RangeInclusive<u32> {
+    range.start..=range.end.saturating_sub(1)
 }

@@ -8,9 +8,12 @@ use crate::samples::{SAMPLES, parse};
 /// Each case has the writer, the reader, and how the refusal begins. `@` in `frame` is where they stand.
 fn judge(format: Format, frame: &str, cases: &[(&str, &str, &str)]) {
     for (writer, reader, expected) in cases {
-        let [written, read] = [writer, reader].map(|it| parse(format, &frame.replace('@', it)));
-        let why =
-            read.reads(&written, Policy::Strict).err().map(|it| it.to_string()).unwrap_or_default();
+        let writer_schema = parse(format, &frame.replace('@', writer));
+        let reader_schema = parse(format, &frame.replace('@', reader));
+        let why = match reader_schema.reads(&writer_schema, Policy::Strict) {
+            Ok(()) => String::new(),
+            Err(fault) => fault.to_string(),
+        };
         assert!(
             why.starts_with(expected) && why.contains("; ") != expected.is_empty(),
             "{writer} to {reader}: {why}"

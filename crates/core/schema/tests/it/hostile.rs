@@ -14,7 +14,8 @@ const PREFIX: &[u8] = &[0, 0, 0, 0, 1];
 fn damaged(bytes: &[u8], random: &mut StdRng) -> Vec<u8> {
     let mut bytes = bytes.to_vec();
     for _ in 0..random.random_range(1..3) {
-        let [at, from] = [(); 2].map(|()| random.random_range(0..bytes.len()));
+        let at = random.random_range(0..bytes.len());
+        let from = random.random_range(0..bytes.len());
         match random.random_range(0..4) {
             0 => bytes[at] = random.random(),
             1 => bytes[at] ^= 1 << random.random_range(0..5),
@@ -31,17 +32,17 @@ fn fuzz(seed: u64) -> Reached {
     for (format, text, record) in SAMPLES {
         let schema = parse(format, text);
         let payload = &schema.encode(1, None, json(record).as_bytes()).expect("it fits")[5..];
-        let descriptor = schema.serialized().and_then(|it| BASE64_STANDARD.decode(it).ok());
+        let descriptor = schema.serialized().and_then(|text| BASE64_STANDARD.decode(text).ok());
         for _ in 0..20 {
-            let text = match descriptor.as_ref().filter(|_| random.random()) {
-                Some(bytes) => BASE64_STANDARD.encode(damaged(bytes, random)),
-                None => String::from_utf8_lossy(&damaged(json(text).as_bytes(), random)).into(),
+            let text = match &descriptor {
+                Some(bytes) if random.random() => BASE64_STANDARD.encode(damaged(bytes, random)),
+                _ => String::from_utf8_lossy(&damaged(json(text).as_bytes(), random)).into(),
             };
             let other = Parsed::new(format, &text, &[]);
             reached.count(if other.is_ok() { "parsed" } else { "refused" });
             let other = other.as_ref().unwrap_or(&schema);
             let bytes = [PREFIX, &damaged(payload, random)].concat();
-            let stored = Parsed::new(format, &other.print, &[]).map(|it| it.print);
+            let stored = Parsed::new(format, &other.print, &[]).map(|parsed| parsed.print);
             assert!(
                 other.flaw.is_some() || stored.as_ref() == Ok(&other.print),
                 "{text}: {stored:?}"

@@ -58,7 +58,7 @@ fn the_types_of_google_and_confluent_need_no_reference() {
     let names = "calendar_period color date datetime dayofweek decimal expr fraction interval latlng \
                  localized_text money month phone_number postal_address quaternion timeofday";
     let imports: String =
-        names.split(' ').map(|it| format!("import 'google/type/{it}.proto';")).collect();
+        names.split(' ').map(|name| format!("import 'google/type/{name}.proto';")).collect();
     assert_eq!(
         parse(Protobuf, &(imports + "import 'confluent/type/decimal.proto';"))
             .print
