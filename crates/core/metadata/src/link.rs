@@ -13,77 +13,90 @@ use std::{
 use serde::{Deserialize, Serialize};
 use walrus_types::{Epoch, Offset, ProducerId, TimestampMs};
 
-/// How far the epochs of a mirror begin above those of its source. Clients ignore lower ones.
+/// How far the epochs of a mirror begin above those of its source. Clients that move over from the
+/// source ignore an epoch below one that they know.
 pub const EPOCH_LEAD: i32 = 100_000;
-/// A cluster that has had a link gives out no lower producer id. Kafka counts from 0.
+/// A cluster that has had a link gives out no lower producer id. Kafka counts from 0, so its
+/// producers never reach this one.
 pub const PRODUCER_ID_MIN: ProducerId = ProducerId(1 << 40);
 /// A link has this setting if retention here decides what its mirrors keep.
 pub const KEEP: &str = "keep";
 /// The setting with the URL of the schema registry of the source.
 pub const REGISTRY: &str = "registry";
 
+/// All links of a cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Links {
     pub by_name: BTreeMap<String, Arc<Link>>,
-    /// The producer ids below this one were given out before the first link. A source has them too.
+    /// The producer ids below this one were given out before the first link. A source may have given
+    /// the same ids to other producers.
     pub shared_ids: i64,
 }
 
+/// A link to one other cluster, its source.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Link {
-    /// `walrus-link` knows what they mean. Never a secret.
+    /// The crate `walrus-link` knows what these mean. They never contain a secret.
     pub settings: BTreeMap<String, String>,
-    /// The id of the source, from the first contact on.
+    /// The cluster id of the source, from the first contact on. The link rejects any other cluster
+    /// that responds at the same address.
     pub cluster: Option<String>,
-    /// Topics that were deleted here, and are not copied again.
+    /// The names of the topics that were deleted here. The link does not copy them again.
     pub deleted: BTreeSet<String>,
 }
 
-/// Who is to write a topic.
+/// Who is to write a topic. Each partition follows with a switch of its own, so for a while it can
+/// have the other writer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Stage {
-    /// The link.
+    /// The link writes the topic.
     Mirror,
-    /// Clients, after all that the source has.
+    /// Clients write it, after the link has copied all that the source has.
     Promoted,
-    /// Clients, whatever the source has.
+    /// Clients write it, whatever the source has that was not copied.
     FailedOver,
 }
 
-/// A topic that belongs to a link.
+/// The state of a topic that belongs to a link.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LinkedTopic {
+    /// The name of the link.
     pub link: String,
     pub stage: Stage,
-    /// Whether the records and commits of clients here go back to the source.
+    /// Whether the records and commits of clients here go back to the source. A demotion leaves this
+    /// as it is.
     pub is_reversed: bool,
     /// Whether compaction at the source removes markers at once, as that of Walrus does.
     pub source_drops_markers: bool,
-    /// Whether clients wrote it here before it became a mirror.
+    /// Whether clients wrote the topic here before it became a mirror.
     pub was_demoted: bool,
-    /// When it became a mirror, was promoted or rewound.
+    /// When the topic last became a mirror, was promoted, or was rewound.
     pub since: TimestampMs,
-    /// When it was last compared with the source, and whether they were equal.
+    /// When the topic was last compared with the source, and whether they were equal.
     pub verified: Option<(TimestampMs, bool)>,
 }
 
-/// A partition that is or was a mirror.
+/// The state of a partition that is or was a mirror. It outlives the link, because consumers with
+/// old positions still need its cuts.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LinkedPartition {
-    /// Whether the link writes the open segment.
+    /// Whether the link writes the open segment. Otherwise clients do.
     pub is_mirror: bool,
     /// If the open segment is sealed at this offset, the next one has the other writer.
     pub switch_at: Option<Offset>,
-    /// The next segment has at least this epoch.
+    /// The next segment has at least this epoch, so that it stays above that of the source.
     pub epoch_min: Option<Epoch>,
-    /// Where the records of clients begin.
+    /// Where the records of clients begin, after a promotion or a failover.
     pub cut: Option<Cut>,
-    /// Where an operator has last removed records.
+    /// Where an operator has last removed records, by a rewind.
     pub rewound: Option<Cut>,
-    /// The last segment that did not begin at the end of the one before it.
+    /// The epoch that the last skip or rewind has opened. Its segment did not begin at the end of the
+    /// one before it.
     pub reopened: Option<Epoch>,
+    /// Why the link has stopped for this partition.
     pub stop: Option<Stop>,
-    /// The source may have removed tombstones before they were copied.
+    /// Whether the source may have removed tombstones before they were copied. The mirror then has
+    /// records that the source has deleted.
     pub is_stale: bool,
 }
 
@@ -111,8 +124,16 @@ pub enum Stop {
     OtherWriter(Offset),
 }
 
+impl Links {
+    /// The names of the links with a schema registry. There is one at most.
+    pub(crate) fn with_registry(&self) -> impl Iterator<Item = &str> {
+        let links = self.by_name.iter().filter(|(_, link)| link.settings.contains_key(REGISTRY));
+        links.map(|(name, _)| name.as_str())
+    }
+}
+
 impl LinkedTopic {
-    /// Its stage for people.
+    /// The word for its stage in the journal and in the tools.
     pub const fn word(&self) -> &'static str {
         match self.stage {
             Stage::Mirror => "mirror",

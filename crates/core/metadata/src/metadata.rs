@@ -217,9 +217,15 @@ impl Metadata {
 
     /// The mirrors of a link and its promoted topics. Looks at all topics.
     pub fn topics_of_link(&self, name: &str) -> Vec<(&Arc<Topic>, &LinkedTopic)> {
-        self.topics()
-            .filter_map(|it| Some((it, it.linked().filter(|it| it.link == name)?)))
-            .collect()
+        let mut topics = Vec::new();
+        for topic in self.topics() {
+            if let Some(linked) = topic.linked()
+                && linked.link == name
+            {
+                topics.push((topic, linked));
+            }
+        }
+        topics
     }
 
     pub fn schemas(&self) -> &Schemas {
@@ -229,13 +235,11 @@ impl Metadata {
     /// The link that copies the schemas of its source, until its last mirror is promoted. Only the source
     /// gives out ids meanwhile.
     pub fn schema_link(&self) -> Option<&str> {
-        let copies = |(name, link): &(&String, &Arc<Link>)| {
-            link.settings.contains_key(crate::link::REGISTRY) && {
-                let topics = self.topics_of_link(name);
-                topics.is_empty() || topics.iter().any(|(it, _)| it.mirrored_by().is_some())
-            }
-        };
-        self.links.by_name.iter().find(copies).map(|(name, _)| &**name)
+        self.links.with_registry().find(|name| {
+            let topics = self.topics_of_link(name);
+            // A link without topics is about to get its first ones.
+            topics.is_empty() || topics.iter().any(|(topic, _)| topic.mirrored_by().is_some())
+        })
     }
 
     /// For a version that is kept for long. Schemas are indexed by digest, so the versions of an
@@ -303,7 +307,8 @@ impl Metadata {
 
     /// Computes `leases` and `held` from the chains.
     pub(crate) fn count_all_open(&mut self) {
-        (self.leases, self.held) = Default::default();
+        self.leases = Map::default();
+        self.held = Map::default();
         for (_, partition) in self.clone().partitions() {
             self.opened(partition.open.leader, &partition.open.replicas);
         }
@@ -328,8 +333,11 @@ impl Metadata {
             if topic.id != *id || topic.name != *name || topic.partitions.is_empty() {
                 return Err("names and topics do not agree");
             }
-            if topic.linked().map_or_else(|| topic.has_mirror(), |it| self.link(&it.link).is_none())
-            {
+            let lacks_link = match topic.linked() {
+                Some(linked) => self.link(&linked.link).is_none(),
+                None => topic.has_mirror(),
+            };
+            if lacks_link {
                 return Err("a mirror has no link");
             }
             partitions += topic.partitions.len();
@@ -413,9 +421,10 @@ impl Metadata {
 }
 
 fn count_up<K: Ord + Clone>(counts: &mut Map<K, u32>, key: K) {
-    match counts.get_mut(&key) {
-        Some(count) => *count += 1,
-        None => drop(counts.insert(key, 1)),
+    if let Some(count) = counts.get_mut(&key) {
+        *count += 1;
+    } else {
+        counts.insert(key, 1);
     }
 }
 

@@ -99,7 +99,7 @@ impl Chain {
 
     /// Whether a link writes the open segment.
     pub fn is_mirror(&self) -> bool {
-        self.linked().is_some_and(|it| it.is_mirror)
+        self.linked().is_some_and(|linked| linked.is_mirror)
     }
 
     /// Where the records of clients begin, in a partition that was a mirror.
@@ -109,7 +109,7 @@ impl Chain {
 
     /// Whether the offsets of a leader or follower in this epoch say nothing about the chain any more.
     pub fn is_reopened_since(&self, epoch: Epoch) -> bool {
-        self.linked().is_some_and(|it| it.reopened > Some(epoch))
+        self.linked().is_some_and(|linked| linked.reopened > Some(epoch))
     }
 
     /// The segment that accepts appends.
@@ -201,8 +201,10 @@ impl Chain {
 
     /// The topic id in the name of a segment's object, if it is that of an earlier owner.
     pub fn earlier_owner(&self, key: SegmentKey) -> Option<TopicId> {
-        let has = |one: &&Inherited| key.base < one.named_end && key.revision <= one.revision_max;
-        self.inherited.iter().find(has).map(|one| one.topic)
+        let names_segment = |inherited: &&Inherited| {
+            key.base < inherited.named_end && key.revision <= inherited.revision_max
+        };
+        self.inherited.iter().find(names_segment).map(|inherited| inherited.topic)
     }
 
     /// The offset up to which the bucket has the chain without a gap.
@@ -308,6 +310,18 @@ impl Chain {
             if self.local(*key).is_none_or(|sealed| sealed.end != gap.to) {
                 self.gaps.remove(key);
             }
+        }
+    }
+
+    /// Records that the inherited records from `end` on have left the chain.
+    pub(crate) fn cut_inherited(&mut self, end: Offset) {
+        // The producer state is that at the end of the inherited records, and holds nowhere else.
+        if self.inherited.iter().any(|inherited| inherited.end > end) {
+            self.inherited_state = None;
+        }
+        for inherited in Arc::make_mut(&mut self.inherited) {
+            inherited.end = inherited.end.min(end);
+            inherited.named_end = inherited.named_end.min(end);
         }
     }
 

@@ -64,7 +64,7 @@ impl Metadata {
         at: TimestampMs,
     ) -> Result<Recovery, RecoveryRefusal> {
         assert!(survivors.contains_key(&first), "the node that recovers is a survivor");
-        if let Some(stranger) = survivors.keys().find(|one| !self.may_store(**one)) {
+        if let Some(stranger) = survivors.keys().find(|survivor| !self.may_store(**survivor)) {
             return Err(RecoveryRefusal::Stranger(*stranger));
         }
         if self.is_read_only() {
@@ -88,7 +88,7 @@ impl Metadata {
             partitions.insert(id, cut.apply(id, chain));
         }
         new.count_all_open();
-        let names: Vec<_> = survivors.keys().map(|one| one.node.to_string()).collect();
+        let names: Vec<_> = survivors.keys().map(|survivor| survivor.node.to_string()).collect();
         let what = format!("recovery from a lost majority with {}", names.join(", "));
         new.journal.push(Entry {
             version: new.applied,
@@ -102,7 +102,7 @@ impl Metadata {
     /// Also the feature levels: the lost nodes may have finished an upgrade.
     fn skip_numbers(&mut self) {
         self.applied += VERSION_JUMP;
-        Arc::make_mut(&mut self.schemas).jump();
+        Arc::make_mut(&mut self.schemas).jump_ids();
         self.next_producer.0 = self.next_producer.0.saturating_add(PRODUCER_JUMP);
         self.epoch_floor = Epoch(self.epoch_after_all().0.saturating_add(EPOCH_JUMP));
         self.tombstones = Map::default();
@@ -117,7 +117,8 @@ impl Metadata {
             self.mark(*id, LEADERS_DRAINED, false);
             let node = Arc::make_mut(self.nodes.get_mut(id).expect("the clone has it"));
             if survivors.contains_key(&ReplicaId { node: *id, storage: node.storage }) {
-                (node.state, node.drains) = (NodeState::Fenced, false);
+                node.state = NodeState::Fenced;
+                node.drains = false;
                 node.fences = Fences::default();
             } else {
                 node.state = NodeState::Removed;

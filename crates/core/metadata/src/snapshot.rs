@@ -168,7 +168,9 @@ impl Metadata {
             tombstones: self.tombstones.iter().map(|(n, e)| ((**n).to_owned(), *e)).collect(),
             replicas: table.lists,
             topics,
-            operations: operations.map(|(id, one)| (*id, Operation::clone(one))).collect(),
+            operations: operations
+                .map(|(id, operation)| (*id, Operation::clone(operation)))
+                .collect(),
         };
         let features = self.features();
         let mut bytes = if features.allows(Feature::Security) {
@@ -184,8 +186,9 @@ impl Metadata {
         let leaderships: Leaderships =
             self.partitions().filter_map(|(id, chain)| Some((id, chain.led_since?))).collect();
         let journal: Vec<_> = self.journal.since(0).collect();
-        let states =
-            self.partitions().filter_map(|(id, it)| Some((id, it.inherited_state()?.to_vec())));
+        let states = self
+            .partitions()
+            .filter_map(|(id, chain)| Some((id, chain.inherited_state()?.to_vec())));
         let more: Additions = (self.security.revoked().clone(), states.collect());
         let groups: Vec<_> = self.group_configs.iter().collect();
         let links = self.links_image();
@@ -248,8 +251,9 @@ impl Metadata {
     }
 
     fn links_image(&self) -> LinksImage {
-        let topics = self.topics().filter_map(|it| Some((it.id, it.linked()?.clone())));
-        let partitions = self.partitions().filter_map(|(id, it)| Some((id, it.linked()?.clone())));
+        let topics = self.topics().filter_map(|topic| Some((topic.id, topic.linked()?.clone())));
+        let partitions =
+            self.partitions().filter_map(|(id, chain)| Some((id, chain.linked()?.clone())));
         (self.links().clone(), topics.collect(), partitions.collect())
     }
 
@@ -338,8 +342,7 @@ impl Metadata {
         }
         state.set_links(links).ok_or(SnapshotError::Broken("a mirror does not exist"))?;
         state.set_cuts(cuts).ok_or(SnapshotError::Broken("a cut has no partition"))?;
-        state.schemas =
-            Arc::new(Schemas::of(schemas).ok_or(SnapshotError::Broken("a version has no schema"))?);
+        state.schemas = Arc::new(Schemas::from_image(schemas).map_err(SnapshotError::Broken)?);
         state.verify().map_err(SnapshotError::Broken)?;
         Ok(state)
     }

@@ -3,61 +3,67 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use walrus_types::{
-    Epoch, PartitionIndex, ProducerId, TimestampMs, TopicId, TopicPartition, planted,
+    Epoch, Offset, PartitionIndex, ProducerId, TimestampMs, TopicId, TopicPartition, planted,
 };
 
-use super::{configs::change, mirrors::above, topics::is_name};
+use super::{configs::change, mirrors::epoch_above, topics::is_name};
 use crate::{
     AddPartitions, ConfigResource, LinkChange, LinkRefusal, Metadata, NewMirror, SegmentKey,
     SetConfigs, Topic, TopicStep,
     limits::{LINKS_MAX, OFFSETS},
-    link::{Link, LinkedTopic, PRODUCER_ID_MIN, Stage},
+    link::{Link, LinkedPartition, LinkedTopic, PRODUCER_ID_MIN, Stage},
 };
 
-/// Ranges of 2^32 producer ids from [`PRODUCER_ID_MIN`] on. JavaScript counts exactly up to 2^53.
+/// The size of the range of producer ids that a linked cluster chooses for itself.
+const PRODUCER_RANGE_IDS: i64 = 1 << 32;
+/// The number of such ranges from [`PRODUCER_ID_MIN`] on. JavaScript counts exactly only up to 2^53.
 const PRODUCER_RANGES: u32 = 1 << 20;
 
 impl Metadata {
+    /// Makes the change completely, or not at all.
     pub(super) fn change_link(
         &mut self,
         name: &str,
-        wanted: &LinkChange,
+        change: &LinkChange,
     ) -> Result<(), LinkRefusal> {
+        // The steps may be rejected halfway, so they work on a clone.
         let mut changed = self.clone();
-        match wanted {
-            LinkChange::Set { settings, random } => changed.set_link(name, settings, *random)?,
-            _ if self.link(name).is_none() => return Err(LinkRefusal::Unknown),
-            LinkChange::Delete => changed.delete_link(name)?,
-            LinkChange::Pin(cluster) => {
-                let known = changed.link_mut(name).cluster.get_or_insert_with(|| cluster.clone());
-                if known != cluster {
-                    return Err(LinkRefusal::OtherCluster(known.clone()));
-                }
-            }
-            LinkChange::Mirror(new) => changed.mirror(name, new)?,
-            LinkChange::Configs(id, changes) => {
-                self.check_mirror(name, *id)?;
-                let resource = ConfigResource::Topic(*id);
-                changed.set_configs(&SetConfigs { resource, changes: changes.clone() })?;
-            }
-            LinkChange::Topics(topics, step) => {
-                topics.iter().try_for_each(|topic| changed.step_topic(name, topic, *step))?;
-            }
-            LinkChange::Partition(id, epoch, step) => {
-                changed.step_partition(name, *id, *epoch, step)?;
-            }
-        }
-        if !wanted.is_routine() {
-            changed.jump_ids_after(self);
+        changed.apply_link_change(name, change)?;
+        if !change.is_routine() {
+            changed.jump_schema_ids_if_copying_ended(self);
         }
         *self = changed;
         Ok(())
     }
 
-    /// The source of a link that copies schemas no more may have given out ids that were not copied.
-    pub(super) fn jump_ids_after(&mut self, old: &Self) {
-        if old.schema_link().is_some() && self.schema_link().is_none() {
-            Arc::make_mut(&mut self.schemas).jump();
+    /// Whether the cluster has ever had a link.
+    pub fn was_linked(&self) -> bool {
+        self.next_producer >= PRODUCER_ID_MIN
+    }
+
+    /// When a link stops copying schemas, its source may have given out ids that were not copied.
+    /// Copied records may name them, so this cluster must not give them to other schemas.
+    pub(super) fn jump_schema_ids_if_copying_ended(&mut self, before: &Self) {
+        if before.schema_link().is_some() && self.schema_link().is_none() {
+            Arc::make_mut(&mut self.schemas).jump_ids();
+        }
+    }
+
+    fn apply_link_change(&mut self, link: &str, change: &LinkChange) -> Result<(), LinkRefusal> {
+        let may_create = matches!(change, LinkChange::Set { .. });
+        if !may_create && self.link(link).is_none() {
+            return Err(LinkRefusal::Unknown);
+        }
+        match change {
+            LinkChange::Set { settings, random } => self.set_link(link, settings, *random),
+            LinkChange::Delete => self.delete_link(link),
+            LinkChange::Pin(cluster) => self.pin_source(link, cluster),
+            LinkChange::Mirror(new) => self.add_mirror(link, new),
+            LinkChange::Configs(topic, changes) => self.set_mirror_configs(link, *topic, changes),
+            LinkChange::Topics(topics, step) => {
+                topics.iter().try_for_each(|topic| self.step_topic(link, topic, *step))
+            }
+            LinkChange::Partition(id, epoch, step) => self.step_partition(link, *id, *epoch, step),
         }
     }
 
@@ -73,131 +79,164 @@ impl Metadata {
         if self.is_read_only() {
             return Err(LinkRefusal::ReadOnly);
         }
-        self.link_mut(name).settings =
-            change(&BTreeMap::new(), settings.iter().map(|(key, it)| (key, Some(it))))?;
-        if self
-            .links
-            .by_name
-            .values()
-            .filter(|it| it.settings.contains_key(crate::link::REGISTRY))
-            .count()
-            > 1
-        {
+        // Settings have the same limits as configs.
+        let entries = settings.iter().map(|(key, value)| (key, Some(value)));
+        self.link_mut(name).settings = change(&BTreeMap::new(), entries)?;
+        if self.links.with_registry().count() > 1 {
             return Err(LinkRefusal::SecondRegistry);
         }
         if self.links.by_name.len() > LINKS_MAX {
             return Err(LinkRefusal::TooMany(LINKS_MAX as u64));
         }
         if !self.was_linked() && !planted::is("producer-ids-not-moved") {
-            Arc::make_mut(&mut self.links).shared_ids = self.next_producer.0;
-            self.next_producer =
-                ProducerId(PRODUCER_ID_MIN.0 + (i64::from(random % PRODUCER_RANGES) << 32));
+            self.move_producer_ids(random);
         }
         Ok(())
     }
 
-    /// Whether the cluster has ever had a link.
-    pub fn was_linked(&self) -> bool {
-        self.next_producer >= PRODUCER_ID_MIN
+    /// Copied batches keep the producer ids of their source, so ours move out of their way. The range
+    /// is random, because the source may be a linked Walrus cluster too.
+    fn move_producer_ids(&mut self, random: u32) {
+        Arc::make_mut(&mut self.links).shared_ids = self.next_producer.0;
+        let range = i64::from(random % PRODUCER_RANGES);
+        self.next_producer = ProducerId(PRODUCER_ID_MIN.0 + range * PRODUCER_RANGE_IDS);
     }
 
+    /// The promoted topics of the link become ordinary ones. Their partitions keep their cuts.
     fn delete_link(&mut self, name: &str) -> Result<(), LinkRefusal> {
-        for (topic, _) in self.clone().topics_of_link(name) {
+        let mut promoted = Vec::new();
+        for (topic, _) in self.topics_of_link(name) {
             if topic.mirrored_by().is_some() || topic.has_mirror() {
                 return Err(LinkRefusal::HasMirror(topic.name.to_string()));
             }
-            self.topic_mut(topic.id).linked = None;
+            promoted.push(topic.id);
+        }
+        for id in promoted {
+            self.topic_mut(id).linked = None;
         }
         Arc::make_mut(&mut self.links).by_name.remove(name);
         Ok(())
     }
 
-    fn check_mirror(&self, link: &str, id: TopicId) -> Result<(), LinkRefusal> {
-        let by = self.topic(id).and_then(|topic| topic.mirrored_by());
-        if by == Some(link) { Ok(()) } else { Err(LinkRefusal::Changed) }
-    }
-
-    fn mirror(&mut self, link: &str, new: &NewMirror) -> Result<(), LinkRefusal> {
-        let NewMirror { topic, has, starts, source_drops_markers } = new;
-        if starts.len() != topic.partitions.len()
-            || !starts.iter().all(|(start, _)| OFFSETS.contains(start))
-        {
-            return Err(LinkRefusal::Range);
-        }
-        if *has > 0 {
-            self.check_mirror(link, topic.id)?;
-            let partitions = topic.partitions.clone();
-            self.grow_topic(&AddPartitions {
-                topic: topic.id,
-                expected: *has,
-                partitions,
-                at: topic.at,
-            })?;
-        } else if self.link_mut(link).deleted.contains(&topic.name) {
-            return Err(LinkRefusal::Changed);
-        } else {
-            self.create_topic(topic)?;
-            let created = self.topic_mut(topic.id);
-            created.linked = Some(Arc::new(mirror_of(link, topic.at, *source_drops_markers)));
-            // No epoch of the source belongs to an earlier topic.
-            created.first_epoch = Epoch(0);
-        }
-        for (index, (start, theirs)) in (has.cast_signed()..).zip(starts) {
-            let id = TopicPartition { topic: topic.id, partition: PartitionIndex(index) };
-            let chain = self.partition_mut(id).expect("it was just created");
-            let epoch = chain.open.key.epoch.max(above(*theirs)?);
-            chain.open.key = SegmentKey::original(*start, epoch);
-            (chain.log_start, chain.led_since) = (*start, Some(epoch));
-            chain.linked_mut().is_mirror = true;
+    /// Records the id of the source at the first contact, and rejects any other one afterwards.
+    fn pin_source(&mut self, link: &str, cluster: &str) -> Result<(), LinkRefusal> {
+        let pinned = self.link_mut(link).cluster.get_or_insert_with(|| cluster.to_owned());
+        if pinned != cluster {
+            return Err(LinkRefusal::OtherCluster(pinned.clone()));
         }
         Ok(())
     }
 
+    fn set_mirror_configs(
+        &mut self,
+        link: &str,
+        topic: TopicId,
+        changes: &[(String, Option<String>)],
+    ) -> Result<(), LinkRefusal> {
+        self.require_mirrored_by(link, topic)?;
+        let resource = ConfigResource::Topic(topic);
+        self.set_configs(&SetConfigs { resource, changes: changes.to_vec() })?;
+        Ok(())
+    }
+
+    /// The topic may have been promoted or deleted since the link has proposed its command.
+    fn require_mirrored_by(&self, link: &str, topic: TopicId) -> Result<(), LinkRefusal> {
+        let mirrored_by = self.topic(topic).and_then(|topic| topic.mirrored_by());
+        if mirrored_by == Some(link) { Ok(()) } else { Err(LinkRefusal::Changed) }
+    }
+
+    /// Creates a mirror, or adds partitions to one.
+    fn add_mirror(&mut self, link: &str, new: &NewMirror) -> Result<(), LinkRefusal> {
+        let has_valid_starts = new.starts.len() == new.topic.partitions.len()
+            && new.starts.iter().all(|(start, _)| OFFSETS.contains(start));
+        if !has_valid_starts {
+            return Err(LinkRefusal::Range);
+        }
+        if new.has == 0 {
+            self.create_mirror_topic(link, new)?;
+        } else {
+            self.grow_mirror_topic(link, new)?;
+        }
+        for (index, (start, source_epoch)) in (new.has.cast_signed()..).zip(&new.starts) {
+            let id = TopicPartition { topic: new.topic.id, partition: PartitionIndex(index) };
+            self.begin_mirror(id, *start, *source_epoch)?;
+        }
+        Ok(())
+    }
+
+    fn create_mirror_topic(&mut self, link: &str, new: &NewMirror) -> Result<(), LinkRefusal> {
+        if self.link_mut(link).deleted.contains(&new.topic.name) {
+            return Err(LinkRefusal::Changed);
+        }
+        self.create_topic(&new.topic)?;
+        let created = self.topic_mut(new.topic.id);
+        created.linked = Some(Arc::new(mirror_of(link, new.topic.at, new.source_drops_markers)));
+        // Clients bring the epochs of the source, and none of those belongs to an earlier topic here.
+        created.first_epoch = Epoch(0);
+        Ok(())
+    }
+
+    fn grow_mirror_topic(&mut self, link: &str, new: &NewMirror) -> Result<(), LinkRefusal> {
+        self.require_mirrored_by(link, new.topic.id)?;
+        self.grow_topic(&AddPartitions {
+            topic: new.topic.id,
+            expected: new.has,
+            partitions: new.topic.partitions.clone(),
+            at: new.topic.at,
+        })?;
+        Ok(())
+    }
+
+    /// Makes a new partition a mirror that begins at the offset `start`.
+    fn begin_mirror(
+        &mut self,
+        id: TopicPartition,
+        start: Offset,
+        source_epoch: Epoch,
+    ) -> Result<(), LinkRefusal> {
+        let chain = self.partition_mut(id).expect("it was just created");
+        let epoch = chain.open.key.epoch.max(epoch_above(source_epoch)?);
+        chain.open.key = SegmentKey::original(start, epoch);
+        chain.log_start = start;
+        chain.led_since = Some(epoch);
+        chain.linked_mut().is_mirror = true;
+        Ok(())
+    }
+
     fn step_topic(&mut self, link: &str, name: &str, step: TopicStep) -> Result<(), LinkRefusal> {
+        // For a deleted topic, a retry means that the link may copy it again.
         if step == TopicStep::Retry && self.link_mut(link).deleted.remove(name) {
             return Ok(());
         }
         let not_linked = || LinkRefusal::NotLinked(name.to_owned());
         let topic = self.topic_named(name).cloned().ok_or_else(not_linked)?;
-        let mut linked = match (topic.linked(), step) {
-            (Some(known), _) if known.link == link => known.clone(),
+        let before = match (topic.linked(), step) {
+            (Some(linked), _) if linked.link == link => linked.clone(),
+            // Only a demotion takes a topic into a link.
             (None, TopicStep::Demote { at, source_drops_markers }) => {
                 mirror_of(link, at, source_drops_markers)
             }
             _ => return Err(not_linked()),
         };
-        let was = linked.stage;
-        linked.was_demoted |= matches!(step, TopicStep::Demote { .. }) && !topic.has_mirror();
-        match step {
-            TopicStep::Promote { at } if was == Stage::Mirror => {
-                (linked.stage, linked.is_reversed, linked.since) = (Stage::Promoted, false, at);
-            }
-            TopicStep::Failover => (linked.stage, linked.is_reversed) = (Stage::FailedOver, false),
-            TopicStep::Reverse if was == Stage::Mirror || topic.has_mirror() => {
-                return Err(LinkRefusal::NotPromoted(name.to_owned()));
-            }
-            TopicStep::Reverse => linked.is_reversed = true,
-            TopicStep::Demote { at, .. } if was != Stage::Mirror => {
-                (linked.stage, linked.since) = (Stage::Mirror, at);
-            }
-            TopicStep::Verified { at, is_equal } => linked.verified = Some((at, is_equal)),
-            TopicStep::Promote { .. } | TopicStep::Demote { .. } | TopicStep::Retry => {}
-        }
+        let after = after_step(&topic, before.clone(), step)?;
+
+        let resets = Resets {
+            switch: after.stage != before.stage,
+            stop: matches!(step, TopicStep::Retry | TopicStep::Failover) || topic.linked.is_none(),
+            staleness: matches!(step, TopicStep::Verified { is_equal: true, .. }),
+        };
         for (index, _) in topic.partitions() {
-            let chain = self.partition_mut(TopicPartition { topic: topic.id, partition: *index });
-            let one = chain.expect("it is one of the topic").linked_mut();
-            one.switch_at.take_if(|_| linked.stage != was);
-            one.stop.take_if(|_| {
-                matches!(step, TopicStep::Retry | TopicStep::Failover) || topic.linked.is_none()
-            });
-            one.is_stale &= !matches!(step, TopicStep::Verified { is_equal: true, .. });
+            let id = TopicPartition { topic: topic.id, partition: *index };
+            resets.apply(self.partition_mut(id).expect("the topic has it").linked_mut());
         }
-        self.topic_mut(topic.id).linked = Some(Arc::new(linked));
+        self.topic_mut(topic.id).linked = Some(Arc::new(after));
         Ok(())
     }
 
+    /// The link with this name, which is created if there is none.
     pub(super) fn link_mut(&mut self, name: &str) -> &mut Link {
-        Arc::make_mut(Arc::make_mut(&mut self.links).by_name.entry(name.to_owned()).or_default())
+        let links = Arc::make_mut(&mut self.links);
+        Arc::make_mut(links.by_name.entry(name.to_owned()).or_default())
     }
 
     pub(super) fn topic_mut(&mut self, id: TopicId) -> &mut Topic {
@@ -205,6 +244,71 @@ impl Metadata {
     }
 }
 
+/// The state of `topic` in its link after `step`. A repeated step does no harm.
+fn after_step(
+    topic: &Topic,
+    mut linked: LinkedTopic,
+    step: TopicStep,
+) -> Result<LinkedTopic, LinkRefusal> {
+    match step {
+        TopicStep::Promote { at } => {
+            if linked.stage == Stage::Mirror {
+                linked.stage = Stage::Promoted;
+                linked.is_reversed = false;
+                linked.since = at;
+            }
+        }
+        TopicStep::Failover => {
+            linked.stage = Stage::FailedOver;
+            linked.is_reversed = false;
+        }
+        TopicStep::Reverse => {
+            // While the link copies a partition, the records that go back would be copied again.
+            if linked.stage == Stage::Mirror || topic.has_mirror() {
+                return Err(LinkRefusal::NotPromoted(topic.name.to_string()));
+            }
+            linked.is_reversed = true;
+        }
+        TopicStep::Demote { at, .. } => {
+            if !topic.has_mirror() {
+                linked.was_demoted = true;
+            }
+            if linked.stage != Stage::Mirror {
+                linked.stage = Stage::Mirror;
+                linked.since = at;
+            }
+        }
+        TopicStep::Verified { at, is_equal } => linked.verified = Some((at, is_equal)),
+        TopicStep::Retry => {}
+    }
+    Ok(linked)
+}
+
+/// What a step of a topic resets in each of its partitions.
+struct Resets {
+    /// A leader has proposed its switch for one stage, and it does not hold for another.
+    switch: bool,
+    /// An operator has acted on the stop, or the stop is left over from an earlier link.
+    stop: bool,
+    /// A comparison with the source has shown that no tombstone was missed.
+    staleness: bool,
+}
+
+impl Resets {
+    fn apply(&self, partition: &mut LinkedPartition) {
+        if self.switch {
+            partition.switch_at = None;
+        }
+        if self.stop {
+            partition.stop = None;
+        }
+        if self.staleness {
+            partition.is_stale = false;
+        }
+    }
+}
+
+/// The state of a topic that has just become a mirror of `link`.
 fn mirror_of(link: &str, since: TimestampMs, source_drops_markers: bool) -> LinkedTopic {
     LinkedTopic {
         link: link.to_owned(),

@@ -24,6 +24,7 @@ use crate::{
     command::Command,
     metadata::Metadata,
     reply::{ProducerIdBlock, ProducerIdsSpent, Reply},
+    schemas::{SchemaChange, SchemaRefusal},
 };
 
 /// In debug builds, all invariants are checked after each command while there are at most this many
@@ -89,7 +90,7 @@ impl Metadata {
             Command::DeleteTopics(topics) => {
                 let old = self.clone();
                 let deleted = topics.iter().map(|id| self.delete_topic(*id)).collect();
-                self.jump_ids_after(&old);
+                self.jump_schema_ids_if_copying_ended(&old);
                 Reply::TopicsDeleted(deleted)
             }
             Command::AddPartitions(add) => Reply::PartitionsAdded(self.add_partitions(add)),
@@ -119,9 +120,9 @@ impl Metadata {
             }
             Command::Compact(compact) => Reply::Compacted(self.compact(compact)),
             Command::Bucket(change) => Reply::BucketChanged(self.change_bucket(change)),
-            Command::Schemas(seen, changes) => Reply::SchemasChanged(
-                self.schemas.changed(*seen, changes).map(|new| self.schemas = Arc::new(new)),
-            ),
+            Command::Schemas(seen, changes) => {
+                Reply::SchemasChanged(self.change_schemas(*seen, changes))
+            }
             Command::Link(name, change) => Reply::LinkChanged(self.change_link(name, change)),
             Command::SetQuotas(sets) => {
                 let quotas = Arc::make_mut(&mut self.quotas);
@@ -133,6 +134,15 @@ impl Metadata {
     fn change_security(&mut self, changes: &[Change]) -> Vec<Result<bool, Refusal>> {
         let security = Arc::make_mut(&mut self.security);
         changes.iter().map(|change| security.apply(change)).collect()
+    }
+
+    fn change_schemas(
+        &mut self,
+        seen: Option<u64>,
+        changes: &[SchemaChange],
+    ) -> Result<(), SchemaRefusal> {
+        self.schemas = Arc::new(self.schemas.changed(seen, changes)?);
+        Ok(())
     }
 
     fn hand_out_producer_ids(&mut self) -> Result<ProducerIdBlock, ProducerIdsSpent> {

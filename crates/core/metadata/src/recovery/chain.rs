@@ -58,10 +58,11 @@ impl Cut<'_> {
         chain.unconfirmed = Map::default();
         chain.forget_outdated();
         self.reopen(id, chain, start..end);
+        let only_in_bucket = kept.iter().filter(|(_, sealed)| sealed.replicas.is_empty());
         Kept {
             start,
             end,
-            from_bucket: kept.iter().filter(|(_, it)| it.replicas.is_empty()).map(offsets).sum(),
+            from_bucket: only_in_bucket.map(offsets).sum(),
             lost: known_end.since(log_start) - sum(kept),
             beyond_gap: sum(&left) - sum(kept),
         }
@@ -87,7 +88,11 @@ impl Cut<'_> {
         let longest = copies().map(|(_, copy)| copy).max_by_key(|copy| copy.end)?;
         let SealedAt { end, bytes, max_timestamp } = longest;
         // A compacted segment lacks records that its later ones replace.
-        (end > key.base && key.revision == 0).then(|| Sealed {
+        let is_compacted = key.revision > 0;
+        if end <= key.base || is_compacted {
+            return None;
+        }
+        Some(Sealed {
             end,
             bytes,
             max_timestamp,
@@ -111,7 +116,9 @@ impl Cut<'_> {
             opened_at: self.at,
             reason: Reason::Unsafe,
         };
-        (chain.log_start, chain.led_since, chain.assignment) = (start, Some(epoch), None);
+        chain.log_start = start;
+        chain.led_since = Some(epoch);
+        chain.assignment = None;
         if let Some(linked) = chain.linked.as_mut().map(Arc::make_mut) {
             linked.switch_at = None;
             if let Some(cut) = &mut linked.cut {
@@ -120,18 +127,14 @@ impl Cut<'_> {
         }
         let losses = chain.losses.iter().filter(|(_, loss)| (start..=end).contains(&loss.from));
         chain.losses = losses.map(|(key, loss)| (*key, *loss)).collect();
-        let earlier = chain.inherited.iter().map(|one| Inherited {
-            end: one.end.min(end),
-            named_end: one.named_end.min(end),
-            ..*one
-        });
+        chain.cut_inherited(end);
         let topic = id.topic;
         let restore = self.number;
         let cut = Inherited { end, topic, named_end: Offset::ZERO, revision_max: 0, restore };
-        chain.inherited_state.take_if(|_| chain.inherited.iter().any(|one| one.end > end));
-        chain.inherited = earlier.chain([cut]).collect();
+        chain.inherited = chain.inherited.iter().copied().chain([cut]).collect();
         if let Some(compaction) = chain.compaction.as_mut().map(Arc::make_mut) {
-            (compaction.run, compaction.by) = (compaction.run.saturating_add(1), None);
+            compaction.run = compaction.run.saturating_add(1);
+            compaction.by = None;
             compaction.cleaned.to = compaction.cleaned.to.min(end);
             for (to, _) in &mut compaction.cleaned.tombstones {
                 *to = end.min(*to);

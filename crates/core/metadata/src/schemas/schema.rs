@@ -4,35 +4,49 @@ use std::{fmt, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
-pub type Digest = [u8; 16];
-/// A subject with its context, and the number of a version.
-pub type Place = (Arc<str>, i32);
+/// The name of a context begins with this, and ends with a colon.
+const CONTEXT_START: &str = ":.";
+/// The default context as clients may write it. It is stored as the empty name.
+const DEFAULT_CONTEXT: &str = ":.:";
 
+/// An MD5 digest of a schema, which `walrus-registry` computes.
+pub type Digest = [u8; 16];
+/// The place of a version: its subject with the context, and its number.
+pub type SubjectVersion = (Arc<str>, i32);
+/// Another name for [`SubjectVersion`].
+pub type Place = SubjectVersion;
+
+/// A schema as it is stored.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Schema {
     /// `AVRO`, `JSON` or `PROTOBUF`.
     pub format: String,
     pub text: String,
     pub references: Vec<Reference>,
-    /// JSON, as is `rules`.
+    /// The tags and properties that a client has attached, as JSON.
     pub metadata: Option<String>,
+    /// The rules that clients run, as JSON. The registry only stores them.
     pub rules: Option<String>,
-    /// Equal for the same schema.
+    /// Schemas that differ only in the layout of their texts have the same identity.
     pub identity: Digest,
-    /// The identity after normalisation; `None` if an imported text cannot be parsed.
+    /// The identity after normalisation. It is `None` if an imported text cannot be parsed.
     pub normal: Option<Digest>,
-    /// The identity, unless the registry from which it was imported has another one.
+    /// The name that a record can give in a header. It is the identity, unless the schema was
+    /// imported from a registry that has another one.
     pub guid: Digest,
 }
 
+/// A version that a schema needs, because it has a type that the schema uses.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Reference {
+    /// What the text of the schema calls it.
     pub name: String,
-    /// In the context of the schema that refers to it, unless it names one.
+    /// Unless this name has a context, it is in that of the schema with the reference.
     pub subject: String,
     pub version: i32,
 }
 
+/// The id of a schema. Records have only the number, and each context counts by itself.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct SchemaId {
     /// See [`context_of`].
@@ -41,7 +55,7 @@ pub struct SchemaId {
 }
 
 impl SchemaId {
-    /// In the context of this subject.
+    /// The id with this number in the context of `subject`.
     pub fn new(subject: &str, number: i32) -> Self {
         Self { context: context_of(subject).into(), number }
     }
@@ -54,45 +68,58 @@ impl fmt::Display for SchemaId {
 }
 
 impl Schema {
+    /// Whether both have the same identity. If the caller `normalizes`, it is enough that they have
+    /// the same one after normalisation.
     pub fn is_same(&self, other: &Self, normalizes: bool) -> bool {
-        self.format == other.format
-            && (self.identity == other.identity
-                || normalizes && self.digests()[0] == other.digests()[0])
+        if self.format != other.format {
+            return false;
+        }
+        self.identity == other.identity
+            || (normalizes && self.search_digest() == other.search_digest())
     }
 
-    /// The versions that it refers to, as a schema of this subject.
-    pub fn needs(&self, subject: &str) -> impl Iterator<Item = Place> {
-        self.references
-            .iter()
-            .map(|it| (qualified(context_of(subject), &it.subject).into(), it.version))
+    /// The versions that it refers to, if it is a schema of `subject`.
+    pub fn needs(&self, subject: &str) -> impl Iterator<Item = SubjectVersion> {
+        let context = context_of(subject);
+        self.references.iter().map(move |reference| {
+            (qualified(context, &reference.subject).into(), reference.version)
+        })
     }
 
+    /// The size that counts for the limits of a schema and of the registry.
     pub fn bytes(&self) -> usize {
-        let texts = [&self.format, &self.text].into_iter().chain(&self.metadata).chain(&self.rules);
-        let references = self
-            .references
-            .iter()
-            .map(|it| size_of::<Reference>() + it.name.len() + it.subject.len());
-        texts.map(String::len).chain(references).sum()
+        let mut bytes = self.format.len() + self.text.len();
+        for json in self.metadata.iter().chain(&self.rules) {
+            bytes += json.len();
+        }
+        // The fixed part counts too, or references with empty names would be free.
+        for reference in &self.references {
+            bytes += size_of::<Reference>() + reference.name.len() + reference.subject.len();
+        }
+        bytes
     }
 
-    /// What it is found by. Schemas that are the same share the first.
+    /// The digest that all schemas share which are the same, with or without normalisation.
+    pub(super) fn search_digest(&self) -> Digest {
+        self.normal.unwrap_or(self.identity)
+    }
+
+    /// The digests by which the state finds this schema. They are often equal.
     pub(super) fn digests(&self) -> [Digest; 2] {
-        [self.normal.unwrap_or(self.identity), self.guid]
+        [self.search_digest(), self.guid]
     }
 }
 
-/// The `:.name:` with which a subject begins; empty for the default context.
+/// The `:.name:` with which a subject begins. It is empty for the default context.
 pub fn context_of(subject: &str) -> &str {
-    &subject[..subject.strip_prefix(":.").and_then(|rest| rest.find(':')).map_or(0, |at| at + 3)]
+    let Some(rest) = subject.strip_prefix(CONTEXT_START) else { return "" };
+    let Some(name_bytes) = rest.find(':') else { return "" };
+    &subject[..=CONTEXT_START.len() + name_bytes]
 }
 
-/// The stored name of a subject that is named within `context`.
+/// The stored name of a subject that is named within `context`. A context in the name of the
+/// subject wins.
 pub fn qualified(context: &str, subject: &str) -> String {
-    let whole = if context_of(subject).is_empty() {
-        [context, subject].concat()
-    } else {
-        subject.to_owned()
-    };
-    whole.trim_start_matches(":.:").to_owned()
+    let prefix = if context_of(subject).is_empty() { context } else { "" };
+    format!("{prefix}{subject}").trim_start_matches(DEFAULT_CONTEXT).to_owned()
 }

@@ -1,63 +1,69 @@
-//! The state of the registry, its queries, and its form in a snapshot.
+//! The state of the registry and its queries, and the steps that keep its indexes up to date.
+//! `change.rs` decides whether a step is allowed.
 
 use std::{borrow::Borrow, collections::BTreeMap, iter::successors, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
-use super::schema::{Digest, Place, Schema, SchemaId};
+use super::schema::{Digest, Schema, SchemaId, SubjectVersion};
 use crate::map::Map;
 
-/// The config and the mode of a subject, a context or the registry.
+/// The config and the mode of a scope: of a subject, a context or the registry.
 pub type Settings = BTreeMap<String, String>;
 
+/// All that the registry stores. Clones share what has not changed.
+///
 /// Invariants: each version has its schema, and each schema a version; each reference names a version.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Schemas {
     pub(super) schemas: Map<SchemaId, Arc<Schema>>,
-    pub(super) versions: Map<Place, Version>,
-    /// By subject. A context has its prefix as its name, and the registry the empty name.
+    /// Soft-deleted versions are included.
+    pub(super) versions: Map<SubjectVersion, Version>,
+    /// By scope. A context has its prefix as its name, and the registry has the empty name.
     pub(super) settings: Map<String, Arc<Settings>>,
-    /// The identities that deleted ids had, so that no import gives them another.
+    /// The identities that permanently deleted ids had. Records may still name such an id, so no
+    /// import may give it another schema.
     pub(super) spent: Map<SchemaId, Digest>,
     /// The greatest id that each context has had.
     pub(super) last_ids: Map<Box<str>, i32>,
-    /// New ids are greater, in every context.
+    /// New ids are greater than this one, in every context.
     pub(super) id_floor: i32,
-    /// Counts the changes.
+    /// Counts the commands that have changed this state. A proposer names the revision that it has
+    /// seen, so that a decision which is out of date is rejected.
     pub(super) revision: u64,
-    /// The last change that can concern every subject.
+    /// The revision of the last change that can affect a decision about any subject: a deletion, a
+    /// setting, or a jump of the ids.
     pub(super) shared_revision: u64,
-    // The rest is derived.
-    pub(super) uses: Map<(SchemaId, Place), ()>,
-    pub(super) referrers: Map<(Place, SchemaId), ()>,
+
+    // The other fields are derived, and are not part of a snapshot. The maps are used as sets.
+    /// Each id with each version that has it.
+    pub(super) uses: Map<(SchemaId, SubjectVersion), ()>,
+    /// Each version with each schema that refers to it.
+    pub(super) referrers: Map<(SubjectVersion, SchemaId), ()>,
+    /// Each of [`Schema::digests`] with each schema that has it.
     pub(super) digests: Map<(Digest, SchemaId), ()>,
+    /// See [`Schemas::bytes`].
     pub(super) bytes: usize,
 }
 
+/// One version of a subject.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Version {
+    /// The number of its schema's id, in the context of the subject.
     pub id: i32,
+    /// Whether it is soft-deleted. Its id still resolves.
     pub is_deleted: bool,
+    /// The revision that has added it, or imported it again.
     pub(super) revision: u64,
 }
 
-#[derive(Default, Serialize, Deserialize)]
-pub(crate) struct Image {
-    schemas: Vec<(SchemaId, Arc<Schema>)>,
-    versions: Vec<(Place, Version)>,
-    settings: Vec<(String, Arc<Settings>)>,
-    spent: Vec<(SchemaId, Digest)>,
-    last_ids: Vec<(Box<str>, i32)>,
-    id_floor: i32,
-    revisions: (u64, u64),
-}
-
 impl Schemas {
+    /// A number that grows with each change.
     pub const fn revision(&self) -> u64 {
         self.revision
     }
 
-    /// Of the schemas, the subjects and the settings.
+    /// The size of the schemas, of the subject's name in each version, and of the settings.
     pub const fn bytes(&self) -> usize {
         self.bytes
     }
@@ -66,57 +72,55 @@ impl Schemas {
         self.schemas.get(id)
     }
 
-    pub fn at(&self, place: &Place) -> Option<(Version, &Arc<Schema>)> {
+    /// The version at `place`, with its schema.
+    pub fn at(&self, place: &SubjectVersion) -> Option<(Version, &Arc<Schema>)> {
         let version = *self.versions.get(place)?;
-        Some((version, self.get(&SchemaId::new(&place.0, version.id))?))
+        Some((version, self.get(&version.schema_id(place))?))
     }
 
-    pub const fn versions(&self) -> &Map<Place, Version> {
+    /// All versions, by subject and then by number. Soft-deleted ones are included.
+    pub const fn versions(&self) -> &Map<SubjectVersion, Version> {
         &self.versions
     }
 
-    /// The newest first, with the soft-deleted ones.
+    /// The versions of a subject, the newest first. Soft-deleted ones are included.
     pub fn versions_of<'a>(
         &'a self,
         subject: &'a str,
-    ) -> impl Iterator<Item = (&'a Place, &'a Version)> {
-        group(&self.versions, subject)
+    ) -> impl Iterator<Item = (&'a SubjectVersion, &'a Version)> {
+        entries_under(&self.versions, subject)
     }
 
+    /// The settings of each scope that has any.
     pub const fn settings(&self) -> &Map<String, Arc<Settings>> {
         &self.settings
     }
 
     /// The versions that have this schema.
-    pub fn uses<'a>(&'a self, id: &'a SchemaId) -> impl Iterator<Item = &'a Place> {
-        group(&self.uses, id).map(|((_, place), ())| place)
+    pub fn uses<'a>(&'a self, id: &'a SchemaId) -> impl Iterator<Item = &'a SubjectVersion> {
+        entries_under(&self.uses, id).map(|((_, place), ())| place)
     }
 
-    /// The newest version of a subject that has this schema.
+    /// The number of the newest version of `subject` that has this schema.
     pub fn version_with(&self, subject: &str, id: &SchemaId) -> Option<i32> {
-        let ((found, (of, version)), ()) =
-            self.uses.last_where(|(it, (of, _))| (it, &**of) <= (id, subject))?;
-        (found == id && **of == *subject).then_some(*version)
+        // Thousands of subjects can share an id, so this searches instead of going through `uses`.
+        let wanted = (id, subject);
+        let ((found_id, (found_subject, number)), ()) =
+            self.uses.last_where(|(id, (subject, _))| (id, &**subject) <= wanted)?;
+        ((found_id, &**found_subject) == wanted).then_some(*number)
     }
 
-    pub fn referrers<'a>(&'a self, place: &'a Place) -> impl Iterator<Item = &'a SchemaId> {
-        group(&self.referrers, place).map(|((_, id), ())| id)
+    /// The schemas that refer to the version at `place`.
+    pub fn referrers<'a>(
+        &'a self,
+        place: &'a SubjectVersion,
+    ) -> impl Iterator<Item = &'a SchemaId> {
+        entries_under(&self.referrers, place).map(|((_, id), ())| id)
     }
 
+    /// The schemas with this GUID, in all contexts.
     pub fn with_guid<'a>(&'a self, guid: &'a Digest) -> impl Iterator<Item = &'a SchemaId> {
-        let all = group(&self.digests, guid).map(|((_, id), ())| id);
-        all.filter(|id| self.get(id).is_some_and(|it| it.guid == *guid))
-    }
-
-    /// The least id of the same schema in a context.
-    pub(super) fn id_of(&self, context: &str, schema: &Schema, normalizes: bool) -> Option<i32> {
-        let [digest, _] = schema.digests();
-        let all = group(&self.digests, &digest)
-            .map(|((_, id), ())| id)
-            .filter(|id| *id.context == *context);
-        all.filter(|id| self.get(id).is_some_and(|it| it.is_same(schema, normalizes)))
-            .map(|id| id.number)
-            .min()
+        self.with_digest(guid).filter(|id| self.get(id).is_some_and(|schema| schema.guid == *guid))
     }
 
     /// The greatest id that each context has had.
@@ -124,106 +128,111 @@ impl Schemas {
         &self.last_ids
     }
 
-    /// No context has given out a greater id.
+    /// No context has given out an id that is greater than this one.
     pub fn id_max(&self) -> i32 {
         self.last_ids.iter().map(|(_, id)| *id).fold(self.id_floor, i32::max)
     }
 
-    pub(super) fn insert(&mut self, place: Place, version: Version, schema: &Arc<Schema>) {
-        let id = SchemaId::new(&place.0, version.id);
+    /// The id that the same schema has in `context`. Of several, it is the least.
+    pub(super) fn id_of(&self, context: &str, schema: &Schema, normalizes: bool) -> Option<i32> {
+        let is_match = |id: &&SchemaId| {
+            *id.context == *context
+                && self.get(id).is_some_and(|known| known.is_same(schema, normalizes))
+        };
+        self.with_digest(&schema.search_digest()).filter(is_match).map(|id| id.number).min()
+    }
+
+    fn with_digest<'a>(&'a self, digest: &'a Digest) -> impl Iterator<Item = &'a SchemaId> {
+        entries_under(&self.digests, digest).map(|((_, id), ())| id)
+    }
+
+    /// Adds a version, or replaces one with the same id. If the id has a schema, that one stays.
+    pub(super) fn insert_version(
+        &mut self,
+        place: SubjectVersion,
+        version: Version,
+        schema: &Arc<Schema>,
+    ) {
+        let id = version.schema_id(&place);
         if self.get(&id).is_none() {
-            self.bytes += schema.bytes();
-            for needed in schema.needs(&place.0) {
-                self.referrers.insert((needed, id.clone()), ());
-            }
-            for digest in schema.digests() {
-                self.digests.insert((digest, id.clone()), ());
-            }
-            self.schemas.insert(id.clone(), Arc::clone(schema));
+            self.insert_schema(&id, schema);
         }
         if self.versions.insert(place.clone(), version).is_none() {
-            self.bytes += place.0.len();
+            self.bytes += version_bytes(&place);
         }
         self.uses.insert((id, place), ());
     }
 
-    pub(super) fn remove(&mut self, place: &Place) {
+    /// Removes a version if it exists, and its schema if no other version has that.
+    pub(super) fn remove_version(&mut self, place: &SubjectVersion) {
         let Some(version) = self.versions.remove(place) else { return };
-        let id = SchemaId::new(&place.0, version.id);
-        self.bytes -= place.0.len();
+        let id = version.schema_id(place);
+        self.bytes -= version_bytes(place);
         self.uses.remove(&(id.clone(), place.clone()));
-        let is_unused = self.uses(&id).next().is_none();
-        if is_unused && let Some(schema) = self.schemas.remove(&id) {
-            self.bytes -= schema.bytes();
-            for needed in schema.needs(&place.0) {
-                self.referrers.remove(&(needed, id.clone()));
-            }
-            for digest in schema.digests() {
-                self.digests.remove(&(digest, id.clone()));
-            }
-            self.spent.insert(id, schema.identity);
+        if self.uses(&id).next().is_none() {
+            self.remove_schema(id);
         }
     }
 
-    pub(super) fn set(&mut self, scope: &str, settings: &Settings) {
-        let bytes = |of: &Settings| {
-            scope.len() + of.iter().map(|(key, it)| key.len() + it.len()).sum::<usize>()
-        };
-        self.bytes -= self.settings.remove(scope).map_or(0, |old| bytes(&old));
+    fn insert_schema(&mut self, id: &SchemaId, schema: &Arc<Schema>) {
+        self.bytes += schema.bytes();
+        for target in schema.needs(&id.context) {
+            self.referrers.insert((target, id.clone()), ());
+        }
+        for digest in schema.digests() {
+            self.digests.insert((digest, id.clone()), ());
+        }
+        self.schemas.insert(id.clone(), Arc::clone(schema));
+    }
+
+    fn remove_schema(&mut self, id: SchemaId) {
+        let Some(schema) = self.schemas.remove(&id) else { return };
+        self.bytes -= schema.bytes();
+        for target in schema.needs(&id.context) {
+            self.referrers.remove(&(target, id.clone()));
+        }
+        for digest in schema.digests() {
+            self.digests.remove(&(digest, id.clone()));
+        }
+        self.spent.insert(id, schema.identity);
+    }
+
+    /// Replaces all settings of a scope. A scope without any has no entry.
+    pub(super) fn replace_settings(&mut self, scope: &str, settings: &Settings) {
+        if let Some(old) = self.settings.remove(scope) {
+            self.bytes -= settings_bytes(scope, &old);
+        }
         if !settings.is_empty() {
-            self.bytes += bytes(settings);
+            self.bytes += settings_bytes(scope, settings);
             self.settings.insert(scope.to_owned(), Arc::new(settings.clone()));
         }
     }
+}
 
-    pub(crate) fn image(&self) -> Image {
-        fn all<K: Clone, V: Clone>(of: &Map<K, V>) -> Vec<(K, V)> {
-            of.iter().map(|(key, it)| (key.clone(), it.clone())).collect()
-        }
-        Image {
-            schemas: all(&self.schemas),
-            versions: all(&self.versions),
-            settings: all(&self.settings),
-            spent: all(&self.spent),
-            last_ids: all(&self.last_ids),
-            id_floor: self.id_floor,
-            revisions: (self.revision, self.shared_revision),
-        }
-    }
-
-    /// `None` if a version has no schema.
-    pub(crate) fn of(image: Image) -> Option<Self> {
-        let Image {
-            schemas,
-            versions,
-            settings,
-            spent,
-            last_ids,
-            id_floor,
-            revisions: (revision, shared_revision),
-        } = image;
-        let spent = Map::from_iter(spent);
-        let last_ids = Map::from_iter(last_ids);
-        let schemas = BTreeMap::from_iter(schemas);
-        let mut state =
-            Self { spent, last_ids, id_floor, revision, shared_revision, ..Self::default() };
-        for (place, version) in versions {
-            let schema = schemas.get(&SchemaId::new(&place.0, version.id))?;
-            state.insert(place, version, schema);
-        }
-        for (scope, settings) in settings {
-            state.set(&scope, &settings);
-        }
-        Some(state)
+impl Version {
+    /// The id of its schema, if it stands at `place`.
+    pub(super) fn schema_id(&self, (subject, _): &SubjectVersion) -> SchemaId {
+        SchemaId::new(subject, self.id)
     }
 }
 
-/// The entries whose keys begin with `first`, the last one first.
-fn group<'a, Q: Ord + ?Sized, A: Ord + Borrow<Q>, B: Ord, V>(
+/// What a version adds to [`Schemas::bytes`], beside its schema.
+pub(super) fn version_bytes((subject, _): &SubjectVersion) -> usize {
+    subject.len()
+}
+
+/// What the settings of a scope add to [`Schemas::bytes`].
+pub(super) fn settings_bytes(scope: &str, settings: &Settings) -> usize {
+    scope.len() + settings.iter().map(|(key, value)| key.len() + value.len()).sum::<usize>()
+}
+
+/// The entries whose keys have `first` as their first half, the last one first. The map has no
+/// ranges, so each entry is found as the last one before the previous.
+fn entries_under<'a, Q: Ord + ?Sized, A: Ord + Borrow<Q>, B: Ord, V>(
     map: &'a Map<(A, B), V>,
     first: &'a Q,
 ) -> impl Iterator<Item = (&'a (A, B), &'a V)> {
-    let last = map.last_where(|(it, _)| it.borrow() <= first);
-    successors(last, |(after, _)| map.last_where(|it| it < *after))
-        .take_while(move |((it, _), _)| it.borrow() == first)
+    let last = map.last_where(|(first_half, _)| first_half.borrow() <= first);
+    let backwards = successors(last, |(previous, _)| map.last_where(|key| key < *previous));
+    backwards.take_while(move |((first_half, _), _)| first_half.borrow() == first)
 }
