@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 use walrus_quotas::Quotas;
-use walrus_security::Security;
+use walrus_security::{ResourceType, Security};
 use walrus_types::{
     ClusterId, Epoch, NodeId, Offset, ProducerId, SegmentId, TimestampMs, TopicId, TopicPartition,
 };
@@ -123,6 +123,12 @@ pub struct Restore {
     pub epoch_floor: Epoch,
 }
 
+impl Restore {
+    fn has_subject_acls(&self) -> bool {
+        self.security.rules().iter().any(|rule| rule.resource == ResourceType::Subject)
+    }
+}
+
 /// A change that concerns the bucket. Each one happens completely or not at all. Add new variants at
 /// the end.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -173,24 +179,21 @@ pub enum BucketChange {
 impl BucketChange {
     /// What a node must know to decode it. Ask before it is cut into parts.
     pub fn needs(&self) -> Feature {
-        let is_folded = |chain: &AdoptedChain| chain.sealed.iter().any(|it| it.reason.depth() > 0);
+        let is_folded =
+            |chain: &AdoptedChain| chain.sealed.iter().any(|entry| entry.reason.depth() > 0);
         let has_manifests = match self {
             Self::Replace { .. } | Self::WrittenTo { .. } => return Feature::OtherBucket,
-            Self::Restore(all)
-                if all
-                    .security
-                    .rules()
-                    .iter()
-                    .any(|it| it.resource == walrus_security::ResourceType::Subject) =>
-            {
-                return Feature::Schemas;
-            }
+            Self::Restore(restore) if restore.has_subject_acls() => return Feature::Schemas,
             Self::InheritedStates(_) => return Feature::InheritedState,
             Self::Undelete(..) => return Feature::Cuts,
             Self::Refold(_) => true,
             Self::Adopt(topic) => topic.chains.iter().any(is_folded),
-            Self::Restore(all) => all.topics.iter().flat_map(|topic| &topic.chains).any(is_folded),
-            Self::Follow(all) => all.iter().map(|one| &one.chain).any(is_folded),
+            Self::Restore(restore) => {
+                restore.topics.iter().flat_map(|topic| &topic.chains).any(is_folded)
+            }
+            Self::Follow(partitions) => {
+                partitions.iter().map(|followed| &followed.chain).any(is_folded)
+            }
             Self::Add { .. }
             | Self::Uploaded { .. }
             | Self::Lost(_)

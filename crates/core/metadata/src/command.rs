@@ -255,7 +255,7 @@ impl Command {
             | Self::BeginOperation(_)
             | Self::EndOperation(_) => FeatureLevel::FIRST,
             Self::ChangeSecurity(all)
-                if all.iter().any(|one| matches!(one, Change::SetRevoked(..))) =>
+                if all.iter().any(|change| matches!(change, Change::SetRevoked(..))) =>
             {
                 Feature::Revocations.since()
             }

@@ -117,7 +117,7 @@ impl Chain {
     pub fn is_lost_between(&self, before: SegmentKey, next: SegmentKey) -> bool {
         let last = self.losses().last_where(|key| key.epoch < next.epoch);
         last.is_some_and(|(key, _loss)| key.epoch >= before.epoch)
-            || self.inherited().iter().any(|one| one.end == next.base)
+            || self.inherited().iter().any(|inherited| inherited.end == next.base)
     }
 }
 

@@ -55,7 +55,10 @@ impl Sealed {
     /// `None` unless the bucket has it.
     pub fn archived(&self, key: SegmentKey) -> Option<Archived> {
         let Self { end, bytes, max_timestamp, leader, reason, folder, .. } = *self;
-        let digest = self.digest.filter(|_| folder > 0)?;
+        if folder == 0 {
+            return None;
+        }
+        let digest = self.digest?;
         Some(Archived { key, end, bytes, max_timestamp, leader, reason, digest, folder })
     }
 }
@@ -64,24 +67,26 @@ impl Archived {
     /// The entry for a manifest, if one can list these.
     pub fn folded(listed: &[Self], digest: Digest, folder: u8) -> Option<Self> {
         let [first, .., last] = <&[Self; FOLDED]>::try_from(listed).ok()?;
-        let fits = |one: &Self| {
-            one.reason.depth() == first.reason.depth()
-                && one.key.base < one.end
-                && one.key.revision == 0
-                && one.folder > 0
+        let fits = |entry: &Self| {
+            entry.reason.depth() == first.reason.depth()
+                && entry.key.base < entry.end
+                && entry.key.revision == 0
+                && entry.folder > 0
         };
         let follows =
             |two: &[Self]| two[0].end == two[1].key.base && two[0].key.epoch < two[1].key.epoch;
-        let entry = Self {
+        if !listed.iter().all(fits) || !listed.windows(2).all(follows) {
+            return None;
+        }
+        Some(Self {
             end: last.end,
-            bytes: listed.iter().map(|one| one.bytes).try_fold(0, u64::checked_add)?,
-            max_timestamp: listed.iter().map(|one| one.max_timestamp).max()?,
+            bytes: listed.iter().map(|entry| entry.bytes).try_fold(0, u64::checked_add)?,
+            max_timestamp: listed.iter().map(|entry| entry.max_timestamp).max()?,
             reason: Reason::Folded { depth: first.reason.depth().checked_add(1)? },
             digest,
             folder,
             ..*first
-        };
-        (listed.iter().all(fits) && listed.windows(2).all(follows)).then_some(entry)
+        })
     }
 
     /// As an entry of a chain.
@@ -118,9 +123,12 @@ impl Chain {
             if !row.last().is_some_and(goes_on) {
                 row.clear();
             }
-            row.extend(
-                sealed.archived(*key).filter(|it| key.revision == 0 && it.reason != Reason::Unsafe),
-            );
+            if let Some(archived) = sealed.archived(*key)
+                && key.revision == 0
+                && archived.reason != Reason::Unsafe
+            {
+                row.push(archived);
+            }
             (row.len() == FOLDED).then(|| std::mem::take(&mut row))
         })
     }
@@ -129,16 +137,18 @@ impl Chain {
     pub(crate) fn fold(&mut self, entry: &Archived) -> Option<()> {
         let at = |base| {
             let (key, sealed) = self.sealed.last_where(|key| key.base <= base)?;
-            sealed.archived(*key).filter(|_| sealed.replicas.is_empty())
+            if sealed.replicas.is_empty() { sealed.archived(*key) } else { None }
         };
         let listed = std::iter::successors(at(entry.key.base), |before| at(before.end));
         let listed: Vec<Archived> = listed.take(FOLDED).collect();
-        entry.stands_for(&listed).then(|| {
-            for one in &listed {
-                self.sealed.remove(&one.key);
-            }
-            self.sealed.insert(entry.key, entry.sealed());
-        })
+        if !entry.stands_for(&listed) {
+            return None;
+        }
+        for archived in &listed {
+            self.sealed.remove(&archived.key);
+        }
+        self.sealed.insert(entry.key, entry.sealed());
+        Some(())
     }
 
     /// Replaces an entry by what its manifest lists; `None` if no entry stands for that.
@@ -148,12 +158,14 @@ impl Chain {
         let last = listed.last()?.key;
         let entry = self.sealed.get(&first)?.archived(first)?;
         let is_older = last.epoch < self.segment_at(entry.end)?.key().epoch
-            && listed.iter().all(|one| one.folder <= entry.folder);
-        (is_older && entry.stands_for(listed)).then(|| {
-            for one in listed {
-                self.sealed.insert(one.key, one.sealed());
-            }
-            self.prune(self.log_start);
-        })
+            && listed.iter().all(|archived| archived.folder <= entry.folder);
+        if !is_older || !entry.stands_for(listed) {
+            return None;
+        }
+        for archived in listed {
+            self.sealed.insert(archived.key, archived.sealed());
+        }
+        self.prune(self.log_start);
+        Some(())
     }
 }

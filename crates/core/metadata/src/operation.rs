@@ -149,16 +149,16 @@ impl Work {
             (Self::TransferRaft { .. }, Self::TransferRaft { .. })
             | (Self::Steer(Steer::SetVoters(_)), Self::Steer(Steer::SetVoters(_))) => true,
             (
-                Self::Drain(one)
-                | Self::Remove { node: one, .. }
-                | Self::Steer(Steer::DrainLeaders(one)),
+                Self::Drain(node)
+                | Self::Remove { node, .. }
+                | Self::Steer(Steer::DrainLeaders(node)),
                 Self::Drain(other) | Self::Steer(Steer::DrainLeaders(other)),
             )
-            | (Self::Remove { node: one, .. }, Self::Remove { node: other, .. }) => one == other,
+            | (Self::Remove { node, .. }, Self::Remove { node: other, .. }) => node == other,
             (
-                Self::UnsafeSeal { partition: one, epoch, .. },
-                Self::UnsafeSeal { partition: other, epoch: at, .. },
-            ) => (one, epoch) == (other, at),
+                Self::UnsafeSeal { partition, epoch, .. },
+                Self::UnsafeSeal { partition: other_partition, epoch: other_epoch, .. },
+            ) => partition == other_partition && epoch == other_epoch,
             (
                 Self::Drain(_)
                 | Self::Undrain(_)

@@ -88,7 +88,8 @@ impl Metadata {
 
     /// Whether the record at an offset of a partition is older than a restore or a recovery.
     pub fn is_before_restore(&self, (id, at): (TopicPartition, Offset)) -> bool {
-        self.partition(id).is_some_and(|chain| chain.inherited.iter().any(|one| at < one.end))
+        let Some(chain) = self.partition(id) else { return false };
+        chain.inherited.iter().any(|inherited| at < inherited.end)
     }
 
     /// The greatest offset that a group may have committed for a partition, if the commit lies at `at`
@@ -99,10 +100,12 @@ impl Metadata {
         topic: &str,
         index: PartitionIndex,
     ) -> Option<Offset> {
-        let restores = self.partition(log)?.inherited.iter().filter(|one| at < one.end);
+        let restores = self.partition(log)?.inherited.iter().filter(|inherited| at < inherited.end);
         let target = self.topic_named(topic)?.partition(index)?;
         let of_target = |of_log: &Inherited| {
-            target.inherited.iter().find(|one| one.restore == of_log.restore).map(|one| one.end)
+            let same_restore =
+                target.inherited.iter().find(|inherited| inherited.restore == of_log.restore)?;
+            Some(same_restore.end)
         };
         restores.filter_map(of_target).min()
     }

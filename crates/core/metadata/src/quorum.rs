@@ -56,12 +56,14 @@ pub fn voters_wanted(metadata: &Metadata) -> usize {
     if chosen > 0 {
         return chosen.max(3).min(most);
     }
+    if !metadata.features().allows(Feature::FewerVoters) {
+        return most;
+    }
     let outlive_a_rack = |voters: &usize| {
         let may_fail = (voters - 1) / 2;
         racks.values().map(|nodes| may_fail.min(*nodes)).sum::<usize>() >= *voters
     };
-    let may_be_fewer = metadata.features().allows(Feature::FewerVoters);
-    (3..=most).rev().find(outlive_a_rack).filter(|_| may_be_fewer).unwrap_or(most)
+    (3..=most).rev().find(outlive_a_rack).unwrap_or(most)
 }
 
 /// The next change of the metadata quorum, if one is due. Called by its leader only.
@@ -81,7 +83,9 @@ pub fn next_change(
     }
     let voters = seats.voters().count();
     let wanted = voters_wanted(metadata);
-    if let Some((_, learner)) = seats.best_learner(None).filter(|_| voters < wanted) {
+    if voters < wanted
+        && let Some((_, learner)) = seats.best_learner(None)
+    {
         return Some(MembershipChange::Promote(learner));
     }
     // An earlier leader left this half done. Until it ends, two majorities are needed.
@@ -89,7 +93,9 @@ pub fn next_change(
         return Some(MembershipChange::Demote(member.id));
     }
     let successor = seats.voters().find(|voter| seats.is_chosen(voter.id) && seats.is_fit(voter));
-    if let Some(successor) = successor.filter(|_| !seats.is_chosen(me)) {
+    if let Some(successor) = successor
+        && !seats.is_chosen(me)
+    {
         return Some(MembershipChange::HandOver(successor.id));
     }
     let worst = seats.worst_voter()?;
@@ -134,8 +140,9 @@ impl Seats<'_> {
     /// The voter that `leaves` does not count.
     fn rank(&self, member: &Member, leaves: Option<StorageId>) -> Rank {
         let rack = |member: &Member| self.metadata.node(member.node)?.rack.as_deref();
-        let others = self.voters().filter(|one| one.id != member.id && Some(one.id) != leaves);
-        let beside = others.filter(|one| rack(member).is_some() && rack(one) == rack(member));
+        let others =
+            self.voters().filter(|voter| voter.id != member.id && Some(voter.id) != leaves);
+        let beside = others.filter(|voter| rack(member).is_some() && rack(voter) == rack(member));
         (!self.is_chosen(member.id), beside.count())
     }
 
@@ -148,9 +155,12 @@ impl Seats<'_> {
     /// restarting, all keep their votes.
     fn worst_voter(&self) -> Option<&Member> {
         let others = || self.voters().filter(|voter| voter.id != self.me);
-        others().find(|voter| is_dead(voter)).or_else(|| {
-            let all_run = self.voters().all(|voter| voter.silent_ms.is_none());
-            others().max_by_key(|voter| self.rank(voter, None)).filter(|_| all_run)
-        })
+        if let Some(dead) = others().find(|voter| is_dead(voter)) {
+            return Some(dead);
+        }
+        if self.voters().any(|voter| voter.silent_ms.is_some()) {
+            return None;
+        }
+        others().max_by_key(|voter| self.rank(voter, None))
     }
 }

@@ -63,7 +63,8 @@ impl Topic {
 
     /// The link that writes the topic, or is about to.
     pub fn mirrored_by(&self) -> Option<&str> {
-        self.linked().filter(|it| it.stage == Stage::Mirror).map(|it| it.link.as_str())
+        let linked = self.linked()?;
+        (linked.stage == Stage::Mirror).then_some(&linked.link)
     }
 
     /// Whether a link writes one of its partitions now.

@@ -40,7 +40,11 @@ impl Metadata {
             BucketChange::Adopt(topic) => changed.adopt(topic)?,
             BucketChange::Undelete(topic, id, name) => changed.undelete(topic, *id, name)?,
             BucketChange::Restore(restore) => changed.restore(restore)?,
-            BucketChange::Follow(all) => all.iter().try_for_each(|one| changed.follow(one))?,
+            BucketChange::Follow(partitions) => {
+                for followed in partitions {
+                    changed.follow(followed)?;
+                }
+            }
             BucketChange::Refold(steps) => {
                 for step in steps {
                     changed.refold(step);
@@ -89,7 +93,7 @@ impl Metadata {
     fn replace_bucket(&mut self, url: Option<&String>) -> Result<(), BucketRefusal> {
         let old = self.bucket.take().ok_or(BucketRefusal::NoBucket)?;
         for (id, chain) in self.clone().partitions() {
-            for (key, sealed) in chain.sealed.iter().filter(|(_, it)| it.folder > 0) {
+            for (key, sealed) in chain.sealed.iter().filter(|(_, sealed)| sealed.folder > 0) {
                 if !sealed.replicas.is_empty() {
                     self.sealed_mut(key.of(id))?.folder = 0;
                 } else if url.is_none() {
@@ -97,9 +101,8 @@ impl Metadata {
                 }
             }
         }
-        url.map_or(Ok(()), |url| {
-            self.add_bucket(Bucket { url: url.clone(), ..Bucket::clone(&old) })
-        })
+        let Some(url) = url else { return Ok(()) };
+        self.add_bucket(Bucket { url: url.clone(), ..Bucket::clone(&old) })
     }
 
     fn sealed_mut(&mut self, id: SegmentId) -> Result<&mut Sealed, BucketRefusal> {
@@ -114,7 +117,8 @@ impl Metadata {
             return Err(BucketRefusal::OtherDigest { known });
         }
         if sealed.folder == 0 {
-            (sealed.digest, sealed.folder) = (Some(digest), own);
+            sealed.digest = Some(digest);
+            sealed.folder = own;
         }
         Ok(())
     }
@@ -135,7 +139,12 @@ impl Metadata {
         let own = self.bucket.as_ref()?.own_number();
         match step {
             Refold::Fold(id, entry) => {
-                self.partition_mut(*id).filter(|_| entry.folder == own)?.fold(entry)
+                let chain = self.partition_mut(*id)?;
+                // A cluster writes manifests only to its own folder.
+                if entry.folder != own {
+                    return None;
+                }
+                chain.fold(entry)
             }
             Refold::Unfold(id, listed) => self.partition_mut(*id)?.unfold(listed),
         }
@@ -261,7 +270,7 @@ impl Metadata {
 impl Chain {
     fn check_adopted(&self, folders: u8, first_epoch: Epoch) -> Result<(), BucketRefusal> {
         let fits = self.inherited.len() <= INHERITED_MAX
-            && self.sealed.iter().all(|(_, one)| one.folder <= folders)
+            && self.sealed.iter().all(|(_, sealed)| sealed.folder <= folders)
             && self.chain().all(|link| link.key().epoch >= first_epoch);
         if !fits {
             return Err(BucketRefusal::Invalid("a chain exceeds a limit".into()));
@@ -274,13 +283,15 @@ impl Chain {
 
     /// Puts `chain` before the open segment of a new partition, whose epoch is at least `least`.
     fn adopt(&mut self, chain: &AdoptedChain, least: Epoch) {
-        self.sealed = chain.sealed.iter().map(|one| (one.key, one.sealed())).collect();
+        self.sealed =
+            chain.sealed.iter().map(|archived| (archived.key, archived.sealed())).collect();
         self.open.key = SegmentKey::original(chain.open.0, chain.open.1.max(least));
         self.led_since = None;
         self.log_start = chain.log_start;
         self.inherited = chain.inherited.as_slice().into();
         // Later runs of the compaction have revisions that no earlier owner's object has.
-        let used = chain.inherited.iter().map(|one| one.revision_max).max().filter(|max| *max > 0);
+        let revisions = chain.inherited.iter().map(|inherited| inherited.revision_max);
+        let used = revisions.max().filter(|max| *max > 0);
         self.compaction = used.map(|used| {
             Arc::new(Compaction { run: used.saturating_add(1), ..Compaction::default() })
         });

@@ -15,8 +15,10 @@ impl Metadata {
     pub(super) fn compact(&mut self, compact: &Compact) -> Result<(), CompactRefusal> {
         let Compact { partition: id, run, step } = compact;
         let chain = self.partition(*id).ok_or(CompactRefusal::UnknownPartition)?;
-        let next = run.checked_add(1).filter(|_| chain.compaction_run() == *run);
-        let next = next.ok_or(CompactRefusal::OtherRun)?;
+        if chain.compaction_run() != *run {
+            return Err(CompactRefusal::OtherRun);
+        }
+        let next = run.checked_add(1).ok_or(CompactRefusal::OtherRun)?;
         let (by, cleaned) = match step {
             CompactStep::Begin(by) => (Some(*by), chain.cleaned().clone()),
             CompactStep::Finish(cleaned) => {
@@ -51,14 +53,20 @@ fn joined(
     run: u32,
 ) -> Result<(SegmentKey, Sealed), CompactRefusal> {
     let Replace { inputs, bytes, max_timestamp, digest, replicas } = replace;
-    let first = inputs.first().filter(|_| *bytes > 0).ok_or(CompactRefusal::Invalid)?;
+    if *bytes == 0 {
+        return Err(CompactRefusal::Invalid);
+    }
+    let first = inputs.first().ok_or(CompactRefusal::Invalid)?;
     let mut end = first.base;
     for key in inputs {
-        if chain.sealed.get(key).is_some_and(Sealed::is_folded) {
+        let input = chain.sealed.get(key).ok_or(CompactRefusal::OtherSegments)?;
+        if input.is_folded() {
             return Err(CompactRefusal::Invalid);
         }
-        let follows = chain.sealed.get(key).filter(|_| key.base == end && key.revision < run);
-        end = follows.ok_or(CompactRefusal::OtherSegments)?.end;
+        if key.base != end || key.revision >= run {
+            return Err(CompactRefusal::OtherSegments);
+        }
+        end = input.end;
     }
     let Sealed { leader, reason, .. } =
         *chain.sealed.get(first).ok_or(CompactRefusal::OtherSegments)?;

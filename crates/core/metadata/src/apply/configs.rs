@@ -72,13 +72,14 @@ pub(super) fn change<'a>(
         if !(1..=CONFIG_KEY_BYTES_MAX).contains(&key.len()) {
             return Err(ConfigBounds::Key { limit: CONFIG_KEY_BYTES_MAX as u64 });
         }
-        match value {
-            Some(value) if value.len() > CONFIG_VALUE_BYTES_MAX => {
-                return Err(ConfigBounds::Value { limit: CONFIG_VALUE_BYTES_MAX as u64 });
-            }
-            Some(value) => drop(configs.insert(key.clone(), value.clone())),
-            None => drop(configs.remove(key)),
+        let Some(value) = value else {
+            configs.remove(key);
+            continue;
+        };
+        if value.len() > CONFIG_VALUE_BYTES_MAX {
+            return Err(ConfigBounds::Value { limit: CONFIG_VALUE_BYTES_MAX as u64 });
         }
+        configs.insert(key.clone(), value.clone());
     }
     if configs.len() > CONFIGS_MAX {
         return Err(ConfigBounds::Count { limit: CONFIGS_MAX as u64 });

@@ -160,8 +160,10 @@ impl Metadata {
         }
         let mut operation = Operation::clone(known);
         let taken_back = matches!(outcome, Outcome::Cancelled { .. }) && !operation.drained_before;
-        let node = operation.work.node().filter(|_| taken_back);
-        if let Some(node) = node.filter(|node| !self.is_removed(*node)) {
+        if taken_back
+            && let Some(node) = operation.work.node()
+            && !self.is_removed(node)
+        {
             self.operate_on_node(node, NodeChange::Undrain)?;
         }
         if let Work::Rollover(rollover) = &mut operation.work {

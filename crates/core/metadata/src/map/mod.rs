@@ -365,7 +365,9 @@ impl<'a, K, V> Iterator for Iter<'a, K, V> {
             let children = self.above.last_mut()?;
             match children.next() {
                 Some((_, child)) => self.descend(child),
-                None => drop(self.above.pop()),
+                None => {
+                    self.above.pop();
+                }
             }
         }
     }

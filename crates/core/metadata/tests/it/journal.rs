@@ -23,7 +23,9 @@ fn only_what_a_command_has_changed_gets_an_entry() {
         set(&mut state, CONFIG, level);
     }
     let entries = state.journal().since(0).map(|(_, entry)| match &entry.change {
-        Change::Value(it) => (entry.author.name.as_str(), it.old.as_deref(), it.new.as_deref()),
+        Change::Value(value) => {
+            (entry.author.name.as_str(), value.old.as_deref(), value.new.as_deref())
+        }
         other => panic!("{other:?}"),
     });
     assert_eq!(

@@ -80,10 +80,11 @@ fn settled(racks: &str, roles: &str, is_upgraded: bool) -> String {
         votes: "vsd".contains(role),
         is_changing: role == 'c',
         lag_entries: Some(0),
-        silent_ms: [('s', DEAD_MS - 1), ('d', DEAD_MS)]
-            .iter()
-            .find(|it| it.0 == role)
-            .map(|it| it.1),
+        silent_ms: match role {
+            's' => Some(DEAD_MS - 1),
+            'd' => Some(DEAD_MS),
+            _ => None,
+        },
     };
     let mut all: Vec<Member> = (1..).zip(roles.chars()).map(member).collect();
     for _ in 0..10 {
@@ -93,17 +94,17 @@ fn settled(racks: &str, roles: &str, is_upgraded: bool) -> String {
             Some(MembershipChange::Swap { voter, learner }) => (Some(learner), Some(voter)),
             Some(other) => panic!("{other:?}"),
             None => {
-                assert!(all.iter().all(|one| !one.is_changing), "{racks} {roles}");
+                assert!(all.iter().all(|member| !member.is_changing), "{racks} {roles}");
                 return all
                     .iter()
-                    .filter(|one| one.votes)
-                    .map(|one| one.node.0.to_string())
+                    .filter(|member| member.votes)
+                    .map(|member| member.node.0.to_string())
                     .collect();
             }
         };
-        for one in &mut all {
-            one.votes = Some(one.id) == gets || one.votes && Some(one.id) != loses;
-            one.is_changing = false;
+        for member in &mut all {
+            member.votes = Some(member.id) == gets || member.votes && Some(member.id) != loses;
+            member.is_changing = false;
         }
     }
     panic!("the voters of {racks} {roles} change without end");

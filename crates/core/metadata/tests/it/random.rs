@@ -217,7 +217,8 @@ fn a_roll(
     let mut end = open.key.base.0 + past;
     let mut bytes = past.unsigned_abs() * 10;
     if reason == Reason::Unsafe && holders.is_empty() {
-        (end, bytes) = (open.key.base.max(found.log_start()).0, 0);
+        end = open.key.base.max(found.log_start()).0;
+        bytes = 0;
     }
     let coverage = match reason {
         Reason::Unsafe => Coverage::Lossy { holders, seen: Offset(end + past) },

@@ -41,7 +41,10 @@ fn members(state: &Metadata) -> (Vec<i32>, Vec<i32>) {
     assert_eq!(Metadata::decode(&state.encode()).as_ref(), Ok(state));
     let replicas = chain(state).sealed().get(&KEY).unwrap().replicas.iter();
     let unconfirmed = chain(state).unconfirmed(KEY).iter();
-    (replicas.map(|one| one.node.0).collect(), unconfirmed.map(|one| one.node.0).collect())
+    (
+        replicas.map(|member| member.node.0).collect(),
+        unconfirmed.map(|member| member.node.0).collect(),
+    )
 }
 
 fn add_replica(state: &mut Metadata, node: i32) {

@@ -73,7 +73,8 @@ fn states(rolls: Rolls, upgraded_at: usize) -> Vec<Metadata> {
             Reply::Rolled(each) if each[0].is_ok() => {}
             reply => panic!("{reply:?}"),
         }
-        (base, led) = (*end, *next);
+        base = *end;
+        led = *next;
         states.push(state.clone());
     }
     states

@@ -33,7 +33,8 @@ fn key(base: i64, epoch: i32) -> SegmentKey {
 fn five(write_quorum: u8) -> Metadata {
     let mut state = world(5);
     let mut next = roll(1, 0, &[1, 2, 3, 4, 5]);
-    (next.next.write_quorum, next.sealed) = (write_quorum, sealed(0, 0));
+    next.next.write_quorum = write_quorum;
+    next.sealed = sealed(0, 0);
     assert!(rolled(&mut state, next).is_ok());
     assert_eq!(chain(&state), "2:[0,) start=0");
     apply(&mut state, &fence(1, 1));
@@ -82,7 +83,8 @@ fn a_narrow_seal_is_recorded_if_its_holders_are_valid() {
     for (write_quorum, reason, coverage, expected) in cases {
         let mut state = five(write_quorum);
         let mut next = roll(2, 7, &[2, 3, 4, 5]);
-        (next.reason, next.coverage) = (reason, coverage.clone());
+        next.reason = reason;
+        next.coverage = coverage.clone();
         let found = rolled(&mut state, next).map(|_| {
             let chain = state.partition(partition(1, 0)).unwrap();
             chain.sealed().get(&key(0, 2)).unwrap().replicas.to_vec()
@@ -152,7 +154,8 @@ fn an_unsafe_seal_without_holders_ends_at_the_log_start_and_records_the_loss() {
         let mut state = five(3);
         apply(&mut state, &Command::Prune(vec![prune(2, log_start)]));
         let mut next = roll(2, 0, &[2, 3, 4, 5]);
-        (next.sealed, next.reason) = (sealed, Reason::Unsafe);
+        next.sealed = sealed;
+        next.reason = Reason::Unsafe;
         next.coverage = lossy(&[], 90);
         assert_eq!(rolled(&mut state, next), expected, "{sealed:?} from {log_start}");
         let chain = state.partition(partition(1, 0)).unwrap();
@@ -167,7 +170,8 @@ fn losses_are_kept_until_pruned_up_to_a_limit() {
     let lost = |epoch: i32, life: u64, end: i64| {
         let mut next = roll(epoch, end, &[2, 1]);
         next.next.leader.broker_epoch = BrokerEpoch(life);
-        (next.reason, next.coverage) = (Reason::Unsafe, lossy(&[], end));
+        next.reason = Reason::Unsafe;
+        next.coverage = lossy(&[], end);
         next.sealed = sealed(end, 0);
         next
     };
@@ -332,7 +336,8 @@ fn a_diff_reports_a_narrow_seal_to_the_excluded_replicas() {
     let mut state = five(3);
     let before = state.clone();
     let mut next = roll(2, 7, &[2, 3, 4, 5]);
-    (next.reason, next.coverage) = (Reason::Failover, narrow(&[4]));
+    next.reason = Reason::Failover;
+    next.coverage = narrow(&[4]);
     assert!(rolled(&mut state, next).is_ok());
     let now = state.partition(partition(1, 0)).unwrap();
     let was = before.partition(partition(1, 0)).unwrap();
