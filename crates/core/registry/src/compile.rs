@@ -4,119 +4,153 @@ use std::collections::BTreeSet;
 
 use md5::{Digest as _, Md5};
 use serde_json::Value;
-use walrus_metadata::schemas::{Digest, Place, Reference, Schema, SchemaRefusal, Schemas};
+use walrus_metadata::schemas::{Digest, Reference, Schema, SchemaRefusal, Schemas, SubjectVersion};
 use walrus_schema::{Format, IMPORTS_DEPTH_MAX, IMPORTS_MAX, Import, Parsed, TEXT_BYTES_MAX};
 
 use crate::error::{Code, Error};
 
-/// `subject` may also be a context.
+/// Parses `schema` with the versions in `state` that it refers to. Only the context of `subject`
+/// counts, so a context may stand in its place.
 pub fn parsed(state: &Schemas, subject: &str, schema: &Schema) -> Result<Parsed, Error> {
     let mut imports = Imports::default();
-    imports.add(state, subject, schema, 0)?;
-    Ok(Parsed::new(schema.format.parse()?, &schema.text, &imports.all)?)
+    imports.collect(state, subject, schema, 0)?;
+    let format = schema.format.parse()?;
+    Ok(Parsed::new(format, &schema.text, &imports.ordered)?)
 }
 
-/// A schema of another registry. Its text stays as it is, also if it cannot be parsed.
+/// Prepares a schema of another registry for storage, with the `guid` that it has there. A text
+/// that cannot be parsed is accepted too, because records may name its id.
 pub fn imported(
     state: &Schemas,
     subject: &str,
     mut schema: Schema,
     guid: Option<Digest>,
 ) -> Result<Schema, Error> {
-    schema.format = schema.format.parse::<Format>()?.to_string();
-    for json in [&mut schema.metadata, &mut schema.rules] {
-        let read = json.as_deref().map(serde_json::from_str).transpose();
-        *json = read
-            .map_err(|why| {
-                Code::BadRequest.because(format_args!("metadata and rules must be JSON: {why}"))
-            })?
-            .and_then(text_of);
-    }
-    let parsed = parsed(state, subject, &schema).ok();
-    if let Some(parsed) = parsed.as_ref().filter(|_| schema.format == Format::Protobuf.name()) {
+    let format: Format = schema.format.parse()?;
+    schema.format = format.to_string();
+    schema.metadata = imported_json(schema.metadata.as_deref())?;
+    schema.rules = imported_json(schema.rules.as_deref())?;
+    let Ok(parsed) = parsed(state, subject, &schema) else {
+        let identity = digest(&schema.text, &schema.references, &schema);
+        return Ok(Schema { identity, normal: None, guid: guid.unwrap_or(identity), ..schema });
+    };
+    // The text stays as the other registry has it. Only a descriptor is turned into text.
+    if format == Format::Protobuf {
         schema.text = parsed.stored(&schema.text, false).to_owned();
     }
-    let schema = identified(schema, parsed.as_ref(), false);
+    let schema = with_digests(schema, &parsed, &parsed.print);
     Ok(Schema { guid: guid.unwrap_or(schema.guid), ..schema })
 }
 
-/// Sets the digests.
-pub(crate) fn identified(schema: Schema, parsed: Option<&Parsed>, is_normal: bool) -> Schema {
-    let mut sorted = schema.references.clone();
-    sorted.sort();
-    let print = parsed.map_or(&schema.text, |it| if is_normal { &it.normal } else { &it.print });
+/// Sets the digests of `schema`. Its identity is that of `print`, one of the two prints of `parsed`.
+pub(crate) fn with_digests(schema: Schema, parsed: &Parsed, print: &str) -> Schema {
     let identity = digest(print, &schema.references, &schema);
-    Schema {
-        identity,
-        guid: identity,
-        normal: parsed.map(|it| digest(&it.normal, &sorted, &schema)),
-        ..schema
-    }
+    let mut sorted_references = schema.references.clone();
+    sorted_references.sort();
+    let normal = digest(&parsed.normal, &sorted_references, &schema);
+    Schema { identity, normal: Some(normal), guid: identity, ..schema }
 }
 
-fn digest(print: &str, references: &[Reference], of: &Schema) -> Digest {
+/// The digest of a print and references, and of the metadata and rules of `schema`. Digests are
+/// stored, so the bytes that go into one must never change.
+fn digest(print: &str, references: &[Reference], schema: &Schema) -> Digest {
     let mut md5 = Md5::new_with_prefix(print);
     for Reference { name, subject, version } in references {
-        md5 = md5.chain_update(name).chain_update(subject).chain_update(version.to_be_bytes());
+        md5.update(name);
+        md5.update(subject);
+        md5.update(version.to_be_bytes());
     }
-    of.metadata
-        .iter()
-        .chain(&of.rules)
-        .fold(md5, |md5, it| md5.chain_update([1]).chain_update(it))
-        .finalize()
-        .into()
+    for json in schema.metadata.iter().chain(&schema.rules) {
+        md5.update([1]);
+        md5.update(json);
+    }
+    md5.finalize().into()
 }
 
-/// Stored metadata or rules; null without any.
-pub(crate) fn json_of(text: Option<&str>) -> Value {
-    text.and_then(|it| serde_json::from_str(it).ok()).unwrap_or_default()
+/// Reads stored metadata, rules or a setting. The result is null without a text, or for one that
+/// is not JSON.
+pub(crate) fn from_stored(text: Option<&str>) -> Value {
+    text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
 }
 
-/// Clients write what is absent as null, `[]` or `{}`, or not at all.
-pub(crate) fn text_of(mut value: Value) -> Option<String> {
-    fn has_content(value: &mut Value) -> bool {
-        match value {
-            Value::Array(all) => {
-                all.retain_mut(has_content);
-                !all.is_empty()
-            }
-            Value::Object(all) => {
-                all.retain(|_, it| has_content(it));
-                !all.is_empty()
-            }
-            other => !other.is_null(),
+/// The text that is stored for metadata or rules. Clients write what is absent as null, `[]` or
+/// `{}`, or not at all. Those parts are removed, so that all clients send the same schema.
+pub(crate) fn to_stored(mut value: Value) -> Option<String> {
+    remove_empty_parts(&mut value);
+    if is_empty(&value) { None } else { Some(value.to_string()) }
+}
+
+/// The text that is stored for the metadata or rules that another registry has.
+fn imported_json(text: Option<&str>) -> Result<Option<String>, Error> {
+    let Some(text) = text else { return Ok(None) };
+    let value = serde_json::from_str(text).map_err(|why| {
+        Code::BadRequest.because(format_args!("metadata and rules must be JSON: {why}"))
+    })?;
+    Ok(to_stored(value))
+}
+
+fn remove_empty_parts(value: &mut Value) {
+    match value {
+        Value::Array(elements) => {
+            elements.iter_mut().for_each(remove_empty_parts);
+            elements.retain(|element| !is_empty(element));
         }
+        Value::Object(entries) => {
+            entries.values_mut().for_each(remove_empty_parts);
+            entries.retain(|_, value| !is_empty(value));
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
-    has_content(&mut value).then(|| value.to_string())
 }
 
+fn is_empty(value: &Value) -> bool {
+    match value {
+        Value::Null => true,
+        Value::Array(elements) => elements.is_empty(),
+        Value::Object(entries) => entries.is_empty(),
+        Value::Bool(_) | Value::Number(_) | Value::String(_) => false,
+    }
+}
+
+/// The schemas that one schema refers to, directly or not.
 #[derive(Default)]
 struct Imports {
-    all: Vec<Import>,
-    seen: BTreeSet<(String, Place)>,
-    bytes: usize,
+    /// Each import stands after those that it refers to.
+    ordered: Vec<Import>,
+    /// A version is imported once for each name under which it is referred to.
+    seen: BTreeSet<(String, SubjectVersion)>,
+    text_bytes: usize,
 }
 
 impl Imports {
-    fn add(
+    /// Adds what `schema` refers to. `depth` is the number of references that have led to it.
+    fn collect(
         &mut self,
         state: &Schemas,
         subject: &str,
-        of: &Schema,
+        schema: &Schema,
         depth: usize,
     ) -> Result<(), Error> {
-        self.bytes += of.text.len();
-        if depth > IMPORTS_DEPTH_MAX || self.seen.len() > IMPORTS_MAX || self.bytes > TEXT_BYTES_MAX
-        {
-            return Err(Code::TooLarge.because(format_args!("its references exceed {IMPORTS_DEPTH_MAX} levels, {IMPORTS_MAX} schemas or {TEXT_BYTES_MAX} bytes")));
+        self.text_bytes += schema.text.len();
+        let is_within_limits = depth <= IMPORTS_DEPTH_MAX
+            && self.seen.len() <= IMPORTS_MAX
+            && self.text_bytes <= TEXT_BYTES_MAX;
+        if !is_within_limits {
+            return Err(Code::TooLarge.because(format_args!(
+                "its references exceed {IMPORTS_DEPTH_MAX} levels, {IMPORTS_MAX} schemas or \
+                 {TEXT_BYTES_MAX} bytes"
+            )));
         }
-        for (Reference { name, .. }, place) in of.references.iter().zip(of.needs(subject)) {
-            if self.seen.insert((name.clone(), place.clone())) {
-                let (_, schema) =
-                    state.at(&place).ok_or_else(|| SchemaRefusal::NoReference(place.clone()))?;
-                self.add(state, &place.0, schema, depth + 1)?;
-                self.all.push(Import { name: name.clone(), text: schema.text.clone() });
+        for (reference, place) in schema.references.iter().zip(schema.needs(subject)) {
+            if !self.seen.insert((reference.name.clone(), place.clone())) {
+                continue;
             }
+            let Some((_, target)) = state.at(&place) else {
+                return Err(SchemaRefusal::NoReference(place).into());
+            };
+            let (target_subject, _) = &place;
+            self.collect(state, target_subject, target, depth + 1)?;
+            self.ordered.push(Import { name: reference.name.clone(), text: target.text.clone() });
         }
         Ok(())
     }

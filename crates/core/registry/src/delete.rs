@@ -1,65 +1,98 @@
-//! Soft and permanent deletion.
+//! Deletion, which takes two requests. A soft deletion hides a version, but its id still resolves.
+//! A permanent deletion then removes it.
 
 use serde_json::json;
 use walrus_metadata::{
-    schemas::{SchemaChange, Settings},
+    schemas::{SchemaChange, Settings, SubjectVersion},
     security::Operation,
 };
 
 use crate::{
     error::{Code, Error},
-    request::Request,
+    request::{Include, Request},
     view::{Outcome, Registry},
 };
 
+/// What a request deletes, as its errors name it.
+struct Target {
+    name: String,
+    /// The code for a second soft deletion.
+    deleted_already: Code,
+    /// The code for a permanent deletion without a soft one before it.
+    not_deleted_yet: Code,
+}
+
 impl Registry<'_> {
-    /// Without a version, the whole subject.
-    pub(crate) fn delete(
+    /// `DELETE /subjects/SUBJECT`, which also removes the settings of the subject.
+    pub(crate) fn delete_subject(self, request: &Request, subject: &str) -> Result<Outcome, Error> {
+        self.authorize(Operation::Delete, subject)?;
+        let places = self.existing_versions(subject, Include::Deleted)?;
+        self.check_writable(subject)?;
+        let target = Target {
+            name: subject.to_owned(),
+            deleted_already: Code::SubjectDeleted,
+            not_deleted_yet: Code::SubjectNotDeleted,
+        };
+        let is_permanent = request.flag("permanent");
+        let versions = self.deletable(&places, is_permanent, &target)?;
+        let response = json!(versions);
+        let changes = vec![
+            SchemaChange::Delete { subject: subject.into(), versions, is_permanent },
+            SchemaChange::Set(subject.to_owned(), Settings::new()),
+        ];
+        Ok(Outcome::Change(changes, Some(response)))
+    }
+
+    /// `DELETE /subjects/SUBJECT/versions/VERSION`
+    pub(crate) fn delete_version(
         self,
         request: &Request,
         subject: &str,
-        version: Option<&str>,
+        version: &str,
     ) -> Result<Outcome, Error> {
-        self.need(Operation::Delete, subject)?;
-        let named = match version {
-            Some(it) => vec![self.place(subject, it, true)?],
-            None => self.existing(subject, true)?,
-        };
-        self.need_writable(subject)?;
-        let numbers = |is_deleted| -> Vec<i32> {
-            named
-                .iter()
-                .rev()
-                .filter(|it| self.state.at(it).is_some_and(|(it, _)| it.is_deleted == is_deleted))
-                .map(|it| it.1)
-                .collect()
-        };
-        let (what, again, too_early) = match version {
-            Some(version) => (
-                format!("version {version} of {subject}"),
-                Code::VersionDeleted,
-                Code::VersionNotDeleted,
-            ),
-            None => (subject.to_owned(), Code::SubjectDeleted, Code::SubjectNotDeleted),
+        self.authorize(Operation::Delete, subject)?;
+        let place = self.resolve_version(subject, version, Include::Deleted)?;
+        self.check_writable(subject)?;
+        let target = Target {
+            name: format!("version {version} of {subject}"),
+            deleted_already: Code::VersionDeleted,
+            not_deleted_yet: Code::VersionNotDeleted,
         };
         let is_permanent = request.flag("permanent");
-        let versions = match (is_permanent, numbers(false).is_empty()) {
-            (false, true) => {
-                return Err(again.because(format_args!(
-                    "{what} was soft-deleted already; it can be deleted permanently"
-                )));
+        let (_, number) = place;
+        let versions = self.deletable(&[place], is_permanent, &target)?;
+        let change = SchemaChange::Delete { subject: subject.into(), versions, is_permanent };
+        Ok(Outcome::Change(vec![change], Some(json!(number))))
+    }
+
+    /// The numbers of the versions that the deletion changes, the oldest first. `places` has the
+    /// newest first.
+    fn deletable(
+        self,
+        places: &[SubjectVersion],
+        is_permanent: bool,
+        target: &Target,
+    ) -> Result<Vec<i32>, Error> {
+        let mut live = Vec::new();
+        let mut soft_deleted = Vec::new();
+        for place @ (_, number) in places.iter().rev() {
+            match self.state.versions().get(place) {
+                Some(version) if version.is_deleted => soft_deleted.push(*number),
+                Some(_) => live.push(*number),
+                None => {}
             }
-            (true, false) => {
-                return Err(too_early.because(format_args!("{what} has to be soft-deleted first")));
-            }
-            _ => numbers(is_permanent),
-        };
-        let response = if version.is_some() { json!(versions[0]) } else { json!(versions) };
-        let mut changes =
-            vec![SchemaChange::Delete { subject: subject.into(), versions, is_permanent }];
-        changes.extend(
-            version.is_none().then(|| SchemaChange::Set(subject.to_owned(), Settings::new())),
-        );
-        Ok(Outcome::Change(changes, Some(response)))
+        }
+        let Target { name, deleted_already, not_deleted_yet } = target;
+        if is_permanent && !live.is_empty() {
+            return Err(
+                not_deleted_yet.because(format_args!("{name} has to be soft-deleted first"))
+            );
+        }
+        if !is_permanent && live.is_empty() {
+            return Err(deleted_already.because(format_args!(
+                "{name} was soft-deleted already; it can be deleted permanently"
+            )));
+        }
+        Ok(if is_permanent { soft_deleted } else { live })
     }
 }

@@ -1,225 +1,300 @@
 //! The requests that read schemas and subjects.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Display,
+};
 
 use serde_json::{Value, json};
 use uuid::Uuid;
 use walrus_metadata::{
     limits::REGISTRY_BYTES_MAX,
-    schemas::{Place, SchemaId, qualified},
+    schemas::{Schema, SchemaId, SubjectVersion},
     security::Operation,
 };
 use walrus_schema::Format;
 
 use crate::{
-    compile::{json_of, parsed},
+    compile::{from_stored, parsed},
     error::{Code, Error},
-    request::Request,
+    request::{Include, Request},
     view::{Outcome, Registry},
 };
 
-/// Versions in a response of `/schemas`.
-const SCHEMAS_MAX: usize = 10_000;
+/// The number of versions in a response of `/schemas`.
+const LISTED_VERSIONS_MAX: usize = 10_000;
+/// The name of the default context in responses.
+const DEFAULT_CONTEXT: &str = ".";
 
-impl Registry<'_> {
-    pub(crate) fn contexts(self, request: &Request) -> Value {
-        let all = self.state.last_ids().iter().map(|(context, _)| dotted(context));
-        request.list(all.chain(["."]).collect::<BTreeSet<_>>())
+impl<'a> Registry<'a> {
+    /// `GET /contexts`
+    pub(crate) fn list_contexts(self, request: &Request) -> Outcome {
+        let mut names = BTreeSet::from([DEFAULT_CONTEXT]);
+        for (context, _) in self.state.last_ids() {
+            names.insert(context_name(context));
+        }
+        Outcome::Json(request.json_page(names))
     }
 
-    pub(crate) fn subjects(self, request: &Request) -> Value {
-        let mut all = BTreeMap::new();
+    /// `GET /subjects`
+    pub(crate) fn list_subjects(self, request: &Request) -> Outcome {
+        // A subject counts as deleted if all its versions are.
+        let mut is_deleted_by_subject = BTreeMap::<&str, bool>::new();
         for ((subject, _), version) in self.state.versions() {
-            *all.entry(&**subject).or_insert(true) &= version.is_deleted;
+            *is_deleted_by_subject.entry(subject).or_insert(true) &= version.is_deleted;
         }
-        all.retain(|subject, is_deleted| {
-            request.shows(*is_deleted) && request.selects(subject) && self.sees(subject)
-        });
-        request.list(all.into_keys())
+        is_deleted_by_subject
+            .retain(|subject, is_deleted| self.is_listed(request, subject, *is_deleted));
+        Outcome::Json(request.json_page(is_deleted_by_subject.into_keys()))
     }
 
-    pub(crate) fn schemas(self, request: &Request) -> Result<Value, Error> {
-        let all = self.state.versions().iter().filter(|((subject, _), it)| {
-            request.shows(it.is_deleted) && request.selects(subject) && self.sees(subject)
-        });
-        let mut all: Vec<_> = all.map(|(place, _)| place).collect();
-        if request.flag("latestOnly") {
-            all = all
-                .chunk_by(|one, other| one.0 == other.0)
-                .filter_map(|it| it.last().copied())
-                .collect();
+    /// `GET /schemas`
+    pub(crate) fn list_schemas(self, request: &Request) -> Result<Outcome, Error> {
+        let is_latest_only = request.flag("latestOnly");
+        let mut places: Vec<&SubjectVersion> = Vec::new();
+        for (place @ (subject, _), version) in self.state.versions() {
+            if !self.is_listed(request, subject, version.is_deleted) {
+                continue;
+            }
+            // The versions of a subject follow each other, the oldest first.
+            if is_latest_only && places.last().is_some_and(|(previous, _)| previous == subject) {
+                places.pop();
+            }
+            places.push(place);
         }
-        let page: Vec<_> = request.page(all).collect();
-        let bytes: usize = page.iter().filter_map(|it| Some(self.state.at(it)?.1.bytes())).sum();
-        if page.len() > SCHEMAS_MAX || bytes > REGISTRY_BYTES_MAX {
-            return Err(Code::TooLarge
-                .because("the list is too long: read it in pages, with offset and limit"));
+
+        let page: Vec<_> = request.page(places).collect();
+        // Many versions can share one schema, so a response can be far larger than the registry.
+        let schemas = page.iter().filter_map(|place| self.schema_at(place));
+        let bytes: usize = schemas.map(Schema::bytes).sum();
+        if page.len() > LISTED_VERSIONS_MAX || bytes > REGISTRY_BYTES_MAX {
+            let why = "the list is too long: read it in pages, with offset and limit";
+            return Err(Code::TooLarge.because(why));
         }
-        page.into_iter().map(|place| self.shown_at(request, place)).collect()
+        let documents = page.into_iter().map(|place| self.version_document(request, place));
+        Ok(Outcome::Json(documents.collect::<Result<_, _>>()?))
     }
 
-    pub(crate) fn versions(self, request: &Request, subject: &str) -> Result<Value, Error> {
-        self.need_sight(subject)?;
-        self.existing(subject, request.shows(true))?;
-        let all = self.state.versions_of(subject).filter(|(_, it)| request.shows(it.is_deleted));
-        Ok(request.list(all.map(|((_, number), _)| *number).collect::<BTreeSet<_>>()))
+    fn is_listed(self, request: &Request, subject: &str, is_deleted: bool) -> bool {
+        request.lists(is_deleted) && request.selects(subject) && self.may_read(subject)
     }
 
-    pub(crate) fn version(
+    /// `GET /subjects/SUBJECT/versions`
+    pub(crate) fn list_versions(self, request: &Request, subject: &str) -> Result<Outcome, Error> {
+        self.authorize_read(subject)?;
+        self.existing_versions(subject, request.include())?;
+        let mut numbers = BTreeSet::new();
+        for ((_, number), version) in self.state.versions_of(subject) {
+            if request.lists(version.is_deleted) {
+                numbers.insert(*number);
+            }
+        }
+        Ok(Outcome::Json(request.json_page(numbers)))
+    }
+
+    /// `GET /subjects/SUBJECT/versions/VERSION`, with the `rest` of the path.
+    pub(crate) fn get_version(
         self,
         request: &Request,
         subject: &str,
         version: &str,
         rest: &[&str],
     ) -> Result<Outcome, Error> {
-        let place = self.place(subject, version, request.shows(true) || rest == ["referencedby"]);
-        place.as_ref().map_or_else(|_| self.need_sight(subject), |it| self.need_sight_of(it))?;
-        let place = place?;
-        match rest {
-            [] => self.shown_at(request, &place).map(Outcome::Json),
-            ["schema"] => self.shown_at(request, &place).map(bare),
-            ["referencedby"] => {
-                Ok(Outcome::Json(request.list(
-                    self.state.referrers(&place).map(|it| it.number).collect::<BTreeSet<_>>(),
-                )))
+        // A reference outlives the soft deletion of its target.
+        let include = if rest == ["referencedby"] { Include::Deleted } else { request.include() };
+        let place = match self.resolve_version(subject, version, include) {
+            Ok(place) => place,
+            Err(not_found) => {
+                // A client without the permission must not learn which versions exist.
+                self.authorize_read(subject)?;
+                return Err(not_found);
             }
-            _ => Err(no_path(request)),
+        };
+        self.authorize_read_version(&place)?;
+        match rest {
+            [] => Ok(Outcome::Json(self.version_document(request, &place)?)),
+            ["schema"] => Ok(only_text(&self.version_document(request, &place)?)),
+            ["referencedby"] => {
+                let ids: BTreeSet<i32> = self.state.referrers(&place).map(|id| id.number).collect();
+                Ok(Outcome::Json(request.json_page(ids)))
+            }
+            _ => Err(request.no_path()),
         }
     }
 
-    pub(crate) fn with_metadata(self, request: &Request, subject: &str) -> Result<Value, Error> {
-        self.need_sight(subject)?;
-        let has_all = |place: &Place| {
-            let metadata = json_of(self.state.at(place).and_then(|(_, it)| it.metadata.as_deref()));
-            request
-                .parameters("key")
-                .zip(request.parameters("value"))
-                .all(|(key, value)| metadata["properties"][key] == value)
-        };
-        let found = self.existing(subject, request.shows(true))?.into_iter().find(has_all);
-        self.shown_at(request, &found.ok_or_else(|| no_schema("with this metadata"))?)
+    /// `GET /subjects/SUBJECT/metadata` finds the newest version that has all the properties which
+    /// the parameters `key` and `value` name.
+    pub(crate) fn get_by_metadata(
+        self,
+        request: &Request,
+        subject: &str,
+    ) -> Result<Outcome, Error> {
+        self.authorize_read(subject)?;
+        for place in self.existing_versions(subject, request.include())? {
+            let stored = self.schema_at(&place).and_then(|schema| schema.metadata.as_deref());
+            let metadata = from_stored(stored);
+            let mut wanted = request.parameters("key").zip(request.parameters("value"));
+            if wanted.all(|(key, value)| metadata["properties"][key] == value) {
+                return Ok(Outcome::Json(self.version_document(request, &place)?));
+            }
+        }
+        Err(no_schema("with this metadata"))
     }
 
-    pub(crate) fn by_id(
+    /// `GET /schemas/ids/ID`, with the `rest` of the path.
+    pub(crate) fn get_by_id(
         self,
         request: &Request,
         given: &str,
         rest: &[&str],
     ) -> Result<Outcome, Error> {
-        let subject = qualified(&request.context, request.parameter("subject").unwrap_or(""));
-        let id = SchemaId::new(&subject, given.parse().map_err(|_other| no_schema(given))?);
-        self.visible([&id].into_iter(), given)?;
-        let uses = || {
-            let is_shown = |place: &&Place| {
-                self.sees(&place.0)
-                    && self.state.at(place).is_some_and(|(it, _)| request.shows(it.is_deleted))
-            };
-            self.state.uses(&id).filter(is_shown).collect::<BTreeSet<_>>().into_iter()
-        };
-        Ok(Outcome::Json(match rest {
-            [] => self.shown(request, &id)?,
-            ["schema"] => return self.shown(request, &id).map(bare),
+        let number = given.parse().map_err(|_not_a_number| no_schema(given))?;
+        let id = SchemaId::new(&request.subject_of_id(), number);
+        self.readable_ids(vec![&id], given)?;
+        match rest {
+            [] => Ok(Outcome::Json(self.schema_document(request, &id)?)),
+            ["schema"] => Ok(only_text(&self.schema_document(request, &id)?)),
             ["subjects"] => {
-                request.list(uses().map(|(subject, _)| &**subject).collect::<BTreeSet<_>>())
+                let uses = self.listed_uses(request, &id);
+                let subjects: BTreeSet<&str> = uses.iter().map(|(subject, _)| &**subject).collect();
+                Ok(Outcome::Json(request.json_page(subjects)))
             }
-            ["versions"] => request.list(
-                uses().map(|(subject, version)| json!({ "subject": subject, "version": version })),
-            ),
-            _ => return Err(no_path(request)),
-        }))
+            ["versions"] => {
+                let uses = self.listed_uses(request, &id).into_iter();
+                let versions = uses
+                    .map(|(subject, version)| json!({ "subject": subject, "version": version }));
+                Ok(Outcome::Json(request.json_page(versions)))
+            }
+            _ => Err(request.no_path()),
+        }
     }
 
-    pub(crate) fn by_guid(
+    /// The versions with this schema that the client may read and that the request lists.
+    fn listed_uses<'i>(self, request: &Request, id: &'i SchemaId) -> BTreeSet<&'i SubjectVersion>
+    where
+        'a: 'i,
+    {
+        let mut listed = BTreeSet::new();
+        for place @ (subject, _) in self.state.uses(id) {
+            let version = self.state.versions().get(place);
+            if self.may_read(subject)
+                && version.is_some_and(|version| request.lists(version.is_deleted))
+            {
+                listed.insert(place);
+            }
+        }
+        listed
+    }
+
+    /// `GET /schemas/guids/GUID`, with the `rest` of the path. A GUID can have an id in each context.
+    pub(crate) fn get_by_guid(
         self,
         request: &Request,
         given: &str,
         rest: &[&str],
-    ) -> Result<Value, Error> {
-        let guid = Uuid::try_parse(given).map_err(|_other| no_schema(given))?.into_bytes();
-        let ids = self.visible(self.state.with_guid(&guid), given)?;
+    ) -> Result<Outcome, Error> {
+        let guid = Uuid::try_parse(given).map_err(|_not_a_guid| no_schema(given))?.into_bytes();
+        let ids = self.readable_ids(self.state.with_guid(&guid).collect(), given)?;
         match rest {
-            [] => self.shown(request, ids[0]),
-            ["ids"] => Ok(request.list(
-                ids.iter().map(|it| json!({ "context": dotted(&it.context), "id": it.number })),
-            )),
-            _ => Err(no_path(request)),
+            [] => Ok(Outcome::Json(self.schema_document(request, ids[0])?)),
+            ["ids"] => {
+                let documents = ids
+                    .iter()
+                    .map(|id| json!({ "context": context_name(&id.context), "id": id.number }));
+                Ok(Outcome::Json(request.json_page(documents)))
+            }
+            _ => Err(request.no_path()),
         }
     }
 
-    /// At least one, in their order.
-    fn visible<'i>(
+    /// Those of `ids` that the client may read, sorted. If there is none, the error names `given`.
+    fn readable_ids<'i>(
         self,
-        ids: impl Iterator<Item = &'i SchemaId>,
+        mut ids: Vec<&'i SchemaId>,
         given: &str,
     ) -> Result<Vec<&'i SchemaId>, Error> {
-        let (mut seen, hidden): (Vec<_>, Vec<_>) = ids.partition(|id| self.sees_id(id));
-        if seen.is_empty() {
-            let (subject, _) = hidden
-                .iter()
-                .find_map(|id| self.state.uses(id).next())
-                .ok_or_else(|| no_schema(given))?;
-            // The log names the subject, and the client does not learn it.
-            let why = format!("schema {given} needs the right to read a subject that has it");
-            self.need(Operation::Read, subject).map_err(|denied| denied.code.because(why))?;
-            seen = hidden;
+        let mut readable: Vec<_> = ids.iter().copied().filter(|id| self.may_read_id(id)).collect();
+        if !readable.is_empty() {
+            readable.sort();
+            return Ok(readable);
         }
-        seen.sort();
-        Ok(seen)
-    }
-
-    pub(crate) fn shown_at(self, request: &Request, place: &Place) -> Result<Value, Error> {
-        let (version, _) = self.state.at(place).ok_or_else(|| no_schema(&place.0))?;
-        let mut shown = self.shown(request, &SchemaId::new(&place.0, version.id))?;
-        (shown["subject"], shown["version"], shown["id"]) =
-            (json!(place.0), json!(place.1), json!(version.id));
-        if version.is_deleted {
-            shown["deleted"] = json!(true);
-        }
-        Ok(shown)
-    }
-
-    fn shown(self, request: &Request, id: &SchemaId) -> Result<Value, Error> {
-        let schema = self.state.get(id).ok_or_else(|| no_schema(id))?;
-        let is_descriptor = request.wants_descriptor() && schema.format == Format::Protobuf.name();
-        let descriptor = if is_descriptor {
-            parsed(self.state, &id.context, schema)?.serialized()
-        } else {
-            None
+        let Some((subject, _)) = ids.iter().find_map(|id| self.state.uses(id).next()) else {
+            return Err(no_schema(given));
         };
-        let all = [
-            ("schema", json!(descriptor.as_ref().unwrap_or(&schema.text))),
-            ("schemaType", json!(schema.format)),
-            ("guid", json!(Uuid::from_bytes(schema.guid))),
-            ("references", json!(Some(&schema.references).filter(|it| !it.is_empty()))),
-            ("metadata", json_of(schema.metadata.as_deref())),
-            ("ruleSet", json_of(schema.rules.as_deref())),
-            (
-                "maxId",
-                json!(
-                    self.state.last_ids().get(&id.context).filter(|_| request.flag("fetchMaxId"))
-                ),
-            ),
-        ];
-        Ok(all.into_iter().filter(|(_, value)| !value.is_null()).collect())
+        // The log gets a denial that names the subject, but the client must not learn that name.
+        if let Err(denied) = self.authorize(Operation::Read, subject) {
+            let why = format!("schema {given} needs the right to read a subject that has it");
+            return Err(denied.code.because(why));
+        }
+        ids.sort();
+        Ok(ids)
+    }
+
+    pub(crate) fn schema_at(self, place: &SubjectVersion) -> Option<&'a Schema> {
+        let (_, schema) = self.state.at(place)?;
+        Some(schema)
+    }
+
+    /// The JSON for a version: that of its schema, with the subject, the number and the id.
+    pub(crate) fn version_document(
+        self,
+        request: &Request,
+        place: &SubjectVersion,
+    ) -> Result<Value, Error> {
+        let (subject, number) = place;
+        let (version, _) = self.state.at(place).ok_or_else(|| no_schema(subject))?;
+        let mut document = self.schema_document(request, &SchemaId::new(subject, version.id))?;
+        document["subject"] = json!(subject);
+        document["version"] = json!(number);
+        document["id"] = json!(version.id);
+        if version.is_deleted {
+            document["deleted"] = json!(true);
+        }
+        Ok(document)
+    }
+
+    /// The JSON for a schema. What the schema lacks is left out, and not sent as null.
+    fn schema_document(self, request: &Request, id: &SchemaId) -> Result<Value, Error> {
+        let schema = self.state.get(id).ok_or_else(|| no_schema(id))?;
+        let mut document = json!({
+            "schema": schema.text,
+            "schemaType": schema.format,
+            "guid": Uuid::from_bytes(schema.guid),
+        });
+        if request.wants_descriptor()
+            && schema.format == Format::Protobuf.name()
+            && let Some(descriptor) = parsed(self.state, &id.context, schema)?.serialized()
+        {
+            document["schema"] = json!(descriptor);
+        }
+        if !schema.references.is_empty() {
+            document["references"] = json!(schema.references);
+        }
+        for (key, stored) in [("metadata", &schema.metadata), ("ruleSet", &schema.rules)] {
+            let value = from_stored(stored.as_deref());
+            if !value.is_null() {
+                document[key] = value;
+            }
+        }
+        if request.flag("fetchMaxId")
+            && let Some(last_id) = self.state.last_ids().get(&id.context)
+        {
+            document["maxId"] = json!(last_id);
+        }
+        Ok(document)
     }
 }
 
-pub(crate) fn no_path(request: &Request) -> Error {
-    Code::NoPath.because(format_args!(
-        "this schema registry has no {} /{}",
-        request.method,
-        request.path.join("/")
-    ))
-}
-
-fn no_schema(which: impl std::fmt::Display) -> Error {
+fn no_schema(which: impl Display) -> Error {
     Code::NoSchema.because(format_args!("Schema {which} not found"))
 }
 
-fn bare(shown: Value) -> Outcome {
-    Outcome::Text(shown["schema"].as_str().unwrap_or_default().to_owned())
+/// The response for a path that ends in `/schema`.
+fn only_text(document: &Value) -> Outcome {
+    Outcome::Text(document["schema"].as_str().unwrap_or_default().to_owned())
 }
 
-fn dotted(context: &str) -> &str {
-    if context.is_empty() { "." } else { context.trim_matches(':') }
+/// The name of a context in responses: `.name` for the prefix `:.name:`.
+fn context_name(prefix: &str) -> &str {
+    if prefix.is_empty() { DEFAULT_CONTEXT } else { prefix.trim_matches(':') }
 }

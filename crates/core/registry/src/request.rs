@@ -1,128 +1,229 @@
 //! A request. Unknown parameters and fields are ignored, because new clients add some.
 
+use std::fmt;
+
 use percent_encoding::percent_decode_str;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use walrus_metadata::schemas::{context_of, qualified};
+use url::form_urlencoded;
+use uuid::Uuid;
+use walrus_metadata::schemas::{Version, context_of, qualified};
 
 use crate::error::{Code, Error};
 
 const SUBJECT_BYTES_MAX: usize = 1024;
+/// In `subjectPrefix`, this stands for every context.
+const ANY_CONTEXT: &str = ":*:";
+const BYTE_ORDER_MARK: &str = "\u{feff}";
 
+/// An HTTP request to the registry.
 #[derive(Debug, Clone)]
 pub struct Request {
-    pub(crate) method: String,
-    /// Decoded, and without `/contexts/NAME`.
+    pub(crate) method: Method,
+    /// The decoded segments of the path, without a leading `/contexts/NAME`.
     pub(crate) path: Vec<String>,
+    /// The context that the path names, as a prefix like `:.name:`. It is empty if there is none.
     pub(crate) context: String,
     query: Vec<(String, String)>,
     body: Vec<u8>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Method {
+    Get,
+    Head,
+    Post,
+    Put,
+    Delete,
+    /// No route has this method. The error repeats it.
+    Other(String),
+}
+
+/// Whether a look-up also finds soft-deleted versions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Include {
+    LiveOnly,
+    Deleted,
 }
 
 impl Request {
     /// `target` is a path with its query.
     pub fn new(method: &str, target: &str, body: Vec<u8>) -> Self {
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
-        let steps = path.split('/').filter(|it| !it.is_empty());
-        let mut path: Vec<String> =
-            steps.map(|it| percent_decode_str(it).decode_utf8_lossy().into()).collect();
+        let segments = path.split('/').filter(|segment| !segment.is_empty());
+        let mut path: Vec<String> = segments
+            .map(|segment| percent_decode_str(segment).decode_utf8_lossy().into())
+            .collect();
         let mut context = String::new();
         if path.len() > 2 && path[0] == "contexts" {
-            context = format!(":.{}:", path[1].trim_matches(':').trim_start_matches('.'));
+            // Clients write the name as `name`, `.name` or `:.name:`.
+            let name = path[1].trim_matches(':').trim_start_matches('.');
+            context = format!(":.{name}:");
             path.drain(..2);
         }
-        let query = url::form_urlencoded::parse(query.as_bytes()).into_owned().collect();
-        Self { method: method.to_owned(), path, context, query, body }
+        let query = form_urlencoded::parse(query.as_bytes()).into_owned().collect();
+        Self { method: Method::named(method), path, context, query, body }
     }
 
-    /// Whether it asks for the schema of an id or a GUID. A node that knows it need not be up to date.
+    /// Whether it asks for the schema of an id or a GUID. An id never gets another schema, so a node
+    /// that knows it need not be up to date.
     pub fn is_by_id(&self) -> bool {
-        self.method == "GET" && self.path.len() == 3 && self.path[0] == "schemas"
+        self.id_or_guid().is_some()
     }
 
-    /// The same question by id for another registry, with nothing else of the client in it.
+    /// The path with which another registry is asked for the same id or GUID. It has nothing else
+    /// that the client has sent.
     pub fn by_id_elsewhere(&self) -> Option<String> {
-        let given = self.path.get(2).filter(|_| self.is_by_id())?;
+        let given = self.id_or_guid()?;
         let Ok(id) = given.parse::<i32>() else {
-            return Some(format!("/schemas/guids/{}", uuid::Uuid::try_parse(given).ok()?));
+            let guid = Uuid::try_parse(given).ok()?;
+            return Some(format!("/schemas/guids/{guid}"));
         };
-        let subject = qualified(&self.context, self.parameter("subject").unwrap_or(""));
-        Some(format!(
-            "/schemas/ids/{id}?subject={}",
-            url::form_urlencoded::byte_serialize(subject.as_bytes()).collect::<String>()
-        ))
+        let subject = self.subject_of_id();
+        let escaped: String = form_urlencoded::byte_serialize(subject.as_bytes()).collect();
+        Some(format!("/schemas/ids/{id}?subject={escaped}"))
     }
 
-    /// Whether it is answered in microseconds.
+    /// Whether it is answered in microseconds, because nothing has to be parsed.
     pub fn is_quick(&self) -> bool {
         self.is_by_id() && !self.wants_descriptor()
     }
 
+    /// The last segment of `GET /schemas/ids/ID` or `GET /schemas/guids/GUID`.
+    fn id_or_guid(&self) -> Option<&str> {
+        match &self.path[..] {
+            [first, _, given] if self.method == Method::Get && first == "schemas" => Some(given),
+            _ => None,
+        }
+    }
+
+    /// The subject that a request by id names. It tells in which context the id is meant.
+    pub(crate) fn subject_of_id(&self) -> String {
+        qualified(&self.context, self.parameter("subject").unwrap_or(""))
+    }
+
+    /// Whether a Protobuf schema is to be sent as a descriptor, and not as text.
     pub(crate) fn wants_descriptor(&self) -> bool {
-        self.parameter("format").is_some_and(|it| it.eq_ignore_ascii_case("serialized"))
+        self.parameter("format").is_some_and(|format| format.eq_ignore_ascii_case("serialized"))
     }
 
+    /// All values of a parameter that can be repeated.
     pub(crate) fn parameters(&self, name: &'static str) -> impl Iterator<Item = &str> {
-        self.query.iter().filter(move |(key, _)| key == name).map(|(_, value)| &**value)
+        self.query.iter().filter(move |(key, _)| key == name).map(|(_, value)| value.as_str())
     }
 
-    pub(crate) fn parameter(&self, name: &'static str) -> Option<&str> {
+    fn parameter(&self, name: &'static str) -> Option<&str> {
         self.parameters(name).next()
     }
 
     pub(crate) fn flag(&self, name: &'static str) -> bool {
-        self.parameter(name).is_some_and(|it| it.eq_ignore_ascii_case("true"))
+        self.parameter(name).is_some_and(|value| value.eq_ignore_ascii_case("true"))
     }
 
-    /// Whether a list has such a version or subject.
-    pub(crate) fn shows(&self, is_deleted: bool) -> bool {
-        if self.flag("deletedOnly") { is_deleted } else { !is_deleted || self.flag("deleted") }
+    /// The versions among which this request looks for one.
+    pub(crate) fn include(&self) -> Include {
+        if self.lists(true) { Include::Deleted } else { Include::LiveOnly }
     }
 
-    /// Whether `subjectPrefix` selects a subject. Without a context in the path, the default is all.
+    /// Whether the response lists a version or subject that is soft-deleted, or one that is not.
+    pub(crate) fn lists(&self, is_deleted: bool) -> bool {
+        if self.flag("deletedOnly") {
+            return is_deleted;
+        }
+        !is_deleted || self.flag("deleted")
+    }
+
+    /// Whether `subjectPrefix` selects a subject. Without that parameter a request selects the
+    /// context in its path, or else all contexts.
     pub(crate) fn selects(&self, subject: &str) -> bool {
-        let prefix = self.parameter("subjectPrefix").unwrap_or(if self.context.is_empty() {
-            ":*:"
-        } else {
-            ""
-        });
-        if let Some(rest) = prefix.strip_prefix(":*:") {
-            return subject[context_of(subject).len()..].starts_with(rest);
+        let default = if self.context.is_empty() { ANY_CONTEXT } else { "" };
+        let prefix = self.parameter("subjectPrefix").unwrap_or(default);
+        let context = context_of(subject);
+        if let Some(prefix_in_context) = prefix.strip_prefix(ANY_CONTEXT) {
+            return subject[context.len()..].starts_with(prefix_in_context);
         }
         let prefix = qualified(&self.context, prefix);
-        subject.starts_with(&prefix) && context_of(subject) == context_of(&prefix)
+        subject.starts_with(&prefix) && context == context_of(&prefix)
     }
 
-    pub(crate) fn page<T>(&self, all: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
-        let number = |name| self.parameter(name)?.parse().ok();
-        all.into_iter()
-            .skip(number("offset").unwrap_or(0))
-            .take(number("limit").filter(|it| *it > 0).unwrap_or(usize::MAX))
+    /// The part of a list that `offset` and `limit` select. A limit below 1 means no limit.
+    pub(crate) fn page<T>(&self, list: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
+        let number = |name| self.parameter(name)?.parse::<usize>().ok();
+        let offset = number("offset").unwrap_or(0);
+        let limit = number("limit").filter(|limit| *limit > 0).unwrap_or(usize::MAX);
+        list.into_iter().skip(offset).take(limit)
     }
 
-    pub(crate) fn list<T: Into<Value>>(&self, all: impl IntoIterator<Item = T>) -> Value {
-        self.page(all).collect()
+    /// [`Self::page`] as a JSON array.
+    pub(crate) fn json_page<T: Into<Value>>(&self, list: impl IntoIterator<Item = T>) -> Value {
+        self.page(list).collect()
     }
 
     pub(crate) fn body<T: DeserializeOwned>(&self) -> Result<T, Error> {
-        let json = self.body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&self.body);
+        let json = self.body.strip_prefix(BYTE_ORDER_MARK.as_bytes()).unwrap_or(&self.body);
         serde_json::from_slice(json).map_err(|why| {
             Code::BadRequest.because(format_args!("the body of the request is invalid: {why}"))
         })
     }
+
+    /// The error for a request that no route has. Serializers try the paths of newer registries, and
+    /// continue without them only after a 404.
+    pub(crate) fn no_path(&self) -> Error {
+        let path = self.path.join("/");
+        Code::NoPath.because(format_args!("this schema registry has no {} /{path}", self.method))
+    }
 }
 
-/// With `may_be_context` also the name of a context or of the registry passes.
+impl Method {
+    fn named(name: &str) -> Self {
+        match name {
+            "GET" => Self::Get,
+            "HEAD" => Self::Head,
+            "POST" => Self::Post,
+            "PUT" => Self::Put,
+            "DELETE" => Self::Delete,
+            other => Self::Other(other.to_owned()),
+        }
+    }
+}
+
+impl fmt::Display for Method {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Get => "GET",
+            Self::Head => "HEAD",
+            Self::Post => "POST",
+            Self::Put => "PUT",
+            Self::Delete => "DELETE",
+            Self::Other(name) => name,
+        })
+    }
+}
+
+impl Include {
+    pub(crate) fn finds(self, version: &Version) -> bool {
+        self == Self::Deleted || !version.is_deleted
+    }
+}
+
+/// Checks that `subject` can be stored as a name. With `may_be_context` any scope passes: also the
+/// name of a context, and the empty name of the registry.
 pub fn check_subject(subject: &str, may_be_context: bool) -> Result<(), Error> {
-    let is_named = may_be_context || subject != context_of(subject);
-    if is_named
+    // The default context is stored without its prefix `:.:`, so no request would find such a name.
+    let is_stored_form = qualified("", subject) == subject;
+    let is_valid = (may_be_context || is_subject(subject))
         && subject.len() <= SUBJECT_BYTES_MAX
         && !subject.contains(char::is_control)
-        && qualified("", subject) == subject
-    {
-        return Ok(());
+        && is_stored_form;
+    if !is_valid {
+        return Err(Code::InvalidSubject.because(format_args!(
+            "a subject has 1 to {SUBJECT_BYTES_MAX} bytes, and no control characters"
+        )));
     }
-    Err(Code::InvalidSubject.because(format_args!(
-        "a subject has 1 to {SUBJECT_BYTES_MAX} bytes, and no control characters"
-    )))
+    Ok(())
+}
+
+/// Whether `scope` is a subject, and not a context or the whole registry.
+pub(crate) fn is_subject(scope: &str) -> bool {
+    scope != context_of(scope)
 }

@@ -1,4 +1,4 @@
-//! Which path is what.
+//! The table of routes: which method and path lead to which function.
 
 use serde_json::json;
 use walrus_metadata::schemas::{context_of, qualified};
@@ -6,15 +6,17 @@ use walrus_schema::Format;
 
 use crate::{
     error::Error,
-    request::Request,
+    request::{Method, Request},
+    settings::Key,
     view::{Outcome, Registry},
 };
 
 impl Registry<'_> {
+    /// Answers a request, or says how it changes the metadata.
     pub fn decide(self, request: &Request) -> Result<Outcome, Error> {
         let outcome = self.route(request)?;
         if let Outcome::Change(changes, _) = &outcome {
-            // What the state refuses causes no command.
+            // This trial keeps a command that would be rejected out of the Raft log.
             self.state.changed(None, changes)?;
         }
         Ok(outcome)
@@ -22,49 +24,92 @@ impl Registry<'_> {
 
     fn route(self, request: &Request) -> Result<Outcome, Error> {
         let path: Vec<&str> = request.path.iter().map(String::as_str).collect();
-        let scope = |given: &[&str]| qualified(&request.context, &given.concat());
-        let subject = |given| {
-            let name = scope(&[given]);
-            let alias = self.state.settings().get(&name).and_then(|it| it.get("alias"));
-            alias.map(|it| qualified(context_of(&name), it)).unwrap_or(name)
-        };
-        let json = match (&*request.method, &path[..]) {
-            ("GET" | "HEAD", []) => json!({}),
-            ("GET", ["contexts"]) => self.contexts(request),
-            ("GET", ["schemas"]) => self.schemas(request)?,
-            ("GET", ["schemas", "types"]) => json!(Format::ALL.map(Format::name)),
-            ("GET", ["schemas", "ids", id, rest @ ..]) => return self.by_id(request, id, rest),
-            ("GET", ["schemas", "guids", guid, rest @ ..]) => self.by_guid(request, guid, rest)?,
-            ("GET", ["subjects"]) => self.subjects(request),
-            ("GET", ["subjects", name, "versions"]) => self.versions(request, &subject(name))?,
-            ("GET", ["subjects", name, "versions", version, rest @ ..]) => {
-                return self.version(request, &subject(name), version, rest);
+        let scope = |name: &str| qualified(&request.context, name);
+        match &path[..] {
+            ["config"] => self.route_config(request, &scope("")),
+            ["config", name] => self.route_config(request, &scope(name)),
+            ["mode"] => self.route_mode(request, &scope("")),
+            ["mode", name] => self.route_mode(request, &scope(name)),
+            path => match request.method {
+                Method::Get => self.route_get(request, path),
+                Method::Post => self.route_post(request, path),
+                Method::Delete => self.route_delete(request, path),
+                Method::Head if path.is_empty() => Ok(Outcome::Json(json!({}))),
+                Method::Head | Method::Put | Method::Other(_) => Err(request.no_path()),
+            },
+        }
+    }
+
+    fn route_get(self, request: &Request, path: &[&str]) -> Result<Outcome, Error> {
+        let subject = |name| self.subject_named(request, name);
+        match path {
+            [] => Ok(Outcome::Json(json!({}))),
+            ["contexts"] => Ok(self.list_contexts(request)),
+            ["schemas"] => self.list_schemas(request),
+            ["schemas", "types"] => Ok(Outcome::Json(json!(Format::ALL.map(Format::name)))),
+            ["schemas", "ids", id, rest @ ..] => self.get_by_id(request, id, rest),
+            ["schemas", "guids", guid, rest @ ..] => self.get_by_guid(request, guid, rest),
+            ["subjects"] => Ok(self.list_subjects(request)),
+            ["subjects", name, "versions"] => self.list_versions(request, &subject(name)),
+            ["subjects", name, "versions", version, rest @ ..] => {
+                self.get_version(request, &subject(name), version, rest)
             }
-            ("GET", ["subjects", name, "metadata"]) => {
-                self.with_metadata(request, &subject(name))?
+            ["subjects", name, "metadata"] => self.get_by_metadata(request, &subject(name)),
+            _ => Err(request.no_path()),
+        }
+    }
+
+    fn route_post(self, request: &Request, path: &[&str]) -> Result<Outcome, Error> {
+        let subject = |name| self.subject_named(request, name);
+        match path {
+            ["subjects", name] => self.look_up(request, &subject(name)),
+            ["subjects", name, "versions"] => self.register(request, &subject(name)),
+            ["compatibility", "subjects", name, "versions"] => {
+                self.test_compatibility(request, &subject(name), None)
             }
-            ("POST", ["subjects", name]) => self.look_up(request, &subject(name))?,
-            ("POST", ["subjects", name, "versions"]) => {
-                return self.register(request, &subject(name));
+            ["compatibility", "subjects", name, "versions", version] => {
+                self.test_compatibility(request, &subject(name), Some(version))
             }
-            ("POST", ["compatibility", "subjects", name, "versions", version @ ..])
-                if version.len() < 2 =>
-            {
-                self.test(request, &subject(name), version.first().copied())?
+            _ => Err(request.no_path()),
+        }
+    }
+
+    fn route_delete(self, request: &Request, path: &[&str]) -> Result<Outcome, Error> {
+        let subject = |name| self.subject_named(request, name);
+        match path {
+            ["subjects", name] => self.delete_subject(request, &subject(name)),
+            ["subjects", name, "versions", version] => {
+                self.delete_version(request, &subject(name), version)
             }
-            ("DELETE", ["subjects", name]) => return self.delete(request, &subject(name), None),
-            ("DELETE", ["subjects", name, "versions", version]) => {
-                return self.delete(request, &subject(name), Some(version));
-            }
-            ("GET" | "PUT" | "DELETE", ["config", name @ ..]) if name.len() < 2 => {
-                return self.config(request, &scope(name));
-            }
-            ("GET" | "PUT" | "DELETE", ["mode", name @ ..]) if name.len() < 2 => {
-                return self.mode(request, &scope(name));
-            }
-            // Serializers try paths of newer registries, and go on only after a 404.
-            _ => return Err(crate::read::no_path(request)),
-        };
-        Ok(Outcome::Json(json))
+            _ => Err(request.no_path()),
+        }
+    }
+
+    fn route_config(self, request: &Request, scope: &str) -> Result<Outcome, Error> {
+        match request.method {
+            Method::Get => self.get_config(request, scope),
+            Method::Put => self.put_config(request, scope),
+            Method::Delete => self.delete_config(request, scope),
+            Method::Head | Method::Post | Method::Other(_) => Err(request.no_path()),
+        }
+    }
+
+    fn route_mode(self, request: &Request, scope: &str) -> Result<Outcome, Error> {
+        match request.method {
+            Method::Get => self.get_mode(request, scope),
+            Method::Put => self.put_mode(request, scope),
+            Method::Delete => self.delete_mode(request, scope),
+            Method::Head | Method::Post | Method::Other(_) => Err(request.no_path()),
+        }
+    }
+
+    /// The subject that a name in a path stands for. If that name has the setting `alias`, it stands
+    /// for the subject that the setting names.
+    fn subject_named(self, request: &Request, name: &str) -> String {
+        let subject = qualified(&request.context, name);
+        match self.own_setting(&subject, Key::Alias) {
+            Some(alias) => qualified(context_of(&subject), alias),
+            None => subject,
+        }
     }
 }

@@ -1,235 +1,261 @@
-//! Configs and modes. That of a subject wins over that of its context, and that over the registry's.
+//! The settings of a scope, and the values that each can have. The API calls one of them the mode,
+//! and all others together the config. `config.rs` has the requests for both.
 
-use serde_json::{Map, Value, json};
-use walrus_metadata::{
-    schemas::{SchemaChange, Settings, context_of},
-    security::Operation,
-};
+use serde_json::{Value, json};
+use walrus_metadata::schemas::Settings;
+use walrus_schema::Policy;
 
 use crate::{
-    compile::{json_of, text_of},
+    compile::{from_stored, to_stored},
     error::{Code, Error},
-    request::{Request, check_subject},
-    view::{Outcome, Registry},
 };
 
+/// The key of the compatibility level.
 pub const COMPATIBILITY: &str = "compatibility";
+/// The key of the mode.
 pub const MODE: &str = "mode";
 const VALUE_BYTES_MAX: usize = 64 << 10;
 
-enum Values {
-    /// The first one is the default.
-    Words(&'static [&'static str]),
-    Switch,
-    Text,
-    Json,
-}
-
-const KEYS: [(&str, Values); 10] = [
-    (
-        COMPATIBILITY,
-        Values::Words(&[
-            "BACKWARD",
-            "BACKWARD_TRANSITIVE",
-            "FORWARD",
-            "FORWARD_TRANSITIVE",
-            "FULL",
-            "FULL_TRANSITIVE",
-            "NONE",
-        ]),
-    ),
-    (MODE, Values::Words(&["READWRITE", "READONLY", "READONLY_OVERRIDE", "IMPORT"])),
-    ("compatibilityPolicy", Values::Words(&["STRICT", "LENIENT"])),
-    ("compatibilityGroup", Values::Text),
-    ("alias", Values::Text),
-    ("normalize", Values::Switch),
-    ("defaultMetadata", Values::Json),
-    ("overrideMetadata", Values::Json),
-    ("defaultRuleSet", Values::Json),
-    ("overrideRuleSet", Values::Json),
-];
-
-fn entry(key: &str) -> Option<&'static (&'static str, Values)> {
-    KEYS.iter().find(|(name, _)| name.eq_ignore_ascii_case(key))
-}
-
-/// Whether this registry has such a config. Others have more.
+/// Whether this registry has a setting with this key. Other registries have more.
 pub fn is_known(key: &str) -> bool {
-    entry(key).is_some()
+    Key::named(key).is_some()
 }
 
-/// `settings` with these values as they are stored. An empty value removes its key.
+/// Returns `settings` with the `given` ones, which are checked and brought into their stored form.
+/// An empty value removes its key.
 pub fn with(mut settings: Settings, given: &Settings) -> Result<Settings, Error> {
-    for (key, value) in given {
-        let code = if key == MODE { Code::InvalidMode } else { Code::InvalidConfig };
-        let unknown = || {
-            code.because(format_args!(
-                "{key:?} is not one of {}",
-                KEYS.map(|(name, _)| name).join(", ")
-            ))
+    for (name, value) in given {
+        let code = if name == MODE { Code::InvalidMode } else { Code::InvalidConfig };
+        let Some(key) = Key::named(name) else {
+            let known = Key::ALL.map(Key::name).join(", ");
+            return Err(code.because(format_args!("{name:?} is not one of {known}")));
         };
-        let (name, values) = entry(key).ok_or_else(unknown)?;
-        let not = |expected: &str| code.because(format_args!("{name} must be {expected}"));
-        let word = |all: &[&str]| {
-            all.iter()
-                .find(|it| it.eq_ignore_ascii_case(value.trim()))
-                .map(ToString::to_string)
-                .ok_or_else(|| not(&all.join(" or ")))
+        let stored = key
+            .stored_form(value)
+            .map_err(|expected| code.because(format_args!("{} must be {expected}", key.name())))?;
+        match stored {
+            Some(value) => settings.insert(key.name().to_owned(), value),
+            None => settings.remove(key.name()),
         };
-        let stored = match values {
-            _ if value.is_empty() => None,
-            _ if value.len() > VALUE_BYTES_MAX => {
-                return Err(not(&format!("at most {VALUE_BYTES_MAX} bytes")));
-            }
-            Values::Words(all) => Some(word(all)?),
-            Values::Switch => Some(word(&["true", "false"])?),
-            Values::Text => Some(value.clone()),
-            Values::Json => text_of(
-                Some(json_of(Some(value)))
-                    .filter(Value::is_object)
-                    .ok_or_else(|| not("a JSON object"))?,
-            ),
-        };
-        settings.remove(*name);
-        settings.extend(stored.map(|value| ((*name).to_owned(), value)));
     }
     Ok(settings)
 }
 
-impl<'a> Registry<'a> {
-    /// Empty if it is not set and has no default.
-    pub(crate) fn setting(self, subject: &str, key: &str) -> &'a str {
-        let set = [subject, context_of(subject), ""]
-            .map(|scope| self.state.settings().get(scope)?.get(key));
-        let mut set = set.into_iter().flatten().map(String::as_str);
-        let default = if let Some((_, Values::Words(all))) = entry(key) { all[0] } else { "" };
-        set.clone()
-            .find(|it| key == MODE && *it == "READONLY_OVERRIDE")
-            .or(set.next())
-            .unwrap_or(default)
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Key {
+    /// See [`Level`].
+    Compatibility,
+    /// See [`Mode`].
+    Mode,
+    /// See [`Policy`].
+    CompatibilityPolicy,
+    /// The property of the metadata that divides the versions into groups.
+    CompatibilityGroup,
+    /// The subject that is meant wherever a path names this one.
+    Alias,
+    /// Whether each request counts as if it had `normalize=true`.
+    Normalize,
+    /// The metadata of a new version is merged over the default, and the override over both.
+    DefaultMetadata,
+    OverrideMetadata,
+    /// Rules are merged in the same way.
+    DefaultRuleSet,
+    OverrideRuleSet,
+}
+
+impl Key {
+    pub(crate) const ALL: [Self; 10] = [
+        Self::Compatibility,
+        Self::Mode,
+        Self::CompatibilityPolicy,
+        Self::CompatibilityGroup,
+        Self::Alias,
+        Self::Normalize,
+        Self::DefaultMetadata,
+        Self::OverrideMetadata,
+        Self::DefaultRuleSet,
+        Self::OverrideRuleSet,
+    ];
+
+    pub(crate) fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|key| key.name().eq_ignore_ascii_case(name))
     }
 
-    pub(crate) fn need_writable(self, scope: &str) -> Result<(), Error> {
-        let by_mode = || {
-            self.setting(scope, MODE)
-                .starts_with("READONLY")
-                .then(|| "the mode is READONLY; set it to READWRITE first".to_owned())
-        };
-        (self.frozen)().or_else(by_mode).map_or(Ok(()), |why| Err(Code::NotPermitted.because(why)))
-    }
-
-    fn own(self, scope: &str) -> Settings {
-        self.state.settings().get(scope).map(|it| Settings::clone(it)).unwrap_or_default()
-    }
-
-    /// Checks a request that reads or deletes. Clients need the 404 for a subject without its own.
-    fn need_own(
-        self,
-        request: &Request,
-        scope: &str,
-        has: bool,
-        (code, what): (Code, &str),
-    ) -> Result<(), Error> {
-        if request.method == "GET" && scope != context_of(scope) && !self.sees(scope) {
-            self.need(Operation::DescribeConfigs, scope)?;
-        }
-        if has || scope.is_empty() || request.flag("defaultToGlobal") {
-            return Ok(());
-        }
-        Err(code.because(format_args!("Subject '{scope}' has no {what} of its own")))
-    }
-
-    pub(crate) fn config(self, request: &Request, scope: &str) -> Result<Outcome, Error> {
-        let mut own = self.own(scope);
-        if request.method == "PUT" {
-            let mut body: Map<String, Value> = request.body()?;
-            body.retain(|key, value| {
-                is_known(key) && !key.eq_ignore_ascii_case(MODE) && !value.is_null()
-            });
-            let given = body.iter().map(|(key, it)| {
-                (key.clone(), it.as_str().map_or_else(|| it.to_string(), str::to_owned))
-            });
-            self.need(Operation::AlterConfigs, scope).and_then(|()| self.need_writable(scope))?;
-            return self.set(scope, with(own, &given.collect())?, body.into());
-        }
-        if request.method == "DELETE" {
-            self.need(Operation::AlterConfigs, scope).and_then(|()| self.need_writable(scope))?;
-        }
-        self.need_own(
-            request,
-            scope,
-            own.keys().any(|key| key != MODE),
-            (Code::NoConfig, "config"),
-        )?;
-        let is_shown = |key: &str| {
-            key == COMPATIBILITY
-                || key != MODE
-                    && [scope, context_of(scope), ""]
-                        .iter()
-                        .any(|it| self.own(it).contains_key(key))
-        };
-        let shown = KEYS.iter().filter(|(key, _)| is_shown(key)).map(|(key, values)| {
-            let text = self.setting(scope, key);
-            let value = if matches!(values, Values::Switch | Values::Json) {
-                json_of(Some(text))
-            } else {
-                json!(text)
-            };
-            (if *key == COMPATIBILITY { "compatibilityLevel" } else { key }, value)
-        });
-        own.retain(|key, _| key == MODE);
-        if request.method == "GET" {
-            Ok(Outcome::Json(shown.collect()))
-        } else {
-            self.set(scope, own, shown.collect())
+    /// The name in requests and in the metadata.
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Compatibility => COMPATIBILITY,
+            Self::Mode => MODE,
+            Self::CompatibilityPolicy => "compatibilityPolicy",
+            Self::CompatibilityGroup => "compatibilityGroup",
+            Self::Alias => "alias",
+            Self::Normalize => "normalize",
+            Self::DefaultMetadata => "defaultMetadata",
+            Self::OverrideMetadata => "overrideMetadata",
+            Self::DefaultRuleSet => "defaultRuleSet",
+            Self::OverrideRuleSet => "overrideRuleSet",
         }
     }
 
-    pub(crate) fn mode(self, request: &Request, scope: &str) -> Result<Outcome, Error> {
-        let mut own = self.own(scope);
-        let was = self.setting(scope, MODE);
-        // Whoever imports chooses ids, which all subjects share.
-        if request.method != "GET" {
-            self.need(Operation::Alter, "")?;
+    /// The value that applies where no scope has one. It is empty for most keys.
+    pub(crate) const fn default_value(self) -> &'static str {
+        match self {
+            Self::Compatibility => Level::Backward.name(),
+            Self::Mode => Mode::ReadWrite.name(),
+            Self::CompatibilityPolicy => policy_name(Policy::Strict),
+            _ => "",
         }
-        if request.method != "PUT" {
-            self.need_own(request, scope, own.remove(MODE).is_some(), (Code::NoMode, MODE))?;
-            let shown = json!({ MODE: (self.frozen)().map_or(was, |_| "READONLY") });
-            return if request.method == "GET" {
-                Ok(Outcome::Json(shown))
-            } else {
-                self.set(scope, own, shown)
-            };
-        }
-        let given = request.body::<Value>()?[MODE]
-            .as_str()
-            .filter(|it| !it.is_empty())
-            .unwrap_or("?")
-            .to_owned();
-        let own = with(own, &[(MODE.to_owned(), given)].into())?;
-        let mut live = self
-            .state
-            .versions()
-            .iter()
-            .filter(|(_, it)| !it.is_deleted)
-            .map(|((subject, _), _)| &**subject);
-        if own[MODE] == "IMPORT"
-            && was != "IMPORT"
-            && !request.flag("force")
-            && live.any(|it| [it, context_of(it)].contains(&scope))
-        {
-            return Err(Code::NotPermitted
-                .because("there are schemas already, so the mode IMPORT needs force=true"));
-        }
-        let response = json!({ MODE: own[MODE] });
-        self.set(scope, own, response)
     }
 
-    fn set(self, scope: &str, settings: Settings, response: Value) -> Result<Outcome, Error> {
-        check_subject(scope, true)?;
-        if settings == self.own(scope) {
-            return Ok(Outcome::Json(response));
+    /// A stored value as a response has it.
+    pub(crate) fn to_json(self, stored: &str) -> Value {
+        match self {
+            Self::Compatibility
+            | Self::Mode
+            | Self::CompatibilityPolicy
+            | Self::CompatibilityGroup
+            | Self::Alias => json!(stored),
+            Self::Normalize
+            | Self::DefaultMetadata
+            | Self::OverrideMetadata
+            | Self::DefaultRuleSet
+            | Self::OverrideRuleSet => from_stored(Some(stored)),
         }
-        Ok(Outcome::Change(vec![SchemaChange::Set(scope.to_owned(), settings)], Some(response)))
+    }
+
+    /// What is stored for the value `given`, if anything. The error is shown after "must be".
+    fn stored_form(self, given: &str) -> Result<Option<String>, String> {
+        if given.is_empty() {
+            return Ok(None);
+        }
+        if given.len() > VALUE_BYTES_MAX {
+            return Err(format!("at most {VALUE_BYTES_MAX} bytes"));
+        }
+        match self {
+            Self::Compatibility => one_of(&Level::ALL.map(Level::name), given).map(Some),
+            Self::Mode => one_of(&Mode::ALL.map(Mode::name), given).map(Some),
+            Self::CompatibilityPolicy => {
+                one_of(&[Policy::Strict, Policy::Lenient].map(policy_name), given).map(Some)
+            }
+            Self::Normalize => one_of(&["true", "false"], given).map(Some),
+            Self::CompatibilityGroup | Self::Alias => Ok(Some(given.to_owned())),
+            Self::DefaultMetadata
+            | Self::OverrideMetadata
+            | Self::DefaultRuleSet
+            | Self::OverrideRuleSet => match serde_json::from_str(given) {
+                Ok(object @ Value::Object(_)) => Ok(to_stored(object)),
+                _ => Err("a JSON object".to_owned()),
+            },
+        }
+    }
+}
+
+/// The one of `words` that `given` means, in whatever case it is written. The error lists them.
+fn one_of(words: &[&str], given: &str) -> Result<String, String> {
+    match words.iter().find(|word| word.eq_ignore_ascii_case(given.trim())) {
+        Some(word) => Ok((*word).to_owned()),
+        None => Err(words.join(" or ")),
+    }
+}
+
+/// How a new version must fit the earlier ones. A transitive level compares it with all of them,
+/// and the others only with the latest.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Level {
+    /// The new version reads what the earlier one writes.
+    Backward,
+    BackwardTransitive,
+    /// The earlier version reads what the new one writes.
+    Forward,
+    ForwardTransitive,
+    /// Each reads what the other writes.
+    Full,
+    FullTransitive,
+    None,
+}
+
+impl Level {
+    const ALL: [Self; 7] = [
+        Self::Backward,
+        Self::BackwardTransitive,
+        Self::Forward,
+        Self::ForwardTransitive,
+        Self::Full,
+        Self::FullTransitive,
+        Self::None,
+    ];
+
+    /// Only [`with`] makes stored values. An unknown one would be compared in both directions.
+    pub(crate) fn of(stored: &str) -> Self {
+        Self::ALL.into_iter().find(|level| level.name() == stored).unwrap_or(Self::Full)
+    }
+
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Backward => "BACKWARD",
+            Self::BackwardTransitive => "BACKWARD_TRANSITIVE",
+            Self::Forward => "FORWARD",
+            Self::ForwardTransitive => "FORWARD_TRANSITIVE",
+            Self::Full => "FULL",
+            Self::FullTransitive => "FULL_TRANSITIVE",
+            Self::None => "NONE",
+        }
+    }
+
+    /// With how many versions a new one is compared, from the latest one backwards.
+    pub(crate) const fn compared_versions(self) -> usize {
+        match self {
+            Self::None => 0,
+            Self::Backward | Self::Forward | Self::Full => 1,
+            Self::BackwardTransitive | Self::ForwardTransitive | Self::FullTransitive => usize::MAX,
+        }
+    }
+
+    pub(crate) const fn new_must_read_old(self) -> bool {
+        matches!(
+            self,
+            Self::Backward | Self::BackwardTransitive | Self::Full | Self::FullTransitive
+        )
+    }
+
+    pub(crate) const fn old_must_read_new(self) -> bool {
+        matches!(self, Self::Forward | Self::ForwardTransitive | Self::Full | Self::FullTransitive)
+    }
+}
+
+/// Which changes a scope accepts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Mode {
+    ReadWrite,
+    ReadOnly,
+    /// As `ReadOnly`, but it also wins over the modes of the scopes inside this one.
+    ReadOnlyOverride,
+    /// A new version brings its id, and is not compared with earlier ones.
+    Import,
+}
+
+impl Mode {
+    const ALL: [Self; 4] = [Self::ReadWrite, Self::ReadOnly, Self::ReadOnlyOverride, Self::Import];
+
+    /// Only [`with`] makes stored values. An unknown one would count as the default.
+    pub(crate) fn of(stored: &str) -> Self {
+        Self::ALL.into_iter().find(|mode| mode.name() == stored).unwrap_or(Self::ReadWrite)
+    }
+
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::ReadWrite => "READWRITE",
+            Self::ReadOnly => "READONLY",
+            Self::ReadOnlyOverride => "READONLY_OVERRIDE",
+            Self::Import => "IMPORT",
+        }
+    }
+}
+
+/// The value of the setting `compatibilityPolicy`.
+pub(crate) const fn policy_name(policy: Policy) -> &'static str {
+    match policy {
+        Policy::Strict => "STRICT",
+        Policy::Lenient => "LENIENT",
     }
 }

@@ -1,24 +1,29 @@
-//! The registry as one client sees it: its rights, and the versions that a request names.
+//! The registry as one client sees it: its permissions, and the versions that a request names.
 
 use std::{collections::BTreeSet, sync::Arc};
 
 use serde_json::Value;
 use walrus_metadata::{
-    schemas::{Place, SchemaChange, SchemaId, Schemas, context_of},
+    schemas::{SchemaChange, SchemaId, Schemas, SubjectVersion},
     security::Operation,
 };
 
-use crate::error::{Code, Error};
+use crate::{
+    error::{Code, Error},
+    request::{Include, is_subject},
+};
 
+/// The permissions of a client. In both methods, `None` as the subject stands for the cluster.
 pub trait Rights {
-    /// `None` stands for the cluster.
+    /// Whether the client has the permission. This filters lists, so a denial is not logged.
     fn allows(&self, operation: Operation, subject: Option<&str>) -> bool;
 
-    /// The same with a reason. A denial is logged.
+    /// The same question for a request that fails without the permission. A denial is logged, and
+    /// its reason is returned.
     fn check(&self, operation: Operation, subject: Option<&str>) -> Result<(), String>;
 }
 
-/// The rights of an administrator.
+/// The permissions of an administrator.
 #[derive(Debug)]
 pub struct Everything;
 
@@ -32,107 +37,136 @@ impl Rights for Everything {
     }
 }
 
+/// What the node has to do for a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
+    /// Respond with this JSON.
     Json(Value),
-    /// The text of a schema, as it is.
+    /// Respond with the text of a schema, as it is.
     Text(String),
-    /// Propose these. Then send the response; without one, decide again.
+    /// Propose the changes, and then send the response. If there is no response, decide the request
+    /// again: only the new state knows the id and the version that a schema has got.
     Change(Vec<SchemaChange>, Option<Value>),
 }
 
+/// All that the decision of a request depends on.
 #[derive(Clone, Copy)]
 pub struct Registry<'a> {
     pub state: &'a Schemas,
+    /// The permissions of the client that has sent the request.
     pub rights: &'a dyn Rights,
-    /// Why schemas cannot be changed, whatever the mode is.
+    /// Says why schemas cannot be changed whatever the mode is, if they are copies of those of
+    /// another registry. It is a function because most requests do not need to know.
     pub frozen: &'a dyn Fn() -> Option<String>,
 }
 
 impl Registry<'_> {
-    /// For a context or the whole registry, the right to alter the cluster is needed.
-    pub(crate) fn need(self, operation: Operation, scope: &str) -> Result<(), Error> {
-        let checked = if scope == context_of(scope) {
-            self.rights.check(Operation::Alter, None)
-        } else {
+    /// Checks that the client may do `operation` on a subject. For a context or the whole registry
+    /// it needs the permission to alter the cluster instead.
+    pub(crate) fn authorize(self, operation: Operation, scope: &str) -> Result<(), Error> {
+        let checked = if is_subject(scope) {
             self.rights.check(operation, Some(scope))
+        } else {
+            self.rights.check(Operation::Alter, None)
         };
         checked.map_err(|why| Code::Denied.because(why))
     }
 
-    /// Producers read schemas too.
-    pub(crate) fn sees(self, subject: &str) -> bool {
-        [Operation::Read, Operation::Write].iter().any(|it| self.rights.allows(*it, Some(subject)))
+    /// The permission to write is enough, because producers read schemas too.
+    pub(crate) fn may_read(self, subject: &str) -> bool {
+        self.rights.allows(Operation::Read, Some(subject))
+            || self.rights.allows(Operation::Write, Some(subject))
     }
 
-    pub(crate) fn need_sight(self, subject: &str) -> Result<(), Error> {
-        if self.sees(subject) { Ok(()) } else { self.need(Operation::Read, subject) }
-    }
-
-    /// Whether the client sees a subject that has this schema, or refers to it.
-    pub(crate) fn sees_id(self, id: &SchemaId) -> bool {
-        let mut left = vec![id];
-        let mut seen = BTreeSet::new();
-        while let Some(id) = left.pop() {
-            for place in self.state.uses(id) {
-                if self.sees(&place.0) {
+    /// Whether the client may read a subject that has this schema, or one whose schema refers to
+    /// it, directly or not. A client needs all of those to decode a record.
+    pub(crate) fn may_read_id(self, id: &SchemaId) -> bool {
+        let mut pending = vec![id];
+        let mut visited = BTreeSet::new();
+        while let Some(id) = pending.pop() {
+            for place @ (subject, _) in self.state.uses(id) {
+                if self.may_read(subject) {
                     return true;
                 }
-                left.extend(self.state.referrers(place).filter(|it| seen.insert(*it)));
+                for referrer in self.state.referrers(place) {
+                    if visited.insert(referrer) {
+                        pending.push(referrer);
+                    }
+                }
             }
         }
         false
     }
 
-    pub(crate) fn need_sight_of(self, place: &Place) -> Result<(), Error> {
-        if self.sees(&place.0) || self.state.referrers(place).any(|id| self.sees_id(id)) {
-            Ok(())
-        } else {
-            self.need(Operation::Read, &place.0)
+    pub(crate) fn authorize_read(self, subject: &str) -> Result<(), Error> {
+        if self.may_read(subject) {
+            return Ok(());
         }
+        self.authorize(Operation::Read, subject)
     }
 
-    /// The newest first.
-    pub(crate) fn places(self, subject: &str, with_deleted: bool) -> Vec<Place> {
-        self.state
-            .versions_of(subject)
-            .filter(|(_, it)| with_deleted || !it.is_deleted)
-            .map(|(place, _)| place.clone())
-            .collect()
+    /// A client may also read a version that a schema which it may read refers to.
+    pub(crate) fn authorize_read_version(self, place: &SubjectVersion) -> Result<(), Error> {
+        let (subject, _) = place;
+        if self.may_read(subject) || self.state.referrers(place).any(|id| self.may_read_id(id)) {
+            return Ok(());
+        }
+        self.authorize(Operation::Read, subject)
     }
 
-    /// As [`Self::places`], for a subject that must exist.
-    pub(crate) fn existing(self, subject: &str, with_deleted: bool) -> Result<Vec<Place>, Error> {
-        let all = Some(self.places(subject, with_deleted)).filter(|all| !all.is_empty());
-        all.ok_or_else(|| Code::NoSubject.because(format_args!("Subject '{subject}' not found.")))
+    /// The versions of a subject, the newest first.
+    pub(crate) fn versions(self, subject: &str, include: Include) -> Vec<SubjectVersion> {
+        let found = self.state.versions_of(subject).filter(|(_, version)| include.finds(version));
+        found.map(|(place, _)| place.clone()).collect()
     }
 
-    /// `version` is a number, `latest` or -1.
-    pub(crate) fn place(
+    /// As [`Self::versions`], but a subject without such a version is an error.
+    pub(crate) fn existing_versions(
         self,
         subject: &str,
-        version: &str,
-        with_deleted: bool,
-    ) -> Result<Place, Error> {
-        let number = match version.parse() {
-            Ok(number @ 1..) => number,
-            _ if version == "-1" || version.eq_ignore_ascii_case("latest") => {
-                return Ok(self
-                    .existing(subject, false)
-                    .or_else(|_| self.existing(subject, with_deleted))?
-                    .swap_remove(0));
-            }
-            _ => {
-                return Err(Code::InvalidVersion.because(format_args!(
-                    "the version {version:?} is neither a number from 1 on nor latest"
-                )));
-            }
+        include: Include,
+    ) -> Result<Vec<SubjectVersion>, Error> {
+        let places = self.versions(subject, include);
+        if places.is_empty() {
+            return Err(no_subject(subject));
+        }
+        Ok(places)
+    }
+
+    pub(crate) fn newest_version(self, subject: &str, include: Include) -> Option<SubjectVersion> {
+        let newest = self.state.versions_of(subject).find(|(_, version)| include.finds(version));
+        newest.map(|(place, _)| place.clone())
+    }
+
+    /// Finds the version that a path names: by its number, or as `latest` or -1.
+    pub(crate) fn resolve_version(
+        self,
+        subject: &str,
+        given: &str,
+        include: Include,
+    ) -> Result<SubjectVersion, Error> {
+        if given == "-1" || given.eq_ignore_ascii_case("latest") {
+            // A soft-deleted version is the latest only if the subject has no live one.
+            let live = self.newest_version(subject, Include::LiveOnly);
+            let latest = live.or_else(|| self.newest_version(subject, include));
+            return latest.ok_or_else(|| no_subject(subject));
+        }
+        let Ok(number @ 1..) = given.parse::<i32>() else {
+            return Err(Code::InvalidVersion.because(format_args!(
+                "the version {given:?} is neither a number from 1 on nor latest"
+            )));
         };
         let place = (Arc::from(subject), number);
-        if self.state.versions().get(&place).is_some_and(|it| with_deleted || !it.is_deleted) {
+        if self.state.versions().get(&place).is_some_and(|version| include.finds(version)) {
             return Ok(place);
         }
-        self.existing(subject, with_deleted)?;
+        if self.newest_version(subject, include).is_none() {
+            return Err(no_subject(subject));
+        }
         Err(Code::NoVersion.because(format_args!("Version {number} not found.")))
     }
+}
+
+fn no_subject(subject: &str) -> Error {
+    Code::NoSubject.because(format_args!("Subject '{subject}' not found."))
 }

@@ -28,17 +28,16 @@ impl World {
     /// `line` is a method, a path, and a body or the name of an Avro type.
     fn decide(&self, rights: &dyn Rights, line: &str) -> Result<Outcome, Error> {
         let mut words = line.split_whitespace();
-        let [method, path, body] = [(); 3].map(|()| words.next().unwrap_or_default());
+        let method = words.next().unwrap_or_default();
+        let path = words.next().unwrap_or_default();
+        let body = words.next().unwrap_or_default();
         let body = if body.starts_with('{') {
             body.replace('\'', "\"").replace('`', "\\\"")
         } else {
             json!({ "schema": format!("{body:?}") }).to_string()
         };
-        Registry { state: self.0.schemas(), rights, frozen: &|| None }.decide(&Request::new(
-            method,
-            path,
-            body.into(),
-        ))
+        let registry = Registry { state: self.0.schemas(), rights, frozen: &|| None };
+        registry.decide(&Request::new(method, path, body.into()))
     }
 
     fn apply(&mut self, command: &Command) -> bool {
@@ -61,10 +60,10 @@ impl World {
 
     /// Each line is a request, `=>`, and parts of the response.
     fn play(mut self, rights: &dyn Rights, script: &str) -> Self {
-        for (line, expected) in script.lines().filter_map(|it| it.split_once("=>")) {
+        for (line, expected) in script.lines().filter_map(|line| line.split_once("=>")) {
             let response = self.ask(rights, line).to_string().replace('"', "'");
             assert!(
-                expected.split_whitespace().all(|it| response.contains(it)),
+                expected.split_whitespace().all(|part| response.contains(part)),
                 "{line}: {response}"
             );
         }
@@ -124,9 +123,9 @@ fn each_level_compares_its_versions_in_its_directions() {
             PUT /config/a {{'compatibility':'SOME'}} => 42203
             PUT /config/a {{'compatibility':'{level}'}} => {level}"
         ));
-        let mut test = |it| {
-            world.ask(&Everything, &format!("POST /compatibility/subjects/a/versions {it}"))["is_compatible"]
-                == true
+        let mut test = |kind| {
+            let line = format!("POST /compatibility/subjects/a/versions {kind}");
+            world.ask(&Everything, &line)["is_compatible"] == true
         };
         assert_eq!([test("double"), test("int")], expected, "{level}");
     }
@@ -183,7 +182,7 @@ fn a_referenced_version_stays_and_is_read_by_those_who_read_its_referrer() {
         }
 
         fn check(&self, operation: Operation, subject: Option<&str>) -> Result<(), String> {
-            self.allows(operation, subject).then_some(()).ok_or_else(String::new)
+            if self.allows(operation, subject) { Ok(()) } else { Err(String::new()) }
         }
     }
 
@@ -237,7 +236,7 @@ fn race(seed: u64) -> Reached {
         for ((subject, _), version) in state.versions() {
             let text =
                 &state.get(&SchemaId::new("", version.id)).expect("a version has a schema").text;
-            let width = WIDER.iter().position(|it| text.contains(it));
+            let width = WIDER.iter().position(|kind| text.contains(kind));
             assert_eq!(
                 *meanings.entry(version.id).or_insert(width),
                 width,
