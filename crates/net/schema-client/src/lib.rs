@@ -1,7 +1,10 @@
 //! A client of a schema registry: that of a cluster through its admin port, or any other by its URL.
-//! [`Decoder`] shows records with its schemas.
+//!
+//! `registry.rs` sends requests, `read.rs` reads one schema, and `export.rs` reads a whole registry.
+//! [`Decoder`] shows records with the schemas that they name.
 
 mod decoder;
+mod export;
 mod read;
 mod registry;
 

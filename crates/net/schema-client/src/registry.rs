@@ -1,4 +1,4 @@
-//! Sends requests.
+//! Where a registry is, and how requests get there.
 
 use std::{path::Path, time::Duration};
 
@@ -11,18 +11,31 @@ use walrus_admin_api::{
 };
 use walrus_admin_client::{AdminPort, Client, ClientError, Credentials, Method};
 
-const ANSWER_MAX: Duration = Duration::from_secs(15);
+/// How long another registry may take to respond.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 
+/// A schema registry that can be asked.
 #[derive(Debug, Clone)]
 pub enum Registry {
+    /// The registry of a Walrus cluster. The admin port passes requests on to it, so the cluster
+    /// needs no registry port.
     OfCluster(Client),
-    Other { at: Endpoint, prefix: String, credentials: Credentials },
+    /// Any registry with Confluent's REST API.
+    Other {
+        at: Endpoint,
+        /// The path of its URL, without a slash at the end. It precedes the path of each request.
+        prefix: String,
+        credentials: Credentials,
+    },
 }
 
+/// Why a request to a registry has failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
+    /// The request has not reached the registry, or its response has not arrived.
     #[error(transparent)]
     Client(#[from] ClientError),
+    /// The registry has responded with an error.
     #[error("{message}")]
     Refused { status: u16, message: String },
     /// A setting, a response or a schema cannot be used.
@@ -37,31 +50,29 @@ impl Error {
 }
 
 impl Registry {
-    /// The one that the context names, or else that of the cluster.
+    /// The registry that the settings of `client` name, or else that of its cluster.
     pub fn of(client: &Client) -> Result<Self, Error> {
         let settings = client.credentials().settings();
-        let named =
-            |url: &String| Self::at(url, settings.registry_config.as_deref().map(Path::new));
-        settings.registry.as_ref().map_or_else(|| Ok(Self::OfCluster(client.clone())), named)
+        match &settings.registry {
+            Some(url) => Self::at(url, settings.registry_config.as_deref().map(Path::new)),
+            None => Ok(Self::OfCluster(client.clone())),
+        }
     }
 
-    /// `properties` is the file of a serializer, with TLS and login. Blocks on the disk.
+    /// The registry at `url`. `properties` is the file of a serializer, with its TLS and its login.
+    /// This blocks while it reads that file.
     pub fn at(url: &str, properties: Option<&Path>) -> Result<Self, Error> {
-        let wrong = || {
-            Error::Unusable("a registry has a URL like http://registry:8081; a login belongs in its properties file".into())
-        };
-        let url = Url::parse(url)
-            .ok()
-            .filter(|it| ["http", "https"].contains(&it.scheme()) && !it.authority().contains('@'))
-            .ok_or_else(wrong)?;
-        let at = url
-            .host_str()
-            .zip(url.port_or_known_default())
-            .and_then(|(host, port)| format!("{host}:{port}").parse().ok());
-        let (tls, login) = walrus_kafka_client::registry_login(properties, url.scheme() == "https")
-            .map_err(Error::Unusable)?;
+        let url = Url::parse(url).map_err(|_malformed| invalid_url())?;
+        // A URL is shown and stored, so it must not contain a password.
+        let has_login = url.authority().contains('@');
+        if has_login || !matches!(url.scheme(), "http" | "https") {
+            return Err(invalid_url());
+        }
+        let uses_tls = url.scheme() == "https";
+        let (tls, login) =
+            walrus_kafka_client::registry_login(properties, uses_tls).map_err(Error::Unusable)?;
         Ok(Self::Other {
-            at: at.ok_or_else(wrong)?,
+            at: endpoint_of(&url).ok_or_else(invalid_url)?,
             prefix: url.path().trim_end_matches('/').to_owned(),
             credentials: Credentials::of(tls, login),
         })
@@ -71,31 +82,30 @@ impl Registry {
         self.send(Method::GET, path, None).await
     }
 
-    /// `None` for a 404.
+    /// As [`Self::get`], but a 404 gives `None`.
     pub async fn find<T: DeserializeOwned>(&self, path: &str) -> Result<Option<T>, Error> {
         match self.get(path).await {
+            Ok(found) => Ok(Some(found)),
             Err(why) if why.is_not_found() => Ok(None),
-            other => other.map(Some),
+            Err(why) => Err(why),
         }
     }
 
+    /// Sends a request of the REST API, and reads the JSON of its response.
     pub async fn send<T: DeserializeOwned>(
         &self,
         method: Method,
         path: &str,
         body: Option<Value>,
     ) -> Result<T, Error> {
-        let RegistryResponse { status, body } =
-            Box::pin(self.exchange(method, path, body.map(|it| it.to_string()))).await?;
-        if status == 200 {
-            return serde_json::from_str(&body)
-                .map_err(|why| Error::Unusable(format!("unexpected response to {path}: {why}")));
+        let body = body.map(|json| json.to_string());
+        // The box keeps the futures of all callers small.
+        let response = Box::pin(self.exchange(method, path, body)).await?;
+        if response.status != 200 {
+            return Err(refusal(&response, path));
         }
-        let error: Value = serde_json::from_str(&body).unwrap_or_default();
-        let message = error["message"]
-            .as_str()
-            .map_or_else(|| format!("HTTP status {status} for {path}"), str::to_owned);
-        Err(Error::Refused { status, message })
+        serde_json::from_str(&response.body)
+            .map_err(|why| Error::Unusable(format!("unexpected response to {path}: {why}")))
     }
 
     async fn exchange(
@@ -105,6 +115,7 @@ impl Registry {
         body: Option<String>,
     ) -> Result<RegistryResponse, ClientError> {
         match self {
+            // Reads have a route of their own at the admin port, which every role may use.
             Self::OfCluster(client) if method == Method::GET => {
                 client.get(&format!("/v1/schemas?path={}", escape(path))).await
             }
@@ -117,11 +128,35 @@ impl Registry {
                 client.send("/v1/schemas", &request).await
             }
             Self::Other { at, prefix, credentials } => {
-                let (status, body) = AdminPort { at, credentials }
-                    .exchange(method, &format!("{prefix}{path}"), body.map(Into::into), ANSWER_MAX)
-                    .await?;
+                let port = AdminPort { at, credentials };
+                let path = format!("{prefix}{path}");
+                let (status, body) =
+                    port.exchange(method, &path, body.map(Into::into), RESPONSE_TIMEOUT).await?;
                 Ok(RegistryResponse { status, body: String::from_utf8_lossy(&body).into_owned() })
             }
         }
     }
+}
+
+fn endpoint_of(url: &Url) -> Option<Endpoint> {
+    let host = url.host_str()?;
+    let port = url.port_or_known_default()?;
+    format!("{host}:{port}").parse().ok()
+}
+
+fn invalid_url() -> Error {
+    let why =
+        "a registry has a URL like http://registry:8081; a login belongs in its properties file";
+    Error::Unusable(why.to_owned())
+}
+
+/// An error response has a message, unless it comes from a proxy before the registry.
+fn refusal(response: &RegistryResponse, path: &str) -> Error {
+    let status = response.status;
+    let document: Value = serde_json::from_str(&response.body).unwrap_or_default();
+    let message = match document["message"].as_str() {
+        Some(message) => message.to_owned(),
+        None => format!("HTTP status {status} for {path}"),
+    };
+    Error::Refused { status, message }
 }

@@ -1,0 +1,129 @@
+//! Reads all that a registry has, for an import or a link.
+
+use std::{
+    collections::BTreeSet,
+    sync::atomic::{AtomicUsize, Ordering},
+};
+
+use futures::{StreamExt as _, stream};
+use serde_json::{Value, json};
+use walrus_admin_api::{
+    escape,
+    schema::{SchemaVersion, SubjectDefinition, Subjects},
+};
+
+use crate::registry::{Error, Registry};
+
+/// The number of subjects that are read at the same time.
+const CONCURRENT_SUBJECTS: usize = 8;
+/// The size of a whole registry, all of which is held in memory.
+const REGISTRY_BYTES_MAX: usize = 256 << 20;
+/// Each subject and version counts as this much more, so that tiny ones are limited too.
+const ENTRY_BYTES: usize = 512;
+
+impl Registry {
+    /// Reads the subjects that begin with `prefix`, with their configs but without their modes. The
+    /// contexts and the registry itself are listed like subjects, for their configs.
+    ///
+    /// Of the versions in `known`, only the newest of each subject is read again. `progress` gets
+    /// the number of subjects that are done, and the number of all.
+    pub async fn all(
+        &self,
+        prefix: &str,
+        known: &Subjects,
+        mut progress: impl FnMut(usize, usize),
+    ) -> Result<Subjects, Error> {
+        let names = self.scopes(prefix).await?;
+        let total = names.len();
+        let size = &SizeLimit::default();
+        let read = |name: String| async move {
+            let definition = self.subject(&name, known.get(&name), size).await?;
+            Ok::<_, Error>((name, definition))
+        };
+        let mut reads = stream::iter(names).map(read).buffer_unordered(CONCURRENT_SUBJECTS);
+        let mut subjects = Subjects::new();
+        while let Some(result) = reads.next().await {
+            let (name, definition) = result?;
+            subjects.insert(name, definition);
+            progress(subjects.len(), total);
+        }
+        Ok(subjects)
+    }
+
+    /// The names that begin with `prefix`: those of subjects, those of contexts as `:.name:`, and the
+    /// empty name of the registry.
+    async fn scopes(&self, prefix: &str) -> Result<BTreeSet<String>, Error> {
+        let mut names: BTreeSet<String> = self.get("/subjects?deleted=true").await?;
+        // Not every registry has contexts.
+        let contexts: Option<Vec<String>> = self.find("/contexts").await?;
+        for context in contexts.unwrap_or_default() {
+            // The default context is `.`, and its config is that of the registry.
+            if context.starts_with('.') && context != "." {
+                names.insert(format!(":{context}:"));
+            }
+        }
+        names.insert(String::new());
+        names.retain(|name| name.starts_with(prefix));
+        Ok(names)
+    }
+
+    async fn subject(
+        &self,
+        name: &str,
+        known: Option<&SubjectDefinition>,
+        size: &SizeLimit,
+    ) -> Result<SubjectDefinition, Error> {
+        let config = self.config(name).await?;
+        size.add(&json!(config))?;
+        // In the other order, a version that is added between the requests would count as deleted.
+        let numbers = self.version_numbers(name, "?deleted=true").await?;
+        let live_numbers = self.version_numbers(name, "").await?;
+        let mut versions = Vec::new();
+        for &number in &numbers {
+            // After a permanent deletion, the newest number can belong to another schema.
+            let is_newest = numbers.last() == Some(&number);
+            let version = match known_version(known, number) {
+                Some(version) if !is_newest => version.clone(),
+                _ => self.version(name, Some(number)).await?,
+            };
+            if version.id.is_none() {
+                return Err(Error::Unusable(format!("version {number} of {name} has no id")));
+            }
+            size.add(&version.body())?;
+            versions.push(SchemaVersion { deleted: !live_numbers.contains(&number), ..version });
+        }
+        Ok(SubjectDefinition { config, versions })
+    }
+
+    /// The registry itself has no versions, and neither has a name that gets a 404.
+    async fn version_numbers(&self, name: &str, query: &str) -> Result<BTreeSet<i32>, Error> {
+        if name.is_empty() {
+            return Ok(BTreeSet::new());
+        }
+        let numbers = self.find(&format!("/subjects/{}/versions{query}", escape(name))).await?;
+        Ok(numbers.unwrap_or_default())
+    }
+}
+
+fn known_version(known: Option<&SubjectDefinition>, number: i32) -> Option<&SchemaVersion> {
+    known?.versions.iter().find(|known| known.version == number)
+}
+
+/// Counts what the concurrent reads of one registry have received.
+#[derive(Default)]
+struct SizeLimit {
+    bytes: AtomicUsize,
+}
+
+impl SizeLimit {
+    /// Counts a config or a version. Fails if the limit was reached before it.
+    fn add(&self, entry: &Value) -> Result<(), Error> {
+        let entry_bytes = entry.to_string().len() + ENTRY_BYTES;
+        let bytes_before = self.bytes.fetch_add(entry_bytes, Ordering::Relaxed);
+        if bytes_before >= REGISTRY_BYTES_MAX {
+            let why = format!("the registry has more than {REGISTRY_BYTES_MAX} bytes");
+            return Err(Error::Unusable(why));
+        }
+        Ok(())
+    }
+}
