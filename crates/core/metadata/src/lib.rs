@@ -26,6 +26,7 @@ pub mod journal;
 pub mod limits;
 pub mod link;
 mod link_change;
+mod link_check;
 mod listeners;
 mod manifest;
 pub mod map;

@@ -25,6 +25,10 @@ pub const KEEP: &str = "keep";
 pub const REGISTRY: &str = "registry";
 
 /// All links of a cluster.
+///
+/// Invariants: one link at most has a registry; a cluster with a link gives out no producer id
+/// below [`PRODUCER_ID_MIN`], and `shared_ids` is below that. `link_check.rs` checks these and the
+/// invariants of topics and partitions.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Links {
     pub by_name: BTreeMap<String, Arc<Link>>,
@@ -58,6 +62,9 @@ pub enum Stage {
 }
 
 /// The state of a topic that belongs to a link.
+///
+/// Invariants: the link exists; a reversed topic has no mirror partition, unless it was demoted
+/// since.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LinkedTopic {
     /// The name of the link.
@@ -78,6 +85,10 @@ pub struct LinkedTopic {
 
 /// The state of a partition that is or was a mirror. It outlives the link, because consumers with
 /// old positions still need its cuts.
+///
+/// Invariants: the topic of a mirror has a link; a mirror has no `cut`; `switch_at` is set only
+/// while the writer is not the one of the topic's stage; the `cut` is not after the base of the open
+/// segment; `reopened` and the ends of the epochs of both cuts are not above the open epoch.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LinkedPartition {
     /// Whether the link writes the open segment. Otherwise clients do.

@@ -319,7 +319,8 @@ impl Metadata {
         topic.partitions.get_mut(&of.partition).map(Arc::make_mut)
     }
 
-    /// Checks all invariants of the whole state.
+    /// Checks all invariants of the whole state, except those of the schemas. They depend on nothing
+    /// else, and are checked whenever they change or are decoded.
     ///
     /// # Errors
     /// The invariant that is broken.
@@ -332,13 +333,6 @@ impl Metadata {
             let topic = self.topics.get(id).ok_or("a name has no topic")?;
             if topic.id != *id || topic.name != *name || topic.partitions.is_empty() {
                 return Err("names and topics do not agree");
-            }
-            let lacks_link = match topic.linked() {
-                Some(linked) => self.link(&linked.link).is_none(),
-                None => topic.has_mirror(),
-            };
-            if lacks_link {
-                return Err("a mirror has no link");
             }
             partitions += topic.partitions.len();
             for (expected, (index, partition)) in (0..).zip(&topic.partitions) {
@@ -366,6 +360,7 @@ impl Metadata {
         if self.features.level() != FeatureLevel::of(&self.cluster_configs) {
             return Err("the feature level differs from the one in the configs");
         }
+        self.verify_links()?;
         self.verify_nodes()?;
         self.verify_replicas()
     }

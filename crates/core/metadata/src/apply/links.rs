@@ -32,6 +32,7 @@ impl Metadata {
         if !change.is_routine() {
             changed.jump_schema_ids_if_copying_ended(self);
         }
+        changed.check_links(self);
         *self = changed;
         Ok(())
     }

@@ -65,6 +65,9 @@ impl Metadata {
         }
         partition.after_linked_roll(roll);
         let epoch = partition.open.key.epoch;
+        if partition.linked.is_some() {
+            self.check_linked_partition(of);
+        }
         if leads != was || stores != stored {
             self.closed(was, &stored);
             self.opened(leads, &stores);

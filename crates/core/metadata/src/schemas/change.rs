@@ -115,6 +115,7 @@ impl Schemas {
         require_at_most(new.settings.len(), SCHEMA_VERSIONS_MAX, "configs")?;
         require_at_most(new.last_ids.len(), SCHEMA_CONTEXTS_MAX, "contexts")?;
         new.limit_spent_ids();
+        new.check(self);
         Ok(new)
     }
 

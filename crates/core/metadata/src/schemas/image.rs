@@ -57,6 +57,7 @@ impl Schemas {
         for (scope, settings) in image.settings {
             state.replace_settings(&scope, &settings);
         }
+        state.verify()?;
         Ok(state)
     }
 }

@@ -7,6 +7,7 @@
 //! Read next: `state.rs` for what is stored, then `change.rs` for the rules.
 
 mod change;
+mod check;
 mod copy;
 mod image;
 mod schema;

@@ -13,7 +13,13 @@ pub type Settings = BTreeMap<String, String>;
 
 /// All that the registry stores. Clones share what has not changed.
 ///
-/// Invariants: each version has its schema, and each schema a version; each reference names a version.
+/// Invariants, which `check.rs` checks:
+/// - Each version has its schema, and each schema has a version.
+/// - Each reference names a version, which may be soft-deleted.
+/// - No id is both in `schemas` and in `spent`, and none is above the last id of its context.
+/// - No revision is above `revision`.
+/// - No scope has empty settings.
+/// - The derived fields agree with the others.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Schemas {
     pub(super) schemas: Map<SchemaId, Arc<Schema>>,

@@ -13,6 +13,10 @@ mod quorum;
 #[cfg(test)]
 mod random;
 #[cfg(test)]
+mod random_links;
+#[cfg(test)]
+mod random_schemas;
+#[cfg(test)]
 mod recovery;
 #[cfg(test)]
 mod released;

@@ -2,8 +2,9 @@
 
 use uuid::Uuid;
 use walrus_metadata::{
-    Address, Addresses, Command, Coverage, Fence, Leader, Metadata, NewTopic, NodeChange,
-    Placement, Prune, Reason, Register, ReplicaId, Reply, Roll, SealedAt, SetNodeState,
+    Address, Addresses, Command, ConfigResource, Coverage, Fence, Leader, Metadata, NewTopic,
+    NodeChange, Placement, Prune, Reason, Register, ReplicaId, Reply, Roll, SealedAt, SetConfigs,
+    SetNodeState, features,
 };
 use walrus_types::{
     BrokerEpoch, ClusterId, Epoch, NodeId, Offset, PartitionIndex, StorageId, TimestampMs, TopicId,
@@ -106,6 +107,15 @@ pub(crate) fn world(nodes: i32) -> Metadata {
     let create = Command::CreateTopics(vec![new_topic(1, "t", 1, &all)]);
     let reply = apply(&mut state, &create);
     assert!(matches!(reply, Reply::TopicsCreated(ref each) if each[0].is_ok()), "{reply:?}");
+    state
+}
+
+/// As [`world`], at feature level 3, which has links and schemas.
+pub(crate) fn upgraded_world(nodes: i32) -> Metadata {
+    let mut state = world(nodes);
+    let changes = vec![(features::CONFIG.to_owned(), Some("3".to_owned()))];
+    let upgrade = SetConfigs { resource: ConfigResource::Cluster, changes };
+    apply(&mut state, &Command::SetConfigs(vec![upgrade]));
     state
 }
 
