@@ -169,7 +169,7 @@ fn layered(layers: [Option<&str>; 3]) -> Option<String> {
     to_stored(layers.into_iter().map(from_stored).fold(Value::Null, merged))
 }
 
-/// Objects are merged key by key, and lists are joined. For all else `over` wins, unless it is null.
+/// Objects are merged key by key, and lists are joined. Otherwise `over` wins, unless it is null.
 fn merged(under: Value, over: Value) -> Value {
     match (under, over) {
         (Value::Object(mut under), Value::Object(over)) => {

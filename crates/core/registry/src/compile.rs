@@ -42,7 +42,7 @@ pub fn imported(
     Ok(Schema { guid: guid.unwrap_or(schema.guid), ..schema })
 }
 
-/// Sets the digests of `schema`. Its identity is that of `print`, one of the two prints of `parsed`.
+/// Sets the digests of `schema`. Its identity is that of `print`, one of the prints of `parsed`.
 pub(crate) fn with_digests(schema: Schema, parsed: &Parsed, print: &str) -> Schema {
     let identity = digest(print, &schema.references, &schema);
     let mut sorted_references = schema.references.clone();

@@ -2,8 +2,8 @@
 //! in; a response or changes of the metadata come out.
 //!
 //! A *subject* is a named series of *versions*, and each version has the *id* of a schema. A
-//! *context* is a prefix of subjects with ids of its own. A *scope* is whatever can have settings: a
-//! subject, a context, or with the empty name the whole registry.
+//! *context* is a prefix of subjects with ids of its own. A *scope* is whatever can have settings:
+//! a subject, a context, or with the empty name the whole registry.
 //!
 //! Read next: `routes.rs`, then `register.rs`. `walrus-schema` knows the formats.
 

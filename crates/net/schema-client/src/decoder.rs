@@ -77,7 +77,9 @@ struct SchemaAddress {
 impl fmt::Display for Label {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.format)?;
-        if let (Some(subject), Some(version)) = (&self.subject, self.version) {
+        if let Some(subject) = &self.subject
+            && let Some(version) = self.version
+        {
             write!(f, " {subject}@{version}")?;
         }
         write!(f, " (id {})", self.id)

@@ -1,6 +1,6 @@
 //! A client of a schema registry: that of a cluster through its admin port, or any other by its URL.
 //!
-//! `registry.rs` sends requests, `read.rs` reads one schema, and `export.rs` reads a whole registry.
+//! `registry.rs` sends requests, `read.rs` reads one schema, and `export.rs` reads all of them.
 //! [`Decoder`] shows records with the schemas that they name.
 
 mod decoder;

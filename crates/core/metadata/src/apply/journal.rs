@@ -118,7 +118,9 @@ impl<'a> Comparison<'a> {
         if old_facts != new_facts {
             self.changes.push(Change::Node { id, old: old_facts, new: new_facts });
         }
-        if let (Some(old), Some(new)) = (self.old.node(id), self.new.node(id)) {
+        if let Some(old) = self.old.node(id)
+            && let Some(new) = self.new.node(id)
+        {
             self.compare(Subject::NodeConfig(id), &id.to_string(), &old.configs, &new.configs);
         }
     }

@@ -16,7 +16,7 @@ use crate::{
 
 /// The size of the range of producer ids that a linked cluster chooses for itself.
 const PRODUCER_RANGE_IDS: i64 = 1 << 32;
-/// The number of such ranges from [`PRODUCER_ID_MIN`] on. JavaScript counts exactly only up to 2^53.
+/// The number of such ranges from [`PRODUCER_ID_MIN`] on. JavaScript is exact only up to 2^53.
 const PRODUCER_RANGES: u32 = 1 << 20;
 
 impl Metadata {

@@ -1,7 +1,7 @@
 //! JSON Schema, drafts 4 to 2020-12. `format` is not checked, and dynamic references are static.
 //!
-//! A schema stays the JSON that it is. `parse.rs` only replaces its references by pointers. In these
-//! files a `Schema` is the whole with its imports, and a *node* is any schema object inside it.
+//! A schema stays the JSON that it is. `parse.rs` only replaces its references by pointers. In
+//! these files a `Schema` is the whole with its imports, and a *node* is any schema inside it.
 
 mod compare;
 mod constraints;

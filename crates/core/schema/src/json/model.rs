@@ -281,10 +281,13 @@ pub(super) fn compare_numbers(left: &Number, right: &Number) -> Option<Ordering>
 }
 
 pub(super) fn is_multiple(number: &Number, factor: &Number) -> bool {
-    if let (Some(number), Some(factor)) = (number.as_i128(), factor.as_i128()) {
+    if let Some(number) = number.as_i128()
+        && let Some(factor) = factor.as_i128()
+    {
         return number.checked_rem(factor) == Some(0);
     }
-    let (Some(number), Some(factor)) = (number.as_f64(), factor.as_f64()) else { return false };
+    let Some(number) = number.as_f64() else { return false };
+    let Some(factor) = factor.as_f64() else { return false };
     // 19.99 is meant as a multiple of 0.01, which it is not in binary.
     let quotient = number / factor;
     let tolerance = quotient.abs() * 4.0 * f64::EPSILON;

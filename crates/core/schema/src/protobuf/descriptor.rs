@@ -65,10 +65,9 @@ fn take_field(message: &MessageDescriptor, rest: &mut &[u8]) -> Option<EncodedFi
     skip_field(wire_type, number, rest, DecodeContext::default()).ok()?;
     let field = &from_key[..from_key.len() - rest.len()];
 
-    let (Some(Kind::Message(inner)), WireType::LengthDelimited) =
-        (kind_of(message, number), wire_type)
-    else {
-        return Some(EncodedField { map_number: None, bytes: field.to_vec() });
+    let inner = match kind_of(message, number) {
+        Some(Kind::Message(inner)) if wire_type == WireType::LengthDelimited => inner,
+        _ => return Some(EncodedField { map_number: None, bytes: field.to_vec() }),
     };
     // Sorting keeps the length, so the key and the length stay as they are.
     let length = usize::try_from(read_varint(&mut from_value).ok()?).ok()?;
