@@ -134,7 +134,10 @@ impl Selftest {
         let mut turns = self.segments.iter().cycle().peekable();
         loop {
             let goes_on = began.elapsed() < limits.time && measured.bytes < limits.bytes;
-            if let Some(segment) = turns.peek().filter(|_| goes_on && in_flight < load.in_flight) {
+            if goes_on
+                && in_flight < load.in_flight
+                && let Some(segment) = turns.peek()
+            {
                 let mut next = BytesMut::from(&batch[..]);
                 next[..8]
                     .copy_from_slice(&segment.end().map_err(io::Error::other)?.0.to_be_bytes());
@@ -144,7 +147,8 @@ impl Selftest {
                     move |result: Result<_, _>| drop(durable.send(result.map(|_| sent.elapsed())));
                 match segment.append(next.freeze(), Box::new(done)) {
                     Ok(_) => {
-                        (in_flight, measured.operations) = (in_flight + 1, measured.operations + 1);
+                        in_flight += 1;
+                        measured.operations += 1;
                         measured.bytes += in_file(batch.len());
                         turns.next();
                     }
@@ -154,7 +158,9 @@ impl Selftest {
             } else if in_flight > 0 {
                 let outcome = outcomes.recv_timeout(PATIENCE).map_err(io::Error::other)?;
                 let took = outcome.map_err(io::Error::other)?;
-                latencies.extend((latencies.len() < LATENCIES_MAX).then_some(took));
+                if latencies.len() < LATENCIES_MAX {
+                    latencies.push(took);
+                }
                 in_flight -= 1;
             } else {
                 break;

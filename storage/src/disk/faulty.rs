@@ -64,7 +64,11 @@ impl DiskFaults {
     /// Sleeps until a disk with that limit has written `bytes`.
     fn write(&self, bytes: usize) {
         let mut limit = self.rate.lock();
-        let Some((rate, done)) = limit.as_mut().filter(|_| self.now().is_some()) else { return };
+        let Some((rate, done)) = limit.as_mut() else { return };
+        // The limit ends with the fault.
+        if self.now().is_none() {
+            return;
+        }
         let now = Instant::now();
         *done = now.max(*done) + Duration::from_micros(bytes as u64 * 1_000_000 / *rate);
         let wait = *done - now;

@@ -41,36 +41,52 @@ pub(super) fn files(files: &[Arc<dyn DiskFile>]) -> io::Result<()> {
         // If it fails, the cause may be another program's file: then each file is flushed.
         && syncfs(fds[0]).is_ok()
     {
-        fds.iter().try_for_each(|fd| writeback::failure(*fd))?;
+        for fd in &fds {
+            writeback::failure(*fd)?;
+        }
         return files[0].sync();
     }
-    files.iter().try_for_each(|file| file.sync())
+    for file in files {
+        file.sync()?;
+    }
+    Ok(())
+}
+
+/// A directory that is open. It can be flushed even if it is removed in the meantime.
+struct OpenDir<'a> {
+    file: File,
+    path: &'a Path,
+    device: u64,
 }
 
 /// Makes the names in folders durable. Folders that no longer exist are skipped.
 pub(super) fn dirs(dirs: &[PathBuf]) -> io::Result<()> {
-    let mut first: Option<(File, &Path, u64)> = None;
-    let mut there = 0;
-    let mut one_device = true;
-    for dir in dirs {
-        // An open folder can be flushed even if it is removed in the meantime.
-        let Some(opened) = open_if_there(dir)? else { continue };
-        there += 1;
-        let device = opened.metadata()?.dev();
-        one_device &= first.get_or_insert((opened, dir, device)).2 == device;
+    let mut first: Option<OpenDir<'_>> = None;
+    let mut existing = 0;
+    let mut is_one_device = true;
+    for path in dirs {
+        let Some(file) = open_if_there(path)? else { continue };
+        existing += 1;
+        let device = file.metadata()?.dev();
+        match &first {
+            Some(first) => is_one_device &= first.device == device,
+            None => first = Some(OpenDir { file, path, device }),
+        }
     }
-    if let Some((first, path, _)) = first
-        && there >= AT_ONCE_MIN
-        && one_device
-        && flushes_whole(first.as_fd())
-        && syncfs(&first).is_ok()
+    if let Some(OpenDir { file, path, .. }) = first
+        && existing >= AT_ONCE_MIN
+        && is_one_device
+        && flushes_whole(file.as_fd())
+        && syncfs(&file).is_ok()
     {
-        return flush_dir(&first, path);
+        return flush_dir(&file, path);
     }
-    dirs.iter().try_for_each(|dir| match open_if_there(dir)? {
-        Some(opened) => flush_dir(&opened, dir),
-        None => Ok(()),
-    })
+    for path in dirs {
+        if let Some(file) = open_if_there(path)? {
+            flush_dir(&file, path)?;
+        }
+    }
+    Ok(())
 }
 
 /// Makes the names in a folder durable. Shared folders of virtual machines cannot do this (EINVAL):
@@ -108,18 +124,18 @@ fn open_if_there(dir: &Path) -> io::Result<Option<File>> {
 }
 
 fn flushes_whole(fd: BorrowedFd<'_>) -> bool {
-    let found = fstatfs(fd).ok().and_then(|found| u64::try_from(found.f_type).ok());
-    found.is_some_and(|found| WHOLE.contains(&found))
+    let Ok(file_system) = fstatfs(fd) else { return false };
+    u64::try_from(file_system.f_type).is_ok_and(|kind| WHOLE.contains(&kind))
 }
 
 /// The descriptors of all files if they are on one file system, else `None`.
 fn on_one_file_system(files: &[Arc<dyn DiskFile>]) -> io::Result<Option<Vec<BorrowedFd<'_>>>> {
     let mut fds = Vec::with_capacity(files.len());
-    let mut one = None;
+    let mut first_device = None;
     for file in files {
         let Some(fd) = file.fd() else { return Ok(None) };
         let device = fstat(fd)?.st_dev;
-        if *one.get_or_insert(device) != device {
+        if *first_device.get_or_insert(device) != device {
             return Ok(None);
         }
         fds.push(fd);

@@ -256,7 +256,10 @@ impl DiskFile for RealFile {
         {
             match pwritev2(&self.file, &[io::IoSlice::new(whole)], at, DONTCACHE) {
                 Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
-                Ok(written) => (rest, at) = (&rest[written..], at + written as u64),
+                Ok(written) => {
+                    rest = &rest[written..];
+                    at += written as u64;
+                }
                 Err(Errno::INTR) => {}
                 Err(Errno::OPNOTSUPP | Errno::INVAL | Errno::NOSYS) => {
                     self.keeps_in_cache.store(true, Ordering::Relaxed);

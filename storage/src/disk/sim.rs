@@ -84,8 +84,12 @@ impl Change {
 
     fn apply(self, names: &mut BTreeMap<PathBuf, usize>) {
         match self {
-            Self::Link(path, file) => drop(names.insert(path, file)),
-            Self::Unlink(path) => drop(names.remove(&path)),
+            Self::Link(path, file) => {
+                names.insert(path, file);
+            }
+            Self::Unlink(path) => {
+                names.remove(&path);
+            }
             Self::Rename(from, to, file) => {
                 names.remove(&from);
                 names.insert(to, file);

@@ -233,7 +233,8 @@ impl DiskFile for ChangedFile {
             }
             page[within..within + now.len()].copy_from_slice(now);
             changes.pages.insert(start, page);
-            (buf, at) = (later, at + now.len() as u64);
+            buf = later;
+            at += now.len() as u64;
             changes.bytes = changes.bytes.max(at);
         }
         Ok(())
@@ -249,7 +250,8 @@ impl DiskFile for ChangedFile {
 
     fn set_len_bytes(&self, bytes: u64) -> io::Result<()> {
         let mut changes = self.changes.lock();
-        (changes.bytes, changes.source_bytes) = (bytes, changes.source_bytes.min(bytes));
+        changes.bytes = bytes;
+        changes.source_bytes = changes.source_bytes.min(bytes);
         changes.pages.retain(|start, _| *start < bytes);
         if let Some(last) = changes.pages.get_mut(&(bytes - bytes % PAGE)) {
             last[index(bytes % PAGE)..].fill(0);

@@ -176,10 +176,14 @@ impl Topic {
     ) -> Result<Option<Outcome>, WalrusError> {
         let FsyncSchedule::Milliseconds(ms) = self.options.schedule else { return Ok(outcome) };
         let age_max = Duration::from_millis(ms);
-        writing.in_flight.extend(outcome.map(|outcome| (Instant::now(), outcome)));
+        if let Some(outcome) = outcome {
+            writing.in_flight.push_back((Instant::now(), outcome));
+        }
         while let Some((since, outcome)) = writing.in_flight.front() {
             match outcome.try_recv() {
-                Ok(result) => drop(result?),
+                Ok(result) => {
+                    result?;
+                }
                 Err(mpsc::TryRecvError::Empty) if since.elapsed() < age_max => break,
                 Err(_) => wait(outcome)?,
             }

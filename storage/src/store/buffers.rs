@@ -27,11 +27,18 @@ pub(crate) struct ReadBuffer {
     pool: Option<(ReadBuffers, usize)>,
 }
 
+/// The index in [`LENGTHS`] of the buffers for this length; `None` if they are not pooled.
+fn class_of(length: usize) -> Option<usize> {
+    if length <= POOLED_MIN {
+        return None;
+    }
+    LENGTHS.iter().position(|class| length <= *class)
+}
+
 impl ReadBuffers {
     /// Returns a buffer of at least `length` bytes with any content.
     pub(crate) fn take(&self, length: usize) -> ReadBuffer {
-        let class = LENGTHS.iter().position(|class| length <= *class);
-        let Some(class) = class.filter(|_| length > POOLED_MIN) else {
+        let Some(class) = class_of(length) else {
             return ReadBuffer { bytes: vec![0; length], pool: None };
         };
         let idle = self.idle[class].lock().pop();

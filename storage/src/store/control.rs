@@ -114,7 +114,8 @@ impl Controls {
     pub(super) fn recovered(mut saved: Saved, next: Lsn) -> (Self, bool) {
         let mut is_new_wal = false;
         for (_, lsn) in saved.records.values_mut().filter(|(_, lsn)| *lsn >= next) {
-            (*lsn, is_new_wal) = (Lsn::ZERO, true);
+            *lsn = Lsn::ZERO;
+            is_new_wal = true;
         }
         let newest = saved.records.iter().map(|(key, (value, _))| (*key, value.clone())).collect();
         // The next checkpoint saves them again, because the replay may have brought newer values.

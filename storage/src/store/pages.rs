@@ -42,10 +42,13 @@ impl PageWriter {
                 while !rest.is_empty() {
                     let (now, later) = rest.split_at(rest.len().min(WRITE_BYTES - filled));
                     buffer[filled..filled + now.len()].copy_from_slice(now);
-                    (filled, rest) = (filled + now.len(), later);
+                    filled += now.len();
+                    rest = later;
                     if filled == WRITE_BYTES {
                         write_out(file, past_cache, buffer, start, buffer_at)?;
-                        (start, filled, buffer_at) = (0, 0, buffer_at + in_file(WRITE_BYTES));
+                        start = 0;
+                        filled = 0;
+                        buffer_at += in_file(WRITE_BYTES);
                     }
                 }
             }
@@ -72,8 +75,9 @@ fn write_out(
             file.write_at(&pages[part.clone()], at + in_file(part.start))
         }
     };
-    let Some(past_cache) = past_cache.filter(|_| !whole.is_empty()) else {
-        return write(file, start..pages.len());
+    let past_cache = match past_cache {
+        Some(past_cache) if !whole.is_empty() => past_cache,
+        _ => return write(file, start..pages.len()),
     };
     write(file, start..whole.start)?;
     match write(past_cache, whole.clone()) {

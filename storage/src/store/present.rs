@@ -21,7 +21,9 @@ impl Present {
     pub(crate) fn remove(&self, what: Removal) {
         match (&mut *self.0.lock(), what) {
             (None, _) => {}
-            (Some(all), Removal::Segment(id)) => drop(all.remove(&id)),
+            (Some(all), Removal::Segment(id)) => {
+                all.remove(&id);
+            }
             (Some(all), _) => all.retain(|id| !what.covers(*id)),
         }
     }

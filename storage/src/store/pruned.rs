@@ -146,12 +146,15 @@ impl Deletions {
     pub(super) fn outcome(&self, what: Removal, why: Option<String>) {
         let mut leftovers = self.leftovers.lock();
         match why {
-            None => drop(leftovers.remove(&what)),
+            None => {
+                leftovers.remove(&what);
+            }
             Some(why) => {
                 let is_full = leftovers.len() >= LEFTOVERS_MAX && !leftovers.contains_key(&what);
                 if !is_full {
-                    leftovers.entry(what).or_insert_with(|| (Instant::now(), String::new())).1 =
-                        why;
+                    let (_since, last_error) =
+                        leftovers.entry(what).or_insert_with(|| (Instant::now(), String::new()));
+                    *last_error = why;
                 }
             }
         }

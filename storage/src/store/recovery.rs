@@ -254,7 +254,8 @@ impl<'a> Replay<'a> {
         self.write_out(id)?;
         let segment = self.segment(id, spot);
         segment.index.note(spot);
-        (segment.end, segment.batches_at) = (end, end.position);
+        segment.end = end;
+        segment.batches_at = end.position;
         if let ReplayedBody::Intact(rest) = body
             && (1..=end.position - spot.position).contains(&in_file(rest.len()))
         {

@@ -278,7 +278,7 @@ impl Shared {
     fn unlink_segment(&self, id: SegmentId) -> io::Result<()> {
         for kind in FileKind::ALL {
             let path = path::file(&self.dir, id, kind);
-            let bytes = (kind == FileKind::Log).then(|| self.measure(id)).flatten();
+            let bytes = if kind == FileKind::Log { self.measure(id) } else { None };
             match self.disk.remove_file(&path) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 removed => {

@@ -65,7 +65,8 @@ impl RetainedLimit {
         let goes = |(at, (one, bytes)): &(usize, (&RetainedSegment, &u64))| {
             let is_old = one.at < self.since || kept.len() - at > RETAINED_MAX;
             let goes = is_old || left > self.bytes_max || missing > 0;
-            (left, missing) = (left - **bytes, missing.saturating_sub(**bytes));
+            left -= **bytes;
+            missing = missing.saturating_sub(**bytes);
             goes
         };
         kept.iter().enumerate().take_while(goes).count()

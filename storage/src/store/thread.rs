@@ -153,11 +153,15 @@ impl Schedule {
         };
         let flush = left(self.waiting_since, millis(config.flush_age_ms));
         let flushing = self.flushing.load(Ordering::Acquire);
-        let checkpoint = left(self.unsynced_since, millis(config.checkpoint_age_ms));
+        let checkpoint = if flushing {
+            None
+        } else {
+            left(self.unsynced_since, millis(config.checkpoint_age_ms))
+        };
         let sweep = writer.holds_memory().then(|| SWEEP_EVERY.saturating_sub(self.swept.elapsed()));
         let is_full = writer.shared().reserve.is_used_up();
         let free = if is_full { FULL_EVERY } else { FREE_EVERY };
-        let due = [flush, checkpoint.filter(|_| !flushing), sweep].into_iter().flatten();
+        let due = [flush, checkpoint, sweep].into_iter().flatten();
         // A short wait collects more work than none.
         due.fold(free, Duration::min).max(Duration::from_millis(1))
     }
@@ -185,7 +189,8 @@ impl Schedule {
             writer.is_checkpoint_full() || aged(self.unsynced_since, config.checkpoint_age_ms);
         if due && !self.flushing.load(Ordering::Acquire) {
             let checkpoint = writer.begin_checkpoint()?;
-            (self.waiting_since, self.unsynced_since) = (None, None);
+            self.waiting_since = None;
+            self.unsynced_since = None;
             let is_flushing = self.flushing.swap(true, Ordering::AcqRel);
             assert!(!is_flushing, "one checkpoint is flushed at a time");
             if self.to_flusher.send(checkpoint).is_err() {

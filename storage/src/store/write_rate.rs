@@ -38,7 +38,8 @@ impl WriteRate {
             let per_s = self.window_bytes.saturating_mul(1000) / passed_ms.max(1);
             let wanted = self.past_cache_bytes_per_s;
             self.is_fast = per_s >= if self.is_fast { wanted / 2 } else { wanted };
-            (self.window_began, self.window_bytes) = (now, 0);
+            self.window_began = now;
+            self.window_bytes = 0;
         }
         self.window_bytes = self.window_bytes.saturating_add(bytes);
         self.is_fast

@@ -114,11 +114,11 @@ impl Callers {
         RUN.with_borrow_mut(|run| {
             let id = run.as_ref().map_or(0, |run| run.id);
             let is_alone = self.last.swap(id, Ordering::Relaxed) == id;
-            let run = run.as_mut().filter(|_| may && self.is_watched.load(Ordering::SeqCst));
-            let Some((run, log)) = run.and_then(|run| Some((run, self.log.get()?.upgrade()?)))
-            else {
+            let Some(run) = run else { return false };
+            if !may || !self.is_watched.load(Ordering::SeqCst) {
                 return false;
-            };
+            }
+            let Some(log) = self.log.get().and_then(Weak::upgrade) else { return false };
             run.writes &= is_alone;
             Arc::ptr_eq(run.log.get_or_insert_with(|| Arc::clone(&log)), &log)
         })

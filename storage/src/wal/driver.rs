@@ -45,6 +45,15 @@ struct Flight {
     begun: Instant,
 }
 
+/// The group that became durable last.
+#[derive(Clone, Copy, Default)]
+struct LastGroup {
+    entries: usize,
+    /// The entries that waited when it became durable.
+    waiting: usize,
+    flush_time: Duration,
+}
+
 /// Drives one log.
 pub(crate) struct Driver {
     shared: Arc<Shared>,
@@ -61,8 +70,7 @@ pub(crate) struct Driver {
     finished: Vec<GroupWritten>,
     failed: Option<WalFailed>,
     gather: Gather,
-    /// The entries of the last durable group, the entries that waited then, and its flush time.
-    last_group: (usize, usize, Duration),
+    last_group: LastGroup,
     idle_since: Instant,
 }
 
@@ -84,7 +92,7 @@ impl Threaded {
                 log.driver.lock()
             });
             let Some(rest) = driver.work(idle_mark) else { return };
-            let watches = driver.last_group.0 > 0 && driver.idle_since.elapsed() < WATCH;
+            let watches = driver.last_group.entries > 0 && driver.idle_since.elapsed() < WATCH;
             drop(driver);
             log.shared.rest(Some(if watches { rest.min(WATCH) } else { rest }), watches);
         }
@@ -93,12 +101,14 @@ impl Threaded {
 
 impl Log for Threaded {
     fn write(&self) -> bool {
-        let may = |it: &Driver| {
-            it.last_group.2 < QUICK_FLUSH && self.shared.callers.is_watched.load(Ordering::SeqCst)
-        };
-        let Some(mut driver) = self.driver.try_lock().filter(|it| may(it)) else { return false };
+        let Some(mut driver) = self.driver.try_lock() else { return false };
+        let is_quick = driver.last_group.flush_time < QUICK_FLUSH;
+        if !is_quick || !self.shared.callers.is_watched.load(Ordering::SeqCst) {
+            return false;
+        }
         let _ender = Ender(&self.shared);
-        if let Some(plan) = driver.plan().ok().filter(|plan| plan.bytes <= SMALL_GROUP_BYTES as u64)
+        if let Ok(plan) = driver.plan()
+            && plan.bytes <= SMALL_GROUP_BYTES as u64
         {
             driver.write(plan);
         }
@@ -144,7 +154,7 @@ impl Driver {
             finished: Vec::new(),
             failed: None,
             gather: Gather::default(),
-            last_group: Default::default(),
+            last_group: LastGroup::default(),
             idle_since: Instant::now(),
         }
     }
@@ -170,7 +180,9 @@ impl Driver {
             let mark_in =
                 self.core.plan_mark().map(|_| idle_mark.saturating_sub(self.idle_since.elapsed()));
             match mark_in {
-                Some(time) if closing || time.is_zero() => drop(self.begin_mark()),
+                Some(time) if closing || time.is_zero() => {
+                    self.begin_mark();
+                }
                 None if closing => {
                     self.end(self.shared.refuse(WalFault::Closed));
                     return None;
@@ -182,9 +194,11 @@ impl Driver {
 
     /// Lets the writers of the last group append again before the next one begins.
     fn await_writers(&mut self, since: Instant) {
-        let (released, waiting, flush) = self.last_group;
-        let is_idle = self.flights.is_empty();
-        let wait = is_idle.then(|| self.gather.after(released, waiting, flush)).flatten();
+        if !self.flights.is_empty() {
+            return;
+        }
+        let last = self.last_group;
+        let wait = self.gather.after(last.entries, last.waiting, last.flush_time);
         let Some(Wait { entries, at_most }) = wait else { return };
         while self.waiting.len() < entries && since.elapsed() < at_most {
             std::thread::yield_now();
@@ -309,7 +323,11 @@ impl Driver {
             self.show();
             self.shared.eraser.durable(flight.released);
             self.shared.take(&mut self.waiting);
-            self.last_group = (flight.dones.len(), self.waiting.len(), flight.begun.elapsed());
+            self.last_group = LastGroup {
+                entries: flight.dones.len(),
+                waiting: self.waiting.len(),
+                flush_time: flight.begun.elapsed(),
+            };
             for done in flight.dones {
                 done(Ok(flight.lsn));
             }

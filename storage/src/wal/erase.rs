@@ -84,7 +84,8 @@ impl Eraser {
         let state = self.state.lock();
         let left_bytes = state.stale.left_bytes();
         // The log itself may have overwritten what could not be erased.
-        Erasure { left_bytes, problem: state.problem.clone().filter(|_| left_bytes > 0) }
+        let problem = if left_bytes > 0 { state.problem.clone() } else { None };
+        Erasure { left_bytes, problem }
     }
 
     /// Returns when group `lsn` may be written there.
@@ -156,7 +157,7 @@ impl Eraser {
     /// Erases a piece of `bytes_max` at most; returns false if none may be erased now.
     pub(crate) fn erase_next(&self, bytes_max: u64) -> io::Result<bool> {
         let mut state = self.state.lock();
-        state.busy = state.stale.next_piece(bytes_max).filter(|_| !state.is_stopped);
+        state.busy = if state.is_stopped { None } else { state.stale.next_piece(bytes_max) };
         let Some(piece) = state.busy.clone() else { return Ok(false) };
         drop(state);
         let erased = self.overwrite(&piece);

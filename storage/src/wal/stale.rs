@@ -110,7 +110,8 @@ impl Stale {
     /// The log is about to write group `lsn` there.
     pub(crate) fn writing(&mut self, lsn: Lsn, group: &Piece) {
         let Piece { file, bytes } = group;
-        (self.next, self.head) = (lsn.next(), (*file, bytes.end));
+        self.next = lsn.next();
+        self.head = (*file, bytes.end);
         let written = &mut self.written[*file as usize];
         *written = if written.is_empty() {
             bytes.clone()
@@ -138,7 +139,10 @@ impl Stale {
 
     /// What may be overwritten with zeros next.
     pub(crate) fn next_piece(&self, bytes_max: u64) -> Option<Piece> {
-        let Piece { file, bytes } = self.erasure.as_ref().filter(|_| !self.waits())?.left.last()?;
+        if self.waits() {
+            return None;
+        }
+        let Piece { file, bytes } = self.erasure.as_ref()?.left.last()?;
         let start = bytes.start.max(bytes.end.saturating_sub(bytes_max));
         Some(Piece { file: *file, bytes: start..bytes.end })
     }

@@ -36,7 +36,10 @@ impl Announced {
 
     /// Reports that an announcement of the newest round is durable.
     pub(super) fn durable(&mut self, id: SegmentId, lsn: Lsn) {
-        self.holds.extend(std::mem::take(&mut self.lacks_hold).then_some(lsn));
+        if self.lacks_hold {
+            self.lacks_hold = false;
+            self.holds.push_back(lsn);
+        }
         self.oldest.get_or_insert(lsn);
         if self.standing.len() < STANDING_MAX {
             self.standing.insert(id);
@@ -50,11 +53,15 @@ impl Announced {
 
     /// Ends the standing announcements: later rounds make their own.
     pub(super) fn expire(&mut self) {
-        (self.standing, self.oldest) = (BTreeSet::new(), None);
+        self.standing = BTreeSet::new();
+        self.oldest = None;
     }
 
     /// The oldest group that must not be released.
     pub(super) fn held(&self) -> Option<Lsn> {
-        self.holds.front().copied().filter(|_| !planted::is("announcement-released"))
+        if planted::is("announcement-released") {
+            return None;
+        }
+        self.holds.front().copied()
     }
 }

@@ -212,7 +212,7 @@ impl<S: Clone + Send + 'static> DirectQueue<S> {
         done: Done,
         batch: Option<(&S, QueuedBatch)>,
     ) -> Result<(), AppendRefused> {
-        let least = queued.least_bytes().filter(|_| !queued.stop);
+        let least = if queued.stop { None } else { queued.least_bytes() };
         let is_wanted = batch.zip(least).is_some_and(|((_, batch), least)| {
             let is_small =
                 queued.mode == DirectWrites::WhenCheaper && in_file(entry.body.len()) < least;

@@ -97,7 +97,8 @@ impl DirectWriter {
             if !queued.cost.is_measured() {
                 shared.direct.changed.wait(&mut queued);
             } else if shared.direct.changed.wait_for(&mut queued, IDLE).timed_out() {
-                (queued.cost, self.pages) = (Cost::default(), PageWriter::default());
+                queued.cost = Cost::default();
+                self.pages = PageWriter::default();
             }
         }
     }
@@ -255,7 +256,10 @@ impl DirectWriter {
     /// Flushes each file by itself: a flush of the file system would wait for all other files too.
     fn flush(&self, written: &Written) -> Result<(), StoreFailed> {
         let Shared { dir, disk, direct, .. } = &*self.shared;
-        for (id, (file, _)) in written.files.iter().filter(|_| !planted::is("direct-unflushed")) {
+        for (id, (file, _)) in &written.files {
+            if planted::is("direct-unflushed") {
+                break;
+            }
             let since = self.uses_disk();
             let log = || path::file(dir, *id, FileKind::Log);
             file.sync().map_err(|source| failed(&log(), "flushed", source))?;
@@ -263,7 +267,10 @@ impl DirectWriter {
         }
         let took = written.since.elapsed();
         let mut dirs = BTreeSet::<PathBuf>::new();
-        for segment in written.new.iter().filter(|_| !planted::is("direct-name-unflushed")) {
+        for segment in &written.new {
+            if planted::is("direct-name-unflushed") {
+                break;
+            }
             let lowest = path::partition_dir(dir, segment.id().partition);
             dirs.extend(
                 lowest.ancestors().take_while(|above| above.starts_with(dir)).map(PathBuf::from),

@@ -43,7 +43,8 @@ impl Pace {
         if u128::from(self.bytes) < self.busy.as_micros() * QUICK_BYTES_PER_US {
             self.slow_until = now + PAUSE;
         }
-        (self.bytes, self.busy) = (0, Duration::ZERO);
+        self.bytes = 0;
+        self.busy = Duration::ZERO;
     }
 
     fn count_until(&mut self, now: Duration) {

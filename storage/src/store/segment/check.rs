@@ -87,7 +87,9 @@ impl Segment {
             opened => Some(Aligned(opened.map_err(|source| self.io_error(source))?)),
         };
         let mut end = Boundary { offset: known.end.offset, position: known.end.position };
-        if let Some(file) = file.as_ref().filter(|_| known.end_damaged) {
+        if known.end_damaged
+            && let Some(file) = &file
+        {
             end.position = file.len_bytes().map_err(|source| self.io_error(source))?;
         }
         Ok(Some(Check {
@@ -259,8 +261,13 @@ impl Check {
         }
         let end = self.is_end_known.then_some(self.end.offset);
         let next = Log { file, epoch, limit, end }.next_good(self.next.offset, start)?;
-        let next = next.filter(|_| self.found.damaged.len() + 1 < DAMAGED_MAX);
-        self.skip_to(next.map_or(self.end, |(offset, position)| Boundary { offset, position }));
+        let may_note_more = self.found.damaged.len() + 1 < DAMAGED_MAX;
+        match next {
+            Some((offset, position)) if may_note_more => {
+                self.skip_to(Boundary { offset, position });
+            }
+            _ => self.skip_to(self.end),
+        }
         Ok(())
     }
 

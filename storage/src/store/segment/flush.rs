@@ -50,9 +50,7 @@ impl Segment {
     /// delayed.
     pub(crate) fn has_marks_to_write(&self) -> bool {
         self.state.lock().work.as_ref().is_some_and(|work| {
-            work.file_cut.is_some()
-                || work.state_durable.is_some()
-                || (work.seal_durable && !work.footer_written)
+            work.file_cut.is_some() || work.state_durable.is_some() || work.owes_footer()
         })
     }
 
@@ -86,8 +84,10 @@ impl Segment {
     /// The newest state that is durable in the WAL and not in the state file, with its number.
     pub(crate) fn take_state(&self) -> Option<(u64, Bytes)> {
         let state = self.state.lock();
-        let work = state.work.as_ref().filter(|_| !state.pruned)?;
-        work.state_durable.clone()
+        if state.pruned {
+            return None;
+        }
+        state.work.as_ref()?.state_durable.clone()
     }
 
     /// Reports that the state with this number is in the state file.
@@ -110,10 +110,12 @@ impl Segment {
         }
         let known = state.known?;
         let work = state.work.as_ref()?;
+        if !work.index.is_whole() {
+            return None;
+        }
         let end = known.end.position;
-        let seals = work.seal_durable && !work.footer_written && work.written == end && end > 0;
+        let seals = work.owes_footer() && work.written == end && end > 0;
         let at = match work.index_file {
-            _ if !work.index.is_whole() => return None,
             IndexFile::Whole(at) => at,
             IndexFile::Unknown | IndexFile::Stale => 0,
         };
@@ -135,7 +137,7 @@ impl Segment {
             bytes.extend(index_file::encode_entries(entries));
         }
         if seals {
-            let digest = work.digest.as_ref().filter(|d| d.position == work.written);
+            let digest = work.digest.as_ref().filter(|digest| digest.position == work.written);
             bytes.extend(index_file::encode_footer(&Footer {
                 end: known.end.offset,
                 bytes: known.end.position,
@@ -151,8 +153,8 @@ impl Segment {
     /// Whether the footer cannot be written because the index is not in memory.
     pub(crate) fn lacks_index(&self) -> bool {
         let state = self.state.lock();
-        let work = state.work.as_ref().filter(|_| !state.pruned);
-        work.is_some_and(|work| !work.index.is_whole() && work.seal_durable && !work.footer_written)
+        let Some(work) = &state.work else { return false };
+        !state.pruned && !work.index.is_whole() && work.owes_footer()
     }
 
     /// Leaves a sealed segment without a footer; the cluster's metadata has its end.
@@ -180,11 +182,14 @@ impl Segment {
             work.footer_written = true;
             let digest = work.digest.take();
             if let Some(known) = known
-                && let Some(digest) = digest.filter(|d| d.position == known.end.position)
+                && let Some(digest) = digest
+                && digest.position == known.end.position
             {
                 known.digest = Some(digest.hasher.finish());
             }
-            if let Some(known) = known.filter(|known| known.digest.is_none()) {
+            if let Some(known) = known
+                && known.digest.is_none()
+            {
                 self.shared.note_without_digest(self.id, known.end.position);
             }
         }
@@ -193,9 +198,8 @@ impl Segment {
     /// Whether storing the index now makes the next start quicker.
     pub(crate) fn has_index_worth_storing(&self) -> bool {
         let state = self.state.lock();
-        let work = state.work.as_ref().filter(|_| !state.pruned);
-        let unstored = |work: &Work| work.index.unstored(work.written).len();
-        work.is_some_and(|work| work.index.is_whole() && unstored(work) >= INDEX_ENTRIES_WORTH)
+        let Some(work) = &state.work else { return false };
+        !state.pruned && work.has_index_worth_storing(work.written)
     }
 
     /// Takes a state from the WAL's replay, to be written to the state file.
@@ -232,7 +236,7 @@ impl Segment {
         let idle = work.written == work.durable
             && work.file_cut.is_none()
             && work.state_durable.is_none()
-            && (!work.seal_durable || work.footer_written);
+            && !work.owes_footer();
         if idle || pruned {
             work.dirty = false;
             state.listed = false;
@@ -249,18 +253,20 @@ impl Segment {
             return Swept::Idle;
         };
         work.ahead.sweep();
-        if std::mem::replace(&mut work.touched, false) || !work.is_at_rest(end) {
+        let was_used = std::mem::replace(&mut work.touched, false);
+        if was_used || !work.is_at_rest(end) {
             return Swept::Busy;
         }
         let evicted = work.evict(u64::MAX);
-        let worth = work.index.is_whole() && work.index.unstored(end).len() >= INDEX_ENTRIES_WORTH;
-        if !worth {
-            state.resting_digest = work.digest.take().filter(|_| end > 0).map(Box::new);
+        let stores_index = work.has_index_worth_storing(end);
+        if !stores_index {
+            let digest = if end > 0 { work.digest.take() } else { None };
+            state.resting_digest = digest.map(Box::new);
             state.work = None;
         }
         drop(state);
         self.shared.budget.forget(evicted, 0);
-        if worth { Swept::StoreIndex } else { Swept::Idle }
+        if stores_index { Swept::StoreIndex } else { Swept::Idle }
     }
 
     /// Marks the segment as pruned. From now on nothing of it is written.
@@ -275,6 +281,18 @@ impl Segment {
             self.shared.budget.forget(work.tail_bytes(end), end - work.written);
             self.shared.progress.sub_durable(work.durable - work.written);
         }
+    }
+}
+
+impl Work {
+    /// Whether the seal is durable, and the index file does not have the footer yet.
+    const fn owes_footer(&self) -> bool {
+        self.seal_durable && !self.footer_written
+    }
+
+    /// Whether the index file lacks many of the entries before the position `end`.
+    fn has_index_worth_storing(&self, end: u64) -> bool {
+        self.index.is_whole() && self.index.unstored(end).len() >= INDEX_ENTRIES_WORTH
     }
 }
 

@@ -91,7 +91,8 @@ impl Segment {
             let log = Log { file: &*file, epoch: self.id.epoch, limit: bytes, end: None };
             let Scanned { end, end_unknown, .. } = self.index_log(&log, &stored, &mut work)?;
             // The bytes after the damage stay in the file but do not belong to the segment.
-            (work.durable, work.written) = (end.position, end.position);
+            work.durable = end.position;
+            work.written = end.position;
             known = Some(Known { end, sealed: false, end_damaged: end_unknown, digest: None });
             // A sealed file that ends inside a batch has lost its end, which can be healed.
             sealed = footer.filter(|footer| end_unknown && footer.bytes > bytes);
@@ -100,7 +101,8 @@ impl Segment {
             *work = Work::at_rest(footer.bytes, interval);
             work.index = index_of(&stored, footer.bytes, interval);
             work.index_file = IndexFile::Whole(stored.whole_bytes);
-            (work.seal_durable, work.footer_written) = (true, true);
+            work.seal_durable = true;
+            work.footer_written = true;
             let end = Spot {
                 offset: footer.end,
                 position: footer.bytes,
@@ -139,7 +141,8 @@ impl Segment {
             if footer.is_some() {
                 loaded.index = index_of(&stored, to, interval);
                 loaded.index_file = IndexFile::Whole(stored.whole_bytes);
-                (loaded.seal_durable, loaded.footer_written) = (true, true);
+                loaded.seal_durable = true;
+                loaded.footer_written = true;
             } else {
                 self.index_log(&log, &stored, &mut loaded)?;
             }
@@ -158,8 +161,8 @@ impl Segment {
                 work.index_file = loaded.index_file;
             }
             if fresh {
-                (work.seal_durable, work.footer_written) =
-                    (loaded.seal_durable, loaded.footer_written);
+                work.seal_durable = loaded.seal_durable;
+                work.footer_written = loaded.footer_written;
             }
         }
         Ok(())

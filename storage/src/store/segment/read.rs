@@ -207,8 +207,10 @@ impl Segment {
     /// Prepares for the read that continues at `ended`.
     fn remember(&self, from: Offset, ended: Spot, part: &FilePart) {
         let mut state = self.state.lock();
-        let is_uncut = state.cuts == part.cuts;
-        let Some(work) = state.work.as_mut().filter(|_| is_uncut) else { return };
+        if state.cuts != part.cuts {
+            return;
+        }
+        let Some(work) = state.work.as_mut() else { return };
         work.remember(from, ended);
         // The index of a short segment is loaded in no time.
         let goes_on = ended.position < part.limit && part.limit > in_file(CHUNK_BYTES_MAX);

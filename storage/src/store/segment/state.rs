@@ -306,7 +306,8 @@ mod tests {
         ] {
             let mut state = state();
             let work = state.work.as_mut().unwrap();
-            (work.written, work.durable) = (written, durable);
+            work.written = written;
+            work.durable = durable;
             let checked = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| state.check()));
             assert_eq!(checked.is_ok(), is_possible, "{written} written, {durable} durable");
         }
@@ -316,7 +317,8 @@ mod tests {
     fn evicting_and_cutting_keep_the_order() {
         let mut state = state();
         let work = state.work.as_mut().unwrap();
-        (work.written, work.durable) = (20, 30);
+        work.written = 20;
+        work.durable = 30;
         assert_eq!(work.evict(u64::MAX), 20);
         assert!(state.check());
         let work = state.work.as_mut().unwrap();

@@ -13,6 +13,13 @@ use crate::{
     wal::{Done, Erasure},
 };
 
+/// A control record on its way to all disks.
+struct ControlPut {
+    disks_left: usize,
+    /// The last disk takes it, or the first one that fails.
+    done: Option<Done>,
+}
+
 #[expect(clippy::missing_errors_doc, reason = "each is as the method of `Store` with its name")]
 impl Stores {
     /// The store of each disk.
@@ -26,18 +33,18 @@ impl Stores {
     pub fn put_control(&self, key: u32, value: &Bytes, done: Done) -> Result<(), ControlError> {
         let count = if planted::is("fence-on-first-disk") { 1 } else { usize::MAX };
         let stores: Vec<_> = self.each().take(count).collect();
-        let waiting = Arc::new(Mutex::new((stores.len(), Some(done))));
+        let put = Arc::new(Mutex::new(ControlPut { disks_left: stores.len(), done: Some(done) }));
         for store in stores {
-            let waiting = Arc::clone(&waiting);
-            let one: Done = Box::new(move |result| {
-                let mut waiting = waiting.lock();
-                waiting.0 -= 1;
-                let is_over = waiting.0 == 0 || result.is_err();
-                if let Some(done) = waiting.1.take_if(|_| is_over) {
+            let put = Arc::clone(&put);
+            let on_this_disk: Done = Box::new(move |result| {
+                let mut put = put.lock();
+                put.disks_left -= 1;
+                let is_over = put.disks_left == 0 || result.is_err();
+                if is_over && let Some(done) = put.done.take() {
                     done(result);
                 }
             });
-            store.put_control(key, value.clone(), one)?;
+            store.put_control(key, value.clone(), on_this_disk)?;
         }
         Ok(())
     }
@@ -122,8 +129,9 @@ impl Stores {
     /// The other disks are spared a deletion, which would erase their write-ahead logs.
     fn that_may_have(&self, id: SegmentId) -> impl Iterator<Item = Store> {
         let is_alone = self.0.read().members.len() == 1;
-        self.each()
-            .filter(move |it| is_alone || it.shared().segment_in_use(id).is_some() || it.has(id))
+        self.each().filter(move |store| {
+            is_alone || store.shared().segment_in_use(id).is_some() || store.has(id)
+        })
     }
 
     fn union<T: Ord>(&self, list: impl Fn(&Store) -> io::Result<Vec<T>>) -> io::Result<Vec<T>> {

@@ -19,8 +19,11 @@ impl Store {
         }
         // These first: a segment is in use until it has a file.
         let in_use = self.shared().segments_in_use(|_| true);
-        let written: Vec<_> =
-            in_use.iter().filter(|it| it.has_batches()).map(|it| it.id()).collect();
+        let written: Vec<_> = in_use
+            .iter()
+            .filter(|segment| segment.has_batches())
+            .map(|segment| segment.id())
+            .collect();
         present.add(written);
         let list = || {
             for topic in self.topics_on_disk()? {

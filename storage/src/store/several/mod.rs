@@ -140,7 +140,11 @@ impl Stores {
     #[must_use]
     pub fn loss(&self, id: SegmentId) -> Option<Loss> {
         let state = self.0.read();
-        state.lost.get(&id).copied().filter(|_| state.holder(id).is_none())
+        let loss = *state.lost.get(&id)?;
+        if state.holder(id).is_some() {
+            return None;
+        }
+        Some(loss)
     }
 
     /// The disk that [has](Store::has) the segment.
@@ -171,8 +175,13 @@ impl Stores {
     pub fn to_leave(&self) -> Vec<Member> {
         let state = self.0.read();
         let all: Vec<_> = state.members.iter().map(Member::candidate).collect();
-        let members = state.members.iter().zip(&all);
-        members.filter(|(_, one)| place::is_left(one, &all)).map(|(it, _)| it.clone()).collect()
+        let mut leaving = Vec::new();
+        for (member, candidate) in state.members.iter().zip(&all) {
+            if place::is_left(candidate, &all) {
+                leaving.push(member.clone());
+            }
+        }
+        leaving
     }
 }
 

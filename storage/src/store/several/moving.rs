@@ -76,7 +76,10 @@ impl Stores {
     pub fn begin_move(&self, id: SegmentId) -> Result<Move, MoveError> {
         self.delete_hidden()?;
         let source = self.segment(id);
-        let extent = Some(source.load()?).filter(|it| it.sealed).ok_or(MoveError::NotSealed)?;
+        let extent = source.load()?;
+        if !extent.sealed {
+            return Err(MoveError::NotSealed);
+        }
         let mut state = self.0.write();
 
         let from = state.holder(id).ok_or(ReadError::Pruned(id))?.store.clone();

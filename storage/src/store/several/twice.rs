@@ -22,9 +22,11 @@ pub(super) fn keep_one(first: &Store, second: &Store) -> Result<(), RemoveError>
     for (count, id) in second.segments().into_iter().filter(|id| first.has(*id)).enumerate() {
         let is_damaged = |store: &Store| store.shared().damaged.lock().contains(&id);
         let reads = count < READ_MAX || is_damaged(first) || is_damaged(second);
-        let [one, other] =
-            [first, second].map(|it| worth(it, id, reads && !planted::is("copies-not-read")));
-        let worse = if other > one && !planted::is("first-copy-kept") { first } else { second };
+        let reads = reads && !planted::is("copies-not-read");
+        let first_worth = worth(first, id, reads);
+        let second_worth = worth(second, id, reads);
+        let keeps_second = second_worth > first_worth && !planted::is("first-copy-kept");
+        let worse = if keeps_second { first } else { second };
         worse.prune(id)?;
     }
     Ok(())
@@ -46,7 +48,8 @@ fn intact(segment: &Segment, end: Offset) -> i64 {
     loop {
         match segment.read(from, end, CHUNK_BYTES_MAX) {
             Ok(chunk) if chunk.total > 0 => {
-                (from, count) = (chunk.next, count + chunk.next.0 - from.0);
+                count += chunk.next.0 - from.0;
+                from = chunk.next;
             }
             Err(ReadError::Damaged { to, .. }) if to > from => from = to,
             Ok(_) | Err(_) => return count,
