@@ -99,11 +99,16 @@ pub(crate) fn harms(xml: &str, folder: &str) -> Result<Vec<String>, BucketError>
             && filter.tag.is_empty()
             && filter.and.tag.is_empty()
             && [prefix, &filter.prefix, &filter.and.prefix].iter().all(overlaps);
-        let archives = transition.iter().filter(|one| ARCHIVES.contains(&&*one.storage_class));
-        let mut actions = archives.map(|one| ("archives", one)).chain([("deletes", expiration)]);
-        actions
-            .find_map(|(verb, one)| Some(format!("{id:?} {verb} its objects {}", one.when()?)))
-            .filter(|_| applies)
+        if !applies {
+            return None;
+        }
+        let archives =
+            transition.iter().filter(|action| ARCHIVES.contains(&&*action.storage_class));
+        let mut actions =
+            archives.map(|action| ("archives", action)).chain([("deletes", expiration)]);
+        actions.find_map(|(verb, action)| {
+            Some(format!("{id:?} {verb} its objects {}", action.when()?))
+        })
     };
     Ok(rules.iter().filter_map(harm).collect())
 }

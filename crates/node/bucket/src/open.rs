@@ -61,7 +61,7 @@ impl Access {
         let is_ours = |name: &str| {
             ["AWS_", "S3_", "GOOGLE_", "AZURE_", "SSL_CERT_FILE"]
                 .iter()
-                .any(|it| name.starts_with(it))
+                .any(|prefix| name.starts_with(prefix))
         };
         let mut variables: BTreeMap<_, _> = environment
             .map(|(name, value)| (name, value.trim().to_owned()))
@@ -129,7 +129,7 @@ impl Access {
             ));
         }
         let new = AmazonS3Builder::new().with_client_options(default_options());
-        let new = options.fold(new, |it, (k, v)| it.with_config(k, v));
+        let new = options.fold(new, |builder, (key, value)| builder.with_config(key, value));
         Ok(new.with_bucket_name(&url.bucket).with_http_connector(self.connector()?))
     }
 
@@ -177,14 +177,16 @@ impl Access {
             Scheme::Gcs => {
                 let options = self.options("GOOGLE_", GCS_CREDENTIALS)?.into_iter();
                 let new = GoogleCloudStorageBuilder::new().with_client_options(default_options());
-                let new = options.fold(new, |it, (k, v)| it.with_config(k, v));
+                let new =
+                    options.fold(new, |builder, (key, value)| builder.with_config(key, value));
                 let new = new.with_bucket_name(&url.bucket).with_retry(retry);
                 Arc::new(new.with_http_connector(self.connector()?).build().map_err(invalid)?)
             }
             Scheme::Azure => {
                 let options = self.options("AZURE_", AZURE_CREDENTIALS)?.into_iter();
                 let new = MicrosoftAzureBuilder::new().with_client_options(default_options());
-                let new = options.fold(new, |it, (k, v)| it.with_config(k, v));
+                let new =
+                    options.fold(new, |builder, (key, value)| builder.with_config(key, value));
                 let new = new.with_container_name(&url.bucket).with_retry(retry);
                 Arc::new(new.with_http_connector(self.connector()?).build().map_err(invalid)?)
             }

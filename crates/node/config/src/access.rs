@@ -63,21 +63,27 @@ pub fn quotas(entity: &QuotaEntity, values: &Values) -> Result<SetQuotas, ApiErr
     let QuotaEntity { user, client_id, ip } = entity.clone();
     let ip = ip.map(|ip| ip.parse().map_or(ip, |ip: IpAddr| ip.to_canonical().to_string()));
     let name = |name: String| if name == DEFAULT_NAME { Name::Default } else { Name::Named(name) };
-    let [user, client_id, ip] = [user, client_id, ip].map(|it| it.map(name));
+    let [user, client_id, ip] = [user, client_id, ip].map(|given| given.map(name));
     let mut set = SetQuotas { entity: Entity { user, client_id, ip }, changes: Vec::new() };
     for (key, value) in values {
         let kind = Kind::named(&key.to_ascii_lowercase().replace('-', "_")).map_err(bad)?;
-        let rate = value.as_deref().map(|given| {
-            let number = given.trim_end_matches("/s");
-            let size = units::bytes(number).filter(|_| matches!(kind, Kind::Produce | Kind::Fetch));
-            number.parse().ok().or_else(|| size.map(|bytes| bytes as f64)).ok_or_else(|| {
-                bad(format!(
-                    "{key} is {given:?} and must be a number, or for bytes a size like 10MiB"
-                ))
-            })
-        });
-        set.changes.push((kind, rate.transpose()?.map(Into::into)));
+        let rate = value.as_deref().map(|given| rate(kind, key, given)).transpose()?;
+        set.changes.push((kind, rate.map(Into::into)));
     }
     set.check().map_err(bad)?;
     Ok(set)
+}
+
+/// Parses the value of the quota that the user calls `key`.
+fn rate(kind: Kind, key: &str, given: &str) -> Result<f64, ApiError> {
+    let number = given.trim_end_matches("/s");
+    if let Ok(rate) = number.parse() {
+        return Ok(rate);
+    }
+    if matches!(kind, Kind::Produce | Kind::Fetch)
+        && let Some(bytes) = units::bytes(number)
+    {
+        return Ok(bytes as f64);
+    }
+    Err(bad(format!("{key} is {given:?} and must be a number, or for bytes a size like 10MiB")))
 }

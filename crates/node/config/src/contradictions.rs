@@ -101,9 +101,12 @@ impl Config {
             }
             takes_tokens |= logins.has(Login::OauthBearer);
         }
-        let why = "must be set, because clients log in with oauthbearer";
-        let missing = self.oauth.missing().filter(|_| takes_tokens);
-        found.extend(missing.map(|key| Conflict { key, why: why.into() }));
+        if takes_tokens {
+            let why = "must be set, because clients log in with oauthbearer";
+            for key in self.oauth.missing() {
+                found.push(Conflict { key, why: why.into() });
+            }
+        }
         found
     }
 

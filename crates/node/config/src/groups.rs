@@ -123,25 +123,24 @@ impl Section for GroupsConfig {
     }
 
     fn conflicts(&self) -> Vec<Conflict> {
-        let refuse = || Conflict {
-            key: "groups.session-ms-min",
-            why: "is greater than groups.session-ms-max, so no consumer could join: lower it, or \
-                  raise the other"
-                .into(),
-        };
-        let too_rare = || Conflict {
-            key: "groups.consumer-heartbeat-ms",
-            why:
-                "is not below groups.consumer-session-ms, so every member would be removed: lower \
-                  it, or raise the other"
+        let mut found = Vec::new();
+        if self.session_ms_min > self.session_ms_max {
+            found.push(Conflict {
+                key: "groups.session-ms-min",
+                why: "is greater than groups.session-ms-max, so no consumer could join: lower it, \
+                      or raise the other"
                     .into(),
-        };
-        let too_rare = (self.consumer_heartbeat_ms >= self.consumer_session_ms).then(too_rare);
-        (self.session_ms_min > self.session_ms_max)
-            .then(refuse)
-            .into_iter()
-            .chain(too_rare)
-            .collect()
+            });
+        }
+        if self.consumer_heartbeat_ms >= self.consumer_session_ms {
+            found.push(Conflict {
+                key: "groups.consumer-heartbeat-ms",
+                why: "is not below groups.consumer-session-ms, so every member would be removed: \
+                      lower it, or raise the other"
+                    .into(),
+            });
+        }
+        found
     }
 }
 

@@ -117,7 +117,8 @@ mod tests {
             let found = (entry.value.as_deref(), entry.default.as_deref());
             assert_eq!(found, (value, default), "{name}");
             assert_eq!(entry.source != Source::Default, from_flag, "{name}");
-            let is_default = ["topics.", "segments."].iter().any(|it| entry.key.starts_with(it));
+            let is_default =
+                ["topics.", "segments."].iter().any(|section| entry.key.starts_with(section));
             assert_eq!(entry.read_only, !is_default, "{name}");
         }
     }

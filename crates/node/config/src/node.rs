@@ -186,31 +186,38 @@ impl ClusterConfig {
     /// Settings that contradict each other, and lists of peers that do not name each node once.
     fn contradictions(&self) -> Vec<Conflict> {
         let Self { join, peers, await_bootstrap, await_restore: _, new: _ } = self;
-        let refuse = |why: String| Some(Conflict { key: "cluster.peers", why });
-        let waits = (*await_bootstrap && self.names_others()).then(|| Conflict {
-            key: "cluster.await-bootstrap",
-            why: "contradicts cluster.join and cluster.peers, with which a node does not wait: \
-                  remove one of them"
-                .into(),
-        });
-        let both = join.as_ref().filter(|_| !peers.is_empty()).and_then(|join| {
-            refuse(format!(
+        let mut found = Vec::new();
+        if *await_bootstrap && self.names_others() {
+            found.push(Conflict {
+                key: "cluster.await-bootstrap",
+                why: "contradicts cluster.join and cluster.peers, with which a node does not \
+                      wait: remove one of them"
+                    .into(),
+            });
+        }
+        let mut reject_peers = |why: String| found.push(Conflict { key: "cluster.peers", why });
+        if !peers.is_empty()
+            && let Some(join) = join
+        {
+            reject_peers(format!(
                 "and cluster.join ({join}) are both set: keep cluster.peers to form a new cluster, \
                  cluster.join to join one"
-            ))
-        });
-        let again = |(at, peer): (usize, &HostPort)| peers[..at].contains(peer);
-        let twice = peers.iter().enumerate().find(|pair| again(*pair)).and_then(|(_, peer)| {
-            refuse(format!("contains {peer} twice: list every node once, in the same order on all"))
-        });
-        let many = (peers.len() > PEERS_MAX).then_some(()).and_then(|()| {
-            refuse(format!(
+            ));
+        }
+        let repeated = peers.iter().enumerate().find(|(at, peer)| peers[..*at].contains(peer));
+        if let Some((_, peer)) = repeated {
+            reject_peers(format!(
+                "contains {peer} twice: list every node once, in the same order on all"
+            ));
+        }
+        if peers.len() > PEERS_MAX {
+            reject_peers(format!(
                 "lists {} nodes, and {PEERS_MAX} is the maximum: let the others join later with \
                  cluster.join",
                 peers.len()
-            ))
-        });
-        [waits, both, twice, many].into_iter().flatten().collect()
+            ));
+        }
+        found
     }
 }
 

@@ -155,18 +155,15 @@ impl Section for StorageConfig {
 
     fn conflicts(&self) -> Vec<Conflict> {
         let Self { wal_ring_bytes, hot_tail_bytes, .. } = self;
-        let why = || {
-            format!(
-                "is {hot_tail_bytes} and must be at most half of storage.wal-ring-bytes \
-                 ({wal_ring_bytes}): batches in memory must stay in the write-ahead log until \
-                 their segment file has them"
-            )
-        };
-        let conflict = hot_tail_bytes > &(wal_ring_bytes / 2);
-        conflict
-            .then(|| Conflict { key: "storage.hot-tail-bytes", why: why() })
-            .into_iter()
-            .collect()
+        if *hot_tail_bytes <= wal_ring_bytes / 2 {
+            return Vec::new();
+        }
+        let why = format!(
+            "is {hot_tail_bytes} and must be at most half of storage.wal-ring-bytes \
+             ({wal_ring_bytes}): batches in memory must stay in the write-ahead log until their \
+             segment file has them"
+        );
+        vec![Conflict { key: "storage.hot-tail-bytes", why }]
     }
 }
 

@@ -155,15 +155,15 @@ impl Section for TopicsConfig {
     /// Refuses the weaker modes, which are not available yet: the node would be slower than the
     /// setting suggests, and nobody would see why.
     fn conflicts(&self) -> Vec<Conflict> {
-        let refuse = || Conflict {
-            key: "topics.durability",
-            why: format!(
-                "is {}, which is not available yet: remove the setting, and every record is \
-                 flushed to disk before it is acknowledged (fsync)",
-                self.durability
-            ),
-        };
-        (self.durability != Durability::Fsync).then(refuse).into_iter().collect()
+        if self.durability == Durability::Fsync {
+            return Vec::new();
+        }
+        let why = format!(
+            "is {}, which is not available yet: remove the setting, and every record is flushed \
+             to disk before it is acknowledged (fsync)",
+            self.durability
+        );
+        vec![Conflict { key: "topics.durability", why }]
     }
 }
 

@@ -366,7 +366,9 @@ pub(crate) fn open_files(
     let snapshot = newest.and_then(|newest| newest.meta.last_log_id).map(|log_id| log_id.index);
     let state = log.state();
     let purged = state.last_purged_log_id.map(|log_id| log_id.index);
-    if let Some(purged) = purged.filter(|_| purged > snapshot) {
+    if purged > snapshot
+        && let Some(purged) = purged
+    {
         return Err(OpenError::Gap { dir: dir.into(), purged, snapshot });
     }
     let next = |index: Option<u64>| index.map_or(0, |index| index + 1);

@@ -145,7 +145,7 @@ impl Proposer {
             return Err(ProposeError::NotFinalised { needs });
         }
         let has_journal = self.state().features().allows(Feature::Journal);
-        let signed = has_journal.then(|| command.signed(author::current())).flatten();
+        let signed = if has_journal { command.signed(author::current()) } else { None };
         let proposal = Proposal(signed.as_ref().unwrap_or(command).encode().into());
         let until = Instant::now() + self.patience;
         let Proposed { index, reply } = loop {

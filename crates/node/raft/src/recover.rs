@@ -43,7 +43,7 @@ pub async fn recover(
     files.log.close();
     saved.map_err(at)?;
     let mut members = BTreeMap::new();
-    for (id, node) in metadata.nodes().iter().filter(|(_, it)| it.state != NodeState::Removed) {
+    for (id, node) in metadata.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed) {
         let Address { host, port } = node.addresses.peer.clone();
         members.insert(RaftId::from(node.storage), RaftPeer { node: *id, host, port });
     }

@@ -52,7 +52,10 @@ impl RestartGuard {
         request: &VoteRequest<TypeConfig>,
     ) -> Option<VoteResponse<TypeConfig>> {
         let is_held = self.until.is_some_and(|until| Instant::now() < until);
-        let vote = self.log.vote().filter(|_| is_held && !request.leadership_transfer)?;
+        if !is_held || request.leadership_transfer {
+            return None;
+        }
+        let vote = self.log.vote()?;
         Some(VoteResponse::new(vote, self.log.state().last_log_id, false))
     }
 }

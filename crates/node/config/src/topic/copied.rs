@@ -29,24 +29,31 @@ impl Copied {
         let defaults = TopicConfig::defaults(&crate::Config::default());
         for (name, value, is_set) in theirs {
             copied.is_of_walrus |= name.starts_with("walrus.");
-            // What the topic inherits there must not change with the settings here.
-            let matters = entry(name).is_some_and(|it| {
-                !it.is_kept()
-                    && !name.starts_with("segment.")
-                    && (it.setting.is_some() || it.default(&defaults) != value)
-            });
-            // Without the schemas, the promoted topic would refuse all records.
-            copied.refused.extend(
-                (is_set && is_about_schemas(name))
-                    .then(|| format!("{name}={value}: set it here when the schemas are here")),
-            );
-            if is_copied(name) && (is_set || matters) {
+            if is_set && is_about_schemas(name) {
+                // Without the schemas, the promoted topic would refuse all records.
+                copied
+                    .refused
+                    .push(format!("{name}={value}: set it here when the schemas are here"));
+            }
+            if is_copied(name) && (is_set || is_copied_if_inherited(name, value, &defaults)) {
                 match check(name, value) {
-                    Ok(value) => drop(copied.configs.insert(name.to_owned(), value)),
+                    Ok(value) => {
+                        copied.configs.insert(name.to_owned(), value);
+                    }
                     Err(why) => copied.refused.push(why.to_string()),
                 }
             }
         }
         copied
     }
+}
+
+/// Whether a mirror needs a value that its topic only inherits at the source. The value must not
+/// change with the settings or the defaults of this cluster.
+fn is_copied_if_inherited(name: &str, value: &str, defaults: &TopicConfig) -> bool {
+    let Some(config) = entry(name) else { return false };
+    if config.is_kept() || name.starts_with("segment.") {
+        return false;
+    }
+    config.setting.is_some() || config.default(defaults) != value
 }

@@ -162,7 +162,7 @@ pub fn plain(name: &str, value: &str) -> String {
     let value = value.trim();
     let known = match entry(name).map(|entry| entry.values) {
         Some(Values::Word(words)) => {
-            words.iter().find(|it| it.eq_ignore_ascii_case(value)).map(ToString::to_string)
+            words.iter().find(|word| word.eq_ignore_ascii_case(value)).map(ToString::to_string)
         }
         Some(Values::Words(_)) => Some(value.to_ascii_lowercase()),
         _ if retention::ambiguity(name, value).is_some() => None,
@@ -241,7 +241,7 @@ impl Field {
             }
             Self::Switch(field) => *field(config) = value == "true",
             Self::Word(all, field) => {
-                *field(config) = all.iter().find(|it| **it == value).unwrap_or(&all[0]);
+                *field(config) = all.iter().find(|word| **word == value).unwrap_or(&all[0]);
             }
             Self::DirtyRatio => {
                 let ppm = value.parse().map(|ratio: f64| format!("{:.0}", ratio * 1e6));

@@ -218,7 +218,8 @@ impl Memory {
 
     /// The durable entries up to `index` that only the ring has.
     pub(super) fn to_file(&self, index: u64) -> Vec<Entry> {
-        let ready = self.in_ring().take_while(|it| it.at.is_some() && it.entry.index() <= index);
+        let ready =
+            self.in_ring().take_while(|kept| kept.at.is_some() && kept.entry.index() <= index);
         ready.map(|kept| kept.entry.clone()).collect()
     }
 
