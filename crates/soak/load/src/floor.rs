@@ -118,9 +118,12 @@ fn respond(mut request: &[u8], me: SocketAddr) -> Result<Vec<u8>> {
         API_VERSIONS => {
             out.put_i16(if version == 0 { 0 } else { UNSUPPORTED_VERSION });
             out.put_u32(VERSIONS.len().try_into()?);
-            out.extend(
-                VERSIONS.iter().flat_map(|(key, it)| [key, it, it]).flat_map(|it| it.to_be_bytes()),
-            );
+            for (key, only_version) in VERSIONS {
+                out.put_i16(key);
+                // The oldest and the newest version.
+                out.put_i16(only_version);
+                out.put_i16(only_version);
+            }
         }
         // No throttle, no error, producer 0, epoch 0.
         INIT_PRODUCER_ID => out.put_bytes(0, 16),
@@ -133,8 +136,11 @@ fn respond(mut request: &[u8], me: SocketAddr) -> Result<Vec<u8>> {
 
 /// This server is broker 0, and has every topic.
 fn metadata(request: &mut &[u8], me: SocketAddr, out: &mut Vec<u8>) -> Result<()> {
-    let put =
-        |out: &mut Vec<u8>, all: &[i32]| out.extend(all.iter().flat_map(|it| it.to_be_bytes()));
+    let put = |out: &mut Vec<u8>, numbers: &[i32]| {
+        for number in numbers {
+            out.put_i32(*number);
+        }
+    };
     put(out, &[0, 1, 0]);
     put_text(out, me.ip().to_string().as_bytes())?;
     // After the port: neither rack nor cluster id, and the controller.
@@ -142,7 +148,7 @@ fn metadata(request: &mut &[u8], me: SocketAddr, out: &mut Vec<u8>) -> Result<()
     for _ in 0..count(request, out)? {
         let name = text(request)?;
         let last = str::from_utf8(name)?.rsplit('-').next();
-        let partitions = last.and_then(|it| it.parse().ok()).unwrap_or(1).min(PARTITIONS_MAX);
+        let partitions = last.and_then(|count| count.parse().ok()).unwrap_or(1).min(PARTITIONS_MAX);
         out.put_i16(0);
         put_text(out, name)?;
         out.put_u8(0);

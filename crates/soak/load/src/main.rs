@@ -206,7 +206,9 @@ fn main() -> Result<ExitCode> {
         Command::ReadBack(settings) => output.write(&work::read_back(&cli.cluster, &settings)?)?,
         Command::Witness(settings) => work::witness(&cli.cluster, &settings)?,
         Command::Floor(settings) => floor::run(&settings)?,
-        Command::CheckProperties => drop(cli.cluster.admin()?.create_native_config()?),
+        Command::CheckProperties => {
+            cli.cluster.admin()?.create_native_config()?;
+        }
         Command::Verify(Verify::Produce(verify)) => {
             output.write(&verify_produce(&cli.cluster, verify)?)?;
         }

@@ -79,6 +79,13 @@ pub struct Cost {
     pub rss_high_water_kib: u64,
 }
 
+impl Cost {
+    /// The CPU seconds for a million operations; `None` if there was no operation.
+    pub(crate) fn cpu_s_per_million(self, operations: u64) -> Option<f64> {
+        (operations > 0).then(|| self.cpu_s * 1e6 / operations as f64)
+    }
+}
+
 /// A running measurement of one or more processes.
 #[derive(Debug)]
 pub struct Meter {

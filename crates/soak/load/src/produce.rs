@@ -312,8 +312,7 @@ fn report(settings: &ProduceSettings, window: Window, sent: Sent, tally: Tally) 
         Some(_) => Duration::from_nanos(tally.last_ack_ns).as_secs_f64(),
         None => window.seconds(),
     };
-    let per_million =
-        sent.broker.filter(|_| tally.acked > 0).map(|cost| cost.cpu_s * 1e6 / as_f64(tally.acked));
+    let per_million = sent.broker.and_then(|cost| cost.cpu_s_per_million(tally.acked));
     ProduceReport {
         settings: settings.clone(),
         seconds,

@@ -96,9 +96,7 @@ pub fn run(cluster: &Cluster, settings: &RoundtripSettings) -> Result<RoundtripR
     Ok(RoundtripReport {
         settings: settings.clone(),
         records_per_s: as_f64(latency.count) / seconds,
-        broker_cpu_s_per_million: broker
-            .filter(|_| latency.count > 0)
-            .map(|cost| cost.cpu_s * 1e6 / as_f64(latency.count)),
+        broker_cpu_s_per_million: broker.and_then(|cost| cost.cpu_s_per_million(latency.count)),
         latency,
         broker,
     })

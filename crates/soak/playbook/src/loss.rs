@@ -38,8 +38,12 @@ mod tests {
         ];
         for (bytes, per_million, expected) in cases {
             let mut chance = Chance::seeded(1);
-            let stalls = (0..10_000).filter(|_| !stall(bytes, per_million, &mut chance).is_zero());
-            let stalls = stalls.count();
+            let mut stalls = 0;
+            for _ in 0..10_000 {
+                if !stall(bytes, per_million, &mut chance).is_zero() {
+                    stalls += 1;
+                }
+            }
             assert!(expected.contains(&stalls), "seed 1, {bytes} bytes, {per_million}: {stalls}");
         }
     }

@@ -97,8 +97,14 @@ impl RunEntry {
             | Self::Took { t, id, .. }
             | Self::Ended { t, id }
             | Self::Recovered { t, id }
-            | Self::Failed { t, id, .. } => (*t, *id) = (*t + ms, *id + actions),
-            Self::Progress { t, progress } => (*t, progress.since) = (*t + ms, progress.since + ms),
+            | Self::Failed { t, id, .. } => {
+                *t += ms;
+                *id += actions;
+            }
+            Self::Progress { t, progress } => {
+                *t += ms;
+                progress.since += ms;
+            }
             Self::Phase { t, .. }
             | Self::Crashed { t, .. }
             | Self::Sample { t, .. }

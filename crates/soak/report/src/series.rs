@@ -160,7 +160,8 @@ impl Series {
             let point = self.open.entry(second.max(self.next)).or_default();
             point.acked.sum = point.acked.sum.saturating_add(share(sample.acked) - acked);
             point.read.sum = point.read.sum.saturating_add(share(sample.read) - read);
-            (acked, read) = (share(sample.acked), share(sample.read));
+            acked = share(sample.acked);
+            read = share(sample.read);
             if second == last {
                 let (latency, records) = match side {
                     Side::Writing => (&mut point.writing, sample.acked),
@@ -183,7 +184,8 @@ impl Series {
             let (second, mut point) = entry.remove_entry();
             point.seconds = 1;
             for rate in [&mut point.acked, &mut point.read] {
-                (rate.least, rate.most) = (rate.sum, rate.sum);
+                rate.least = rate.sum;
+                rate.most = rate.sum;
             }
             let at = loop {
                 match usize::try_from(second / self.width) {
@@ -241,7 +243,8 @@ impl Points {
         let mut width = self.width;
         let mut points = self.points.clone();
         while points.len() > most.max(1) {
-            (width, points) = (width * 2, pairs(&points));
+            width *= 2;
+            points = pairs(&points);
         }
         let mut begin = 0;
         let mut placed = Vec::with_capacity(points.len());

@@ -144,8 +144,8 @@ fn rounds(page: &mut Page, verdict: &Verdict) {
         page.row(&label, &format!("{}: {}", round.codes.join(", "), round.what));
         page.text += &format!("{:MARGIN$}{}/playbook.yaml\n", "", round.folder);
     }
-    if let Some((round, text)) = others.into_iter().find_map(|it| Some((it, it.playbook.as_ref()?)))
-    {
+    let repeatable = others.into_iter().find_map(|round| Some((round, round.playbook.as_ref()?)));
+    if let Some((round, text)) = repeatable {
         page.heading(&format!("The playbook that repeats round {}", round.number));
         page.text.extend(text.lines().map(|line| format!("  {line}\n")));
     }

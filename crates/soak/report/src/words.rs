@@ -55,7 +55,8 @@ fn scaled(number: u64, step: u64, units: &[&str]) -> String {
     let mut unit = 0;
     let mut one = 1;
     while number / one >= step && unit + 1 < units.len() {
-        (unit, one) = (unit + 1, one * step);
+        unit += 1;
+        one *= step;
     }
     let whole = number / one;
     let tenth = number % one * 10 / one;

@@ -57,12 +57,13 @@ impl Cluster {
         members: Vec<Member>,
     ) -> Self {
         let members = members.into_iter().map(|member| (member.id, Arc::new(member)));
+        let secured = place.as_ref().and_then(|place| place.secured.as_ref());
         Self {
             kafka,
             bootstrap,
             admin,
             net: place.as_ref().and_then(|place| place.net.clone()),
-            password: place.as_ref().and_then(|it| Some(it.secured.as_ref()?.password.clone())),
+            password: secured.map(|secured| secured.password.clone()),
             place: place.map(AsyncMutex::new),
             members: Mutex::new(members.collect()),
             ignored: Mutex::default(),

@@ -251,7 +251,8 @@ impl Clients {
 
 /// The entry of a topic in which consumers may find offsets without a record.
 fn sparse(Topic { name, config, .. }: &Topic, workloads: &[Workload]) -> Option<Entry> {
-    let is_compacted = config.get("cleanup.policy").is_some_and(|it| it.contains("compact"));
+    let is_compacted =
+        config.get("cleanup.policy").is_some_and(|policy| policy.contains("compact"));
     let stays = config.get("delete.retention.ms").and_then(|ms| ms.parse().ok());
     let tombstone_ms = is_compacted.then(|| stays.unwrap_or(DELETE_RETENTION_MS));
     let mut writes = workloads.iter().filter_map(|workload| workload.does.writes());

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use walrus_playbook::{
-    rounds::Rounds,
+    rounds::{Feature, Rounds},
     spec::{Fault, Playbook, Target},
 };
 
@@ -57,24 +57,27 @@ pub fn resolve(playbook: &mut Playbook) -> Result<(), Error> {
 pub fn fit(rounds: &mut Rounds) -> Vec<String> {
     let mut left_out = Vec::new();
     let is_upgraded =
-        rounds.first.iter().any(|it| matches!(it.action.fault, Fault::Upgrade { .. }));
-    for all in [&mut rounds.features, &mut rounds.settings] {
-        all.retain(|one| {
-            if is_upgraded
-                && one
-                    .adds
-                    .get("cluster")
-                    .is_some_and(|it| !it["mirror"].is_null() || !it["schemas"].is_null())
-            {
-                left_out.push(format!("skipped: {}: it needs a finished upgrade", one.name));
-                return false;
-            }
-            let missing = one.libraries.iter().find_map(|library| find(library.program()).err());
-            left_out.extend(missing.iter().map(|why| format!("skipped: {}: {why}", one.name)));
-            missing.is_none()
+        rounds.first.iter().any(|event| matches!(event.action.fault, Fault::Upgrade { .. }));
+    for features in [&mut rounds.features, &mut rounds.settings] {
+        features.retain(|feature| {
+            let Some(why) = why_not(feature, is_upgraded) else { return true };
+            left_out.push(format!("skipped: {}: {why}", feature.name));
+            false
         });
     }
     left_out
+}
+
+/// Why a feature or setting cannot run. `is_upgraded`: each round begins with an upgrade.
+fn why_not(feature: &Feature, is_upgraded: bool) -> Option<String> {
+    if is_upgraded
+        && let Some(cluster) = feature.adds.get("cluster")
+        && (!cluster["mirror"].is_null() || !cluster["schemas"].is_null())
+    {
+        return Some("it needs a finished upgrade".to_owned());
+    }
+    let missing = feature.libraries.iter().find_map(|library| find(library.program()).err())?;
+    Some(missing.to_string())
 }
 
 #[derive(Debug, Default)]

@@ -213,7 +213,9 @@ pub async fn versions(cluster: &Cluster) -> BTreeMap<NodeId, String> {
 pub async fn topics(cluster: &Cluster, undos: &Undos, playbook: &Playbook) -> Result<(), Error> {
     let mirror =
         if let Target::Local(local) = &playbook.cluster { local.mirror.as_ref() } else { None };
-    if let Some(name) = mirror.filter(|name| playbook.topics.iter().all(|it| it.name != **name)) {
+    if let Some(name) =
+        mirror.filter(|name| playbook.topics.iter().all(|topic| topic.name != **name))
+    {
         return Err(Error::new(
             Kind::Usage,
             format_args!("cannot mirror {name}"),

@@ -62,7 +62,8 @@ impl State {
             RunEntry::Begun(_) | RunEntry::Reached { .. } => {}
             RunEntry::Phase { t, name } => {
                 self.phase.clone_from(name);
-                (self.phases, self.phase_began) = (self.phases + 1, *t);
+                self.phases += 1;
+                self.phase_began = *t;
                 self.add_line(*t, format!("phase {name}"));
             }
             RunEntry::Began { t, id, kind, what, nodes } => {
@@ -108,7 +109,7 @@ impl State {
                 self.acked += sample.acked;
                 let is_calm = self.faults.values().all(|fault| fault.ended.is_some());
                 let since = self.in_vain_since.or_else(|| (sample.sent > 0).then_some(*t));
-                self.in_vain_since = since.filter(|_| self.acked == 0 && is_calm);
+                self.in_vain_since = if self.acked == 0 && is_calm { since } else { None };
                 self.read += sample.read;
                 self.refused += sample.refused;
                 self.unknown += sample.unknown;

@@ -175,8 +175,12 @@ fn left(text: &str) -> Vec<Undo> {
     let mut open = BTreeMap::new();
     for line in text.lines() {
         match serde_json::from_str(line) {
-            Ok(Line::Add { id, undo }) => drop(open.insert(id, undo)),
-            Ok(Line::Done { id }) => drop(open.remove(&id)),
+            Ok(Line::Add { id, undo }) => {
+                open.insert(id, undo);
+            }
+            Ok(Line::Done { id }) => {
+                open.remove(&id);
+            }
             Ok(Line::Login(_)) | Err(_) => {}
         }
     }

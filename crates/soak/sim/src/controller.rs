@@ -64,7 +64,9 @@ impl World {
         // Like the broker: a controller without a majority fences no node.
         let is_heard = !self.rules.votes || self.now <= controller.quorum_at + QUORUM_AGE_MAX_MS;
         let mut fences = if is_heard { controller.watch.tick(now) } else { Vec::new() };
-        if let Some(stuck) = controller.watch.stuck_disk(now).filter(|_| is_heard) {
+        if let Some(stuck) = controller.watch.stuck_disk(now)
+            && is_heard
+        {
             let spares = |record: &Record| {
                 let members = record.open.replicas.iter().map(|member| member.node);
                 stuck.spares(members, record.open.write_quorum)
@@ -247,9 +249,10 @@ impl World {
         let node = &self.nodes[at];
         let heard = node.voter.heard.map(|(leader, _)| leader);
         let raft_leader = if self.rules.votes { heard } else { self.raft_leader };
-        let Some(raft_leader) = raft_leader.filter(|_| node.is_up()) else {
+        let Some(raft_leader) = raft_leader else { return };
+        if !node.is_up() {
             return;
-        };
+        }
         let beat = Heartbeat {
             broker_epoch: node.memory.writer.broker_epoch,
             applied: u64::try_from(node.memory.applied).unwrap(),

@@ -101,7 +101,10 @@ impl World {
     /// a later term.
     fn announce(&mut self, leader: usize) {
         let term = self.nodes[leader].memory.controller.as_ref().map(|controller| controller.term);
-        let Some(term) = term.filter(|_| self.nodes[leader].runs(self.now)) else { return };
+        let Some(term) = term else { return };
+        if !self.nodes[leader].runs(self.now) {
+            return;
+        }
         let others = (0..self.nodes.len()).filter(|at| *at != leader);
         let reached: Vec<usize> = others
             .filter(|at| self.nodes[*at].process != Process::Down && self.linked(leader, *at))
@@ -114,7 +117,8 @@ impl World {
         let is_majority = self.is_majority(|at| *at == leader || reached.contains(at));
         for at in reached.into_iter().chain([leader]) {
             let voter = &mut self.nodes[at].voter;
-            (voter.term, voter.heard) = (term, Some((leader, now)));
+            voter.term = term;
+            voter.heard = Some((leader, now));
         }
         if let Some(controller) = self.nodes[leader].memory.controller.as_mut()
             && is_majority

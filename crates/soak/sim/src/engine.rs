@@ -141,14 +141,15 @@ impl Engine {
             }
         }
         self.reported += 1;
-        // Errors are not lost: the engine stops, and the next write finds that.
-        match self.chance.below(200) {
-            0 => drop(self.driver().begin_checkpoint()),
-            1..4 => drop(self.driver().finish_checkpoint()),
-            4..8 => drop(self.driver().flush()),
-            8 => drop(self.driver().sweep()),
-            _ => {}
-        }
+        let background_work = match self.chance.below(200) {
+            0 => self.driver().begin_checkpoint(),
+            1..4 => self.driver().finish_checkpoint(),
+            4..8 => self.driver().flush(),
+            8 => self.driver().sweep(),
+            _ => Ok(()),
+        };
+        // An error is not lost: the engine stops, and the next write finds that.
+        drop(background_work);
         true
     }
 
@@ -169,7 +170,8 @@ impl Engine {
         }
         self.disk.set_faults(SimFaults::default());
         self.running = Some(open(&self.disk));
-        (self.durable, self.reported) = (Arc::default(), 0);
+        self.durable = Arc::default();
+        self.reported = 0;
         let mut record = self.store().control(FENCES).unwrap_or_default();
         self.fences = Fences::restore(std::iter::from_fn(|| {
             let node = NodeId(record.try_get_i32().ok()?);

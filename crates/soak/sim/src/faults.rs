@@ -149,9 +149,10 @@ impl World {
     /// An operator rolls the partition, or cancels a roll.
     pub(crate) fn planned_roll(&mut self) {
         let part = 0;
-        let Some(at) = self.some_leader(part).filter(|_| !self.healing) else {
+        let Some(at) = self.some_leader(part) else { return };
+        if self.healing {
             return;
-        };
+        }
         match self.rng.index(6) {
             0 => self.cancel_roll(at, part),
             1 if self.rng.one_in(3) => self.begin_roll(at, part, RollReason::QuorumLost),

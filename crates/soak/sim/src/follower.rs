@@ -210,13 +210,17 @@ impl World {
                     let pulled = replica.sealed_end().is_some();
                     self.truths[seg.part].stored(&batch);
                     disk.store(seg.part, batch);
-                    *(if pulled { &mut self.counts.pulls } else { &mut self.counts.copies }) += 1;
+                    if pulled {
+                        self.counts.pulls += 1;
+                    } else {
+                        self.counts.copies += 1;
+                    }
                 }
                 Ok(Taken::Known(_)) => {}
                 Err(_) => refused = true,
             }
         }
-        if let Some(order) = order.filter(|_| refused) {
+        if refused && let Some(order) = order {
             self.nodes[at].memory.orders.retain(|other| *other != order);
             self.copy_ended(at, order, None);
         }
@@ -364,7 +368,7 @@ impl World {
             return;
         };
         let has = disk.on_disk(seg, base);
-        let table = table.filter(|_| named.storage == me.storage);
+        let table = if named.storage == me.storage { table } else { None };
         let table = table.map(|table| fed(table, disk, seg, has.end));
         let replica = ReplicaSegment::open(me, record.writer, &record.open, has, table);
         memory.replicas.insert(seg, replica);
@@ -380,7 +384,7 @@ impl World {
         let Node { disk, memory, .. } = &mut self.nodes[at];
         let replica = memory.replicas.get_mut(&seg)?;
         let Sealing { cut, pull: _, finish } = replica.sealed(end);
-        let table = replica.producers().filter(|_| replica.end() == end).cloned();
+        let table = if replica.end() == end { replica.producers().cloned() } else { None };
         if let Some(cut) = cut {
             disk.cut(seg, cut);
             self.counts.cuts += 1;

@@ -17,7 +17,8 @@ impl World {
     /// was proposed.
     pub(crate) fn heal(&mut self) {
         self.note(|| "all faults stop".into());
-        (self.healing, self.quiet) = (true, true);
+        self.healing = true;
+        self.quiet = true;
         self.mend_all();
         self.undrain_all();
         for at in 0..self.nodes.len() {
@@ -102,12 +103,14 @@ impl World {
         let must: Vec<ReplicaId> =
             if record.end.is_some() { self.must_have(seg) } else { record.open.replicas.clone() };
         self.nodes.iter().all(|node| {
-            let replica = node.memory.replicas.get(&seg);
-            let replica = replica.filter(|_| must.contains(&node.member()));
-            replica.is_none_or(|replica| match record.end {
+            let Some(replica) = node.memory.replicas.get(&seg) else { return true };
+            if !must.contains(&node.member()) {
+                return true;
+            }
+            match record.end {
                 Some(end) => replica.end() == end,
                 None => replica.readable_end() == visible,
-            })
+            }
         })
     }
 }

@@ -88,7 +88,7 @@ impl World {
             lead.senders.probe(now, &mut out);
         }
         let again = lead.proposed_at.is_none_or(|then| now.since(then) >= PROPOSE_AGAIN_MS);
-        let proposal = lead.leader.proposal().filter(|_| again);
+        let proposal = if again { lead.leader.proposal() } else { None };
         let waits = lead.proposed_at.is_some();
         self.carry_out(at, part, out);
         if waits && !self.quiet && self.rng.one_in(50) {

@@ -201,10 +201,10 @@ impl Clients {
         for topic in &self.topics {
             // Each GET without a reply may have taken a record.
             let missing = topic.undelivered.saturating_sub(topic.unanswered);
-            let Some((place, t, writer, seq)) = topic.first_undelivered.filter(|_| missing > 0)
-            else {
+            if missing == 0 {
                 continue;
-            };
+            }
+            let Some((place, t, writer, seq)) = topic.first_undelivered else { continue };
             tally.add(self, Kind::Undelivered, place, missing, || {
                 let record = self.record(writer, seq);
                 (Some(t), None, format!("{record} was acknowledged, and no GET returned it"))
@@ -228,6 +228,8 @@ impl Clients {
 }
 
 fn next(known: usize, kind: &'static str) -> Result<u32, EntryError> {
-    let number = u32::try_from(known).ok().filter(|_| known < CLIENTS_MAX);
-    number.ok_or(EntryError::TooMany { kind, max: CLIENTS_MAX })
+    match u32::try_from(known) {
+        Ok(number) if known < CLIENTS_MAX => Ok(number),
+        _ => Err(EntryError::TooMany { kind, max: CLIENTS_MAX }),
+    }
 }

@@ -55,7 +55,8 @@ impl Joined {
             && held.to == from
             && (held.until..held.until.saturating_add(PAUSE_US)).contains(&when.t)
         {
-            (held.to, held.until) = (to, when.t);
+            held.to = to;
+            held.until = when.t;
             return Ok(());
         }
         if self.reads.len() >= HELD_MAX {

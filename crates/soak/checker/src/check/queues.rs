@@ -89,7 +89,8 @@ impl Queues {
                     }
                 }
                 for seen in of(InQueue::Start) {
-                    (start, passed_at) = (start.max(offset), passed_at.min(seen.end));
+                    start = start.max(offset);
+                    passed_at = passed_at.min(seen.end);
                 }
             }
             for offset in

@@ -205,7 +205,7 @@ impl Records<'_> {
                 return;
             }
             self.seen.unknown_read += piece.count;
-            if let Some(read) = read.filter(|_| is_missing) {
+            if is_missing && let Some(read) = read {
                 let missing = piece.stream.partition.missing(piece.offset(read), piece.count);
                 if missing.gone > 0 {
                     self.report(piece, Kind::Vanished, missing.gone, read, |record| {
@@ -338,9 +338,10 @@ impl Records<'_> {
         for (at, cover) in piece.covers.iter().enumerate() {
             let is_known =
                 piece.covers[..at].iter().filter(counts).any(|before| before.shift == cover.shift);
-            let Some(offset) = piece.offset(cover).filter(|_| counts(&cover) && !is_known) else {
+            if is_known || !counts(&cover) {
                 continue;
-            };
+            }
+            let Some(offset) = piece.offset(cover) else { continue };
             let seq = piece.seq;
             let count = piece.count;
             self.offsets.add(offsets::Seen { place, offset, count, writer, seq })?;

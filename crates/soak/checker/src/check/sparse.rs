@@ -131,8 +131,12 @@ impl Sparse {
         for seq in self.numbers(place, span)? {
             let record = (place, writer, seq);
             match first {
-                Some(first) => drop(self.log.insert((place, first + (seq - span.seq)), record)),
-                None => drop(self.unplaced.insert(record, t)),
+                Some(first) => {
+                    self.log.insert((place, first + (seq - span.seq)), record);
+                }
+                None => {
+                    self.unplaced.insert(record, t);
+                }
             }
         }
         Ok(())
@@ -157,13 +161,16 @@ impl Sparse {
     }
 
     pub(super) fn input(&mut self, input: Input) -> Result<(), EntryError> {
-        self.count(1).map(|()| self.inputs.push(input))
+        self.count(1)?;
+        self.inputs.push(input);
+        Ok(())
     }
 
     /// The numbers of these records; none if the rest of the checker judges their topic.
     fn numbers(&mut self, place: Place, span: Span) -> Result<Range<u64>, EntryError> {
         let count = if self.has(place) { span.count } else { 0 };
-        self.count(count).map(|()| span.seq..span.seq + count)
+        self.count(count)?;
+        Ok(span.seq..span.seq + count)
     }
 
     fn count(&mut self, items: u64) -> Result<(), EntryError> {
@@ -213,7 +220,8 @@ impl<'a> Judge<'a> {
         let all = sparse.log.iter().map(|((_, offset), record)| (Some(*offset), record));
         for (offset, record) in all.chain(unplaced.map(|record| (None, record))) {
             let sent = sparse.about(record);
-            if let Some(key) = sent.key.filter(|_| judge.fate(sent.transaction) != Ending::Aborted)
+            if let Some(key) = sent.key
+                && judge.fate(sent.transaction) != Ending::Aborted
             {
                 judge.keys.entry((record.0, key)).or_default().push((offset, sent));
             }
@@ -382,7 +390,8 @@ impl<'a> Judge<'a> {
                 if next < at.1 {
                     self.unprocessed(&Jump { place, reader, over: next..at.1, since: 0, t }, tally);
                 }
-                (next, before) = (next.max(at.1 + 1), Some((at, transaction)));
+                next = next.max(at.1 + 1);
+                before = Some((at, transaction));
             }
         }
     }

@@ -68,7 +68,8 @@ impl Timeline<'_> {
         while let Some(item) = sorted.next()? {
             let (key, t, reader, event) = event::read(item);
             if place != key {
-                (place, scene) = (key, Scene::default());
+                place = key;
+                scene = Scene::default();
             }
             self.event(At { place, t, reader }, &mut scene, event);
         }
@@ -167,8 +168,11 @@ impl Timeline<'_> {
         // After the run, records above the high watermark count as lost instead.
         let is_last = self.reader(at).last;
         let acked = asked.and_then(|asked| scene.acked.before(asked));
-        let acked = acked.filter(|_| !self.sparse.waits_for_transactions(at.place, at.reader));
-        if let Some(acked) = acked.filter(|acked| *acked > end && !is_last) {
+        if let Some(acked) = acked
+            && acked > end
+            && !is_last
+            && !self.sparse.waits_for_transactions(at.place, at.reader)
+        {
             self.add(at, Kind::Stale, 1, end, |who| {
                 format!("{who} saw high watermark {end}; offset {} was acknowledged", acked - 1)
             });

@@ -71,7 +71,9 @@ impl Transactions {
     }
 
     pub(super) fn read(&mut self, read: Read) -> Result<(), EntryError> {
-        self.count(1).map(|()| self.reads.push(read))
+        self.count(1)?;
+        self.reads.push(read);
+        Ok(())
     }
 
     pub(super) fn committing(&mut self, id: u64, t: u64) -> Result<(), EntryError> {
@@ -219,7 +221,9 @@ impl Transactions {
             for next in consumers.range((id, 0)..=(id, u64::MAX)).flat_map(|(_, ids)| ids) {
                 let inputs = left.entry(*next).or_default();
                 *inputs -= 1;
-                free.extend((*inputs == 0).then_some(*next));
+                if *inputs == 0 {
+                    free.push(*next);
+                }
             }
         }
         for id in left.into_keys() {

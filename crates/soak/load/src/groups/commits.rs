@@ -192,8 +192,7 @@ fn report(
     for consumer in consumers {
         all.merge(consumer.tally);
     }
-    let per_million =
-        broker.filter(|_| all.committed > 0).map(|cost| cost.cpu_s * 1e6 / as_f64(all.committed));
+    let per_million = broker.and_then(|cost| cost.cpu_s_per_million(all.committed));
     CommitsReport {
         settings: settings.clone(),
         seconds: window.seconds(),

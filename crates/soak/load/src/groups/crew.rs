@@ -125,7 +125,8 @@ async fn join(member: &mut Member, life: &Mutex<Life>) -> Result<()> {
     member.join().await?;
     let mut life = lock(life);
     life.joined += 1;
-    (life.generation, life.led) = (member.generation, member.led);
+    life.generation = member.generation;
+    life.led = member.led;
     Ok(())
 }
 

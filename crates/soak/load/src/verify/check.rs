@@ -95,8 +95,9 @@ pub(super) fn check(history: &History, logs: &[Log]) -> Result<Verdict> {
             kind => kind.code(),
         };
         verdict.anomalies.insert(name, anomaly.count);
-        let examples = anomaly.examples.iter();
-        verdict.examples.extend(examples.filter_map(|it| details(anomaly.kind, it, history, logs)));
+        for example in &anomaly.examples {
+            verdict.examples.extend(details(anomaly.kind, example, history, logs));
+        }
     }
     if verdict.is_clean() && found.seen.unread > 0 {
         bail!("{} acknowledged records are in partitions that were not read", found.seen.unread);
@@ -108,8 +109,12 @@ fn entries<'a>(history: &'a History, logs: &'a [Log]) -> impl Iterator<Item = En
     let t = 0;
     let r = READER;
     let name = || "verify".to_owned();
-    let span =
-        |it: ValueId| Span { writer: it.run, partition: it.partition, seq: it.seq, count: 1 };
+    let span = |value: ValueId| Span {
+        writer: value.run,
+        partition: value.partition,
+        seq: value.seq,
+        count: 1,
+    };
     let reader =
         Entry::Reader { t, id: r, workload: name(), topic: name(), group: None, last: true };
     let writers = history.runs.iter().map(move |run| Entry::Writer {
@@ -127,7 +132,9 @@ fn entries<'a>(history: &'a History, logs: &'a [Log]) -> impl Iterator<Item = En
     let reads = (0..).zip(logs).flat_map(move |(p, log)| {
         let Range { start, end } = log.bounds;
         let records = log.records.iter().map(move |&(o, value)| match value {
-            Some(it) if it.partition == p => Entry::Read { t, r, span: span(it), o: Some(o) },
+            Some(value) if value.partition == p => {
+                Entry::Read { t, r, span: span(value), o: Some(o) }
+            }
             _ => Entry::Foreign { t, r, p, o },
         });
         let begins = [
@@ -145,12 +152,15 @@ fn details(kind: Kind, example: &Example, history: &History, logs: &[Log]) -> Op
     let offset = example.offset?;
     let log = logs.get(usize::try_from(partition).ok()?)?;
     let mut records = log.records.iter();
-    let read = records.clone().find(|it| it.0 == offset).and_then(|it| it.1);
-    let first_at = |value| log.records.iter().find(|it| it.1 == Some(value)).map(|it| it.0);
-    let mut sent = history.sent.iter().filter(|it| it.value.partition == partition);
+    let read = records.clone().find(|(at, _)| *at == offset).and_then(|(_, value)| *value);
+    let first_at = |wanted| {
+        let (first, _) = log.records.iter().find(|(_, value)| *value == Some(wanted))?;
+        Some(*first)
+    };
+    let mut sent = history.sent.iter().filter(|record| record.value.partition == partition);
     let is_elsewhere =
-        |it: &&Sent| it.outcome == Outcome::Acked { offset } && Some(it.value) != read;
-    let acked = sent.clone().find(is_elsewhere).map(|it| it.value);
+        |record: &&Sent| record.outcome == Outcome::Acked { offset } && Some(record.value) != read;
+    let acked = sent.clone().find(is_elsewhere).map(|record| record.value);
     Some(match kind {
         Kind::Lost => Anomaly::Lost { value: acked?, offset },
         Kind::Inconsistent => Anomaly::AckedTwice { value: acked.or(read)?, offset },
@@ -161,21 +171,22 @@ fn details(kind: Kind, example: &Example, history: &History, logs: &[Log]) -> Op
             Anomaly::Moved { value: acked?, acked_at: offset, read_at: first_at(acked?)? }
         }
         Kind::Gap => {
-            let to = records.find(|it| it.0 > offset).map_or(log.bounds.end, |it| it.0);
+            let to = records.find(|(at, _)| *at > offset).map_or(log.bounds.end, |(at, _)| *at);
             Anomaly::Gap { partition, from: offset, to }
         }
         Kind::Repeated => {
-            let pair = log.records.windows(2).find(|it| it[1].0 == offset && it[0].0 >= offset)?;
+            let pair =
+                log.records.windows(2).find(|pair| pair[1].0 == offset && pair[0].0 >= offset)?;
             Anomaly::Backwards { partition, expected: pair[0].0 + 1, got: offset }
         }
         Kind::Reordered => {
             let later = read?;
-            let is_earlier = |it: ValueId| it.run == later.run && it.seq < later.seq;
+            let is_earlier = |value: ValueId| value.run == later.run && value.seq < later.seq;
             let &(offset, value) =
-                records.find(|it| it.0 > offset && it.1.is_some_and(is_earlier))?;
+                records.find(|(at, value)| *at > offset && value.is_some_and(is_earlier))?;
             Anomaly::Reordered { value: value?, offset, after_seq: later.seq }
         }
-        Kind::RefusedButRead => match &sent.find(|it| Some(it.value) == read)?.outcome {
+        Kind::RefusedButRead => match &sent.find(|record| Some(record.value) == read)?.outcome {
             Outcome::Refused { why } => {
                 Anomaly::RefusedButRead { value: read?, offset, why: why.clone() }
             }

@@ -40,10 +40,13 @@ pub(super) fn run(work: &Arc<Work>, consume: &Consume, number: u32) -> Result<()
     if let Some(group) = &consume.queue {
         return super::queue::run(work, consume, group);
     }
-    while consume.library.is_some() && !work.ending.has_begun() {
-        library::consume(work, consume)?;
+    if consume.library.is_some() {
+        while !work.ending.has_begun() {
+            library::consume(work, consume)?;
+        }
+        return Ok(());
     }
-    if let Some(group) = consume.group.as_ref().filter(|_| consume.library.is_none()) {
+    if let Some(group) = &consume.group {
         return member::run(work, consume, group, number);
     }
     let clients = usize::try_from(consume.clients.max(1))?;
@@ -71,7 +74,9 @@ fn assigned(work: &Arc<Work>, consume: &Consume, partitions: &[i32]) -> Result<(
     let mut at_end = BTreeSet::new();
     while !work.ending.has_begun() {
         match poll(work, &consumer, topic, &reader) {
-            Ok(Polled::End(partition)) => drop(at_end.insert(partition)),
+            Ok(Polled::End(partition)) => {
+                at_end.insert(partition);
+            }
             Ok(Polled::Record(..) | Polled::Nothing) => {}
             Err(why) => {
                 work.log(&format_args!("{why:#}"));

@@ -133,7 +133,9 @@ impl Source<'_> {
     fn send(&mut self, writer: &mut Writer) -> Result<Handed> {
         let handed = writer.send(&self.next, &mut self.filling)?;
         match handed {
-            Handed::Over => drop(self.take()),
+            Handed::Over => {
+                self.take();
+            }
             Handed::Full => thread::sleep(FULL),
             Handed::Back => {
                 self.take();

@@ -174,12 +174,15 @@ impl Reader {
     }
 
     pub(super) fn received(&self, message: &BorrowedMessage<'_>) {
-        let header = || message.headers()?.iter().find(|it| it.key == TOMBSTONE_HEADER)?.value;
+        let tombstone_header = || {
+            let mut headers = message.headers()?.iter();
+            headers.find(|header| header.key == TOMBSTONE_HEADER)?.value
+        };
         self.take(Received {
             partition: message.partition(),
             offset: message.offset(),
             made_ms: message.timestamp().to_millis().and_then(|ms| u64::try_from(ms).ok()),
-            value: message.payload().or_else(header),
+            value: message.payload().or_else(tombstone_header),
             is_tombstone: message.payload().is_none(),
         });
     }

@@ -74,7 +74,8 @@ fn put_until_end(work: &Work, text: &Text, number: u32) -> Result<()> {
                 );
                 book.note_in(PARTITION, |t| Entry::Unknown { t, span, why });
                 work.tally.unknown(PARTITION);
-                (writer, seq) = (new_writer(work, text, &book), 0);
+                writer = new_writer(work, text, &book);
+                seq = 0;
             }
         }
         index += u64::from(text.clients);

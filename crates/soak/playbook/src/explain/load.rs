@@ -71,7 +71,7 @@ pub(super) fn workload(workload: &Workload) -> String {
         all if all.is_empty() => all,
         phases => format!(", only in {phases}"),
     };
-    let library = workload.does.library().map(|it| format!(", by {}", it.program()));
+    let library = workload.does.library().map(|library| format!(", by {}", library.program()));
     format!("{}: {does}{}{phases}", workload.name, library.unwrap_or_default())
 }
 

@@ -68,7 +68,8 @@ impl Story {
             }
             RunEntry::Began { t, id, what, .. } => {
                 let done = self.actions.entry(*id).or_default();
-                (done.what, done.began) = (what.clone(), *t);
+                done.what = what.clone();
+                done.began = *t;
                 *t
             }
             RunEntry::Took { t, id, .. } => {
@@ -120,7 +121,8 @@ impl Story {
         total.read += sample.read;
         total.latencies.merge(&sample.latencies);
         if sample.pause_ms > total.pause_ms {
-            (total.pause_ms, total.pause_at) = (sample.pause_ms, t);
+            total.pause_ms = sample.pause_ms;
+            total.pause_at = t;
         }
     }
 

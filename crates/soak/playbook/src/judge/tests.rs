@@ -135,7 +135,7 @@ fn a_run_passes_only_if_everything_held_and_was_exercised() {
             log.pop();
             log.push(RunEntry::Over { t: 5_000, how: How::Stopped });
         }),
-        ("cut-off", NotProven, |_, log, _| drop(log.pop())),
+        ("cut-off", NotProven, |_, log, _| log.truncate(log.len() - 1)),
         ("lost cut-off", Fail, |_, log, history| {
             log.pop();
             history.anomalies = anomalies(Kind::Lost);

@@ -36,7 +36,10 @@ pub(super) fn cluster(reading: &mut Reading, node: Option<&Node>) -> Option<Targ
     else {
         return Some(Target::Local(local(reading, &fields)?));
     };
-    let others = LOCAL.into_iter().chain((running == "context").then_some("bootstrap"));
+    let mut others = LOCAL.to_vec();
+    if running == "context" {
+        others.push("bootstrap");
+    }
     for key in others {
         if let Some(node) = fields.node(key) {
             let expected = "the keys of one cluster: a running one or local nodes";
@@ -60,7 +63,8 @@ fn local(reading: &mut Reading, fields: &Fields<'_>) -> Option<Local> {
     let nodes = fields.value(reading, "nodes", values::count);
     let racks = fields.values(reading, "racks", values::text);
     let racks: Vec<String> = racks.into_iter().map(|(_, rack)| rack).collect();
-    let settings = fields.settings(reading, "settings", reading.known.checks.map(|it| it.setting));
+    let settings =
+        fields.settings(reading, "settings", reading.known.checks.map(|checks| checks.setting));
     let settings = settings.into_iter().map(|(key, value)| (key, scalar(value))).collect();
     let walrusd = fields.value(reading, "walrusd", values::text);
     let bucket = fields.value(reading, "bucket", values::text);
@@ -89,7 +93,9 @@ fn quotas(reading: &mut Reading, node: &Node) -> BTreeMap<String, BTreeMap<Strin
         let of_client = all.entry(client.text().unwrap_or_default().to_owned()).or_default();
         for (name, value) in reading.entries(quotas, Kind::Quotas) {
             match name.text().zip(value.text().and_then(values::quota)) {
-                Some((name, value)) => drop(of_client.insert(name.to_owned(), value)),
+                Some((name, value)) => {
+                    of_client.insert(name.to_owned(), value);
+                }
                 None => reading.refuse(value, "a number above 0, like 50 or 10KiB"),
             }
         }
@@ -151,9 +157,12 @@ pub(super) fn topics(reading: &mut Reading, node: Option<&Node>) -> Vec<Topic> {
         }
         let replication_factor: Option<u16> =
             fields.value(reading, "replication-factor", values::count);
-        let config =
-            fields.settings(reading, "config", reading.known.checks.map(|it| it.topic_config));
-        let min_insync = config.get("min.insync.replicas").and_then(|it| it.parse().ok());
+        let config = fields.settings(
+            reading,
+            "config",
+            reading.known.checks.map(|checks| checks.topic_config),
+        );
+        let min_insync = config.get("min.insync.replicas").and_then(|count| count.parse().ok());
         for (key, what, needed) in [
             ("replication-factor", "replicas", replication_factor),
             ("config", "in-sync replicas", min_insync),

@@ -108,7 +108,10 @@ impl Reading {
 
     /// Reports targets that need more nodes than there are.
     pub(super) fn check_nodes(&mut self) {
-        let Some(nodes) = self.known.nodes.filter(|_| !self.known.grows) else { return };
+        if self.known.grows {
+            return;
+        }
+        let Some(nodes) = self.known.nodes else { return };
         for (place, found, needed) in std::mem::take(&mut self.known.needs) {
             if needed > nodes {
                 self.wrong(

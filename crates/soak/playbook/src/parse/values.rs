@@ -175,7 +175,8 @@ pub(super) fn who(given: &str) -> Option<Who> {
     let mut low: Vec<&str> = low.iter().map(String::as_str).collect();
     let mut words = &words[..];
     if let ["the" | "a" | "an", ..] = low[..] {
-        (low, words) = (low.split_off(1), &words[1..]);
+        low = low.split_off(1);
+        words = &words[1..];
     }
     match low[..] {
         ["all"] | ["all", "nodes"] => Some(Who::All),

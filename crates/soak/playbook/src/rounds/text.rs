@@ -101,7 +101,9 @@ impl<'r> Round<'r> {
             step.extend(event.step.clone());
             let mut phase =
                 mapping([("lasts", span(self.event_lasts(event))), ("until", "healthy".into())]);
-            phase.extend(self.quiet().map(|_| ("quiet".into(), true.into())));
+            if self.quiet().is_some() {
+                phase.insert("quiet".into(), true.into());
+            }
             phase.insert("steps".into(), vec![step].into());
             phases.insert(event.name.clone().into(), phase.into());
             let calm = if at + 1 == events.len() { self.rounds.calm } else { Duration::ZERO };
@@ -123,7 +125,9 @@ fn merge(known: &mut Mapping, more: &Mapping) {
     for (key, value) in more {
         match (known.get_mut(key), value) {
             (Some(Value::Mapping(known)), Value::Mapping(more)) => merge(known, more),
-            _ => drop(known.insert(key.clone(), value.clone())),
+            _ => {
+                known.insert(key.clone(), value.clone());
+            }
         }
     }
 }

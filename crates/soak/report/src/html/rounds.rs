@@ -7,12 +7,12 @@ use super::{badge, tables::table};
 use crate::{report::Report, words::outcome};
 
 pub(super) fn section(report: &Report) -> Markup {
-    let Some(verdict) = report.verdict.as_ref().filter(|it| !it.rounds.is_empty()) else {
+    let Some(verdict) = report.verdict.as_ref().filter(|verdict| !verdict.rounds.is_empty()) else {
         return html! {};
     };
     let events = verdict.pair_rows().next().unwrap_or_default();
     let head: Vec<&str> =
-        ["Feature"].into_iter().chain(events.iter().map(|it| &*it.event)).collect();
+        ["Feature"].into_iter().chain(events.iter().map(|pair| &*pair.event)).collect();
     let pairs = html! {
         @for row in verdict.pair_rows() {
             tr {

@@ -253,7 +253,7 @@ pub(super) async fn configure(act: &mut Act<'_>, key: &str, value: &str) -> Resu
             let mut values = all
                 .iter()
                 .flatten()
-                .filter(|it| it.key == key || it.kafka_name.as_deref() == Some(key));
+                .filter(|setting| setting.key == key || setting.kafka_name.as_deref() == Some(key));
             if let (Some(only), None) = (values.next(), values.next())
                 && only.source == "cluster"
             {
@@ -268,7 +268,10 @@ pub(super) async fn configure(act: &mut Act<'_>, key: &str, value: &str) -> Resu
 
 /// Saves how to undo an action. Local nodes do not need this: they end with the run.
 fn remember(act: &Act<'_>, undo: Undo) -> Result<Option<u32>, Error> {
-    act.run.cluster.place.is_none().then(|| act.run.undos.add(undo)).transpose()
+    if act.run.cluster.place.is_some() {
+        return Ok(None);
+    }
+    act.run.undos.add(undo).map(Some)
 }
 
 async fn starts(cluster: &Cluster, topic: &str) -> Result<BTreeMap<i32, i64>, Error> {

@@ -139,7 +139,9 @@ mod tests {
             let mut found = Vec::new();
             for from in [a, b, c] {
                 for to in [a, b, c] {
-                    found.extend(active.between(from, to).map(|_| (from, to)));
+                    if active.between(from, to).is_some() {
+                        found.push((from, to));
+                    }
                 }
             }
             assert_eq!(found, hit, "{fault:?} of {nodes:?}");

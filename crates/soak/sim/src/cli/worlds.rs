@@ -57,7 +57,8 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
         let workers: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
         for worker in workers {
             let (well, ill, reached) = worker.join().expect("a failure is returned, not a panic");
-            (passed, failed) = (passed + well, failed + ill);
+            passed += well;
+            failed += ill;
             counts.add(&reached);
         }
     });

@@ -117,7 +117,7 @@ impl World {
                     let asked = shard.and_then(|shard| shard.waiting.remove(&waiter));
                     // A response that depends on this node's memory is valid only with a lease (L6).
                     let is_valid = matches!(answer, Answer::Commit(_)) || self.may_coordinate(at);
-                    if let Some(asked) = asked.filter(|_| is_valid) {
+                    if is_valid && let Some(asked) = asked {
                         let ms = self.rng.between(1, 5);
                         self.after(
                             ms,

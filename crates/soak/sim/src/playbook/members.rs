@@ -88,10 +88,10 @@ impl World {
     fn some_coordinator(&mut self) -> Option<usize> {
         let part = self.playbook.as_ref()?.offsets.part?;
         let known = self.coordinator().filter(|at| self.nodes[*at].runs(self.now));
-        match known.filter(|_| !self.rng.one_in(8)) {
-            Some(at) => Some(at),
-            None => self.some_leader(part),
+        if known.is_some() && !self.rng.one_in(8) {
+            return known;
         }
+        self.some_leader(part)
     }
 
     fn member_works(&mut self, client: usize, member: &GroupMember) {
@@ -100,8 +100,8 @@ impl World {
             let beat = self.some_coordinator().and_then(|at| {
                 let beat = self.with_groups(at, |coordinator, now, _| {
                     coordinator.heartbeat(&member.group, member.identity(), now.now)
-                });
-                beat.filter(|_| self.may_coordinate(at))
+                })?;
+                self.may_coordinate(at).then_some(beat)
             });
             if let Some(Err(why)) = beat {
                 self.member_refused(client, why);
@@ -215,7 +215,8 @@ impl World {
         }
         match (what, answer) {
             (What::Join, Answer::Join(Ok(joined))) => {
-                (member.member, member.generation) = (joined.member, joined.generation);
+                member.member = joined.member;
+                member.generation = joined.generation;
                 member.doing = Doing::Joined { members: joined.members };
             }
             (What::Join, Answer::Join(Err(refusal))) => {
@@ -236,7 +237,9 @@ impl World {
                         let now = self.now;
                         let member = self.group_member(client);
                         member.commits_at = now + COMMIT_EVERY_MS;
-                        if let Some(ms) = member.churn_ms.filter(|_| member.leaves_at == u64::MAX) {
+                        if member.leaves_at == u64::MAX
+                            && let Some(ms) = member.churn_ms
+                        {
                             member.leaves_at = now + ms;
                         }
                     }

@@ -77,7 +77,8 @@ pub fn shrink(plan: &Plan, found: &Found, time: Duration) -> Shrunk {
     // Faults after the failure are not needed.
     let short = Parameters { until: Some(at + MARGIN), ..parameters.clone() };
     if let Some((shorter, again)) = shrinking.fails(&short, &left, parameters.from) {
-        (parameters, result) = (shorter, again);
+        parameters = shorter;
+        result = again;
     }
     let mut parts = 2;
     while !left.is_empty() {
@@ -95,7 +96,8 @@ pub fn shrink(plan: &Plan, found: &Found, time: Duration) -> Shrunk {
         match fewer {
             Some((fewer, failed)) => {
                 (parameters, result) = failed;
-                (left, parts) = (fewer, parts.saturating_sub(1).max(2));
+                left = fewer;
+                parts = parts.saturating_sub(1).max(2);
             }
             None if size > 1 => parts = (parts * 2).min(left.len()),
             None => break,
@@ -107,7 +109,8 @@ pub fn shrink(plan: &Plan, found: &Found, time: Duration) -> Shrunk {
     if from > parameters.from
         && let Some((later, again)) = shrinking.fails(&parameters, &left, from)
     {
-        (parameters, result) = (later, again);
+        parameters = later;
+        result = again;
     }
     // Repeats it once, to keep the last steps.
     if result.broken.is_some() {

@@ -30,12 +30,15 @@ pub(super) fn sparse(tombstone_ms: Option<u64>, words: &str) -> Vec<Entry> {
             [verb @ ("put" | "delete"), writer, record, ref more @ ..] => {
                 let acked = entry(t, &["ack", writer, record]);
                 let Entry::Acked { span, o, .. } = acked else { panic!("{line}") };
-                let number = |sign| more.iter().find_map(|it| it.strip_prefix(sign)?.parse().ok());
+                let number =
+                    |sign| more.iter().find_map(|word| word.strip_prefix(sign)?.parse().ok());
                 let k = number('k');
                 let x = number('x');
                 let tombstone = verb == "delete";
                 entries.push(Entry::Sent { t, span, k, tombstone, x });
-                entries.extend(o.map(|_| acked));
+                if o.is_some() {
+                    entries.push(acked);
+                }
             }
             ["committing", x] => entries.push(Entry::Committing { t, x: x.parse().unwrap() }),
             ["committed", _] => entries.push(ended(Ending::Committed)),
