@@ -28,21 +28,49 @@ pub async fn carry_out(
     wanted: Wanted,
     reason: &str,
 ) -> Result<Option<Operation>, Error> {
-    Ok(planned_and_done(client, &wanted, reason).await?.map(|(_, operation)| operation))
+    Ok(run_plan(client, &wanted, reason).await?.map(|done| done.operation))
+}
+
+/// An operation, and the plan that it was started with.
+pub(crate) struct PlannedOperation {
+    pub(crate) plan: Plan,
+    operation: Operation,
 }
 
 /// As [`carry_out`], and also returns the plan that was run.
-pub(crate) async fn planned_and_done(
+pub(crate) async fn run_plan(
     client: &Client,
     wanted: &Wanted,
     reason: &str,
-) -> Result<Option<(Plan, Operation)>, Error> {
+) -> Result<Option<PlannedOperation>, Error> {
+    let Some(PlannedOperation { plan, mut operation }) = start(client, wanted, reason).await?
+    else {
+        return Ok(None);
+    };
+    let path = format!("/v1/operations/{}", operation.id);
+    while operation.state == OperationState::Running {
+        sleep(POLL_EVERY).await;
+        operation = repeated(async || client.get(&path).await).await?;
+    }
+    if operation.state != OperationState::Done {
+        let what = format!("{} is {}", describe(wanted, &plan), operation.state.name());
+        return Err(Error::failed(what, &operation.now));
+    }
+    Ok(Some(PlannedOperation { plan, operation }))
+}
+
+/// Plans a change and starts it. `None`: nothing has to change.
+async fn start(
+    client: &Client,
+    wanted: &Wanted,
+    reason: &str,
+) -> Result<Option<PlannedOperation>, Error> {
     let mut plans = 1;
-    let (what, plan, mut operation) = loop {
+    loop {
         let plan: Plan = repeated(async || client.send("/v1/plans", wanted).await).await?;
-        let what = format!("{} {}", wanted.verb().replace('_', " "), plan.subject);
-        if let Some(first) = plan.refusals.first() {
-            return Err(Error::new(Kind::Refused, format_args!("cannot {what}"), &first.message));
+        if let Some(refusal) = plan.refusals.first() {
+            let what = format!("cannot {}", describe(wanted, &plan));
+            return Err(Error::new(Kind::Refused, what, &refusal.message));
         }
         if !plan.changes {
             return Ok(None);
@@ -51,20 +79,17 @@ pub(crate) async fn planned_and_done(
         let request = RunRequest { actor: actor(), reason: reason.to_owned(), confirm };
         let path = format!("/v1/plans/{}/run", plan.id);
         match repeated(async || client.send::<Operation>(&path, &request).await).await {
+            Ok(operation) => return Ok(Some(PlannedOperation { plan, operation })),
             // The cluster may have changed since the plan was made.
             Err(why) if plans < PLANS_MAX && is_stale(&why) => plans += 1,
-            operation => break (what, plan, operation?),
+            Err(why) => return Err(why.into()),
         }
-    };
-    let path = format!("/v1/operations/{}", operation.id);
-    while operation.state == OperationState::Running {
-        sleep(POLL_EVERY).await;
-        operation = repeated(async || client.get(&path).await).await?;
     }
-    if operation.state == OperationState::Done {
-        return Ok(Some((plan, operation)));
-    }
-    Err(Error::failed(format_args!("{what} is {}", operation.state.name()), &operation.now))
+}
+
+/// A change in words, for errors: its verb and its subject.
+fn describe(wanted: &Wanted, plan: &Plan) -> String {
+    format!("{} {}", wanted.verb().replace('_', " "), plan.subject)
 }
 
 /// Runs a task of the bucket on the first node that responds, and waits for its end.

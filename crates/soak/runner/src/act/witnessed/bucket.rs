@@ -8,7 +8,8 @@ use walrus_playbook::witnessed::{Step, Transactor};
 use walrus_types::Offset;
 
 use super::{
-    scene::{PARTITION, Scene, eventually},
+    retry::eventually,
+    scene::{NONE_UNDECIDED, PARTITION, Scene},
     witness::{Halt, Witness},
 };
 use crate::{admin::bucket_task, error::Error, plans};
@@ -25,7 +26,7 @@ pub(super) async fn fork(scene: &Scene<'_>, like: Option<&str>) -> Result<(), Ha
     scene.upload().await?;
     witness.step(Step::Commit(Transactor::Committing)).await?;
     let end = make_fork(scene).await?;
-    scene.named(end, None, Undecided::Any)?;
+    scene.record_cut(end, None, Undecided::Any)?;
     scene.act.took_effect(format!("{} has {end} offsets", scene.fork_name()));
     witness.step(Step::Abort(Transactor::Aborting)).await?;
     witness.step(Step::Follow { fork: scene.fork_name() }).await?;
@@ -38,7 +39,7 @@ pub(super) async fn make_fork(scene: &Scene<'_>) -> Result<Offset, Error> {
     let source = scene.topic.clone();
     let forked = Entry::Forked { t: scene.now_us(), topic: scene.fork_name(), source };
     plans::record(&scene.folder, &[forked])?;
-    eventually(async || copy_from_bucket(scene, scene.fork_name()).await).await
+    copy_from_bucket(scene, &fork_request(scene)).await
 }
 
 pub(super) async fn undelete(scene: &Scene<'_>, like: Option<&str>) -> Result<(), Halt> {
@@ -49,30 +50,52 @@ pub(super) async fn undelete(scene: &Scene<'_>, like: Option<&str>) -> Result<()
     // Only a topic that a snapshot in the bucket has can come back.
     eventually(async || {
         let rehearsal = bucket_task(scene.admin, &TaskRequest::Verify { all: false }).await?;
-        planned(scene, rehearsal)
+        planned_partition(scene, rehearsal)
     })
     .await?;
     witness.end_transactions().await?;
-    witness.go_ahead().await?;
+    witness.write_at_risk().await?;
     scene.delete_topics().await?;
-    // The node that takes the task may not know of the deletion yet.
-    let end = eventually(async || copy_from_bucket(scene, scene.topic.clone()).await).await?;
-    scene.named(end, None, Undecided::Any)?;
+    let end = copy_from_bucket(scene, &undelete_request(scene)).await?;
+    scene.record_cut(end, None, Undecided::Any)?;
     scene.act.took_effect(format!("{} came back with {end} offsets", scene.topic));
-    witness.go_on().await?;
+    witness.continue_after_cut().await?;
     witness.step(Step::ReadBack).await
 }
 
-/// A fork, or an undelete if the name is that of the topic. Returns the end that the plan names.
-async fn copy_from_bucket(scene: &Scene<'_>, name: String) -> Result<Offset, Error> {
-    let deleted = name == scene.topic;
-    let source = scene.topic.clone();
-    let request = TaskRequest::Fork { source, name, deleted, at_ms: None, only_plan: false };
-    Ok(planned(scene, bucket_task(scene.admin, &request).await?)?.end)
+fn fork_request(scene: &Scene<'_>) -> TaskRequest {
+    TaskRequest::Fork {
+        source: scene.topic.clone(),
+        name: scene.fork_name(),
+        deleted: false,
+        at_ms: None,
+        only_plan: false,
+    }
+}
+
+/// An undelete is a fork of a deleted topic under its own name.
+fn undelete_request(scene: &Scene<'_>) -> TaskRequest {
+    TaskRequest::Fork {
+        source: scene.topic.clone(),
+        name: scene.topic.clone(),
+        deleted: true,
+        at_ms: None,
+        only_plan: false,
+    }
+}
+
+/// Runs a fork or an undelete, and returns the end that its plan names. The task is repeated,
+/// because the node that takes it may not know of the deletion yet.
+async fn copy_from_bucket(scene: &Scene<'_>, request: &TaskRequest) -> Result<Offset, Error> {
+    eventually(async || {
+        let task = bucket_task(scene.admin, request).await?;
+        Ok(planned_partition(scene, task)?.end)
+    })
+    .await
 }
 
 /// What the plan of a task says about the topic.
-fn planned(scene: &Scene<'_>, task: BucketTask) -> Result<RestoredPartition, Error> {
+fn planned_partition(scene: &Scene<'_>, task: BucketTask) -> Result<RestoredPartition, Error> {
     let mut topics = task.plan.unwrap_or_default().topics.into_iter();
     let topic = topics.find(|topic| topic.name == scene.topic);
     topic.and_then(|mut topic| topic.partitions.pop()).ok_or_else(|| {
@@ -84,35 +107,44 @@ fn planned(scene: &Scene<'_>, task: BucketTask) -> Result<RestoredPartition, Err
 /// The lost segment has the records of two transactions, whose markers stay.
 pub(super) async fn skip(scene: &Scene<'_>) -> Result<(), Halt> {
     let tiered = [("remote.storage.enable", "true"), ("local.retention.ms", "1")];
-    scene.create(REPLICAS, tiered.map(|(name, value)| (name.into(), value.into())).into()).await?;
+    let configs = tiered.map(|(name, value)| (name.to_owned(), value.to_owned()));
+    scene.create(REPLICAS, configs.into()).await?;
     let mut witness = Witness::start(scene)?;
     witness.prepare().await?;
     scene.roll().await?;
     witness.end_transactions().await?;
-    witness.go_ahead().await?;
-    // The newest sealed segment stays on the nodes.
+    witness.write_at_risk().await?;
+    // The newest sealed segment stays on the nodes, so the first one needs a successor.
     scene.upload().await?;
-    eventually(async || {
-        let chain = scene.chain().await?;
-        if chain.items.first().is_some_and(|first| first.members.is_empty()) {
-            return Ok(());
-        }
-        let what = format!("the first segment of {} stays on the nodes", scene.topic);
-        Err(Error::failed(what, format_args!("it is {:?}", chain.items.first())))
-    })
-    .await?;
+    wait_until_only_in_bucket(scene).await?;
     for object in scene.objects(Offset(0)).await? {
         fs::remove_file(&object).map_err(|why| {
             Error::failed(format_args!("cannot delete {}", object.display()), why)
         })?;
     }
     let request = |to| TaskRequest::Skip { topic: scene.topic.clone(), partition: PARTITION, to };
+    // Without an offset the task only says how far it would skip.
     let plan = eventually(async || bucket_task(scene.admin, &request(None)).await).await?;
-    let to =
-        plan.skip_to.ok_or_else(|| Error::failed("nothing is skipped", plan.notes.join(" ")))?;
-    scene.named(Offset(0), Some(to), Undecided::Named(Vec::new()))?;
+    let Some(to) = plan.skip_to else {
+        return Err(Error::failed("nothing is skipped", plan.notes.join(" ")).into());
+    };
+    scene.record_cut(Offset(0), Some(to), NONE_UNDECIDED)?;
     eventually(async || bucket_task(scene.admin, &request(Some(to))).await).await?;
     scene.act.took_effect(format!("{} starts at offset {to}", scene.topic));
-    witness.go_on().await?;
+    witness.continue_after_cut().await?;
     witness.step(Step::ReadBack).await
+}
+
+/// Waits until the nodes have dropped their replicas of the first segment.
+async fn wait_until_only_in_bucket(scene: &Scene<'_>) -> Result<(), Error> {
+    eventually(async || {
+        let chain = scene.chain().await?;
+        let first = chain.items.first();
+        if first.is_some_and(|first| first.members.is_empty()) {
+            return Ok(());
+        }
+        let what = format!("the first segment of {} stays on the nodes", scene.topic);
+        Err(Error::failed(what, format_args!("it is {first:?}")))
+    })
+    .await
 }

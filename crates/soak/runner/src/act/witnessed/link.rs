@@ -7,7 +7,8 @@ use walrus_playbook::witnessed::{Position, Step, Transactor};
 use walrus_types::Offset;
 
 use super::{
-    scene::{PARTITION, Scene, eventually},
+    retry::eventually,
+    scene::{PARTITION, Scene},
     witness::{Halt, Witness},
 };
 use crate::{admin::repeated, error::Error, local::Node, mirror};
@@ -19,6 +20,7 @@ pub(super) async fn failover(scene: &Scene<'_>) -> Result<(), Halt> {
     let topic = NewTopic { name: scene.topic.clone(), partitions: Some(1), ..NewTopic::default() };
     mirror::link(&scene.run.cluster, &scene.topic, &source, &topic).await?;
     let done = lose_source(scene, source).await;
+    // The link is deleted whatever the result is.
     let deleted = request(scene, LinkAction::Delete, Vec::new()).await;
     done?;
     Ok(deleted?)
@@ -30,15 +32,15 @@ async fn lose_source(scene: &Scene<'_>, source: Node) -> Result<(), Halt> {
     witness.begin_transactions().await?;
     witness.step(Step::Commit(Transactor::Committing)).await?;
     witness.write().await?;
-    copied(scene, &source).await?;
+    wait_until_copied(scene, &source).await?;
     // These records may or may not reach the mirror.
     witness.write().await?;
     drop(witness);
     // Dropping a node kills it.
     drop(source);
     request(scene, LinkAction::Failover, vec![scene.topic.clone()]).await?;
-    let cut = eventually(async || cut(scene).await).await?;
-    scene.named(cut, None, Undecided::Any)?;
+    let cut = eventually(async || reported_cut(scene).await).await?;
+    scene.record_cut(cut, None, Undecided::Any)?;
     scene.act.took_effect(format!("clients write {} here from offset {cut} on", scene.topic));
     let mut witness = Witness::start(scene)?;
     witness.write_again().await?;
@@ -47,12 +49,12 @@ async fn lose_source(scene: &Scene<'_>, source: Node) -> Result<(), Halt> {
 }
 
 /// Waits until the mirror has all that the source has now.
-async fn copied(scene: &Scene<'_>, source: &Node) -> Result<(), Error> {
+async fn wait_until_copied(scene: &Scene<'_>, source: &Node) -> Result<(), Error> {
     let what = format!("the link does not copy {}", scene.topic);
     let address = source.setup.addresses.client.to_string();
-    let source = Client::of_source(&address, None, Limits::default());
-    let source = source.map_err(|why| Error::failed(&what, why))?;
-    let wanted = source.offset(&scene.topic, PARTITION.0, At::End).await?;
+    let client = Client::of_source(&address, None, Limits::default())
+        .map_err(|why| Error::failed(&what, why))?;
+    let wanted = client.offset(&scene.topic, PARTITION.0, At::End).await?;
     eventually(async || {
         let end = scene.run.cluster.kafka.offset(&scene.topic, PARTITION.0, At::End).await?;
         if end < wanted {
@@ -64,7 +66,7 @@ async fn copied(scene: &Scene<'_>, source: &Node) -> Result<(), Error> {
 }
 
 /// The offset at which the records of the source end, as the link reports it.
-async fn cut(scene: &Scene<'_>) -> Result<Offset, Error> {
+async fn reported_cut(scene: &Scene<'_>) -> Result<Offset, Error> {
     let links: LinkList = scene.admin.get("/v1/links").await?;
     let link = links.items.iter().find(|link| link.link == scene.topic);
     let partition = link.and_then(|link| link.topics.first()?.partitions.first());

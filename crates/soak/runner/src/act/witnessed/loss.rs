@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, fs, path::Path};
 
 use walrus_admin_api::{
     cut::CutOutcome,
+    partition::Segment,
     plan::{Plan, Wanted},
 };
 use walrus_checker::entry::Undecided;
@@ -12,10 +13,11 @@ use walrus_playbook::witnessed::Step;
 use walrus_types::{NodeId, Offset};
 
 use super::{
-    scene::{PARTITION, REASON, Scene, SegmentFiles, eventually},
+    retry::eventually,
+    scene::{NONE_UNDECIDED, PARTITION, REASON, Scene, SegmentFiles},
     witness::{Halt, Witness},
 };
-use crate::{admin::planned_and_done, disks::Disk, error::Error, node_process::ProcessAction};
+use crate::{admin::run_plan, disks::Disk, error::Error, node_process::ProcessAction};
 
 /// A new disk has the fewest segments in use, so it gets one of the first few.
 const ROLLS_MAX: u32 = 10;
@@ -23,50 +25,51 @@ const ROLLS_MAX: u32 = 10;
 /// The lost segment has the markers of two transactions, the positions of the late readers, and an
 /// open transaction. The node returns after the seal, because it has the segment before.
 pub(super) async fn open_segment(scene: &Scene<'_>) -> Result<(), Halt> {
-    scene.create(1, on_one_node()).await?;
+    scene.create(1, keep_leader()).await?;
     let mut witness = Witness::start(scene)?;
     witness.prepare().await?;
     scene.roll().await?;
     witness.end_transactions().await?;
-    witness.go_ahead().await?;
+    witness.write_at_risk().await?;
     let lost = scene.open_segment().await?.leader;
-    let end = scene.without(lost, ProcessAction::Kill, async { Ok(seal(scene).await?) }).await?;
+    let end = scene.while_down(lost, ProcessAction::Kill, async { Ok(seal(scene).await?) }).await?;
     scene.act.took_effect(format!("{} was sealed without {lost} at offset {end}", scene.topic));
-    witness.go_on().await?;
+    witness.continue_after_cut().await?;
     witness.step(Step::ReadBack).await
 }
 
 /// The node has all segments, so the open one is sealed without it first. The next leader then
 /// lacks the producer state. The witness goes on while the node is still down.
 pub(super) async fn sealed_segment(scene: &Scene<'_>) -> Result<(), Halt> {
-    scene.create(1, on_one_node()).await?;
+    scene.create(1, keep_leader()).await?;
     let mut witness = Witness::start(scene)?;
     witness.prepare().await?;
     scene.roll().await?;
     witness.end_transactions().await?;
-    witness.go_ahead().await?;
+    witness.write_at_risk().await?;
     scene.roll().await?;
     witness.write().await?;
     let lost = scene.open_segment().await?.leader;
     let meanwhile = async {
         seal(scene).await?;
         let wanted = Wanted::GiveUpSegments { topic: scene.topic.clone(), partition: PARTITION };
-        // A cluster that offers no way on fails by what the witness then finds.
-        match accept(scene, &wanted).await {
-            Ok(plan) => name_cuts(scene, &plan)?,
+        // A refusal does not end the fault. The witness is then stuck at the lost segment, which
+        // fails the run, whereas an error here would only leave it unproven.
+        match accept_loss(scene, &wanted).await {
+            Ok(plan) => record_cuts(scene, &plan)?,
             Err(why) => scene.run.log.note(format!("the segment is not given up: {why}")),
         }
         scene.act.took_effect(format!("{} has lost its sealed segments with {lost}", scene.topic));
-        witness.go_on().await
+        witness.continue_after_cut().await
     };
-    scene.without(lost, ProcessAction::Kill, meanwhile).await?;
+    scene.while_down(lost, ProcessAction::Kill, meanwhile).await?;
     witness.step(Step::ReadBack).await
 }
 
 /// The disk has a sealed segment with the markers of two transactions, and the open segment with
 /// the positions of the late readers and an open transaction.
 pub(super) async fn disk(scene: &Scene<'_>) -> Result<(), Halt> {
-    scene.create(1, on_one_node()).await?;
+    scene.create(1, keep_leader()).await?;
     let files = scene.segment_files().await?;
     let mut witness = Witness::start(scene)?;
     witness.prepare().await?;
@@ -77,29 +80,39 @@ pub(super) async fn disk(scene: &Scene<'_>) -> Result<(), Halt> {
     roll_onto(scene, &mut witness, &files, node, &folder).await?;
     witness.end_transactions().await?;
     roll_onto(scene, &mut witness, &files, node, &folder).await?;
-    witness.go_ahead().await?;
-    let mut lost = Vec::new();
-    for segment in scene.chain().await?.items {
-        if files.has(&folder, &segment)? {
-            lost.push(segment);
-        }
-    }
+    witness.write_at_risk().await?;
+    let lost = segments_in(scene, &files, &folder).await?;
     let take_away = async {
         let removed = fs::remove_dir_all(&folder);
         Ok(removed.map_err(|why| Error::failed("cannot take the disk away", why))?)
     };
-    scene.without(node, ProcessAction::Kill, take_away).await?;
+    scene.while_down(node, ProcessAction::Kill, take_away).await?;
     let effect = disk.give_up().await?;
     // Released nodes name only the partition, so the offsets come from the segments on the disk.
     if effect.contains(&format!("{}/{PARTITION}", scene.topic)) {
         for segment in lost {
             let to = if segment.open { None } else { segment.end };
-            scene.named(segment.base, to, Undecided::Named(Vec::new()))?;
+            scene.record_cut(segment.base, to, NONE_UNDECIDED)?;
         }
     }
     scene.act.took_effect(effect);
-    witness.go_on().await?;
+    witness.continue_after_cut().await?;
     witness.step(Step::ReadBack).await
+}
+
+/// The segments whose records are on the disk in this directory.
+async fn segments_in(
+    scene: &Scene<'_>,
+    files: &SegmentFiles,
+    disk: &Path,
+) -> Result<Vec<Segment>, Error> {
+    let mut found = Vec::new();
+    for segment in scene.chain().await?.items {
+        if files.has(disk, &segment)? {
+            found.push(segment);
+        }
+    }
+    Ok(found)
 }
 
 /// Rolls and writes until the open segment is on the disk in this folder.
@@ -115,10 +128,12 @@ async fn roll_onto(
         scene.roll().await?;
         witness.write().await?;
         let open = scene.open_segment().await?;
-        // The records are in the write-ahead log first.
+        // The records go to the write-ahead log first, so the file appears later.
         eventually(async || {
-            let has_file = files.has(&scene.data_of(open.leader), &open)?;
-            has_file.then_some(()).ok_or_else(|| Error::failed(&what, "the open one has no file"))
+            if files.has(&scene.data_of(open.leader), &open)? {
+                return Ok(());
+            }
+            Err(Error::failed(&what, "the open one has no file"))
         })
         .await?;
         if files.has(disk, &open)? {
@@ -128,44 +143,48 @@ async fn roll_onto(
     Err(Error::failed(what, format_args!("{ROLLS_MAX} new ones went to other disks")).into())
 }
 
-fn on_one_node() -> BTreeMap<String, String> {
+/// The configs that keep all segments of a topic with one replica on the same node.
+fn keep_leader() -> BTreeMap<String, String> {
     [("walrus.rollover.leader".to_owned(), "keep".to_owned())].into()
 }
 
 /// Seals the open segment without its replica, and returns its new end.
 async fn seal(scene: &Scene<'_>) -> Result<Offset, Error> {
     let wanted = Wanted::UnsafeSeal { topic: scene.topic.clone(), partition: PARTITION };
-    let plan = accept(scene, &wanted).await?;
+    let plan = accept_loss(scene, &wanted).await?;
     if let Some(cut) = plan.cuts.first() {
-        name_cuts(scene, &plan)?;
+        record_cuts(scene, &plan)?;
         return Ok(cut.from);
     }
     // Version 0.3 names the offset only as the last word of the first effect.
     let effect = plan.effects.first().map_or("", String::as_str);
     let end = effect.rsplit(' ').next().and_then(|word| word.parse().ok()).map(Offset);
     let end = end.ok_or_else(|| Error::failed("the plan of the seal names no offset", effect))?;
-    scene.named(end, None, Undecided::Named(Vec::new()))?;
+    scene.record_cut(end, None, NONE_UNDECIDED)?;
     Ok(end)
 }
 
 /// Runs a plan that gives up records. It is refused until the cluster has noticed the loss.
-async fn accept(scene: &Scene<'_>, wanted: &Wanted) -> Result<Plan, Error> {
-    eventually(async || {
-        let done = planned_and_done(scene.admin, wanted, REASON).await?;
-        let nothing = || Error::failed("cannot accept the loss", "its plan changes nothing");
-        done.map(|(plan, _)| plan).ok_or_else(nothing)
+async fn accept_loss(scene: &Scene<'_>, wanted: &Wanted) -> Result<Plan, Error> {
+    eventually(async || match run_plan(scene.admin, wanted, REASON).await? {
+        Some(done) => Ok(done.plan),
+        None => Err(Error::failed("cannot accept the loss", "its plan changes nothing")),
     })
     .await
 }
 
-fn name_cuts(scene: &Scene<'_>, plan: &Plan) -> Result<(), Error> {
+/// Tells the checker about the cuts of a plan, and writes their effects to the run log.
+fn record_cuts(scene: &Scene<'_>, plan: &Plan) -> Result<(), Error> {
     for cut in &plan.cuts {
         let mut undecided = Vec::new();
-        for transaction in cut.transactions.iter().filter(|one| one.outcome == CutOutcome::Unknown)
-        {
-            undecided.extend(transaction.first_offset.map(|first| first.0));
+        for transaction in &cut.transactions {
+            if transaction.outcome == CutOutcome::Unknown
+                && let Some(first) = transaction.first_offset
+            {
+                undecided.push(first.0);
+            }
         }
-        scene.named(cut.from, cut.to, Undecided::Named(undecided))?;
+        scene.record_cut(cut.from, cut.to, Undecided::Named(undecided))?;
         for sentence in cut.sentences() {
             scene.run.log.note(sentence);
         }

@@ -5,6 +5,7 @@
 //! ```text
 //! scene.rs     the topic: its segments, their files, its nodes
 //! witness.rs   the client, and the steps that all faults share
+//! retry.rs     waits for what the cluster does by itself
 //! bucket.rs    fork, undelete, bucket-skip
 //! loss.rs      unsafe-seal, lose-segment, lose-disk
 //! link.rs      link-failover
@@ -14,6 +15,7 @@
 mod bucket;
 mod link;
 mod loss;
+mod retry;
 mod scene;
 mod survival;
 mod witness;
@@ -24,12 +26,28 @@ use self::{scene::Scene, witness::Halt};
 use super::underway::Act;
 use crate::error::Error;
 
-/// The names of these topics begin with it.
+/// The name of the topic of a witness is this prefix and the number of its action.
 pub(super) const TOPIC_PREFIX: &str = "walrus-witness-";
 
 pub(super) async fn carry_out(act: &Act<'_>, fault: &Witnessed) -> Result<(), Error> {
     let scene = &Scene::new(act, format!("{TOPIC_PREFIX}{}", act.id)).await?;
-    let done = match fault {
+    let done = inject(scene, fault).await;
+    // Health reports an accepted loss for as long as its topic exists.
+    let deleted = scene.delete_topics().await;
+    match done {
+        Ok(()) => {}
+        // The action itself has not failed: the checker reports the wait as a fault of the cluster.
+        Err(Halt::Stuck(step)) => {
+            act.run.log.note(format!("the witness of {} is stuck at {step:?}", scene.topic));
+        }
+        Err(Halt::Failed(why)) => return Err(why),
+    }
+    deleted
+}
+
+/// The futures are boxed, because each of them is large.
+async fn inject(scene: &Scene<'_>, fault: &Witnessed) -> Result<(), Halt> {
+    match fault {
         Witnessed::Fork { like } => Box::pin(bucket::fork(scene, like.as_deref())).await,
         Witnessed::Undelete { like } => Box::pin(bucket::undelete(scene, like.as_deref())).await,
         Witnessed::BucketSkip => Box::pin(bucket::skip(scene)).await,
@@ -46,15 +64,5 @@ pub(super) async fn carry_out(act: &Act<'_>, fault: &Witnessed) -> Result<(), Er
                 Damaged::Object => Box::pin(survival::damaged_object(scene, like)).await,
             }
         }
-    };
-    // Health reports an accepted loss for as long as its topic exists.
-    let deleted = scene.delete_topics().await;
-    match done {
-        Ok(()) => deleted,
-        Err(Halt::Stuck(step)) => {
-            act.run.log.note(format!("the witness of {} is stuck at {step:?}", scene.topic));
-            deleted
-        }
-        Err(Halt::Failed(why)) => Err(why),
     }
 }

@@ -3,10 +3,8 @@
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
-    time::Duration,
 };
 
-use tokio::time::{Instant, sleep};
 use walrus_admin_api::{
     partition::{Chain, Segment},
     plan::{TopicOrPartition, Wanted, Which},
@@ -16,7 +14,7 @@ use walrus_checker::entry::{Entry, Undecided};
 use walrus_kafka_client::{NewTopic, ResponseError};
 use walrus_types::{NodeId, Offset, PartitionIndex};
 
-use super::witness::Halt;
+use super::{retry::eventually, witness::Halt};
 use crate::{
     act::underway::Act,
     admin::{carry_out, repeated},
@@ -31,10 +29,10 @@ use crate::{
 pub(super) const PARTITION: PartitionIndex = PartitionIndex(0);
 /// The reason of the operations.
 pub(super) const REASON: &str = "a playbook";
-/// How long the cluster may take for what it does by itself, like an upload or a failover.
-const EFFECT_MAX: Duration = Duration::from_secs(60);
-const POLL_EVERY: Duration = Duration::from_millis(250);
+/// For a cut that may abort no committed transaction.
+pub(super) const NONE_UNDECIDED: Undecided = Undecided::Named(Vec::new());
 
+/// The topic of one fault, with the run and the action to which it belongs.
 pub(super) struct Scene<'a> {
     pub(super) act: &'a Act<'a>,
     pub(super) run: &'a Run,
@@ -44,29 +42,16 @@ pub(super) struct Scene<'a> {
     pub(super) folder: PathBuf,
 }
 
-/// Repeats an attempt until it succeeds. After a minute its error counts. A busy cluster closes
-/// connections and changes its controller without any fault.
-pub(super) async fn eventually<T>(
-    mut attempt: impl AsyncFnMut() -> Result<T, Error>,
-) -> Result<T, Error> {
-    let began = Instant::now();
-    loop {
-        match attempt().await {
-            Err(_) if began.elapsed() < EFFECT_MAX => sleep(POLL_EVERY).await,
-            result => return result,
-        }
-    }
-}
-
 impl<'a> Scene<'a> {
-    /// Declares the topic in the history.
+    /// Declares the topic in the history: it has transactions, and no retention.
     pub(super) async fn new(act: &'a Act<'a>, topic: String) -> Result<Self, Error> {
         let run = act.run;
         let folder = run.cluster.local()?.lock().await.folder.clone();
         let scene = Self { act, run, admin: run.cluster.admin()?, topic, folder };
         let t = scene.now_us();
         let sparse = Entry::Sparse { t, topic: scene.topic.clone(), tombstone_ms: None };
-        plans::record(&scene.folder, &[sparse, Entry::Retained { t, topic: scene.topic.clone() }])?;
+        let retained = Entry::Retained { t, topic: scene.topic.clone() };
+        plans::record(&scene.folder, &[sparse, retained])?;
         Ok(scene)
     }
 
@@ -87,8 +72,11 @@ impl<'a> Scene<'a> {
         let Some(like) = like else { return Ok(configs) };
         let kafka = &self.run.cluster.kafka;
         for config in eventually(async || Ok(kafka.topic_configs(like).await?)).await? {
-            if config.is_set && !config.name.starts_with("retention.") {
-                configs.extend(config.value.map(|value| (config.name, value)));
+            if config.is_set
+                && !config.name.starts_with("retention.")
+                && let Some(value) = config.value
+            {
+                configs.insert(config.name, value);
             }
         }
         Ok(configs)
@@ -113,7 +101,8 @@ impl<'a> Scene<'a> {
         })
         .await?;
         let has_all = |open: &Segment| open.members.len() == usize::from(replicas);
-        self.open_segment_that("has all replicas", has_all).await.map(drop)
+        self.open_segment_that("has all replicas", has_all).await?;
+        Ok(())
     }
 
     /// Deletes the topic and its fork, as far as they exist.
@@ -137,6 +126,7 @@ impl<'a> Scene<'a> {
         self.open_segment_that("exists", |_| true).await
     }
 
+    /// Waits for an open segment that `is_wanted`. `what` says that in words, for the error.
     pub(super) async fn open_segment_that(
         &self,
         what: &str,
@@ -144,10 +134,11 @@ impl<'a> Scene<'a> {
     ) -> Result<Segment, Error> {
         eventually(async || {
             let mut chain = self.chain().await?;
-            chain.items.pop_if(|last| last.open && is_wanted(last)).ok_or_else(|| {
-                let what = format!("{} has no open segment that {what}", self.topic);
-                Error::failed(what, format_args!("its newest is {:?}", chain.items.last()))
-            })
+            if let Some(open) = chain.items.pop_if(|last| last.open && is_wanted(last)) {
+                return Ok(open);
+            }
+            let what = format!("{} has no open segment that {what}", self.topic);
+            Err(Error::failed(what, format_args!("its newest is {:?}", chain.items.last())))
         })
         .await
     }
@@ -156,7 +147,8 @@ impl<'a> Scene<'a> {
     pub(super) async fn roll(&self) -> Result<(), Error> {
         let topic = TopicOrPartition { topic: self.topic.clone(), partition: None };
         let wanted = Wanted::Rollover { which: Which::These(vec![topic]), per_minute: 60_000 };
-        eventually(async || carry_out(self.admin, wanted.clone(), REASON).await.map(drop)).await
+        eventually(async || carry_out(self.admin, wanted.clone(), REASON).await).await?;
+        Ok(())
     }
 
     /// Seals the open segment, and waits until the bucket has all records.
@@ -164,8 +156,7 @@ impl<'a> Scene<'a> {
         self.roll().await?;
         eventually(async || {
             let chain = self.chain().await?;
-            let waits = |one: &&Segment| !one.open && !one.in_bucket && one.end > Some(one.base);
-            match chain.items.iter().find(waits) {
+            match chain.items.iter().find(|segment| waits_for_upload(segment)) {
                 Some(segment) => Err(Error::failed(
                     format_args!("the bucket lacks a segment of {}", self.topic),
                     format_args!("that at offset {} is not uploaded", segment.base),
@@ -178,13 +169,14 @@ impl<'a> Scene<'a> {
 
     /// The objects in the bucket of the segment at this offset, one for each revision.
     pub(super) async fn objects(&self, base: Offset) -> Result<Vec<PathBuf>, Error> {
-        let folder = format!("/seg/{}/{PARTITION}/{:020}.", self.chain().await?.topic_id, base.0);
+        let topic_id = self.chain().await?.topic_id;
+        let key_part = format!("/seg/{topic_id}/{PARTITION}/{:020}.", base.0);
         let what = format!("cannot find offset {base} of {} in the bucket", self.topic);
         let all = files::below(&bucket_folder(&self.folder));
         let mut objects = all.map_err(|why| Error::failed(&what, why))?;
-        objects.retain(|path| path.to_string_lossy().contains(&folder));
+        objects.retain(|path| path.to_string_lossy().contains(&key_part));
         if objects.is_empty() {
-            return Err(Error::failed(what, format_args!("no path contains {folder}")));
+            return Err(Error::failed(what, format_args!("no path contains {key_part}")));
         }
         Ok(objects)
     }
@@ -199,8 +191,8 @@ impl<'a> Scene<'a> {
         Ok(SegmentFiles { folder: format!("{id}/{PARTITION}") })
     }
 
-    /// Tells the checker what a plan has given up.
-    pub(super) fn named(
+    /// Tells the checker which offsets a plan has given up. Without `to` the log ends at `from`.
+    pub(super) fn record_cut(
         &self,
         from: Offset,
         to: Option<Offset>,
@@ -218,7 +210,7 @@ impl<'a> Scene<'a> {
     }
 
     /// Ends a node for the time of `meanwhile`, and starts it again whatever the result is.
-    pub(super) async fn without<T>(
+    pub(super) async fn while_down<T>(
         &self,
         node: NodeId,
         action: ProcessAction,
@@ -236,6 +228,12 @@ impl<'a> Scene<'a> {
     }
 }
 
+/// An empty segment is never uploaded.
+fn waits_for_upload(segment: &Segment) -> bool {
+    let has_records = segment.end > Some(segment.base);
+    !segment.open && has_records && !segment.in_bucket
+}
+
 /// Finds the files of a partition's segments, also while its nodes are down.
 pub(super) struct SegmentFiles {
     /// The end of the path of their folder on each disk.
@@ -243,7 +241,7 @@ pub(super) struct SegmentFiles {
 }
 
 impl SegmentFiles {
-    /// Those below a folder that have this extension.
+    /// The files with this extension, on the disk or the node that has this directory.
     pub(super) fn below(&self, folder: &Path, extension: &str) -> Result<Vec<PathBuf>, Error> {
         let failed = |why| Error::failed(format_args!("cannot list {}", folder.display()), why);
         let mut found = files::below(folder).map_err(failed)?;

@@ -9,7 +9,8 @@ use walrus_types::{NodeId, Offset};
 
 use super::{
     bucket::make_fork,
-    scene::{PARTITION, REASON, Scene, eventually},
+    retry::eventually,
+    scene::{PARTITION, REASON, Scene},
     witness::{Halt, Witness},
 };
 use crate::{
@@ -24,6 +25,7 @@ const REPAIR_RATE: &str = "repair.mib-per-second";
 const BALLAST_MIB: u32 = 12;
 const WRITE_ONE_MIB: Step = Step::Write { records: 16, value_bytes: 64 << 10 };
 
+/// The repair is slowed down, so that the second node dies before it is complete.
 pub(super) async fn second_failure(scene: &Scene<'_>) -> Result<(), Halt> {
     scene.create(2, BTreeMap::new()).await?;
     admin::set(scene.admin, REPAIR_RATE, Some("1")).await?;
@@ -47,13 +49,13 @@ async fn kill_both(scene: &Scene<'_>) -> Result<(), Halt> {
     let has_failed_over =
         |open: &Segment| open.members.len() == 2 && !open.members.contains(&leader);
     let failover = async { Ok(scene.open_segment_that("has failed over", has_failed_over).await?) };
-    scene.without(leader, ProcessAction::Kill, failover).await?;
+    scene.while_down(leader, ProcessAction::Kill, failover).await?;
     let meanwhile = async {
         scene.act.took_effect(format!("{other} died after the return of {leader}"));
         witness.step(Step::Read).await?;
         witness.write_again().await
     };
-    scene.without(other, ProcessAction::Kill, meanwhile).await?;
+    scene.while_down(other, ProcessAction::Kill, meanwhile).await?;
     witness.step(Step::ReadBack).await
 }
 
@@ -73,20 +75,24 @@ pub(super) async fn damaged_files(
     let node = scene.open_segment().await?.leader;
     let data = scene.data_of(node);
     let what = format!("cannot damage a .{extension} file of {} on {node}", scene.topic);
-    let found = || {
+    let find_files = || {
         let found = files.below(&data, extension)?;
-        if found.is_empty() { Err(Error::failed(&what, "there is none")) } else { Ok(found) }
+        if found.is_empty() {
+            return Err(Error::failed(&what, "there is none"));
+        }
+        Ok(found)
     };
-    eventually(async || found()).await?;
+    // The node writes these files in the background.
+    eventually(async || find_files()).await?;
     let damage = async {
-        let found = found()?;
+        let found = find_files()?;
         for path in &found {
             flip_bit(path).map_err(|why| Error::failed(&what, why))?;
         }
         Ok(found.len())
     };
     // After a kill the node might write the files again from its write-ahead log.
-    let damaged = scene.without(node, ProcessAction::Stop, damage).await?;
+    let damaged = scene.while_down(node, ProcessAction::Stop, damage).await?;
     scene.act.took_effect(format!("{damaged} .{extension} files on {node} have a flipped bit"));
     lead_again(scene, node).await?;
     witness.write_again().await?;
@@ -97,14 +103,15 @@ pub(super) async fn damaged_files(
 /// three nodes may have given its place to another one.
 async fn lead_again(scene: &Scene<'_>, node: NodeId) -> Result<(), Error> {
     eventually(async || {
-        let open = scene.open_segment_that("has three replicas", |open| open.members.len() == 3);
-        let open = open.await?;
+        let has_three = |open: &Segment| open.members.len() == 3;
+        let open = scene.open_segment_that("has three replicas", has_three).await?;
         if open.leader == node || !open.members.contains(&node) {
             return Ok(());
         }
         let topic = scene.topic.clone();
         let wanted = Wanted::MoveLeader { topic, partition: PARTITION, to: node };
-        carry_out(scene.admin, wanted, REASON).await.map(drop)
+        carry_out(scene.admin, wanted, REASON).await?;
+        Ok(())
     })
     .await
 }

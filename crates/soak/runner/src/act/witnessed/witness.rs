@@ -24,12 +24,13 @@ use crate::{
     shared::Run,
 };
 
-/// The witness gives a step up long before this time.
+/// The witness gives a step up long before this time, so only one that hangs takes longer.
 const STEP_MAX: Duration = Duration::from_secs(300);
 const VALUE_BYTES: u32 = 100;
 /// The records that are written at a time before a fault.
 const RECORDS: u32 = 5;
-/// More than any fault takes, so that a position beyond the cut points at a new record.
+/// The records that are written after a fault. They are more than any fault takes, so that a
+/// position beyond the cut points at a new record.
 const RECORDS_AFTER: u32 = 30;
 
 /// Why a fault ends early.
@@ -85,8 +86,9 @@ impl<'a> Witness<'a> {
         thread::spawn(move || {
             for line in BufReader::new(output).lines().map_while(Result::ok) {
                 let Ok(reply) = serde_json::from_str(&line) else { return };
-                // Fails only if nobody waits for it any more.
-                sender.blocking_send(reply).unwrap_or_default();
+                if sender.blocking_send(reply).is_err() {
+                    return;
+                }
             }
         });
         Ok(Self { run: scene.run, child, replies, log })
@@ -99,7 +101,7 @@ impl<'a> Witness<'a> {
         }
         let line = serde_json::to_string(&step).expect("a step is plain data");
         if let Some(input) = &mut self.child.stdin {
-            // Fails if it has ended, which the missing reply shows.
+            // The write fails if the witness has ended, which the missing reply shows.
             drop(writeln!(input, "{line}"));
         }
         match timeout(STEP_MAX, self.replies.recv()).await {
@@ -133,7 +135,7 @@ impl<'a> Witness<'a> {
         self.step(Step::Begin(Transactor::Committing)).await
     }
 
-    /// Causes the markers, which the fault may take.
+    /// Ends both transactions. The fault may take their markers.
     pub(super) async fn end_transactions(&mut self) -> Result<(), Halt> {
         self.step(Step::Abort(Transactor::Aborting)).await?;
         self.step(Step::Commit(Transactor::Committing)).await
@@ -141,7 +143,7 @@ impl<'a> Witness<'a> {
 
     /// Writes the records that the fault may take: some that the late readers get, and those of a
     /// transaction that stays open.
-    pub(super) async fn go_ahead(&mut self) -> Result<(), Halt> {
+    pub(super) async fn write_at_risk(&mut self) -> Result<(), Halt> {
         self.write().await?;
         self.catch_up(Position::Late).await?;
         self.step(Step::Begin(Transactor::Open)).await
@@ -155,8 +157,8 @@ impl<'a> Witness<'a> {
         self.step(Step::Write { records: RECORDS_AFTER, value_bytes: VALUE_BYTES }).await
     }
 
-    /// All producers and readers go on after a cut.
-    pub(super) async fn go_on(&mut self) -> Result<(), Halt> {
+    /// All producers and readers continue after a cut.
+    pub(super) async fn continue_after_cut(&mut self) -> Result<(), Halt> {
         self.write_again().await?;
         self.step(Step::Commit(Transactor::Open)).await?;
         self.catch_up(Position::Late).await?;
