@@ -117,7 +117,7 @@ impl Clients {
     /// # Errors
     /// A client cannot be started, or failed.
     pub async fn enter(&mut self, phase: &Phase, workloads: &[Workload]) -> Result<(), Error> {
-        // All that end stop at the same time, then each is waited for.
+        // All clients that end are asked to stop first, so that their waits below overlap.
         for workload in workloads.iter().filter(|workload| !workload.runs_in(&phase.name)) {
             if let Some(client) = self.running.get_mut(&workload.name) {
                 drop(client.child.stdin.take());

@@ -1,5 +1,7 @@
 //! Checks before a run that machine and cluster support all faults of the playbook.
 
+use std::path::Path;
+
 use walrus_playbook::{
     requires::Bucket,
     spec::{Action, BUCKET_FOLDER, Commands, Does, Fault, Local, Playbook, Target},
@@ -70,39 +72,7 @@ pub const fn injector(fault: &Fault) -> Injector {
 /// Why a cluster does not support a fault. `None`: it does.
 pub fn why_not(fault: &Fault, cluster: &Target) -> Option<String> {
     let (commands, is_walrus) = match cluster {
-        Target::Local(Local { nodes, bucket, secured, .. }) => {
-            return match fault {
-                _ if fault.bucket().is_needed() && bucket.is_none() => {
-                    Some("the playbook needs a bucket, like `cluster: {bucket: folder}`".into())
-                }
-                _ if fault.bucket() == Bucket::Folder
-                    && bucket.as_deref() != Some(BUCKET_FOLDER) =>
-                {
-                    Some("the runner damages only its own bucket: `bucket: folder`".into())
-                }
-                _ if fault.bucket() == Bucket::Absent && bucket.is_some() => {
-                    Some("the bucket would have the lost records: leave out `bucket`".into())
-                }
-                Fault::Witnessed(_) if *nodes < 3 => {
-                    Some("the playbook needs three nodes, so that one may be down".into())
-                }
-                Fault::Restore { .. } if *secured => {
-                    Some("the runner restores only nodes that are not `secured`".into())
-                }
-                Fault::Upgrade { walrusd } if !std::path::Path::new(walrusd).is_file() => {
-                    Some(format!("the file {walrusd} does not exist"))
-                }
-                _ if injector(fault) == Injector::Network
-                    && !std::path::Path::new("/proc/self/net/tcp").is_file() =>
-                {
-                    Some(
-                        "network faults need Linux, as the runner identifies connections by /proc"
-                            .into(),
-                    )
-                }
-                _ => None,
-            };
-        }
+        Target::Local(local) => return why_not_local(fault, local),
         Target::Existing(existing) => (&existing.commands, true),
         Target::Kafka(kafka) => (&kafka.commands, false),
     };
@@ -119,6 +89,46 @@ pub fn why_not(fault: &Fault, cluster: &Target) -> Option<String> {
         }
         Injector::Admin if !is_walrus => Some("this fault needs the admin API of Walrus".into()),
         Injector::Admin | Injector::Kafka => None,
+    }
+}
+
+/// Why local nodes do not support a fault. `None`: they do.
+fn why_not_local(fault: &Fault, local: &Local) -> Option<String> {
+    if let Some(why) = why_not_bucket(fault.bucket(), local.bucket.as_deref()) {
+        return Some(why.into());
+    }
+    if injector(fault) == Injector::Network && !Path::new("/proc/self/net/tcp").is_file() {
+        return Some(
+            "network faults need Linux, as the runner identifies connections by /proc".into(),
+        );
+    }
+    match fault {
+        Fault::Witnessed(_) if local.nodes < 3 => {
+            Some("the playbook needs three nodes, so that one may be down".into())
+        }
+        Fault::Restore { .. } if local.secured => {
+            Some("the runner restores only nodes that are not `secured`".into())
+        }
+        Fault::Upgrade { walrusd } if !Path::new(walrusd).is_file() => {
+            Some(format!("the file {walrusd} does not exist"))
+        }
+        _ => None,
+    }
+}
+
+/// Why the bucket of a playbook is not the one that a fault requires.
+fn why_not_bucket(required: Bucket, given: Option<&str>) -> Option<&'static str> {
+    match (required, given) {
+        (Bucket::Any | Bucket::Folder, None) => {
+            Some("the playbook needs a bucket, like `cluster: {bucket: folder}`")
+        }
+        (Bucket::Folder, Some(bucket)) if bucket != BUCKET_FOLDER => {
+            Some("the runner damages only its own bucket: `bucket: folder`")
+        }
+        (Bucket::Absent, Some(_)) => {
+            Some("the bucket would have the lost records: leave out `bucket`")
+        }
+        _ => None,
     }
 }
 

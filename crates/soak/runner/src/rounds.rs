@@ -1,7 +1,7 @@
 //! Runs the rounds of a playbook, each as a run of its own in a subfolder. The run log of the whole
 //! has the entries of all of them.
 
-use std::{collections::BTreeMap, fs, path::Path};
+use std::{collections::BTreeMap, fs, path::Path, time::Duration};
 
 use tokio::sync::watch;
 use walrus_playbook::{
@@ -22,8 +22,7 @@ use crate::{
 /// The playbook of a round, in its folder.
 const PLAYBOOK: &str = "playbook.yaml";
 
-/// Runs rounds while another one fits into the time, and at least one. While pairs are missing,
-/// that time is the limit.
+/// Runs rounds while another one fits into the time, and at least one.
 pub(crate) async fn run(
     options: &Options,
     rounds: &Rounds,
@@ -41,13 +40,13 @@ pub(crate) async fn run(
     let mut how = How::Finished;
     let mut draws = Draws::new(rounds, options.seed);
     while let Some(round) = draws.next() {
-        let time = if proof.needs_more() { rounds.limit.max(rounds.lasts) } else { rounds.lasts };
-        if round.number > 1 && whole.log.began().elapsed() + round.lasts() > time {
+        let would_end_at = whole.log.began().elapsed() + round.lasts();
+        if round.number > 1 && would_end_at > time_allowed(rounds, &proof) {
             break;
         }
         options.view.note(&format!("\nround {}: {}", round.number, round.words()));
         let text = round.text(&options.playbook);
-        let done = match one(options, &round, &text, &report, stop).await {
+        let done = match run_round(options, &round, &text, &report, stop).await {
             Ok(done) => done,
             Err(why) if round.number == 1 => return Err(why),
             Err(why) => {
@@ -59,9 +58,10 @@ pub(crate) async fn run(
         let log: Vec<RunEntry> = judge::entries(&done.report)?.collect();
         options.view.note(&result(round.number, &done, &text));
         let folder = done.report.display().to_string();
-        draws.learn(&round, &proof.add(&round, &done.verdict, &log, (folder, text)));
+        let reached = proof.add(&round, &done.verdict, &log, (folder, text));
+        draws.learn(&round, &reached);
         whole.add(round.number, log);
-        // For the report of a run that is killed.
+        // A run that is killed later still has a verdict for its report.
         write_json(&report.join(walrus_report::VERDICT), &proof.verdict(None))?;
         if done.was_stopped || *stop.borrow() {
             how = How::Stopped;
@@ -76,8 +76,13 @@ pub(crate) async fn run(
     Ok(Done { verdict, page, was_stopped, report })
 }
 
+/// How long the whole run may take. It gets more time while pairs are missing.
+fn time_allowed(rounds: &Rounds, proof: &Proof) -> Duration {
+    if proof.needs_more() { rounds.limit.max(rounds.lasts) } else { rounds.lasts }
+}
+
 /// Runs a round from its file, as a user who repeats it does.
-async fn one(
+async fn run_round(
     whole: &Options,
     round: &Round<'_>,
     text: &str,
@@ -116,7 +121,8 @@ fn again(folder: &Path) -> String {
 
 /// The verdict on a round, and its playbook if it has failed.
 fn result(number: u32, Done { verdict, report, .. }: &Done, playbook: &str) -> String {
-    let findings: String = verdict.findings.iter().map(|one| format!("\n  {}", one.what)).collect();
+    let findings: String =
+        verdict.findings.iter().map(|finding| format!("\n  {}", finding.what)).collect();
     match verdict.outcome {
         Outcome::Pass => format!("round {number} has passed"),
         Outcome::NotProven => format!("round {number} is not proven:{findings}"),

@@ -20,22 +20,23 @@ use walrus_playbook::{
 use walrus_types::NodeId;
 
 use self::underway::Act;
-use crate::{cluster::Member, error::Error, shared::Run};
+use crate::{cluster::Member, error::Error, node_process::ProcessAction, shared::Run};
 
 /// How long the cluster may take to be healthy after an action; a budget may be stricter.
 const RECOVERS_MAX: Duration = Duration::from_secs(300);
 
 /// Carries out an action, and waits until the cluster is healthy again.
-pub async fn carry_out(run: Arc<Run>, id: u32, one: Scheduled, phase_ends: Instant) {
-    let _turn = if one.is_random { Some(run.random.lock().await) } else { None };
+pub async fn carry_out(run: Arc<Run>, id: u32, scheduled: Scheduled, phase_ends: Instant) {
+    let _turn = if scheduled.is_random { Some(run.random.lock().await) } else { None };
     if run.is_stopped() || Instant::now() >= phase_ends {
-        return run
-            .log
-            .note(format!("{}: skipped, no time was left in the phase", words(&one.action, &[])));
+        return run.log.note(format!(
+            "{}: skipped, no time was left in the phase",
+            words(&scheduled.action, &[])
+        ));
     }
-    let Action { fault, on, .. } = &one.action;
+    let Action { fault, on, .. } = &scheduled.action;
     let found = match on {
-        Some(who) => run.cluster.resolve(who, one.seed).await,
+        Some(who) => run.cluster.resolve(who, scheduled.seed).await,
         None => Ok(Vec::new()),
     };
     let nodes = found.as_deref().unwrap_or_default().to_vec();
@@ -43,11 +44,11 @@ pub async fn carry_out(run: Arc<Run>, id: u32, one: Scheduled, phase_ends: Insta
         t: run.log.now(),
         id,
         kind: fault.name().to_owned(),
-        what: words(&one.action, &nodes),
+        what: words(&scheduled.action, &nodes),
         nodes: nodes.clone(),
     });
-    let until = one.lasts.map(|lasts| (Instant::now() + lasts).min(phase_ends));
-    let mut act = Act { run: &run, id, seed: one.seed, until, phase_ends, has_ended: false };
+    let until = scheduled.lasts.map(|lasts| (Instant::now() + lasts).min(phase_ends));
+    let mut act = Act { run: &run, id, seed: scheduled.seed, until, phase_ends, has_ended: false };
     let result = match found.and_then(|nodes| run.cluster.find(&nodes)) {
         Ok(members) => act.carry_out(fault, &members).await,
         Err(why) => Err(why),
@@ -67,15 +68,9 @@ pub async fn carry_out(run: Arc<Run>, id: u32, one: Scheduled, phase_ends: Insta
 impl Act<'_> {
     async fn carry_out(&mut self, fault: &Fault, members: &[Arc<Member>]) -> Result<(), Error> {
         match fault {
-            Fault::Kill => {
-                process::down(self, members, crate::node_process::ProcessAction::Kill).await
-            }
-            Fault::Restart => {
-                process::down(self, members, crate::node_process::ProcessAction::Stop).await
-            }
-            Fault::Pause => {
-                process::down(self, members, crate::node_process::ProcessAction::Pause).await
-            }
+            Fault::Kill => process::down(self, members, ProcessAction::Kill).await,
+            Fault::Restart => process::down(self, members, ProcessAction::Stop).await,
+            Fault::Pause => process::down(self, members, ProcessAction::Pause).await,
             Fault::RollingRestart => process::rolling(self, members, None).await,
             Fault::Upgrade { walrusd } => process::rolling(self, members, Some(walrusd)).await,
             Fault::FinishUpgrade => membership::finish_upgrade(self).await,

@@ -6,6 +6,7 @@ use std::{fs, io, ops::Range, path::Path, sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use tokio::{
+    sync::MutexGuard,
     task::spawn_blocking,
     time::{Instant, sleep},
 };
@@ -54,11 +55,7 @@ pub(super) async fn carry_out(act: &mut Act<'_>, case: RestoreCase) -> Result<()
     if at_ms.is_some() {
         act.hold().await;
     }
-    let mut nodes: Vec<&mut Node> = Vec::new();
-    for process in &mut processes {
-        let NodeProcess::Local(node) = &mut **process else { return Err(not_local()) };
-        nodes.push(node);
-    }
+    let mut nodes = local_nodes(&mut processes).ok_or_else(not_local)?;
     let mut place = place.lock().await;
     let old = replace(&mut place, &mut nodes, act.id, case == RestoreCase::OldCluster)?;
     let lost_at_ms = run.log.now();
@@ -87,15 +84,18 @@ pub(super) async fn carry_out(act: &mut Act<'_>, case: RestoreCase) -> Result<()
         return Err(Error::failed("the plan has not found the damage", planned.notes.join(" ")));
     }
     let plan = planned.plan.unwrap_or_default();
-    let t = run.log.now();
-    let kept = plan.topics.iter().flat_map(|topic| {
-        topic.partitions.iter().map(|one| (&*topic.name, one.partition.0, one.start.0..one.end.0))
-    });
-    record(&place, kept, Times { safe_until_ms, lost_at_ms, planned_at_ms: t })?;
+    let planned_at_ms = run.log.now();
+    let mut kept = Vec::new();
+    for topic in &plan.topics {
+        for restored in &topic.partitions {
+            let offsets = restored.start.0..restored.end.0;
+            kept.push(KeptOffsets { topic: &topic.name, partition: restored.partition.0, offsets });
+        }
+    }
+    record(&place, &kept, Times { safe_until_ms, lost_at_ms, planned_at_ms })?;
     admin::bucket_task(client, &request(false)).await?;
-    let offsets = plan.topics.iter().flat_map(|topic| &topic.partitions);
-    let offsets: u64 = offsets.map(|one| one.end.since(one.start)).sum();
-    let mut proof = format!("{offsets} offsets came back in {} ms", run.log.now() - t);
+    let took_ms = run.log.now() - planned_at_ms;
+    let mut proof = format!("{} offsets came back in {took_ms} ms", count_offsets(&kept));
     drop((processes, place));
     if !old.is_empty() {
         proof = format!("{proof}; the old cluster says: {}", run_again(act, old).await?);
@@ -111,13 +111,7 @@ pub(super) async fn from_survivor(act: &mut Act<'_>, chosen: &[Arc<Member>]) -> 
     let [chosen] = chosen else { return Err(cannot("name one node that survives")) };
     let place = run.cluster.place.as_ref().ok_or_else(|| cannot("it is not local"))?;
     let mut processes = act.lock_processes(&members).await?;
-    let mut others: Vec<&mut Node> = Vec::new();
-    for process in &mut processes {
-        let NodeProcess::Local(node) = &mut **process else {
-            return Err(cannot("it is not local"));
-        };
-        others.push(node);
-    }
+    let mut others = local_nodes(&mut processes).ok_or_else(|| cannot("it is not local"))?;
     let at = others.iter().position(|node| node.setup.id == chosen.id);
     let survivor = others.remove(at.ok_or_else(|| cannot("the node was removed"))?);
     let safe_until_ms = run.log.now().saturating_sub(LAG_MS_MAX);
@@ -134,30 +128,41 @@ pub(super) async fn from_survivor(act: &mut Act<'_>, chosen: &[Arc<Member>]) -> 
     let its_setup = survivor.setup.clone();
     let recovery = async { spawn_blocking(move || recover(&its_setup)).await.map_err(cannot)? };
     let plan = match &run.cluster.net {
+        // The recovery refuses to run while the port of another node is open.
         Some(net) => net.closed(recovery).await??,
         None => recovery.await?,
     };
-    let kept = || {
-        plan.topics
-            .iter()
-            .flat_map(|(topic, all)| (0..).zip(all).map(|(p, it)| (&**topic, p, it.start..it.end)))
-    };
+    let mut kept = Vec::new();
+    for (topic, partitions) in &plan.topics {
+        for (partition, bounds) in (0..).zip(partitions) {
+            kept.push(KeptOffsets { topic, partition, offsets: bounds.start..bounds.end });
+        }
+    }
     let times = Times { safe_until_ms, lost_at_ms, planned_at_ms: run.log.now() };
-    record(&*place.lock().await, kept(), times)?;
+    record(&*place.lock().await, &kept, times)?;
     for node in [survivor].into_iter().chain(others) {
         node.spawn()?;
         node.ready().await?;
     }
     setup::joined(run.cluster.admin()?, members.len()).await?;
     drop(processes);
-    let offsets: i64 = kept().map(|(_, _, Range { start, end })| end - start).sum();
-    act.took_effect(format!("{} had {offsets} offsets", chosen.id));
+    act.took_effect(format!("{} had {} offsets", chosen.id, count_offsets(&kept)));
     Ok(())
+}
+
+/// The nodes of these processes; `None` if the runner has not started one of them.
+fn local_nodes<'a>(processes: &'a mut [MutexGuard<'_, NodeProcess>]) -> Option<Vec<&'a mut Node>> {
+    let mut nodes: Vec<&mut Node> = Vec::new();
+    for process in processes {
+        let NodeProcess::Local(node) = &mut **process else { return None };
+        nodes.push(node);
+    }
+    Some(nodes)
 }
 
 /// The time of the run up to which the cluster says that its bucket has everything.
 fn safe_until_ms(now_ms: u64, status: &BucketStatus) -> u64 {
-    let exposed = status.exposed.iter().map(|one| one.age_ms).max().unwrap_or(0);
+    let exposed = status.exposed.iter().map(|exposed| exposed.age_ms).max().unwrap_or(0);
     let is_known = status.nodes.iter().all(|node| node.view.is_some());
     if is_known { now_ms.saturating_sub(exposed + STATUS_AGE_MS) } else { 0 }
 }
@@ -216,7 +221,7 @@ fn damage(segments: &Path) -> Result<(), Error> {
     let flip = || -> io::Result<()> {
         let mut largest = None;
         for path in files::below(segments)? {
-            // The names of incomplete uploads have that sign.
+            // A path with `#` is that of an incomplete upload.
             if !path.to_string_lossy().contains('#') {
                 largest = largest.max(Some((fs::metadata(&path)?.len(), path)));
             }
@@ -239,14 +244,21 @@ struct Times {
     planned_at_ms: u64,
 }
 
+/// The offsets of a partition that a plan keeps.
+struct KeptOffsets<'a> {
+    topic: &'a str,
+    partition: i32,
+    offsets: Range<i64>,
+}
+
+fn count_offsets(kept: &[KeptOffsets<'_>]) -> i64 {
+    kept.iter().map(|kept| kept.offsets.end - kept.offsets.start).sum()
+}
+
 /// Adds to the history which offsets a plan keeps of each topic and partition.
-fn record<'a>(
-    place: &Place,
-    kept: impl Iterator<Item = (&'a str, i32, Range<i64>)>,
-    times: Times,
-) -> Result<(), Error> {
+fn record(place: &Place, kept: &[KeptOffsets<'_>], times: Times) -> Result<(), Error> {
     let mut entries = Vec::new();
-    for (topic, p, Range { start, end }) in kept {
+    for &KeptOffsets { topic, partition, ref offsets } in kept {
         // An old snapshot may bring back the topic of a witness, whose history is complete.
         if topic.starts_with(witnessed::TOPIC_PREFIX) {
             continue;
@@ -254,9 +266,9 @@ fn record<'a>(
         entries.push(Entry::Restored {
             t: times.planned_at_ms * 1_000,
             topic: topic.to_owned(),
-            p,
-            start,
-            end,
+            p: partition,
+            start: offsets.start,
+            end: offsets.end,
             safe_until: times.safe_until_ms * 1_000,
             lost_at: Some(times.lost_at_ms * 1_000),
         });
@@ -271,9 +283,10 @@ async fn run_again(act: &Act<'_>, old: Vec<Setup>) -> Result<String, Error> {
     let client = Client::new(nodes.iter().map(Node::admin).collect(), Duration::from_secs(5));
     let began = Instant::now();
     while began.elapsed() < NOTICES_MAX && !act.run.is_stopped() {
+        // The old nodes may still be starting, so an error only means that they have not noticed.
         let status = client.get::<BucketStatus>("/v1/bucket").await.unwrap_or_default();
         let mut problems = status.nodes.into_iter().filter_map(|node| node.view?.problem);
-        if let Some(problem) = problems.find(|it| it.contains("taken it over")) {
+        if let Some(problem) = problems.find(|problem| problem.contains("taken problem over")) {
             act.hold().await;
             return Ok(problem);
         }

@@ -100,14 +100,14 @@ impl Ends {
 async fn carry(mut client: TcpStream, mut node: TcpStream, ends: &Ends, rules: Rules) {
     // The proxy must not add its own delays.
     drop(client.set_nodelay(true).and_then(|()| node.set_nodelay(true)));
-    let way = Way { ends, direction: Direction::ToTarget, rules: rules.clone() };
+    let forth = Way { ends, direction: Direction::ToTarget, rules: rules.clone() };
     let back = Way { ends, direction: Direction::ToSource, rules: rules.clone() };
     let is_reset = {
         let (client_in, client_out) = client.split();
         let (node_in, node_out) = node.split();
         tokio::select! {
             _ = async { tokio::join!(
-                pump(client_in, node_out, way),
+                pump(client_in, node_out, forth),
                 pump(node_in, client_out, back),
             ) } => false,
             () = reset(ends, rules) => true,
@@ -235,9 +235,7 @@ async fn reset(ends: &Ends, mut rules: Rules) {
     let mut chance = next_chance();
     loop {
         let Some((from, to)) = ends.nodes_under_fault(&mut rules).await else {
-            if rules.changed().await.is_err() {
-                return std::future::pending().await;
-            }
+            next_change(&mut rules).await;
             continue;
         };
         let found =
@@ -246,9 +244,7 @@ async fn reset(ends: &Ends, mut rules: Rules) {
                 _ => None,
             });
         let Some((active, every)) = found else {
-            if rules.changed().await.is_err() {
-                return std::future::pending().await;
-            }
+            next_change(&mut rules).await;
             continue;
         };
         // Random, from 0 to twice the average.
@@ -258,8 +254,15 @@ async fn reset(ends: &Ends, mut rules: Rules) {
                 active.saw(|| format!("a connection between {from} and {to} was reset"));
                 return;
             }
-            changed = rules.changed() => if changed.is_err() { return std::future::pending().await },
+            () = next_change(&mut rules) => {}
         }
+    }
+}
+
+/// Waits until a fault begins or ends. When the run is over, that never happens.
+async fn next_change(rules: &mut Rules) {
+    if rules.changed().await.is_err() {
+        std::future::pending::<()>().await;
     }
 }
 
