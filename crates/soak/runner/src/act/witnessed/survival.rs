@@ -9,7 +9,7 @@ use walrus_types::{NodeId, Offset};
 
 use super::{
     bucket::make_fork,
-    retry::eventually,
+    retry::{eventually, in_time},
     scene::{PARTITION, REASON, Scene},
     witness::{Halt, Witness},
 };
@@ -131,7 +131,7 @@ pub(super) async fn damaged_object(scene: &Scene<'_>, like: Option<&str>) -> Res
         })?;
     }
     scene.act.took_effect(format!("the first object of {} has a flipped bit", scene.topic));
-    bucket_task(scene.admin, &TaskRequest::Verify { all: true }).await?;
+    in_time(bucket_task(scene.admin, &TaskRequest::Verify { all: true })).await?;
     scene.upload().await?;
     make_fork(scene).await?;
     witness.step(Step::Follow { fork: scene.fork_name() }).await?;
