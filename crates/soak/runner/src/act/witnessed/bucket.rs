@@ -31,7 +31,7 @@ pub(super) async fn fork(scene: &Scene<'_>, like: Option<&str>) -> Result<(), Ha
     witness.step(Step::Abort(Transactor::Aborting)).await?;
     witness.step(Step::Follow { fork: scene.fork_name() }).await?;
     witness.write_again().await?;
-    witness.step(Step::ReadBack).await
+    witness.read_back().await
 }
 
 /// Forks the topic, and returns the end of the fork.
@@ -60,7 +60,7 @@ pub(super) async fn undelete(scene: &Scene<'_>, like: Option<&str>) -> Result<()
     scene.record_cut(end, None, Undecided::Any)?;
     scene.act.took_effect(format!("{} came back with {end} offsets", scene.topic));
     witness.continue_after_cut().await?;
-    witness.step(Step::ReadBack).await
+    witness.read_back().await
 }
 
 fn fork_request(scene: &Scene<'_>) -> TaskRequest {
@@ -132,7 +132,7 @@ pub(super) async fn skip(scene: &Scene<'_>) -> Result<(), Halt> {
     eventually(async || bucket_task(scene.admin, &request(Some(to))).await).await?;
     scene.act.took_effect(format!("{} starts at offset {to}", scene.topic));
     witness.continue_after_cut().await?;
-    witness.step(Step::ReadBack).await
+    witness.read_back().await
 }
 
 /// Waits until the nodes have dropped their replicas of the first segment.

@@ -35,7 +35,7 @@ async fn lose_source(scene: &Scene<'_>, source: Node) -> Result<(), Halt> {
     wait_until_copied(scene, &source).await?;
     // These records may or may not reach the mirror.
     witness.write().await?;
-    drop(witness);
+    witness.finish()?;
     // Dropping a node kills it.
     drop(source);
     request(scene, LinkAction::Failover, vec![scene.topic.clone()]).await?;
@@ -45,7 +45,7 @@ async fn lose_source(scene: &Scene<'_>, source: Node) -> Result<(), Halt> {
     let mut witness = Witness::start(scene)?;
     witness.write_again().await?;
     witness.catch_up(Position::Early).await?;
-    witness.step(Step::ReadBack).await
+    witness.read_back().await
 }
 
 /// Waits until the mirror has all that the source has now.

@@ -9,7 +9,6 @@ use walrus_admin_api::{
     plan::{Plan, Wanted},
 };
 use walrus_checker::entry::Undecided;
-use walrus_playbook::witnessed::Step;
 use walrus_types::{NodeId, Offset};
 
 use super::{
@@ -35,7 +34,7 @@ pub(super) async fn open_segment(scene: &Scene<'_>) -> Result<(), Halt> {
     let end = scene.while_down(lost, ProcessAction::Kill, async { Ok(seal(scene).await?) }).await?;
     scene.act.took_effect(format!("{} was sealed without {lost} at offset {end}", scene.topic));
     witness.continue_after_cut().await?;
-    witness.step(Step::ReadBack).await
+    witness.read_back().await
 }
 
 /// The node has all segments, so the open one is sealed without it first. The next leader then
@@ -63,7 +62,7 @@ pub(super) async fn sealed_segment(scene: &Scene<'_>) -> Result<(), Halt> {
         witness.continue_after_cut().await
     };
     scene.while_down(lost, ProcessAction::Kill, meanwhile).await?;
-    witness.step(Step::ReadBack).await
+    witness.read_back().await
 }
 
 /// The disk has a sealed segment with the markers of two transactions, and the open segment with
@@ -97,7 +96,7 @@ pub(super) async fn disk(scene: &Scene<'_>) -> Result<(), Halt> {
     }
     scene.act.took_effect(effect);
     witness.continue_after_cut().await?;
-    witness.step(Step::ReadBack).await
+    witness.read_back().await
 }
 
 /// The segments whose records are on the disk in this directory.

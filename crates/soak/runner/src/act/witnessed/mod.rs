@@ -5,6 +5,7 @@
 //! ```text
 //! scene.rs     the topic: its segments, their files, its nodes
 //! witness.rs   the client, and the steps that all faults share
+//! program.rs   the process of that client
 //! retry.rs     waits for what the cluster does by itself
 //! bucket.rs    fork, undelete, bucket-skip
 //! loss.rs      unsafe-seal, lose-segment, lose-disk
@@ -15,6 +16,7 @@
 mod bucket;
 mod link;
 mod loss;
+mod program;
 mod retry;
 mod scene;
 mod survival;

@@ -56,7 +56,7 @@ async fn kill_both(scene: &Scene<'_>) -> Result<(), Halt> {
         witness.write_again().await
     };
     scene.while_down(other, ProcessAction::Kill, meanwhile).await?;
-    witness.step(Step::ReadBack).await
+    witness.read_back().await
 }
 
 /// Damages the files with this extension on one of three replicas, which then leads.
@@ -96,7 +96,7 @@ pub(super) async fn damaged_files(
     scene.act.took_effect(format!("{damaged} .{extension} files on {node} have a flipped bit"));
     lead_again(scene, node).await?;
     witness.write_again().await?;
-    witness.step(Step::ReadBack).await
+    witness.read_back().await
 }
 
 /// Makes a node that has returned the leader, so that it needs its files. A cluster with more than
@@ -136,7 +136,7 @@ pub(super) async fn damaged_object(scene: &Scene<'_>, like: Option<&str>) -> Res
     make_fork(scene).await?;
     witness.step(Step::Follow { fork: scene.fork_name() }).await?;
     witness.write_again().await?;
-    witness.step(Step::ReadBack).await
+    witness.read_back().await
 }
 
 /// Writes two transactions whose markers are in a later segment than their records.

@@ -1,31 +1,17 @@
 //! A `walrus-load witness`, and the steps that it takes before and after every fault.
 
-use std::{
-    fs::File,
-    io::{BufRead as _, BufReader, Write as _},
-    os::unix::process::CommandExt as _,
-    path::PathBuf,
-    process::{Child, Command, Stdio},
-    thread,
-    time::Duration,
-};
+use std::process::Command;
 
-use tokio::{
-    sync::mpsc::{self, Receiver},
-    time::timeout,
-};
 use walrus_playbook::witnessed::{Position, Reply, Step, Transactor};
 
-use super::scene::Scene;
+use super::{program::Program, scene::Scene};
 use crate::{
     error::{Error, Kind},
-    local::{Node, last_lines},
+    local::Node,
     login, programs,
     shared::Run,
 };
 
-/// The witness gives a step up long before this time, so only one that hangs takes longer.
-const STEP_MAX: Duration = Duration::from_secs(300);
 const VALUE_BYTES: u32 = 100;
 /// The records that are written at a time before a fault.
 const RECORDS: u32 = 5;
@@ -49,9 +35,7 @@ impl<E: Into<Error>> From<E> for Halt {
 
 pub(super) struct Witness<'a> {
     run: &'a Run,
-    child: Child,
-    replies: Receiver<Reply>,
-    log: PathBuf,
+    program: Program,
 }
 
 impl<'a> Witness<'a> {
@@ -76,22 +60,8 @@ impl<'a> Witness<'a> {
         let log = scene.folder.join(format!("clients/{name}.log"));
         command.args(["-t", &scene.topic, "--origin-us", &scene.run.log.origin_us().to_string()]);
         command.arg("--history").arg(scene.folder.join(format!("history/{name}.jsonl")));
-        // A backtrace would push the cause out of the last lines.
-        command.env("RUST_LIB_BACKTRACE", "0");
-        command.stdin(Stdio::piped()).stdout(Stdio::piped());
-        command.stderr(File::create(&log).map_err(failed)?);
-        let mut child = command.process_group(0).spawn().map_err(failed)?;
-        let output = child.stdout.take().expect("its output is a pipe");
-        let (sender, replies) = mpsc::channel(1);
-        thread::spawn(move || {
-            for line in BufReader::new(output).lines().map_while(Result::ok) {
-                let Ok(reply) = serde_json::from_str(&line) else { return };
-                if sender.blocking_send(reply).is_err() {
-                    return;
-                }
-            }
-        });
-        Ok(Self { run: scene.run, child, replies, log })
+        let program = Program::spawn(command, log).map_err(failed)?;
+        Ok(Self { run: scene.run, program })
     }
 
     pub(super) async fn step(&mut self, step: Step) -> Result<(), Halt> {
@@ -99,16 +69,26 @@ impl<'a> Witness<'a> {
         if self.run.is_stopped() {
             return Err(Error::new(Kind::Interrupted, what, "the run was stopped").into());
         }
-        let line = serde_json::to_string(&step).expect("a step is plain data");
-        if let Some(input) = &mut self.child.stdin {
-            // The write fails if the witness has ended, which the missing reply shows.
-            drop(writeln!(input, "{line}"));
+        match self.program.ask(&step).await {
+            Some(Reply::Done) => Ok(()),
+            Some(Reply::Stuck) => {
+                // Only the history makes the run fail, so it has to be complete.
+                self.program.finish()?;
+                Err(Halt::Stuck(step))
+            }
+            None => Err(Error::failed(what, self.program.last_lines()).into()),
         }
-        match timeout(STEP_MAX, self.replies.recv()).await {
-            Ok(Some(Reply::Done)) => Ok(()),
-            Ok(Some(Reply::Stuck)) => Err(Halt::Stuck(step)),
-            Ok(None) | Err(_) => Err(Error::failed(what, last_lines(&self.log, 5)).into()),
-        }
+    }
+
+    /// Reads the whole log as the last step, and ends the witness.
+    pub(super) async fn read_back(mut self) -> Result<(), Halt> {
+        self.step(Step::ReadBack).await?;
+        self.finish()
+    }
+
+    /// Ends the witness. Its open transactions stay open.
+    pub(super) fn finish(mut self) -> Result<(), Halt> {
+        Ok(self.program.finish()?)
     }
 
     /// Writes a few records outside of a transaction.
@@ -163,23 +143,6 @@ impl<'a> Witness<'a> {
         self.step(Step::Commit(Transactor::Open)).await?;
         self.catch_up(Position::Late).await?;
         self.catch_up(Position::Early).await
-    }
-}
-
-impl Drop for Witness<'_> {
-    /// At the end of its input the witness completes its history.
-    fn drop(&mut self) {
-        const POLL_EVERY: Duration = Duration::from_millis(10);
-        const POLLS_MAX: u32 = 1_000;
-        drop(self.child.stdin.take());
-        for _ in 0..POLLS_MAX {
-            if !matches!(self.child.try_wait(), Ok(None)) {
-                return;
-            }
-            thread::sleep(POLL_EVERY);
-        }
-        drop(self.child.kill());
-        drop(self.child.wait());
     }
 }
 
