@@ -11,7 +11,7 @@ use tokio::{
     time::{Instant, sleep},
 };
 use walrus_admin_api::{
-    bucket::{BucketStatus, TaskRequest},
+    bucket::{BucketStatus, BucketTask, RestorePlan, TaskRequest},
     cluster::ClusterStatus,
 };
 use walrus_admin_client::Client;
@@ -80,10 +80,7 @@ pub(super) async fn carry_out(act: &mut Act<'_>, case: RestoreCase) -> Result<()
         only_plan,
     };
     let planned = admin::bucket_task(client, &request(true)).await?;
-    if verify && !planned.notes.iter().any(|note| note.contains("damaged")) {
-        return Err(Error::failed("the plan has not found the damage", planned.notes.join(" ")));
-    }
-    let plan = planned.plan.unwrap_or_default();
+    let plan = checked_plan(planned, case)?;
     let planned_at_ms = run.log.now();
     let mut kept = Vec::new();
     for topic in &plan.topics {
@@ -148,6 +145,15 @@ pub(super) async fn from_survivor(act: &mut Act<'_>, chosen: &[Arc<Member>]) -> 
     drop(processes);
     act.took_effect(format!("{} had {} offsets", chosen.id, count_offsets(&kept)));
     Ok(())
+}
+
+/// The plan of a restore, after a check that it shows what this case is about.
+fn checked_plan(task: BucketTask, case: RestoreCase) -> Result<RestorePlan, Error> {
+    let notes = task.notes.join(" ");
+    if case == RestoreCase::DamagedSegment && !notes.contains("damaged") {
+        return Err(Error::failed("the plan has not found the damage", notes));
+    }
+    task.plan.ok_or_else(|| Error::failed("the restore has no plan", notes))
 }
 
 /// The nodes of these processes; `None` if the runner has not started one of them.
@@ -293,4 +299,27 @@ async fn run_again(act: &Act<'_>, old: Vec<Setup>) -> Result<String, Error> {
         sleep(POLL_EVERY).await;
     }
     Err(Error::failed("the old cluster has not noticed the restore", nodes[0].last_log_lines()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_restore_needs_a_plan_that_has_found_the_damage() {
+        for (case, has_plan, note, expected) in [
+            (RestoreCase::Latest, true, "", None),
+            (RestoreCase::Latest, false, "", Some("the restore has no plan")),
+            (RestoreCase::DamagedSegment, true, "A segment is damaged.", None),
+            (RestoreCase::DamagedSegment, true, "", Some("the plan has not found the damage")),
+        ] {
+            let task = BucketTask {
+                plan: has_plan.then(RestorePlan::default),
+                notes: vec![note.to_owned()],
+                ..BucketTask::default()
+            };
+            let what = checked_plan(task, case).err().map(|error| error.what);
+            assert_eq!(what.as_deref(), expected, "{case:?}");
+        }
+    }
 }
