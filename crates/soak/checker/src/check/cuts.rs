@@ -37,15 +37,20 @@ impl Cut {
         self.restore.map_or(self.t, |restore| restore.lost_at)
     }
 
+    /// Whether the records continue behind it at their old offsets.
+    const fn is_gap(&self) -> bool {
+        self.to.is_some()
+    }
+
     /// Whether it gives up the record that had this offset before it.
     fn takes(&self, offset: u64) -> bool {
         self.from <= offset && self.to.is_none_or(|to| offset < to)
     }
 }
 
-/// What all cuts after some time leave of a partition. Without any, every field is `u64::MAX`.
+/// What all cuts after some time leave of a partition.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Left {
+pub(super) struct Remainder {
     /// The log start offset may go back to this one.
     pub(super) start: u64,
     /// The offsets from here on are used again.
@@ -54,6 +59,17 @@ pub(super) struct Left {
     pub(super) records_until: u64,
     /// A position that was stored until then must not be lost.
     pub(super) positions_until: u64,
+}
+
+impl Remainder {
+    /// The remainder if no cut follows.
+    const EVERYTHING: Self =
+        Self { start: u64::MAX, end: u64::MAX, records_until: u64::MAX, positions_until: u64::MAX };
+
+    /// Whether a restore follows, which may lose positions of readers.
+    pub(super) const fn may_lose_positions(self) -> bool {
+        self.positions_until < u64::MAX
+    }
 }
 
 #[derive(Debug, Default)]
@@ -76,6 +92,7 @@ impl Cuts {
         Ok(())
     }
 
+    /// Declares that a topic has no retention.
     pub(super) fn retain(&mut self, topic: u32) {
         self.retained.insert(topic);
     }
@@ -84,19 +101,23 @@ impl Cuts {
         self.all.get(&place).map_or(&[], Vec::as_slice)
     }
 
-    /// What the cuts after the time `t` leave.
-    pub(super) fn after(&self, place: Place, t: u64) -> Left {
-        let all = u64::MAX;
-        let mut left = Left { start: all, end: all, records_until: all, positions_until: all };
-        for cut in self.of(place).iter().filter(|cut| cut.t > t && cut.to.is_none()) {
-            left.end = left.end.min(cut.from);
-            let Some(Restore { start, safe_until, .. }) = cut.restore else {
-                left.records_until = 0;
+    /// What the cuts after the time `t` leave. Gaps do not count, because they move no offset.
+    pub(super) fn after(&self, place: Place, t: u64) -> Remainder {
+        let mut left = Remainder::EVERYTHING;
+        for cut in self.of(place) {
+            if cut.t <= t || cut.is_gap() {
                 continue;
-            };
-            left.start = left.start.min(start);
-            left.records_until = left.records_until.min(safe_until);
-            left.positions_until = left.positions_until.min(safe_until);
+            }
+            left.end = left.end.min(cut.from);
+            match cut.restore {
+                Some(Restore { start, safe_until, .. }) => {
+                    left.start = left.start.min(start);
+                    left.records_until = left.records_until.min(safe_until);
+                    left.positions_until = left.positions_until.min(safe_until);
+                }
+                // Any other plan gives up all records beyond its end, and no position.
+                None => left.records_until = 0,
+            }
         }
         left
     }
@@ -108,17 +129,22 @@ impl Cuts {
 
     /// Whether the offset is in a gap at the time `t`.
     pub(super) fn is_in_gap(&self, place: Place, offset: u64, t: u64) -> bool {
-        self.of(place).iter().any(|cut| cut.t <= t && cut.to.is_some() && cut.takes(offset))
+        self.of(place).iter().any(|cut| cut.t <= t && cut.is_gap() && cut.takes(offset))
     }
 
-    /// The greatest log start offset that the plans allow at the time `t`.
+    /// The greatest log start offset that the plans allow at the time `t`: the end of the gaps that
+    /// follow each other from offset 0. With retention any start is allowed.
     pub(super) fn start_max(&self, place: Place, t: u64) -> u64 {
         if !self.retained.contains(&place.topic()) {
             return u64::MAX;
         }
         let mut gaps = Vec::new();
-        for cut in self.of(place).iter().filter(|cut| cut.t <= t) {
-            gaps.extend(cut.to.map(|to| (cut.from, to)));
+        for cut in self.of(place) {
+            if cut.t <= t
+                && let Some(to) = cut.to
+            {
+                gaps.push((cut.from, to));
+            }
         }
         gaps.sort_unstable();
         let mut start = 0;

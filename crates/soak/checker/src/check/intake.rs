@@ -9,7 +9,7 @@ use super::{
     event::{self, Event, When},
     joined::Joined,
     partitions::{Partitions, below},
-    queues::Queues,
+    queues::{QueueEvent, Queues},
     records::{self, What},
     sort::Sorter,
     sparse::{Input, Sent, Sparse},
@@ -63,42 +63,29 @@ impl Intake {
             }
             Entry::Stops { t, r, p } => self.stops(t, r, p),
             Entry::Bounds { t, r, p, start, end, asked } => self.bounds(t, r, p, start..end, asked),
-            Entry::Committed { t, r, p, o, asked } => {
-                self.seen.commits += 1;
-                let offset = offset(o)?;
-                self.commit(t, r, p, |end| Event::Committed { offset: offset.min(end), asked })
-            }
-            Entry::Fetched { t, r, p, o, asked } => {
-                self.seen.commits_fetched += 1;
-                let offset = o.map(offset).transpose()?;
-                self.commit(t, r, p, |end| Event::Fetched {
-                    offset: offset.map(|it| it.min(end)),
-                    asked,
-                })
-            }
+            Entry::Committed { t, r, p, o, asked } => self.committed(t, r, p, o, asked),
+            Entry::Fetched { t, r, p, o, asked } => self.fetched(t, r, p, o, asked),
             Entry::Restored { t, topic, p, start, end, safe_until, lost_at } => {
-                self.restored(t, (&topic, p), start..end, safe_until, lost_at)
+                let place = self.place(&topic, p)?;
+                self.restored(t, place, start..end, safe_until, lost_at)
             }
             Entry::Cut { t, topic, p, from, to, undecided } => {
-                self.cut(t, (&topic, p), from, to, undecided)
+                let place = self.place(&topic, p)?;
+                self.cut(t, place, from, to, undecided)
             }
             Entry::Forked { topic, source, .. } => Ok(self.clients.add_fork(topic, &source)?),
             Entry::Retained { topic, .. } => self.retained(&topic),
             Entry::Stuck { t, r, p, o } => self.stuck(t, r, p, o),
-            Entry::Blocked { t, topic, p, why } => self.blocked(t, (&topic, p), &why),
+            Entry::Blocked { t, topic, p, why } => self.blocked(t, &topic, p, &why),
             Entry::Committing { t, x } => Ok(self.transactions.committing(x, t)?),
             Entry::Transaction { t, x, topic, p, ending, records, inputs } => {
-                let place = Place::new(self.clients.topic(&topic)?, p);
+                let place = self.place(&topic, p)?;
                 self.seen.transactions += 1;
                 Ok(self.transactions.add(x, Transaction { t, ending, records, inputs, place })?)
             }
             Entry::ReadCommitted { t, r, p, o, x, n } => self.read_committed(t, r, p, o, (x, n)),
-            Entry::Sparse { topic, tombstone_ms, .. } => {
-                Ok(self.clients.topic(&topic).map(|it| self.sparse.declare(it, tombstone_ms))?)
-            }
-            Entry::Uncommitted { r, .. } => {
-                Ok(self.clients.reader(r).map(|(it, _)| self.sparse.reads_uncommitted(it))?)
-            }
+            Entry::Sparse { topic, tombstone_ms, .. } => self.declare_sparse(&topic, tombstone_ms),
+            Entry::Uncommitted { r, .. } => self.reads_uncommitted(r),
             Entry::Sent { t, span, k, tombstone, x } => {
                 self.sent(span, Sent { t, key: k, is_tombstone: tombstone, transaction: x })
             }
@@ -109,15 +96,29 @@ impl Intake {
         }
     }
 
+    fn place(&mut self, topic: &str, partition: i32) -> Result<Place, Refusal> {
+        Ok(Place::new(self.clients.topic(topic)?, partition))
+    }
+
+    fn declare_sparse(&mut self, topic: &str, tombstone_ms: Option<u64>) -> Result<(), Refusal> {
+        self.sparse.declare(self.clients.topic(topic)?, tombstone_ms);
+        Ok(())
+    }
+
+    fn reads_uncommitted(&mut self, r: u64) -> Result<(), Refusal> {
+        let (reader, _) = self.clients.reader(r)?;
+        self.sparse.reads_uncommitted(reader);
+        Ok(())
+    }
+
     fn restored(
         &mut self,
         t: u64,
-        (topic, p): (&str, i32),
+        place: Place,
         kept: Range<i64>,
         safe_until: u64,
         lost_at: Option<u64>,
     ) -> Result<(), Refusal> {
-        let place = Place::new(self.clients.topic(topic)?, p);
         let lost_at = lost_at.unwrap_or(t);
         let restore = Some(Restore { start: offset(kept.start)?, safe_until, lost_at });
         let cut = Cut { t, from: offset(kept.end)?, to: None, undecided: Undecided::Any, restore };
@@ -128,12 +129,11 @@ impl Intake {
     fn cut(
         &mut self,
         t: u64,
-        (topic, p): (&str, i32),
+        place: Place,
         from: i64,
         to: Option<i64>,
         undecided: Undecided,
     ) -> Result<(), Refusal> {
-        let place = Place::new(self.clients.topic(topic)?, p);
         let to = to.map(offset).transpose()?;
         if to.is_some() && !self.sparse.has(place) {
             // Consumers find offsets without a record in a gap.
@@ -158,8 +158,8 @@ impl Intake {
         Ok(())
     }
 
-    fn blocked(&mut self, t: u64, (topic, p): (&str, i32), why: &str) -> Result<(), Refusal> {
-        let place = Place::new(self.clients.topic(topic)?, p);
+    fn blocked(&mut self, t: u64, topic: &str, p: i32, why: &str) -> Result<(), Refusal> {
+        let place = self.place(topic, p)?;
         self.tally.add(&self.clients, Kind::Unwritable, place, 1, || {
             (Some(t), None, format!("new producers have tried in vain to write: {why}"))
         });
@@ -168,7 +168,8 @@ impl Intake {
 
     /// The topic of a reader of the text protocol.
     fn queue(&mut self, r: u64) -> Result<&mut Topic, Refusal> {
-        let topic = self.clients.reader(r)?.1.topic;
+        let (_, reader) = self.clients.reader(r)?;
+        let topic = reader.topic;
         Ok(&mut self.clients.topics[topic as usize])
     }
 
@@ -193,7 +194,7 @@ impl Intake {
         let at = offset(o)?.min(left.end);
         let is_cut_off = at == left.end && what != InQueue::Start;
         // A restore may lose any acknowledgement from before it.
-        let may_be_forgotten = left.positions_until < u64::MAX && what != InQueue::Finishing;
+        let may_be_forgotten = left.may_lose_positions() && what != InQueue::Finishing;
         if is_cut_off || may_be_forgotten {
             return Ok(());
         }
@@ -205,17 +206,14 @@ impl Intake {
             self.sparse.read(place, writer, span, t, at, reader)?;
             records::add(&mut self.records, writer, span, What::Read, Some(at), t)?;
         }
-        Ok(self.queues.add(
-            (self.clients.readers[reader as usize].group, place),
-            at,
-            during,
-            what,
-        )?)
+        let group = self.clients.readers[reader as usize].group;
+        Ok(self.queues.add(group, place, at, QueueEvent { during, what })?)
     }
 
     fn consumed(&mut self, t: u64, r: u64, p: i32, o: i64, x: u64) -> Result<(), Refusal> {
         let (reader, when, _) = self.when(t, r, p)?;
         let offset = offset(o)?;
+        // A cut gives this offset to a new record, which another transaction may consume.
         if offset >= self.cuts.after(when.place, t).end {
             return Ok(());
         }
@@ -235,17 +233,52 @@ impl Intake {
         let left = self.cuts.after(when.place, t);
         let start = offset(offsets.start)?.min(left.start);
         let end = offset(offsets.end)?.min(left.end);
-        let allowed = self.cuts.start_max(when.place, t);
-        let known = self.partitions.get(when.place).log_start.max(allowed);
-        if start > known {
-            self.tally.add(&self.clients, Kind::Lost, when.place, start - known, || {
-                let what = format!("the log starts at {start}, and no plan has given up that much");
-                (Some(t), i64::try_from(known).ok(), what)
-            });
-        }
+        self.check_log_start(t, when.place, start);
         let partition = self.partitions.at(when.place);
         partition.log_start = partition.log_start.max(start);
         Ok(event::write(&mut self.events, when, reader, Event::Bounds { start, end, asked })?)
+    }
+
+    /// In a topic without retention only a plan may raise the log start offset.
+    fn check_log_start(&mut self, t: u64, place: Place, start: u64) {
+        // The offsets before a start that was seen earlier are already reported.
+        let seen = self.partitions.get(place).log_start;
+        let accounted = seen.max(self.cuts.start_max(place, t));
+        if start > accounted {
+            self.tally.add(&self.clients, Kind::Lost, place, start - accounted, || {
+                let what = format!("the log starts at {start}, and no plan has given up that much");
+                (Some(t), i64::try_from(accounted).ok(), what)
+            });
+        }
+    }
+
+    fn committed(
+        &mut self,
+        t: u64,
+        r: u64,
+        p: i32,
+        o: i64,
+        asked: Option<u64>,
+    ) -> Result<(), Refusal> {
+        self.seen.commits += 1;
+        let offset = offset(o)?;
+        self.commit(t, r, p, |end| Event::Committed { offset: offset.min(end), asked })
+    }
+
+    fn fetched(
+        &mut self,
+        t: u64,
+        r: u64,
+        p: i32,
+        o: Option<i64>,
+        asked: Option<u64>,
+    ) -> Result<(), Refusal> {
+        self.seen.commits_fetched += 1;
+        let fetched = o.map(offset).transpose()?;
+        self.commit(t, r, p, |end| Event::Fetched {
+            offset: fetched.map(|offset| offset.min(end)),
+            asked,
+        })
     }
 
     /// A cut lowers a commit to the end of its partition, and a restore may lose the newest ones.
@@ -289,31 +322,36 @@ impl Intake {
         self.partitions.at(place).is_written = true;
         if let Some(offset) = offset {
             self.sparse.note_taken(&self.cuts, place, number, span, t, offset)?;
-        }
-        // What the bucket was said to have counts as lost if it is beyond the cut.
-        let left = self.cuts.after(place, t);
-        if let Some(offset) = offset
-            && t > left.records_until
-        {
-            let kept = below(offset, span.count, left.end);
-            let gone = Span { seq: span.seq + kept, count: span.count - kept, ..span };
-            if gone.count > 0 {
-                self.seen.lost_as_allowed += gone.count;
-                records::add(&mut self.records, number, gone, What::CutOff, None, t)?;
-                if kept == 0 {
+            let cut_off = self.cut_off(place, span, t, offset);
+            if cut_off.count > 0 {
+                self.seen.lost_as_allowed += cut_off.count;
+                records::add(&mut self.records, number, cut_off, What::CutOff, None, t)?;
+                span.count -= cut_off.count;
+                if span.count == 0 {
                     return Ok(());
                 }
-                span.count = kept;
             }
         }
         if what == What::Acked && promise != Promise::Weak {
             self.sparse.acked(place, number, span, t, offset)?;
         }
-        if let Some(offset) = offset.filter(|_| promise != Promise::Weak) {
+        if promise != Promise::Weak
+            && let Some(offset) = offset
+        {
             let when = When { place, t, line: self.seen.lines };
             self.joined.acked(&mut self.events, when, offset + span.count)?;
         }
         Ok(records::add(&mut self.records, number, span, what, offset, t)?)
+    }
+
+    /// The last records of a span that later cuts are allowed to take. The span was acknowledged at
+    /// the time `t`, from the offset `first` on.
+    fn cut_off(&self, place: Place, span: Span, t: u64, first: u64) -> Span {
+        let left = self.cuts.after(place, t);
+        // The bucket was said to have these records, so they count as lost beyond the cut.
+        let is_promised = t <= left.records_until;
+        let kept = if is_promised { span.count } else { below(first, span.count, left.end) };
+        Span { seq: span.seq + kept, count: span.count - kept, ..span }
     }
 
     fn read(&mut self, t: u64, r: u64, mut span: Span, o: Option<i64>) -> Result<(), Refusal> {
@@ -366,7 +404,11 @@ impl Intake {
     ) -> Result<(), Refusal> {
         offset(o)?;
         let (reader, when, last) = self.when(t, r, p)?;
-        *(if last { &mut self.seen.read_back } else { &mut self.seen.read }) += 1;
+        if last {
+            self.seen.read_back += 1;
+        } else {
+            self.seen.read += 1;
+        }
         Ok(self.transactions.read(Read { t, reader, at: (when.place, o), record })?)
     }
 

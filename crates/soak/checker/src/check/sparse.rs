@@ -364,23 +364,13 @@ impl<'a> Judge<'a> {
             let mut next = self.partitions.get(place).log_start;
             let mut before = None;
             for &Input { t, reader, at, transaction } in inputs {
-                // A restore may keep the offsets of a recent transaction without its records, or
-                // its records without its offsets.
-                if self.transactions.ended(transaction) > self.cuts.after(place, t).positions_until
-                    && self.transactions.ending(transaction) != Ending::Aborted
-                {
-                    next = next.max(at.1 + 1);
-                    continue;
-                }
-                match self.fate(Some(transaction)) {
-                    Ending::Committed => {}
-                    // Its records would have been read after the run.
-                    Ending::Unknown if self.is_read_back(transaction) => continue,
-                    Ending::Unknown => {
+                match self.consumption(transaction, place, t) {
+                    Consumption::Done => {}
+                    Consumption::NotDone => continue,
+                    Consumption::Unknown => {
                         next = next.max(at.1 + 1);
                         continue;
                     }
-                    Ending::Aborted => continue,
                 }
                 if let Some((_, other)) = before.filter(|(known, _)| *known == at) {
                     self.report(tally, Kind::ProcessedTwice, at, t, || {
@@ -393,6 +383,22 @@ impl<'a> Judge<'a> {
                 next = next.max(at.1 + 1);
                 before = Some((at, transaction));
             }
+        }
+    }
+
+    /// Whether a transaction has consumed the record of `place` that it read at the time `t`.
+    fn consumption(&self, transaction: u64, place: Place, t: u64) -> Consumption {
+        // A restore may keep the offsets of a recent transaction without its records, or its
+        // records without its offsets.
+        let is_recent =
+            self.transactions.ended(transaction) > self.cuts.after(place, t).positions_until;
+        match self.fate(Some(transaction)) {
+            Ending::Aborted => Consumption::NotDone,
+            _ if is_recent => Consumption::Unknown,
+            Ending::Committed => Consumption::Done,
+            // Its records would have been read after the run.
+            Ending::Unknown if self.is_read_back(transaction) => Consumption::NotDone,
+            Ending::Unknown => Consumption::Unknown,
         }
     }
 
@@ -453,6 +459,15 @@ impl<'a> Judge<'a> {
     }
 }
 
+/// Whether a transaction has consumed a record.
+enum Consumption {
+    Done,
+    NotDone,
+    /// The record counts neither as skipped nor as consumed twice.
+    Unknown,
+}
+
+/// The verdict on a record that a reader did not receive.
 enum Absence {
     Allowed,
     Wrong,

@@ -88,18 +88,18 @@ impl Transactions {
             && self.commits.get(&id).is_some_and(|asked| *asked > t)
     }
 
-    /// When it ended; `u64::MAX` if it never did.
+    /// When a transaction ended; `u64::MAX` if it never did.
     pub(super) fn ended(&self, id: u64) -> u64 {
-        self.all.get(&id).map_or(u64::MAX, |one| one.t)
+        self.all.get(&id).map_or(u64::MAX, |transaction| transaction.t)
     }
 
     pub(super) fn ending(&self, id: u64) -> Ending {
-        self.all.get(&id).map_or(Ending::Unknown, |one| one.ending)
+        self.all.get(&id).map_or(Ending::Unknown, |transaction| transaction.ending)
     }
 
     /// The partition of its first record.
     pub(super) fn place(&self, id: u64) -> Option<Place> {
-        self.all.get(&id).map(|one| one.place)
+        self.all.get(&id).map(|transaction| transaction.place)
     }
 
     fn count(&mut self, items: usize) -> Result<(), EntryError> {

@@ -16,6 +16,14 @@ use crate::{
     verdict::Kind,
 };
 
+/// A transaction in one partition.
+#[derive(Debug, Clone, Copy)]
+struct Begun {
+    id: u64,
+    /// The offset of its first record.
+    first: u64,
+}
+
 /// An acknowledged record that a cut has given up.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Taken {
@@ -49,15 +57,15 @@ impl Sparse {
         Ok(())
     }
 
-    /// The last transaction of each writer before an offset, with the offset of its first record.
-    /// The markers of all others are before that offset too.
-    fn last_transactions(&self, place: Place, before: u64) -> Vec<(u64, u64)> {
-        let mut last = BTreeMap::new();
-        for ((_, offset), record) in self.log.range((place, 0)..(place, before)) {
+    /// The last transaction of each writer before an offset. A writer ends one before it begins the
+    /// next, so the markers of all others are before that offset too.
+    fn last_transactions(&self, place: Place, before: u64) -> Vec<Begun> {
+        let mut last: BTreeMap<u32, Begun> = BTreeMap::new();
+        for (&(_, offset), record) in self.log.range((place, 0)..(place, before)) {
             let Some(id) = self.about(record).transaction else { continue };
-            let (_, writer, _) = record;
-            if last.get(writer).is_none_or(|(known, _)| *known != id) {
-                last.insert(*writer, (id, *offset));
+            let (_, writer, _) = *record;
+            if last.get(&writer).is_none_or(|known| known.id != id) {
+                last.insert(writer, Begun { id, first: offset });
             }
         }
         last.into_values().collect()
@@ -74,9 +82,9 @@ pub(super) fn undecided(
     let mut undecided = BTreeMap::new();
     for place in places {
         for cut in cuts.of(place) {
-            for (id, first) in sparse.last_transactions(place, cut.from) {
-                if may_abort(cut, transactions, id, first) {
-                    undecided.entry((place, id)).or_insert(cut.t);
+            for begun in sparse.last_transactions(place, cut.from) {
+                if may_abort(cut, transactions, begun) {
+                    undecided.entry((place, begun.id)).or_insert(cut.t);
                 }
             }
         }
@@ -84,11 +92,14 @@ pub(super) fn undecided(
     undecided
 }
 
-/// Whether a cut may abort the transaction that begins at the offset `first`, even if the
-/// coordinator has acknowledged its commit.
-fn may_abort(cut: &Cut, transactions: &Transactions, id: u64, first: u64) -> bool {
-    let is_safe = cut.restore.is_some_and(|restore| transactions.ended(id) <= restore.safe_until);
-    if is_safe || transactions.is_committed_after(id, cut.began()) {
+/// Whether a cut may abort a transaction, even if the coordinator has acknowledged its commit.
+fn may_abort(cut: &Cut, transactions: &Transactions, Begun { id, first }: Begun) -> bool {
+    // The bucket was said to have its marker.
+    if cut.restore.is_some_and(|restore| transactions.ended(id) <= restore.safe_until) {
+        return false;
+    }
+    // Its marker was written after the cut, so the cut cannot have taken it.
+    if transactions.is_committed_after(id, cut.began()) {
         return false;
     }
     match &cut.undecided {
