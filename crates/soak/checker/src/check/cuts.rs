@@ -127,6 +127,11 @@ impl Cuts {
         self.of(place).iter().find(|cut| cut.t > t && cut.takes(offset))
     }
 
+    /// Whether a cut begins between the records at two offsets.
+    pub(super) fn separates(&self, place: Place, offset: u64, other: u64) -> bool {
+        self.of(place).iter().any(|cut| (offset < cut.from) != (other < cut.from))
+    }
+
     /// Whether the offset is in a gap at the time `t`.
     pub(super) fn is_in_gap(&self, place: Place, offset: u64, t: u64) -> bool {
         self.of(place).iter().any(|cut| cut.t <= t && cut.is_gap() && cut.takes(offset))

@@ -192,8 +192,7 @@ pub(super) struct Judge<'a> {
     partitions: &'a Partitions,
     transactions: &'a Transactions,
     cuts: &'a Cuts,
-    /// The transactions that a cut may have aborted in a partition, and from when on.
-    undecided: BTreeMap<(Place, u64), u64>,
+    undecided: divided::UndecidedTransactions,
     /// Transactions of which a `read_committed` consumer received a record.
     visible: BTreeSet<u64>,
     /// The records of each key.
@@ -212,7 +211,7 @@ impl<'a> Judge<'a> {
         let visible = committed.filter_map(|(_, (_, record))| sparse.about(record).transaction);
         let visible = visible.collect();
         let keys = BTreeMap::new();
-        let undecided = divided::undecided(sparse, transactions, cuts);
+        let undecided = divided::undecided(sparse, clients, transactions, cuts);
         let mut judge =
             Self { sparse, clients, partitions, transactions, cuts, undecided, visible, keys };
         let placed: BTreeSet<&Record> = sparse.log.values().collect();
@@ -317,7 +316,9 @@ impl<'a> Judge<'a> {
         if self.cuts.is_in_gap(place, offset, t) {
             return Absence::Allowed;
         }
-        if self.fate(sent.transaction) != Ending::Committed || self.is_undecided(place, sent, t) {
+        if self.fate(sent.transaction) != Ending::Committed
+            || self.may_be_aborted(jump, offset, sent)
+        {
             let is_served = self.sparse.uncommitted.contains(&reader) && tombstone_us.is_none();
             return if is_served { Absence::Wrong } else { Absence::Allowed };
         }

@@ -3,10 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Judge, Position, Record, Sent, Sparse};
+use super::{Judge, Jump, Position, Record, Sent, Sparse};
 use crate::{
     check::{
-        clients::Place,
+        clients::{Clients, Place},
         cuts::{Cut, Cuts},
         error::EntryError,
         tally::Tally,
@@ -31,6 +31,17 @@ pub(super) struct Taken {
     at: Position,
     /// When the cut began.
     cut_at: u64,
+}
+
+/// The transactions that a cut may have aborted, by partition and number.
+pub(super) type UndecidedTransactions = BTreeMap<(Place, u64), UndecidedTransaction>;
+
+#[derive(Debug)]
+pub(super) struct UndecidedTransaction {
+    /// The time of the first such cut.
+    since: u64,
+    /// By `read_committed` reader: the offsets of its records that were read after the run.
+    read_back: BTreeMap<u32, Vec<u64>>,
 }
 
 impl Sparse {
@@ -72,21 +83,33 @@ impl Sparse {
     }
 }
 
-/// The transactions that a cut may have aborted in a partition, each with the time of that cut.
 pub(super) fn undecided(
     sparse: &Sparse,
+    clients: &Clients,
     transactions: &Transactions,
     cuts: &Cuts,
-) -> BTreeMap<(Place, u64), u64> {
+) -> UndecidedTransactions {
     let places: BTreeSet<Place> = sparse.log.keys().map(|(place, _)| *place).collect();
-    let mut undecided = BTreeMap::new();
+    let mut undecided = UndecidedTransactions::new();
     for place in places {
         for cut in cuts.of(place) {
             for begun in sparse.last_transactions(place, cut.from) {
                 if may_abort(cut, transactions, begun) {
-                    undecided.entry((place, begun.id)).or_insert(cut.t);
+                    undecided.entry((place, begun.id)).or_insert_with(|| UndecidedTransaction {
+                        since: cut.t,
+                        read_back: BTreeMap::new(),
+                    });
                 }
             }
+        }
+    }
+    for (&(reader, (place, offset)), (_, record)) in &sparse.reads {
+        if clients.readers[reader as usize].last
+            && !sparse.uncommitted.contains(&reader)
+            && let Some(id) = sparse.about(record).transaction
+            && let Some(transaction) = undecided.get_mut(&(place, id))
+        {
+            transaction.read_back.entry(reader).or_default().push(offset);
         }
     }
     undecided
@@ -109,10 +132,17 @@ fn may_abort(cut: &Cut, transactions: &Transactions, Begun { id, first }: Begun)
 }
 
 impl Judge<'_> {
-    /// Whether a cut before the time `t` may have aborted the transaction of this record.
-    pub(super) fn is_undecided(&self, place: Place, sent: Sent, t: u64) -> bool {
-        let since = sent.transaction.and_then(|id| self.undecided.get(&(place, id)));
-        since.is_some_and(|since| *since <= t)
+    /// Whether a cut before this jump may have aborted the record at this offset.
+    pub(super) fn may_be_aborted(&self, jump: &Jump, offset: u64, sent: Sent) -> bool {
+        let Some(id) = sent.transaction else { return false };
+        let Some(undecided) = self.undecided.get(&(jump.place, id)) else { return false };
+        if jump.t < undecided.since {
+            return false;
+        }
+        // An abort hides all records of the transaction that no cut separates. So a reader that has
+        // received one of them must receive the others.
+        let Some(received) = undecided.read_back.get(&jump.reader) else { return true };
+        received.iter().all(|other| self.cuts.separates(jump.place, offset, *other))
     }
 
     /// Finds commits that succeeded although a cut had taken records of their transactions.

@@ -128,6 +128,23 @@ fn a_committed_transaction_stays_unless_the_plan_says_that_its_marker_may_be_los
 }
 
 #[test]
+fn a_cut_aborts_all_records_of_a_transaction_before_it_or_none() {
+    let log = format!("20: put o 0+2@0 x1, committing 1, committed 1, {AFTERWARDS}");
+    for plan in [cut(2, None, Undecided::Any), cut(2, None, Undecided::Named(vec![0])), restore(2)]
+    {
+        let plans = [plan];
+        check(&plans, &format!("{log}, stop z"), &[]);
+        check(&plans, &format!("{log}, read z o 0+2@0, stop z"), &[]);
+        check(&plans, &format!("{log}, read z o 0@0, stop z"), &[Torn]);
+        check(&plans, &format!("{log}, read z o 1@1, stop z"), &[Torn]);
+    }
+    // The records behind a gap may stay visible.
+    let around = format!("20: put o 0+3@0 x1, committing 1, committed 1, {AFTERWARDS}");
+    let plans = [cut(1, Some(2), Undecided::Named(vec![0]))];
+    check(&plans, &format!("{around}, read z o 2@2, stop z"), &[]);
+}
+
+#[test]
 fn a_producer_does_not_commit_half_a_transaction_across_a_cut() {
     let records = "20: put o 0@0 x1, put o 1@1 x1";
     for plan in [end(1), gap(1, 2), restore(1)] {
