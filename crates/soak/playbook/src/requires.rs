@@ -10,6 +10,7 @@ use crate::{
 pub enum Bucket {
     /// It works with and without one.
     Optional,
+    /// It needs a bucket of any kind.
     Any,
     /// The one in the folder of the run, because the fault damages it.
     Folder,

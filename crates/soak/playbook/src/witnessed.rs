@@ -86,7 +86,7 @@ pub enum Step {
     },
     /// A producer begins a transaction and writes to it. It is replaced only if it has failed.
     Begin(Transactor),
-    /// It asks for a commit, which may fail.
+    /// The producer asks for a commit, which may fail.
     Commit(Transactor),
     Abort(Transactor),
     /// A group reads from its committed offset to the last record of `Write`, and commits.
@@ -95,7 +95,7 @@ pub enum Step {
     Accept(Position),
     /// A new consumer reads from the log start offset to the last record of `Write`.
     Read,
-    /// The same, as the last step: the checker takes what it reads for the log.
+    /// As `Read`, and the last step: the checker takes what it reads for the log.
     ReadBack,
     /// All further steps concern this fork of the topic.
     Follow {
@@ -117,9 +117,9 @@ pub enum Transactor {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Position {
-    /// Before the records that are lost.
+    /// They are before the records that are lost.
     Early,
-    /// Behind them.
+    /// They have read the records that are lost.
     Late,
 }
 
@@ -128,6 +128,6 @@ pub enum Position {
 #[serde(rename_all = "kebab-case")]
 pub enum Reply {
     Done,
-    /// It has waited in vain, and its history says for what.
+    /// The witness has waited in vain, and its history says for what.
     Stuck,
 }

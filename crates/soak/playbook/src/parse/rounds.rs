@@ -49,15 +49,17 @@ pub(super) fn rounds(reading: &mut Reading, node: &Node, whole: &Fields<'_>) -> 
     check(reading, &base);
     let [first, events] = ["first", "events"].map(|key| events(reading, fields.node(key)));
     let names: Vec<&str> = all().filter_map(|(name, _)| name.text()).collect();
+    let context = Context { names: &names, events: &events, workloads: &workloads };
     let [features, settings] = [(&features, true), (&settings, false)].map(|(all, is_in_pairs)| {
-        let read = |(name, one): &(&Node, Fields<'_>)| {
-            feature(reading, name, one, &names, &events, &workloads, is_in_pairs)
+        let read = |(name, fields): &(&Node, Fields<'_>)| {
+            feature(reading, name, fields, &context, is_in_pairs)
         };
         all.iter().filter_map(read).collect()
     });
+    let lasts = lasts?;
     Some(Rounds {
-        lasts: lasts?,
-        limit: limit.unwrap_or(lasts? * LIMIT_FACTOR),
+        lasts,
+        limit: limit.unwrap_or(lasts * LIMIT_FACTOR),
         calm: calm?,
         between: between?,
         base: mapping(&base),
@@ -103,17 +105,23 @@ fn without_changes(mut sections: Node) -> Node {
     sections
 }
 
+/// What a feature or setting may refer to.
+struct Context<'a> {
+    /// The names of all features and settings.
+    names: &'a [&'a str],
+    events: &'a [Event],
+    workloads: &'a [String],
+}
+
 fn feature(
     reading: &mut Reading,
     name: &Node,
     fields: &Fields<'_>,
-    names: &[&str],
-    events: &[Event],
-    workloads: &[String],
+    context: &Context<'_>,
     is_in_pairs: bool,
 ) -> Option<Feature> {
     let name = name.text().and_then(values::text)?;
-    if names.iter().filter(|other| **other == name).count() > 1 {
+    if context.names.iter().filter(|other| **other == name).count() > 1 {
         reading.wrong(
             fields.place,
             format!("`{name}` again"),
@@ -127,25 +135,31 @@ fn feature(
         reading.wrong(fields.place, "a feature without `shown-by`", expected, None);
     }
     let shown_by =
-        shown_by.iter().filter_map(|(node, text)| evidence(reading, node, text, workloads));
+        shown_by.iter().filter_map(|(node, text)| evidence(reading, node, text, context.workloads));
     let shown_by = shown_by.collect();
-    let mut not_with = Vec::new();
-    let mut others = names.to_vec();
-    others.extend(events.iter().map(|event| event.name.as_str()));
-    for (node, other) in fields.values(reading, "not-with", values::text) {
-        if !others.contains(&other.as_str()) {
-            let expected = format!("a feature, setting or event: {}", others.join(", "));
-            let nearest = nearest(&other, others.iter().copied());
-            reading.wrong(node.place, shown(node), expected, nearest);
-        }
-        not_with.push(other);
-    }
+    let not_with = not_with(reading, fields, context);
     let quiet = fields.value(reading, "quiet", values::duration);
     let adds = mapping(&part(fields, &ADDS));
     let added =
         adds.get("workloads").and_then(Yaml::as_mapping).into_iter().flat_map(Mapping::values);
     let libraries = added.filter_map(|one| values::library(one["library"].as_str()?)).collect();
     Some(Feature { name, adds, libraries, shown_by, not_with, quiet })
+}
+
+/// Reads `not-with`, and reports the names that the playbook does not have.
+fn not_with(reading: &mut Reading, fields: &Fields<'_>, context: &Context<'_>) -> Vec<String> {
+    let mut known = context.names.to_vec();
+    known.extend(context.events.iter().map(|event| event.name.as_str()));
+    let mut names = Vec::new();
+    for (node, name) in fields.values(reading, "not-with", values::text) {
+        if !known.contains(&name.as_str()) {
+            let expected = format!("a feature, setting or event: {}", known.join(", "));
+            let nearest = nearest(&name, known.iter().copied());
+            reading.wrong(node.place, shown(node), expected, nearest);
+        }
+        names.push(name);
+    }
+    names
 }
 
 /// `compactions`, or `reads of laggards`.

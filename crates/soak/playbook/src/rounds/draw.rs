@@ -11,6 +11,8 @@ const CANDIDATES: u32 = 24;
 /// A pair that rounds have missed this often counts like one that was reached once, so that it
 /// cannot keep all further rounds small.
 const MISSES_MAX: u32 = 3;
+/// A pair that was reached this much more often than the rarest one has the least worth.
+const SURPLUS_MAX: u32 = 10;
 
 /// The choices of a round.
 #[derive(Debug, Clone, PartialEq)]
@@ -46,6 +48,7 @@ struct Tries {
 }
 
 impl Tries {
+    /// How often the pair counts as reached.
     const fn reached(self) -> u32 {
         self.planned - self.missed + self.missed / MISSES_MAX
     }
@@ -71,16 +74,19 @@ impl<'r> Draws<'r> {
         }
     }
 
+    /// `u32::MAX` for a pair that no round may have, so that it is never wanted.
     fn reached(&self, feature: &'r Feature, event: &'r Event) -> u32 {
         self.pairs.get(&(&*feature.name, &*event.name)).map_or(u32::MAX, |tries| tries.reached())
     }
 
-    /// A pair counts an eighth for each time that it was reached more often than the rarest one.
+    /// The sum of the worths of all pairs. Each time that a pair was reached more often than the
+    /// rarest one, which was reached `least` times, divides its worth by eight.
     fn worth(&self, features: &[&'r Feature], events: &[&'r Event], least: u32) -> u64 {
         let mut worth = 0;
         for feature in features {
             for event in events {
-                worth += 1 << (30 - 3 * (self.reached(feature, event) - least).min(10));
+                let surplus = (self.reached(feature, event) - least).min(SURPLUS_MAX);
+                worth += 8_u64.pow(SURPLUS_MAX - surplus);
             }
         }
         worth
@@ -124,6 +130,7 @@ impl<'r> Draws<'r> {
             if candidate % 2 == 0 {
                 events = self.best_events(&[], event_count, least);
             }
+            // Each side is fitted to the other one, twice.
             let mut features = Vec::new();
             for _ in 0..2 {
                 features = self.best_features(&events, feature_count, least);
@@ -136,6 +143,16 @@ impl<'r> Draws<'r> {
         candidates.into_iter().max_by_key(|round| self.worth(&round.features, &round.events, least))
     }
 
+    /// The events of a round that add a missing pair; all of them if none does. A smaller round
+    /// leaves time for more attempts at those pairs.
+    fn events_worth_running(&self, round: &Round<'r>) -> Vec<&'r Event> {
+        let mut events = round.events.clone();
+        events
+            .retain(|event| round.features.iter().any(|feature| self.reached(feature, event) == 0));
+        if events.is_empty() { round.events.clone() } else { events }
+    }
+
+    /// About half of the settings that fit a round and each other.
     fn settings(&mut self, round: &Round<'r>) -> Vec<&'r Feature> {
         let mut chosen: Vec<&Feature> = Vec::new();
         for setting in shuffled(&self.rounds.settings, &mut self.chance) {
@@ -157,13 +174,7 @@ impl<'r> Iterator for Draws<'r> {
         let least = self.pairs.values().map(|tries| tries.reached()).min().unwrap_or(0);
         let mut round = self.best_round(least)?;
         round.features = in_order(&self.rounds.features, &round.features);
-        let is_missing = |event: &&'r Event| {
-            round.features.iter().any(|feature| self.reached(feature, event) == 0)
-        };
-        if round.events.iter().any(is_missing) {
-            round.events = round.events.iter().copied().filter(is_missing).collect();
-        }
-        round.events = sequence(&round.events, &mut self.chance);
+        round.events = sequence(&self.events_worth_running(&round), &mut self.chance);
         for pair in round.pairs() {
             self.pairs.entry(pair).or_default().planned += 1;
         }
@@ -188,6 +199,7 @@ impl<'r> Round<'r> {
 fn sequence<'r>(events: &[&'r Event], chance: &mut Chance) -> Vec<&'r Event> {
     let mut events: Vec<&Event> = shuffled(events, chance).into_iter().copied().collect();
     if let Some(first) = events.iter().position(|event| event.action.fault.changes_members()) {
+        // The sort is stable, so it only moves the replacements in front of the first change.
         events[first..].sort_by_key(|event| !event.action.fault.replaces_cluster());
     }
     events
@@ -200,9 +212,9 @@ fn about_half(all: usize, chance: &mut Chance) -> usize {
 /// The first `count` of these that fit those before them.
 fn first_fitting<T>(all: Vec<&T>, count: usize, fits: fn(&T, &T) -> bool) -> Vec<&T> {
     let mut chosen: Vec<&T> = Vec::new();
-    for one in all {
-        if chosen.len() < count && chosen.iter().all(|other| fits(one, other)) {
-            chosen.push(one);
+    for candidate in all {
+        if chosen.len() < count && chosen.iter().all(|other| fits(candidate, other)) {
+            chosen.push(candidate);
         }
     }
     chosen
@@ -210,7 +222,7 @@ fn first_fitting<T>(all: Vec<&T>, count: usize, fits: fn(&T, &T) -> bool) -> Vec
 
 /// The chosen ones in the order of the playbook, in which later ones change earlier ones.
 fn in_order<'r>(all: &'r [Feature], chosen: &[&Feature]) -> Vec<&'r Feature> {
-    all.iter().filter(|one| chosen.iter().any(|other| other.name == one.name)).collect()
+    all.iter().filter(|feature| chosen.iter().any(|other| other.name == feature.name)).collect()
 }
 
 fn shuffled<'r, T>(all: &'r [T], chance: &mut Chance) -> Vec<&'r T> {

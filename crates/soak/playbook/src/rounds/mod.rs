@@ -4,6 +4,7 @@
 //! [`Draws`] chooses the subsets, [`Round::text`] writes the small playbook, and [`Proof`] collects
 //! the verdicts and the pairs of feature and event that were reached.
 
+mod coverage;
 mod draw;
 mod proof;
 #[cfg(test)]
@@ -55,8 +56,9 @@ impl Rounds {
     /// Whether a feature or setting adds consumers with this name.
     #[must_use]
     pub fn adds_consumers(&self, name: &str) -> bool {
-        let mut all = self.features.iter().chain(&self.settings);
-        all.any(|one| one.adds.get("workloads").is_some_and(|all| !all[name]["consume"].is_null()))
+        let features = self.features.iter().chain(&self.settings);
+        let mut added = features.filter_map(|feature| feature.adds.get("workloads"));
+        added.any(|workloads| !workloads[name]["consume"].is_null())
     }
 }
 
@@ -119,7 +121,9 @@ pub struct Event {
 impl Event {
     /// Whether a round may have both.
     fn fits(&self, other: &Self) -> bool {
-        let buckets = [self, other].map(|event| event.action.fault.bucket());
-        !(buckets.contains(&Bucket::Absent) && buckets.into_iter().any(Bucket::is_needed))
+        match (self.action.fault.bucket(), other.action.fault.bucket()) {
+            (Bucket::Absent, bucket) | (bucket, Bucket::Absent) => !bucket.is_needed(),
+            _ => true,
+        }
     }
 }

@@ -1,12 +1,10 @@
 //! Makes one verdict of those on the rounds, with the pairs of feature and event that were reached.
 
-use std::collections::BTreeMap;
-
-use super::{Evidence, Round, Rounds};
+use super::{Round, Rounds, coverage::Coverage};
 use crate::{
     judge::not_proven,
     run::{How, RunEntry},
-    verdict::{Budget, Finding, Outcome, Pair, RoundVerdict, Unit, Verdict},
+    verdict::{Budget, Finding, Invariant, Outcome, Pair, RoundVerdict, Unit, Verdict},
 };
 
 /// Pairs that a finding names.
@@ -19,15 +17,18 @@ pub struct Proof(Verdict);
 impl Proof {
     #[must_use]
     pub fn new(rounds: &Rounds) -> Self {
-        let pairs = rounds.features.iter().flat_map(|feature| {
-            rounds.first.iter().chain(&rounds.events).map(|event| Pair {
-                feature: feature.name.clone(),
-                event: event.name.clone(),
-                reached: 0,
-                excluded: !feature.allows(event),
-            })
-        });
-        Self(Verdict { pairs: pairs.collect(), ..Verdict::empty(Outcome::Pass) })
+        let mut pairs = Vec::new();
+        for feature in &rounds.features {
+            for event in rounds.first.iter().chain(&rounds.events) {
+                pairs.push(Pair {
+                    feature: feature.name.clone(),
+                    event: event.name.clone(),
+                    reached: 0,
+                    excluded: !feature.allows(event),
+                });
+            }
+        }
+        Self(Verdict { pairs, ..Verdict::empty(Outcome::Pass) })
     }
 
     /// Adds a round with its run log. `folder` has its report, and `playbook` is its text. Returns
@@ -39,45 +40,15 @@ impl Proof {
         log: &[RunEntry],
         (folder, playbook): (String, String),
     ) -> Vec<(&'r str, &'r str)> {
-        let all = &mut self.0;
-        let number = round.number;
-        let mut unseen = Vec::new();
-        let mut reached = Vec::new();
-        for event in round.all_events() {
-            let Some(window) = Window::of(&event.name, log) else { continue };
-            for feature in &round.features {
-                match feature.shown_by.iter().find(|evidence| !window.shows(evidence, log)) {
-                    Some(evidence) => unseen.push(format!("{}: no {evidence}", event.name)),
-                    None => reached.push((&*feature.name, &*event.name)),
-                }
+        let Coverage { reached, unseen } = Coverage::of(round, log);
+        for pair in &mut self.0.pairs {
+            if reached.contains(&(&pair.feature, &pair.event)) {
+                pair.reached += 1;
             }
         }
-        for pair in &mut all.pairs {
-            pair.reached += u32::from(reached.contains(&(&pair.feature, &pair.event)));
-        }
-        all.findings.extend(verdict.findings.iter().map(|finding| Finding {
-            what: format!("round {number}: {}", finding.what),
-            ..finding.clone()
-        }));
-        all.seen.add(&verdict.seen);
-        for invariant in &verdict.invariants {
-            let Some(known) = all.invariants.iter_mut().find(|it| it.what == invariant.what) else {
-                all.invariants.push(invariant.clone());
-                continue;
-            };
-            known.outcome = known.outcome.max(invariant.outcome);
-            known.exercised += invariant.exercised;
-            known.broken += invariant.broken;
-            known.wanted |= invariant.wanted;
-        }
-        for budget in &verdict.budgets {
-            match all.budgets.iter_mut().find(|known| known.name == budget.name) {
-                Some(known) => keep_worst(known, budget),
-                None => all.budgets.push(budget.clone()),
-            }
-        }
-        all.rounds.push(RoundVerdict {
-            number,
+        self.merge(round.number, verdict);
+        self.0.rounds.push(RoundVerdict {
+            number: round.number,
             outcome: verdict.outcome,
             what: round.words(),
             codes: verdict.findings.iter().map(|finding| finding.code.clone()).collect(),
@@ -86,6 +57,28 @@ impl Proof {
             playbook: (verdict.outcome == Outcome::Fail).then_some(playbook),
         });
         reached
+    }
+
+    /// Adds the findings, counts, invariants and budgets of the round with this number.
+    fn merge(&mut self, number: u32, verdict: &Verdict) {
+        let all = &mut self.0;
+        for finding in &verdict.findings {
+            let what = format!("round {number}: {}", finding.what);
+            all.findings.push(Finding { what, ..finding.clone() });
+        }
+        all.seen.add(&verdict.seen);
+        for invariant in &verdict.invariants {
+            match all.invariants.iter_mut().find(|known| known.what == invariant.what) {
+                Some(known) => add_up(known, invariant),
+                None => all.invariants.push(invariant.clone()),
+            }
+        }
+        for budget in &verdict.budgets {
+            match all.budgets.iter_mut().find(|known| known.name == budget.name) {
+                Some(known) => keep_worst(known, budget),
+                None => all.budgets.push(budget.clone()),
+            }
+        }
     }
 
     /// Whether only further rounds can decide the verdict: pairs are missing, and none has failed.
@@ -99,40 +92,58 @@ impl Proof {
     #[must_use]
     pub fn verdict(&self, how: Option<&How>) -> Verdict {
         let mut verdict = self.0.clone();
-        let rounds = verdict.rounds.len();
-        let again = "run the playbook again until it ends";
-        verdict.findings.extend(match how {
-            Some(How::Finished) => None,
-            Some(How::Stopped) => {
-                Some(not_proven("stopped", format!("the run was stopped in round {rounds}"), again))
-            }
-            Some(How::Broken(why)) => {
-                let what = format!("round {} has no verdict: {why}", rounds + 1);
-                Some(not_proven("broken", what, "fix the cause and run the playbook again"))
-            }
-            None => {
-                Some(not_proven("cut-off", format!("the run log ends after round {rounds}"), again))
-            }
-        });
-        let missing = verdict.pairs.iter().filter(|pair| pair.is_missing());
-        let missing: Vec<String> =
-            missing.map(|pair| format!("{} with {}", pair.feature, pair.event)).collect();
-        if !missing.is_empty() {
-            let more = if missing.len() > NAMED_MAX { ", and more" } else { "" };
-            let what = format!(
-                "pairs of feature and event were never reached: {} of {}; {}{more}",
-                missing.len(),
-                verdict.pairs.iter().filter(|pair| !pair.excluded).count(),
-                missing[..missing.len().min(NAMED_MAX)].join(", ")
-            );
-            let next = "run the playbook for longer with --for; `unseen` of each round in report.json \
-                        names the counts that were missing";
-            verdict.findings.push(not_proven("pair-not-reached", what, next));
-        }
+        verdict.findings.extend(early_end(how, verdict.rounds.len()));
+        verdict.findings.extend(missing_pairs(&verdict.pairs));
         verdict.findings.sort_by_key(|finding| std::cmp::Reverse(finding.outcome));
         verdict.outcome = verdict.findings.first().map_or(Outcome::Pass, |first| first.outcome);
         verdict
     }
+}
+
+/// The finding for a run that has not finished, after this number of rounds with a verdict.
+fn early_end(how: Option<&How>, rounds: usize) -> Option<Finding> {
+    let again = "run the playbook again until it ends";
+    match how {
+        Some(How::Finished) => None,
+        Some(How::Stopped) => {
+            Some(not_proven("stopped", format!("the run was stopped in round {rounds}"), again))
+        }
+        Some(How::Broken(why)) => {
+            let what = format!("round {} has no verdict: {why}", rounds + 1);
+            Some(not_proven("broken", what, "fix the cause and run the playbook again"))
+        }
+        None => {
+            Some(not_proven("cut-off", format!("the run log ends after round {rounds}"), again))
+        }
+    }
+}
+
+/// The finding for the pairs that no round has reached.
+fn missing_pairs(pairs: &[Pair]) -> Option<Finding> {
+    let mut missing = Vec::new();
+    for pair in pairs.iter().filter(|pair| pair.is_missing()) {
+        missing.push(format!("{} with {}", pair.feature, pair.event));
+    }
+    if missing.is_empty() {
+        return None;
+    }
+    let possible = pairs.iter().filter(|pair| !pair.excluded).count();
+    let named = missing[..missing.len().min(NAMED_MAX)].join(", ");
+    let more = if missing.len() > NAMED_MAX { ", and more" } else { "" };
+    let what = format!(
+        "pairs of feature and event were never reached: {} of {possible}; {named}{more}",
+        missing.len()
+    );
+    let next = "run the playbook for longer with --for; `unseen` of each round in report.json \
+                names the counts that were missing";
+    Some(not_proven("pair-not-reached", what, next))
+}
+
+fn add_up(known: &mut Invariant, other: &Invariant) {
+    known.outcome = known.outcome.max(other.outcome);
+    known.exercised += other.exercised;
+    known.broken += other.broken;
+    known.wanted |= other.wanted;
 }
 
 /// Each round has the budgets, so the verdict shows the worst value.
@@ -142,63 +153,4 @@ fn keep_worst(known: &mut Budget, other: &Budget) {
         (Unit::Records, Some(one), Some(other)) => Some(one.min(other)),
         (_, one, other) => one.max(other),
     };
-}
-
-/// When an event began and took effect, and when the next one began.
-#[derive(Debug, Clone, Copy)]
-struct Window {
-    began: u64,
-    took: u64,
-    next: u64,
-}
-
-impl Window {
-    /// `None` if the event of this phase had no effect, or has failed.
-    fn of(phase: &str, log: &[RunEntry]) -> Option<Self> {
-        let is_phase =
-            |entry: &RunEntry| matches!(entry, RunEntry::Phase { name, .. } if name == phase);
-        let rest = &log[log.iter().position(is_phase)? + 1..];
-        let mut own = None;
-        let mut took = None;
-        let mut next = u64::MAX;
-        let mut is_over = false;
-        for entry in rest {
-            match (entry, own) {
-                (RunEntry::Phase { .. }, _) => is_over = true,
-                (RunEntry::Began { t, id, .. }, None) if !is_over => own = Some((*t, *id)),
-                (RunEntry::Began { t, .. }, _) => next = next.min(*t),
-                (RunEntry::Took { t, id, .. }, Some((_, own))) if *id == own => took = Some(*t),
-                (RunEntry::Failed { id, .. }, Some((_, own))) if *id == own => return None,
-                _ => {}
-            }
-        }
-        Some(Self { began: own?.0, took: took?, next })
-    }
-
-    /// Whether a count rose before the event, and again between its effect and the next event.
-    fn shows(self, evidence: &Evidence, log: &[RunEntry]) -> bool {
-        let mut before = false;
-        let mut after = false;
-        let mut known = &BTreeMap::new();
-        for entry in log {
-            let t = match (entry, &evidence.workload) {
-                (RunEntry::Sample { t, workload, sample }, Some(wanted))
-                    if workload == wanted && sample.count(&evidence.count) > 0 =>
-                {
-                    *t
-                }
-                (RunEntry::Reached { t, counts }, None) => {
-                    let value = |of: &BTreeMap<String, u64>| of.get(&evidence.count).copied();
-                    if value(counts) <= value(std::mem::replace(&mut known, counts)).or(Some(0)) {
-                        continue;
-                    }
-                    *t
-                }
-                _ => continue,
-            };
-            before |= t <= self.began;
-            after |= self.took < t && t <= self.next;
-        }
-        before && after
-    }
 }

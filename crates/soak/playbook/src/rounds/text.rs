@@ -20,8 +20,8 @@ impl<'r> Round<'r> {
     #[must_use]
     pub fn words(&self) -> String {
         let features = self.features.iter().chain(&self.settings);
-        let features: Vec<&str> = features.map(|one| one.name.as_str()).collect();
-        let events: Vec<&str> = self.all_events().map(|one| one.name.as_str()).collect();
+        let features: Vec<&str> = features.map(|feature| feature.name.as_str()).collect();
+        let events: Vec<&str> = self.all_events().map(|event| event.name.as_str()).collect();
         format!("{}; events: {}", features.join(", "), events.join(", "))
     }
 
@@ -67,24 +67,23 @@ impl<'r> Round<'r> {
     /// cluster. They would take records of the old log afterwards, and a history cannot tell these
     /// from records that the new log must not have.
     fn restart_consumers(&self, workloads: &mut Mapping, phases: &Mapping) {
-        let mut others = phases.clone();
+        let mut other_phases = phases.clone();
         for event in self.all_events().filter(|event| event.action.fault.replaces_cluster()) {
-            others.shift_remove(&event.name);
+            other_phases.shift_remove(&event.name);
         }
-        if others.len() == phases.len() {
+        if other_phases.len() == phases.len() {
             return;
         }
-        let names = Value::Sequence(others.into_keys().collect());
+        let names = Value::Sequence(other_phases.into_keys().collect());
         for workload in workloads.values_mut().filter_map(Value::as_mapping_mut) {
-            let mut keys = workload.keys().filter_map(Value::as_str);
-            if keys.any(|key| HOLDS_BACK.contains(&plain(key).as_str())) {
+            if holds_records_back(workload) {
                 workload.insert("phases".into(), names.clone());
             }
         }
     }
 
     fn quiet(&self) -> Option<Duration> {
-        self.features.iter().chain(&self.settings).filter_map(|one| one.quiet).max()
+        self.features.iter().chain(&self.settings).filter_map(|feature| feature.quiet).max()
     }
 
     fn event_lasts(&self, event: &Event) -> Duration {
@@ -118,6 +117,11 @@ impl<'r> Round<'r> {
 pub(crate) fn is_workload(entry: &Value) -> bool {
     let mut keys = entry.as_mapping().into_iter().flat_map(Mapping::keys).filter_map(Value::as_str);
     keys.any(|key| WORKLOADS.iter().any(|verb| plain(verb.name) == plain(key)))
+}
+
+fn holds_records_back(workload: &Mapping) -> bool {
+    let mut keys = workload.keys().filter_map(Value::as_str);
+    keys.any(|key| HOLDS_BACK.contains(&plain(key).as_str()))
 }
 
 /// Adds `more`, key by key. Its values replace the known ones.
