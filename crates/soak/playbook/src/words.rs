@@ -163,7 +163,15 @@ mod tests {
         ] {
             assert_eq!(span(Duration::from_millis(ms)), expected);
         }
-        assert_eq!((bytes(10 << 20), bytes(100), bytes(0)).0, "10 MiB");
+    }
+
+    #[test]
+    fn a_size_has_the_largest_exact_unit() {
+        for (size, expected) in
+            [(10 << 20, "10 MiB"), (1_536 << 10, "1536 KiB"), (100, "100 bytes"), (0, "0 bytes")]
+        {
+            assert_eq!(bytes(size), expected);
+        }
     }
 
     #[test]
