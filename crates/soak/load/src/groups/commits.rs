@@ -325,11 +325,14 @@ impl Consumer {
     async fn commit_once(&mut self) -> Result<()> {
         let link = match &mut self.link {
             Some(link) => link,
-            none => none.insert(self.finder.connect(&self.group).await?.1),
+            none => {
+                let (_, link) = self.finder.connect(&self.group).await?;
+                none.insert(link)
+            }
         };
         let answer = link.ask(COMMIT_VERSION, &self.request).await?;
-        let told = answer.topics.first().and_then(|topic| topic.partitions.first());
-        match told.context("the response does not contain the partition")?.error_code {
+        let result = answer.topics.first().and_then(|topic| topic.partitions.first());
+        match result.context("the response does not contain the partition")?.error_code {
             0 => Ok(()),
             code => bail!(name_of(code)),
         }
@@ -347,16 +350,18 @@ impl Consumer {
             .with_topics(Some(vec![topic]));
         let (_, mut link) = self.finder.wait(&self.group, COMMIT_MAX).await?;
         let answer = link.ask(FETCH_VERSION, &request).await?;
-        let told = answer.topics.first().and_then(|topic| topic.partitions.first());
-        let told = told.context("the response does not contain the partition")?;
+        let result = answer.topics.first().and_then(|topic| topic.partitions.first());
+        let result = result.context("the response does not contain the partition")?;
         ensure!(
-            answer.error_code == 0 && told.error_code == 0 && told.committed_offset == self.acked,
+            answer.error_code == 0
+                && result.error_code == 0
+                && result.committed_offset == self.acked,
             "the coordinator of group {} acknowledged offset {}, but returns {} ({}, {})",
             self.group.as_str(),
             self.acked,
-            told.committed_offset,
+            result.committed_offset,
             name_of(answer.error_code),
-            name_of(told.error_code),
+            name_of(result.error_code),
         );
         Ok(())
     }

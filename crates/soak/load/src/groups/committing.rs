@@ -14,7 +14,7 @@ use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 use rdkafka::{ClientConfig, ClientContext};
 use serde::Serialize;
 
-use super::{Reasons, count};
+use super::{Reasons, count, name_of_error};
 use crate::client::Cluster;
 use crate::pace::nanos;
 use crate::pauses::{at_end_of_input, print_started};
@@ -89,7 +89,7 @@ pub fn run(cluster: &Cluster, settings: &CommittingSettings) -> Result<Committin
     let config = cluster.member(&settings.group)?;
     let ended = at_end_of_input()?;
     let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).context("the clock is set")?;
-    let all = Arc::new(All {
+    let shared = Arc::new(Shared {
         settings: settings.clone(),
         start: Instant::now(),
         ended,
@@ -99,17 +99,17 @@ pub fn run(cluster: &Cluster, settings: &CommittingSettings) -> Result<Committin
     });
     let threads: Vec<_> = (0..settings.members)
         .map(|_| {
-            let all = Arc::clone(&all);
+            let shared = Arc::clone(&shared);
             let config = config.clone();
-            thread::spawn(move || member(&all, &config))
+            thread::spawn(move || member(&shared, &config))
         })
         .collect();
-    while all.ready.load(Ordering::Acquire) < u64::from(settings.members)
+    while shared.ready.load(Ordering::Acquire) < u64::from(settings.members)
         && !threads.iter().any(thread::JoinHandle::is_finished)
     {
         thread::sleep(Duration::from_millis(10));
     }
-    all.going.store(true, Ordering::Release);
+    shared.going.store(true, Ordering::Release);
     print_started()?;
     let mut members = Vec::new();
     for thread in threads {
@@ -123,7 +123,7 @@ pub fn run(cluster: &Cluster, settings: &CommittingSettings) -> Result<Committin
 }
 
 /// The state that all members share.
-struct All {
+struct Shared {
     settings: CommittingSettings,
     start: Instant,
     ended: Arc<AtomicBool>,
@@ -135,48 +135,48 @@ struct All {
     going: AtomicBool,
 }
 
-fn member(all: &All, config: &ClientConfig) -> Result<MemberReport> {
+fn member(shared: &Shared, config: &ClientConfig) -> Result<MemberReport> {
     let consumer: BaseConsumer<RebalanceCounter> =
         config.create_with_context(RebalanceCounter::default())?;
-    consumer.subscribe(&[&all.settings.topic])?;
-    let places = until_shared(all, &consumer)?;
+    consumer.subscribe(&[&shared.settings.topic])?;
+    let places = until_assigned(shared, &consumer)?;
     let mut report = MemberReport::default();
     let mut offset = 0;
     let mut ready = false;
-    let mut before = None;
-    while !all.ended.load(Ordering::Acquire)
-        && all.start.elapsed().as_secs_f64() < all.settings.seconds
+    let mut rebalances_before = None;
+    while !shared.ended.load(Ordering::Acquire)
+        && shared.start.elapsed().as_secs_f64() < shared.settings.seconds
     {
-        commit(all, &consumer, &places, &mut offset, &mut report)?;
+        commit(shared, &consumer, &places, &mut offset, &mut report)?;
         if !ready && !report.committed_us.is_empty() {
             ready = true;
-            all.ready.fetch_add(1, Ordering::AcqRel);
+            shared.ready.fetch_add(1, Ordering::AcqRel);
         }
-        if before.is_none() && all.going.load(Ordering::Acquire) {
-            before = Some(consumer.context().rebalances());
+        if rebalances_before.is_none() && shared.going.load(Ordering::Acquire) {
+            rebalances_before = Some(consumer.context().rebalances());
         }
     }
     report.rebalances = consumer.context().rebalances()
-        - before.context("the run ended before all members were ready")?;
+        - rebalances_before.context("the run ended before all members were ready")?;
     Ok(report)
 }
 
 /// Polls until all partitions are evenly assigned. Returns those of this member.
-fn until_shared(
-    all: &All,
+fn until_assigned(
+    shared: &Shared,
     consumer: &BaseConsumer<RebalanceCounter>,
 ) -> Result<TopicPartitionList> {
     let mut mine = 0;
-    let partitions = u64::try_from(all.settings.partitions)?;
-    while all.start.elapsed() < ASSIGNED_MAX {
+    let partitions = u64::try_from(shared.settings.partitions)?;
+    while shared.start.elapsed() < ASSIGNED_MAX {
         drop(consumer.poll(Duration::from_millis(20)));
         let assigned = consumer.assignment()?;
         let now = u64::try_from(assigned.count())?;
-        all.assigned.fetch_add(now, Ordering::AcqRel);
-        all.assigned.fetch_sub(mine, Ordering::AcqRel);
+        shared.assigned.fetch_add(now, Ordering::AcqRel);
+        shared.assigned.fetch_sub(mine, Ordering::AcqRel);
         mine = now;
-        let fair = partitions / u64::from(all.settings.members);
-        if all.assigned.load(Ordering::Acquire) == partitions && mine == fair {
+        let fair = partitions / u64::from(shared.settings.members);
+        if shared.assigned.load(Ordering::Acquire) == partitions && mine == fair {
             return Ok(assigned);
         }
     }
@@ -187,25 +187,22 @@ fn until_shared(
 }
 
 fn commit(
-    all: &All,
+    shared: &Shared,
     consumer: &BaseConsumer<RebalanceCounter>,
     places: &TopicPartitionList,
     offset: &mut i64,
     report: &mut MemberReport,
 ) -> Result<()> {
-    drop(consumer.poll(Duration::from_millis(all.settings.every_ms)));
+    drop(consumer.poll(Duration::from_millis(shared.settings.every_ms)));
     *offset += 1;
     let mut next = TopicPartitionList::new();
     for place in places.elements() {
         next.add_partition_offset(place.topic(), place.partition(), Offset::Offset(*offset))?;
     }
-    let asked_us = nanos(all.start.elapsed()) / 1000;
+    let asked_us = nanos(shared.start.elapsed()) / 1000;
     match consumer.commit(&next, CommitMode::Sync) {
-        Ok(()) => report.committed_us.push((asked_us, nanos(all.start.elapsed()) / 1000)),
-        Err(why) => count(
-            &mut report.failed,
-            why.rdkafka_error_code().map_or_else(|| why.to_string(), |code| format!("{code:?}")),
-        ),
+        Ok(()) => report.committed_us.push((asked_us, nanos(shared.start.elapsed()) / 1000)),
+        Err(why) => count(&mut report.failed, name_of_error(&why)),
     }
     Ok(())
 }

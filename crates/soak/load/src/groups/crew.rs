@@ -22,7 +22,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 /// The counts of one member.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Life {
+pub(super) struct MemberCounts {
     pub(super) generation: i32,
     /// Number of members of the generation, if this one is the group leader.
     pub(super) led: Option<usize>,
@@ -30,59 +30,60 @@ pub(super) struct Life {
     pub(super) joined: u64,
     /// Successful heartbeats.
     pub(super) kept: u64,
-    /// When each of them was sent and answered, in µs. Filled only with [`Ways::instants`].
+    /// When each of them was sent and answered, in µs. Filled only with
+    /// [`CrewSettings::records_times`].
     pub(super) kept_us: Vec<(u64, u64)>,
     pub(super) missed: Reasons,
 }
 
 /// The settings of the members.
 #[derive(Debug, Clone)]
-pub(super) struct Ways {
+pub(super) struct CrewSettings {
     pub(super) bootstrap: String,
     pub(super) groups: Vec<String>,
     pub(super) members: usize,
     pub(super) every: Duration,
     pub(super) session_timeout_ms: i32,
     /// Whether to record the times of all heartbeats.
-    pub(super) instants: bool,
+    pub(super) records_times: bool,
 }
 
 /// All members. Dropping this ends them without leaving their groups.
 pub(super) struct Crew {
-    lives: Arc<Vec<Mutex<Life>>>,
+    counts: Arc<Vec<Mutex<MemberCounts>>>,
     members: usize,
     tasks: JoinSet<Result<()>>,
 }
 
-fn lock(life: &Mutex<Life>) -> MutexGuard<'_, Life> {
-    life.lock().expect("nothing panics with a life in hand")
+fn lock(counts: &Mutex<MemberCounts>) -> MutexGuard<'_, MemberCounts> {
+    counts.lock().expect("nothing panics with the counts in hand")
 }
 
 impl Crew {
-    pub(super) fn start(ways: &Ways, start: Instant) -> Self {
-        let all = ways.groups.len() * ways.members;
-        let lives: Vec<_> = (0..all).map(|_| Mutex::default()).collect();
-        let lives = Arc::new(lives);
+    pub(super) fn start(settings: &CrewSettings, start: Instant) -> Self {
+        let all = settings.groups.len() * settings.members;
+        let counts: Vec<_> = (0..all).map(|_| Mutex::default()).collect();
+        let counts = Arc::new(counts);
         let joining = Arc::new(Semaphore::new(JOINING_MAX));
         let mut tasks = JoinSet::new();
         for number in 0..all {
-            let group = &ways.groups[number / ways.members];
-            let finder = Finder::new(&ways.bootstrap, number);
-            let mut member = Member::new(finder, group, ways.session_timeout_ms);
-            let lives = Arc::clone(&lives);
+            let group = &settings.groups[number / settings.members];
+            let finder = Finder::new(&settings.bootstrap, number);
+            let mut member = Member::new(finder, group, settings.session_timeout_ms);
+            let counts = Arc::clone(&counts);
             let joining = Arc::clone(&joining);
-            let ways = ways.clone();
+            let settings = settings.clone();
             // Spread the heartbeats of all members evenly over the interval.
-            let phase = ways.every * u32::try_from(number).unwrap_or(0)
+            let phase = settings.every * u32::try_from(number).unwrap_or(0)
                 / u32::try_from(all).unwrap_or(u32::MAX);
             tasks.spawn(async move {
                 let turn = joining.acquire().await;
-                join(&mut member, &lives[number]).await?;
+                join(&mut member, &counts[number]).await?;
                 drop(turn);
-                live(&mut member, &lives[number], &ways, start, phase).await
+                send_heartbeats(&mut member, &counts[number], &settings, start, phase).await
             });
         }
-        Self { lives, members: ways.members, tasks }
+        Self { counts, members: settings.members, tasks }
     }
 
     /// Waits until every group is in one generation that has all its members.
@@ -93,15 +94,15 @@ impl Crew {
                 ended??;
                 bail!("a member ended unexpectedly");
             }
-            let lives = self.lives();
-            let settled = lives.chunks(self.members).filter(|group| is_settled(group)).count();
-            if settled * self.members == lives.len() {
+            let counts = self.counts();
+            let settled = counts.chunks(self.members).filter(|group| is_settled(group)).count();
+            if settled * self.members == counts.len() {
                 return Ok(());
             }
             if Instant::now() > until {
                 bail!(
                     "only {settled} of {} groups were complete after {SETTLED_MAX:?}",
-                    lives.len() / self.members
+                    counts.len() / self.members
                 );
             }
             sleep(LOOK_EVERY).await;
@@ -109,56 +110,56 @@ impl Crew {
     }
 
     /// The current counts of all members.
-    pub(super) fn lives(&self) -> Vec<Life> {
-        self.lives.iter().map(|life| lock(life).clone()).collect()
+    pub(super) fn counts(&self) -> Vec<MemberCounts> {
+        self.counts.iter().map(|counts| lock(counts).clone()).collect()
     }
 }
 
-fn is_settled(group: &[Life]) -> bool {
+fn is_settled(group: &[MemberCounts]) -> bool {
     let generation = group[0].generation;
     generation > 0
-        && group.iter().all(|life| life.generation == generation)
-        && group.iter().any(|life| life.led == Some(group.len()))
+        && group.iter().all(|counts| counts.generation == generation)
+        && group.iter().any(|counts| counts.led == Some(group.len()))
 }
 
-async fn join(member: &mut Member, life: &Mutex<Life>) -> Result<()> {
+async fn join(member: &mut Member, counts: &Mutex<MemberCounts>) -> Result<()> {
     member.join().await?;
-    let mut life = lock(life);
-    life.joined += 1;
-    life.generation = member.generation;
-    life.led = member.led;
+    let mut counts = lock(counts);
+    counts.joined += 1;
+    counts.generation = member.generation;
+    counts.led = member.led;
     Ok(())
 }
 
-async fn live(
+async fn send_heartbeats(
     member: &mut Member,
-    life: &Mutex<Life>,
-    ways: &Ways,
+    counts: &Mutex<MemberCounts>,
+    settings: &CrewSettings,
     start: Instant,
     phase: Duration,
 ) -> Result<()> {
-    let since = nanos(start.elapsed()) % nanos(ways.every);
-    let wait = (nanos(phase) + nanos(ways.every) - since) % nanos(ways.every);
+    let since = nanos(start.elapsed()) % nanos(settings.every);
+    let wait = (nanos(phase) + nanos(settings.every) - since) % nanos(settings.every);
     let first = tokio::time::Instant::now() + Duration::from_nanos(wait);
-    let mut ticks = interval_at(first, ways.every);
+    let mut ticks = interval_at(first, settings.every);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
         let sent_us = nanos(start.elapsed()) / 1000;
-        let heard = member.beat().await;
+        let beat = member.beat().await;
         let now_us = nanos(start.elapsed()) / 1000;
-        match heard {
+        match beat {
             Beat::Kept => {
-                let mut life = lock(life);
-                life.kept += 1;
-                if ways.instants {
-                    life.kept_us.push((sent_us, now_us));
+                let mut counts = lock(counts);
+                counts.kept += 1;
+                if settings.records_times {
+                    counts.kept_us.push((sent_us, now_us));
                 }
             }
-            Beat::Missed(why) => count(&mut lock(life).missed, why),
+            Beat::Missed(why) => count(&mut lock(counts).missed, why),
             Beat::Rejoin(why) => {
-                count(&mut lock(life).missed, why);
-                join(member, life).await?;
+                count(&mut lock(counts).missed, why);
+                join(member, counts).await?;
             }
         }
     }
@@ -170,12 +171,12 @@ mod tests {
 
     #[test]
     fn a_rebalance_ends_when_all_members_share_a_generation() {
-        let life = |generation, led| Life { generation, led, ..Life::default() };
+        let counts = |generation, led| MemberCounts { generation, led, ..MemberCounts::default() };
         let cases = [
-            ([life(2, Some(3)), life(2, None), life(2, None)], true),
-            ([life(2, Some(2)), life(2, None), life(2, None)], false),
-            ([life(2, Some(3)), life(1, None), life(2, None)], false),
-            ([life(0, None), life(0, None), life(0, None)], false),
+            ([counts(2, Some(3)), counts(2, None), counts(2, None)], true),
+            ([counts(2, Some(2)), counts(2, None), counts(2, None)], false),
+            ([counts(2, Some(3)), counts(1, None), counts(2, None)], false),
+            ([counts(0, None), counts(0, None), counts(0, None)], false),
         ];
         for (group, settled) in cases {
             assert_eq!(is_settled(&group), settled, "{group:?}");

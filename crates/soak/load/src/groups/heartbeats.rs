@@ -12,7 +12,7 @@ use serde::Serialize;
 use tokio::time::sleep;
 
 use super::Reasons;
-use super::crew::{Crew, Life, Ways};
+use super::crew::{Crew, CrewSettings, MemberCounts};
 use crate::client::Cluster;
 use crate::pauses::{at_end_of_input, print_started};
 
@@ -68,26 +68,27 @@ pub fn run(cluster: &Cluster, settings: &HeartbeatsSettings) -> Result<Heartbeat
 async fn run_here(cluster: &Cluster, settings: &HeartbeatsSettings) -> Result<HeartbeatsReport> {
     let longest = Duration::try_from_secs_f64(settings.seconds).context("--seconds")?;
     let every = Duration::from_millis(settings.heartbeat_ms);
-    let ways = Ways {
+    let crew_settings = CrewSettings {
         bootstrap: cluster.bootstrap.clone(),
         groups: vec![settings.group.clone()],
         members: settings.members.into(),
         every,
         session_timeout_ms: settings.session_timeout_ms,
-        instants: true,
+        records_times: true,
     };
     let ended = at_end_of_input()?;
     let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).context("the clock is set")?;
     let began = Instant::now();
-    let mut crew = Crew::start(&ways, began);
+    let mut crew = Crew::start(&crew_settings, began);
     crew.settle().await?;
     sleep(2 * every).await;
-    let at_first = crew.lives();
+    let at_first = crew.counts();
     print_started()?;
     while !ended.load(Ordering::Acquire) && began.elapsed() < longest {
         sleep(Duration::from_millis(10)).await;
     }
-    let members = at_first.iter().zip(crew.lives()).map(|(first, last)| told(first, last));
+    let members =
+        at_first.iter().zip(crew.counts()).map(|(first, last)| member_report(first, last));
     Ok(HeartbeatsReport {
         settings: settings.clone(),
         started_unix_s: since_epoch.as_secs_f64(),
@@ -95,7 +96,7 @@ async fn run_here(cluster: &Cluster, settings: &HeartbeatsSettings) -> Result<He
     })
 }
 
-fn told(first: &Life, last: Life) -> MemberReport {
+fn member_report(first: &MemberCounts, last: MemberCounts) -> MemberReport {
     MemberReport {
         generations: (first.generation, last.generation),
         joined_again: last.joined - first.joined,

@@ -7,7 +7,7 @@ use serde::Serialize;
 use tokio::time::sleep;
 
 use super::Reasons;
-use super::crew::{Crew, Life, Ways};
+use super::crew::{Crew, CrewSettings, MemberCounts};
 use crate::client::Cluster;
 use crate::process::{Cost, Meter};
 use crate::produce::as_f64;
@@ -72,26 +72,26 @@ pub fn run(cluster: &Cluster, settings: &IdleGroupsSettings) -> Result<IdleGroup
 async fn run_here(cluster: &Cluster, settings: &IdleGroupsSettings) -> Result<IdleGroupsReport> {
     let warmup = Duration::try_from_secs_f64(settings.warmup).context("--warmup")?;
     let measured = Duration::try_from_secs_f64(settings.seconds).context("--seconds")?;
-    let ways = Ways {
+    let crew_settings = CrewSettings {
         bootstrap: cluster.bootstrap.clone(),
         groups: (0..settings.groups).map(|one| format!("{}-{one}", settings.group)).collect(),
         members: settings.members.into(),
         every: Duration::from_millis(settings.heartbeat_ms),
         session_timeout_ms: settings.session_timeout_ms,
-        instants: false,
+        records_times: false,
     };
     let began = Instant::now();
-    let mut crew = Crew::start(&ways, began);
+    let mut crew = Crew::start(&crew_settings, began);
     crew.settle().await?;
     let settled_s = began.elapsed().as_secs_f64();
     sleep(warmup).await;
-    let before = Sums::of(&crew.lives());
+    let before = Sums::of(&crew.counts());
     let meter = Meter::start(&settings.broker_pid)?;
     let window = Instant::now();
     sleep(measured).await;
     let seconds = window.elapsed().as_secs_f64();
     let broker = meter.map(Meter::finish).transpose()?;
-    let after = Sums::of(&crew.lives());
+    let after = Sums::of(&crew.counts());
     let heartbeats = after.kept - before.kept;
     Ok(IdleGroupsReport {
         settings: settings.clone(),
@@ -115,12 +115,12 @@ struct Sums {
 }
 
 impl Sums {
-    fn of(lives: &[Life]) -> Self {
+    fn of(counts: &[MemberCounts]) -> Self {
         let mut sums = Self { kept: 0, joined: 0, missed: Reasons::new() };
-        for life in lives {
-            sums.kept += life.kept;
-            sums.joined += life.joined;
-            for (why, times) in &life.missed {
+        for member_counts in counts {
+            sums.kept += member_counts.kept;
+            sums.joined += member_counts.joined;
+            for (why, times) in &member_counts.missed {
                 *sums.missed.entry(why.clone()).or_default() += times;
             }
         }

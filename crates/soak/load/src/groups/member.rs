@@ -70,7 +70,8 @@ impl Member {
 
     async fn link(&mut self) -> Result<&mut Link> {
         if self.link.is_none() {
-            self.link = Some(self.finder.connect(&self.group).await?.1);
+            let (_, link) = self.finder.connect(&self.group).await?;
+            self.link = Some(link);
         }
         Ok(self.link.as_mut().expect("it was just set"))
     }
@@ -79,7 +80,7 @@ impl Member {
     pub async fn beat(&mut self) -> Beat {
         match self.beat_once().await {
             Beat::Missed(_) if self.link.is_none() => self.beat_once().await,
-            heard => heard,
+            result => result,
         }
     }
 
@@ -88,11 +89,11 @@ impl Member {
             .with_group_id(GroupId(self.group.clone()))
             .with_generation_id(self.generation)
             .with_member_id(self.id.clone());
-        let heard = match self.link().await {
+        let result = match self.link().await {
             Ok(link) => link.ask(HEARTBEAT_VERSION, &request).await,
             Err(why) => return Beat::Missed(why.to_string()),
         };
-        match heard {
+        match result {
             Ok(answer) if answer.error_code == 0 => Beat::Kept,
             Ok(answer) => self.refused(answer.error_code),
             Err(why) => {
@@ -187,14 +188,13 @@ impl Member {
         answer
     }
 
+    /// Fails for an error code, after the member has reacted to it.
     fn accept(&mut self, code: i16) -> Result<()> {
-        if code != 0 {
-            match self.refused(code) {
-                Beat::Kept => {}
-                Beat::Rejoin(why) | Beat::Missed(why) => bail!(why),
-            }
+        if code == 0 {
+            return Ok(());
         }
-        Ok(())
+        self.refused(code);
+        bail!(name_of(code))
     }
 }
 

@@ -22,6 +22,7 @@ pub mod rebalance;
 use std::collections::BTreeMap;
 
 use kafka_protocol::ResponseError;
+use rdkafka::error::KafkaError;
 
 /// Number of errors by their message.
 pub type Reasons = BTreeMap<String, u64>;
@@ -33,4 +34,12 @@ fn count(reasons: &mut Reasons, why: impl Into<String>) {
 /// The name of an error code.
 fn name_of(code: i16) -> String {
     ResponseError::try_from_code(code).map_or_else(|| format!("error {code}"), |e| format!("{e:?}"))
+}
+
+/// The name of librdkafka's code for an error, or its message if it has none.
+fn name_of_error(error: &KafkaError) -> String {
+    match error.rdkafka_error_code() {
+        Some(code) => format!("{code:?}"),
+        None => error.to_string(),
+    }
 }

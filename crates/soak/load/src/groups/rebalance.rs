@@ -19,7 +19,7 @@ use rdkafka::producer::{BaseRecord, DefaultProducerContext, Producer as _, Threa
 use serde::Serialize;
 
 use super::committing::RebalanceCounter;
-use super::{Reasons, count};
+use super::{Reasons, count, name_of_error};
 use crate::client::{Cluster, Producing};
 use crate::pace::{Pace, nanos};
 use crate::payload::Payloads;
@@ -112,7 +112,7 @@ pub fn run(cluster: &Cluster, settings: &RebalanceSettings) -> Result<RebalanceR
     let producing = Production::start(cluster, settings, start)?;
     let mut group = Group { cluster, settings, start, members: Vec::new(), gone: Vec::new() };
     for _ in 0..settings.members {
-        group.come()?;
+        group.add_member()?;
     }
     let shared_s = group.until_shared(start)?;
     thread::sleep(2 * AFTER);
@@ -120,9 +120,12 @@ pub fn run(cluster: &Cluster, settings: &RebalanceSettings) -> Result<RebalanceR
         thread::sleep(quiet_for);
         Ok(())
     })?;
-    let join = group.observe(|group| (0..settings.joiners).try_for_each(|_| group.come()))?;
+    let join = group.observe(|group| (0..settings.joiners).try_for_each(|_| group.add_member()))?;
     thread::sleep(AFTER);
-    let leave = group.observe(|group| group.go())?;
+    let leave = group.observe(|group| {
+        group.remove_member();
+        Ok(())
+    })?;
     let mut seen = Vec::new();
     let mut errors = Reasons::new();
     let staying = std::mem::take(&mut group.members);
@@ -130,7 +133,9 @@ pub fn run(cluster: &Cluster, settings: &RebalanceSettings) -> Result<RebalanceR
     for reader in staying.into_iter().chain(group.gone) {
         let read = reader.end()?;
         seen.extend(read.seen);
-        read.errors.into_iter().for_each(|why| count(&mut errors, why));
+        for why in read.errors {
+            count(&mut errors, why);
+        }
     }
     producing.end()?;
     let arrivals = by_partition(seen, settings.partitions);
@@ -155,7 +160,7 @@ struct Group<'a> {
 }
 
 impl Group<'_> {
-    fn come(&mut self) -> Result<()> {
+    fn add_member(&mut self) -> Result<()> {
         let mut config = self.cluster.member(&self.settings.group)?;
         config.set("partition.assignment.strategy", &self.settings.strategy);
         let number = self.members.len() + self.gone.len();
@@ -163,11 +168,10 @@ impl Group<'_> {
         Ok(())
     }
 
-    fn go(&mut self) -> Result<()> {
+    fn remove_member(&mut self) {
         let reader = self.members.swap_remove(0);
         reader.request_stop();
         self.gone.push(reader);
-        Ok(())
     }
 
     /// Waits until the partitions are evenly assigned. Returns the seconds since `began`.
@@ -198,11 +202,11 @@ impl Group<'_> {
     }
 
     /// Changes the group, and waits until the partitions are evenly assigned, plus [`AFTER`].
-    fn observe(&mut self, deed: impl FnOnce(&mut Self) -> Result<()>) -> Result<Watched> {
+    fn observe(&mut self, change: impl FnOnce(&mut Self) -> Result<()>) -> Result<Watched> {
         let began = Instant::now();
         let rebalances = self.rebalances();
         let from_us = nanos(self.start.elapsed()) / 1000;
-        deed(self)?;
+        change(self)?;
         let seconds = self.until_shared(began)?;
         thread::sleep(AFTER);
         Ok(Watched {
@@ -308,14 +312,13 @@ impl Reader {
                         let partition = usize::try_from(record.partition())?;
                         read.seen.push((partition, Arrival { at_us, member: number }));
                     }
-                    Some(Err(why)) => read.errors.push(
-                        why.rdkafka_error_code()
-                            .map_or_else(|| why.to_string(), |code| format!("{code:?}")),
-                    ),
+                    Some(Err(why)) => read.errors.push(name_of_error(&why)),
                     None => {}
                 }
-                let told = consumer.context().rebalances();
-                if rebalances.swap(told, Ordering::AcqRel) != told || read.seen.len() % 64 == 0 {
+                let reported = consumer.context().rebalances();
+                if rebalances.swap(reported, Ordering::AcqRel) != reported
+                    || read.seen.len() % 64 == 0
+                {
                     share.store(consumer.assignment()?.count(), Ordering::Release);
                 }
             }

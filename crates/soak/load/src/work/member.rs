@@ -32,11 +32,12 @@ pub(super) fn run(work: &Arc<Work>, consume: &Consume, group: &str, number: u32)
     if let Some(copy) = &consume.copy {
         copier = Copier::start(work, consume, copy, number)?;
     }
-    let every = consume.copy.as_ref().map_or(COMMIT_EVERY, |copy| copy.transactions.lasts);
+    let commit_every = consume.copy.as_ref().map_or(COMMIT_EVERY, |copy| copy.transactions.lasts);
     let began = Instant::now();
     let mut left = 0;
     while !work.ending.has_begun() {
-        let leaves = consume.churn.map(|every| began + stays(every, number, consume.clients, left));
+        let leaves_at =
+            consume.churn.map(|every| began + stays(every, number, consume.clients, left));
         let reader = Arc::new(Reader::of(work, consume));
         let membership = Membership {
             work: Arc::clone(work),
@@ -48,27 +49,9 @@ pub(super) fn run(work: &Arc<Work>, consume: &Consume, group: &str, number: u32)
         };
         let consumer: BaseConsumer<Membership> = config.create_with_context(membership)?;
         consumer.subscribe(&[&consume.topic])?;
-        let membership = consumer.context();
-        let mut committed = Instant::now();
-        // A member that leaves while it joins stays in the group until its session ends. If each
-        // did, no rebalance would ever complete.
-        let is_joining = || membership.is_joining.load(Ordering::Relaxed);
-        while !work.ending.has_begun()
-            && (is_joining() || leaves.is_none_or(|at| Instant::now() < at))
-        {
-            let mut result = membership.poll(&consumer);
-            if result.is_ok() && committed.elapsed() >= every {
-                match &mut copier {
-                    Some(copier) => result = membership.copy(&consumer, copier),
-                    None => membership.commit(&consumer),
-                }
-                committed = Instant::now();
-            }
-            if let Err(why) = result {
-                work.log(&format_args!("{why:#}"));
-                work.ending.wait(ASK_AGAIN);
-                break;
-            }
+        if let Err(why) = read_and_commit(&consumer, copier.as_mut(), commit_every, leaves_at) {
+            work.log(&format_args!("{why:#}"));
+            work.ending.wait(ASK_AGAIN);
         }
         // This leaves the group and revokes the partitions.
         drop(consumer);
@@ -76,6 +59,29 @@ pub(super) fn run(work: &Arc<Work>, consume: &Consume, group: &str, number: u32)
             reader.stops(partition);
         }
         left += 1;
+    }
+    Ok(())
+}
+
+/// Works until the member has to leave. With a copier its commits are transactions. After an error
+/// the consumer cannot be used any more.
+fn read_and_commit(
+    consumer: &BaseConsumer<Membership>,
+    mut copier: Option<&mut Copier>,
+    commit_every: Duration,
+    leaves_at: Option<Instant>,
+) -> Result<()> {
+    let membership = consumer.context();
+    let mut committed_at = Instant::now();
+    while !membership.has_to_leave(leaves_at) {
+        membership.poll(consumer)?;
+        if committed_at.elapsed() >= commit_every {
+            match &mut copier {
+                Some(copier) => membership.copy(consumer, copier)?,
+                None => membership.commit(consumer),
+            }
+            committed_at = Instant::now();
+        }
     }
     Ok(())
 }
@@ -108,6 +114,15 @@ struct Membership {
 }
 
 impl Membership {
+    fn has_to_leave(&self, leaves_at: Option<Instant>) -> bool {
+        if self.work.ending.has_begun() {
+            return true;
+        }
+        // A member that leaves while it joins stays in the group until its session ends. If each
+        // did, no rebalance would ever complete.
+        !self.is_joining.load(Ordering::Relaxed) && leaves_at.is_some_and(|at| Instant::now() >= at)
+    }
+
     fn records_to_copy(&self) -> Option<MutexGuard<'_, Vec<(i32, i64)>>> {
         Some(self.to_copy.as_ref()?.lock().expect("nothing panics with the records in hand"))
     }
@@ -130,14 +145,16 @@ impl Membership {
         if copier.copy(&records, &self.reader, &group)? {
             return Ok(());
         }
+        // The transaction may not have committed, so the member returns to its group's offsets.
         let mut copied = TopicPartitionList::new();
         for partition in records.iter().map(|(p, _)| *p).collect::<BTreeSet<_>>() {
             copied.add_partition(&self.topic, partition);
         }
-        let places = self.places(consumer, &copied).context("the member lost its partitions")?;
-        for (partition, place) in places {
-            consumer.seek(&self.topic, partition, Offset::Offset(place), METADATA_TIMEOUT)?;
-            self.reader.starts(partition, place);
+        let positions =
+            self.positions(consumer, &copied).context("the member lost its partitions")?;
+        for (partition, position) in positions {
+            consumer.seek(&self.topic, partition, Offset::Offset(position), METADATA_TIMEOUT)?;
+            self.reader.starts(partition, position);
         }
         Ok(())
     }
@@ -163,7 +180,7 @@ impl Membership {
 
     /// The offsets at which the group continues. Retries while the partitions belong to this
     /// member.
-    fn places(
+    fn positions(
         &self,
         consumer: &BaseConsumer<Self>,
         given: &TopicPartitionList,
@@ -181,7 +198,7 @@ impl Membership {
             }
             self.work.ending.wait(ASK_AGAIN);
         };
-        let mut places = Vec::with_capacity(committed.count());
+        let mut positions = Vec::with_capacity(committed.count());
         for element in committed.elements() {
             let partition = element.partition();
             let committed = match element.offset() {
@@ -189,13 +206,16 @@ impl Membership {
                 _ => None,
             };
             self.reader.fetched(partition, committed, asked_us);
-            let place = match committed {
+            let position = match committed {
                 Some(offset) => offset,
-                None => bounds(&self.work, consumer, partition, &self.reader)?.0,
+                None => {
+                    let (log_start, _) = bounds(&self.work, consumer, partition, &self.reader)?;
+                    log_start
+                }
             };
-            places.push((partition, place));
+            positions.push((partition, position));
         }
-        Some(places)
+        Some(positions)
     }
 
     /// Drops positions and uncopied records of these partitions. An eager rebalance concerns all.
@@ -218,7 +238,7 @@ impl Membership {
     ) -> KafkaResult<()> {
         // librdkafka may report an assignment without a revocation before it.
         self.forget(consumer, given);
-        let Some(places) = self.places(consumer, given) else {
+        let Some(positions) = self.positions(consumer, given) else {
             return match consumer.rebalance_protocol() {
                 RebalanceProtocol::Cooperative => {
                     consumer.incremental_assign(&TopicPartitionList::new())
@@ -226,15 +246,15 @@ impl Membership {
                 RebalanceProtocol::Eager | RebalanceProtocol::None => consumer.unassign(),
             };
         };
-        for &(partition, place) in &places {
-            given.set_partition_offset(&self.topic, partition, Offset::Offset(place))?;
+        for &(partition, position) in &positions {
+            given.set_partition_offset(&self.topic, partition, Offset::Offset(position))?;
         }
         match consumer.rebalance_protocol() {
             RebalanceProtocol::Cooperative => consumer.incremental_assign(given)?,
             RebalanceProtocol::Eager | RebalanceProtocol::None => consumer.assign(given)?,
         }
-        for (partition, place) in places {
-            self.reader.starts(partition, place);
+        for (partition, position) in positions {
+            self.reader.starts(partition, position);
         }
         Ok(())
     }

@@ -1,5 +1,6 @@
 //! Members of a share group, with the client of `walrusctl`. They accept most records, release or
-//! reject some, and hold a few until the lock ends. They go on when the start offset does.
+//! reject some, and hold a few until the lock ends. A record counts as progress when the start
+//! offset of the group has passed it.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -8,46 +9,52 @@ use tokio::{
     runtime::Builder,
     time::{Instant, sleep},
 };
-use walrus_checker::entry::{Entry, InQueue};
+use walrus_checker::entry::InQueue;
 use walrus_kafka_client::{Client, Delivered, Limits, Security, Verdict, Worker};
 use walrus_playbook::{counts, spec::Consume};
 use walrus_types::chance::Chance;
 
 use super::{
-    journal::Book,
     link::connector,
-    reader::age,
+    reader::{Kind, Reader, age},
     shared::{ASK_AGAIN, METADATA_TIMEOUT, Work},
     tally::CONSUMERS,
     writer::TOMBSTONE_HEADER,
 };
-use crate::verify::{ValueId, fresh_run};
+use crate::pace::micros;
 
-/// The checker relies on these.
+/// The checker relies on these configs: each record is delivered, and none runs out of attempts.
 pub(super) const CONFIGS: [(&str, &str); 3] = [
     ("share.auto.offset.reset", "earliest"),
     ("share.delivery.count.limit", "100"),
     ("share.isolation.level", "read_committed"),
 ];
 const RECORDS_MAX: i32 = 50;
+/// How often a member asks for the start offsets of its group.
 const STARTS_EVERY: Duration = Duration::from_millis(500);
 
 struct Member<'a> {
     work: &'a Work,
-    r: u64,
-    book: Arc<Book>,
+    client: Client,
+    group: &'a str,
+    topic: &'a str,
+    configs: BTreeMap<String, String>,
+    reader: Reader,
     chance: Chance,
-    /// When the records were made that it got and the start has not passed.
+    /// By partition and offset: when the records were made that it has received, and that the start
+    /// offset has not passed.
     made_us: BTreeMap<(i32, i64), u64>,
 }
 
 /// The client of `walrusctl`, with the TLS and the login of the other clients.
 pub(super) fn client(work: &Work) -> Result<Client> {
     let config = work.cluster.admin()?;
-    let login = config
-        .get("sasl.username")
-        .zip(config.get("sasl.password"))
-        .map(|(user, password)| (user.to_owned(), walrus_login::Secret::new(password.to_owned())));
+    let mut login = None;
+    if let Some(user) = config.get("sasl.username")
+        && let Some(password) = config.get("sasl.password")
+    {
+        login = Some((user.to_owned(), walrus_login::Secret::new(password.to_owned())));
+    }
     let security =
         if config.get("sasl.mechanism") == Some("PLAIN") { Security::plain } else { Security::new };
     let limits = Limits { answer: METADATA_TIMEOUT, retry: METADATA_TIMEOUT, ..Limits::default() };
@@ -55,32 +62,25 @@ pub(super) fn client(work: &Work) -> Result<Client> {
     Ok(Client::new(bootstrap, limits).secured(security(connector(&config)?, login)))
 }
 
-pub(super) fn run(work: &Work, consume: &Consume, group: &str) -> Result<()> {
+/// Runs one member until the workload ends. After an error it joins again.
+pub(super) fn run(work: &Arc<Work>, consume: &Consume, group: &str) -> Result<()> {
     let client = client(work)?;
-    let r = fresh_run();
-    let book = work.journal.book();
     let mut configs = consume.client_config.clone();
     configs.extend(CONFIGS.map(|(name, value)| (name.to_owned(), value.to_owned())));
-    book.note(|t| Entry::Reader {
-        t,
-        id: r,
-        workload: work.name.clone(),
-        topic: consume.topic.clone(),
-        group: Some(group.to_owned()),
-        last: false,
-    });
-    let mut member = Member { work, r, book, chance: Chance::seeded(r), made_us: BTreeMap::new() };
+    let reader = Reader::start(work, &consume.topic, Kind::Member(group));
+    let mut member = Member {
+        work,
+        client,
+        group,
+        topic: &consume.topic,
+        configs,
+        chance: Chance::seeded(reader.id()),
+        reader,
+        made_us: BTreeMap::new(),
+    };
     Builder::new_current_thread().enable_all().build()?.block_on(async {
         while !work.ending.has_begun() {
-            let session = async {
-                client.set_group_configs(group, &configs).await?;
-                // Until the leaders have them.
-                sleep(ASK_AGAIN).await;
-                let mut worker = Worker::join(&client, group, &consume.topic).await?;
-                let done = member.run(&client, &mut worker, group).await;
-                done.and(worker.leave().await.map_err(Into::into))
-            };
-            if let Err(why) = Box::pin(session).await {
+            if let Err(why) = Box::pin(member.session()).await {
                 work.log(&why);
                 sleep(ASK_AGAIN).await;
             }
@@ -89,87 +89,118 @@ pub(super) fn run(work: &Work, consume: &Consume, group: &str) -> Result<()> {
     Ok(())
 }
 
+/// Sets the configs of a share group, and joins it.
+pub(super) async fn join(
+    client: &Client,
+    group: &str,
+    topic: &str,
+    configs: &BTreeMap<String, String>,
+) -> Result<Worker> {
+    client.set_group_configs(group, configs).await?;
+    // The leaders need a moment to get the configs.
+    sleep(ASK_AGAIN).await;
+    Ok(Worker::join(client, group, topic).await?)
+}
+
+/// Acknowledges a delivery, and records that in the history.
+pub(super) async fn acknowledge(
+    work: &Work,
+    reader: &Reader,
+    worker: &mut Worker,
+    delivered: &Delivered,
+    verdict: Verdict,
+) -> Result<()> {
+    let asked = work.clock.now_us();
+    let note = |what| {
+        for offset in delivered.offsets.clone() {
+            reader.in_queue(asked, delivered.page.partition, offset, what);
+        }
+    };
+    let finishes = matches!(verdict, Verdict::Accept | Verdict::Reject);
+    // The request may take effect even if it fails, so the checker has to know of it before.
+    if finishes {
+        note(InQueue::Finishing);
+    }
+    worker.acknowledge(delivered, verdict).await?;
+    note(if finishes { InQueue::Finished } else { InQueue::Released });
+    Ok(())
+}
+
 impl Member<'_> {
-    async fn run(&mut self, client: &Client, worker: &mut Worker, group: &str) -> Result<()> {
-        let work = self.work;
-        let mut looked = Instant::now();
-        while !work.ending.has_begun() {
-            let asked = work.clock.now_us();
-            for one in worker.fetch(RECORDS_MAX).await? {
-                self.received(&one, asked)?;
-                self.settle(worker, &one).await;
+    /// Joins the group, works, and leaves the group whatever the result is.
+    async fn session(&mut self) -> Result<()> {
+        let mut worker = join(&self.client, self.group, self.topic, &self.configs).await?;
+        let worked = self.work_until_the_end(&mut worker).await;
+        let left = worker.leave().await;
+        worked?;
+        Ok(left?)
+    }
+
+    async fn work_until_the_end(&mut self, worker: &mut Worker) -> Result<()> {
+        let mut starts_noted_at = Instant::now();
+        while !self.work.ending.has_begun() {
+            let asked = self.work.clock.now_us();
+            for delivered in worker.fetch(RECORDS_MAX).await? {
+                self.received(&delivered, asked)?;
+                self.settle(worker, &delivered).await;
             }
-            if looked.elapsed() < STARTS_EVERY {
-                continue;
+            if starts_noted_at.elapsed() >= STARTS_EVERY {
+                self.note_starts().await?;
+                starts_noted_at = Instant::now();
             }
-            let asked = work.clock.now_us();
-            for start in client.group_offsets(group).await? {
-                self.note(asked, (start.partition, start.offset), InQueue::Start);
-                self.made_us.retain(|&(p, o), made_us| {
-                    let is_passed = p == start.partition && o < start.offset;
-                    if is_passed {
-                        work.tally.goes_on(CONSUMERS, p, *made_us);
-                    }
-                    !is_passed
-                });
-            }
-            looked = Instant::now();
         }
         Ok(())
     }
 
-    fn received(&mut self, one: &Delivered, asked: u64) -> Result<()> {
-        let p = one.page.partition;
-        let count = one.count;
-        let tally = &self.work.tally;
-        Ok(one.page.visit(|record, _| {
-            let header =
-                || record.headers().flatten().find(|it| it.0 == TOMBSTONE_HEADER.as_bytes())?.1;
-            let o = record.offset.0;
-            let r = self.r;
-            match record
-                .value
-                .or_else(header)
-                .and_then(ValueId::decode)
-                .filter(|it| it.partition == p)
-            {
-                Some(ValueId { run: writer, seq, .. }) => {
-                    self.note(asked, (p, o), InQueue::Acquired { writer, seq, count });
+    /// Records the start offsets of the group, and counts the records before them as progress.
+    async fn note_starts(&mut self) -> Result<()> {
+        let asked = self.work.clock.now_us();
+        for start in self.client.group_offsets(self.group).await? {
+            self.reader.in_queue(asked, start.partition, start.offset, InQueue::Start);
+            self.made_us.retain(|&(partition, offset), made_us| {
+                let is_passed = partition == start.partition && offset < start.offset;
+                if is_passed {
+                    self.work.tally.goes_on(CONSUMERS, partition, *made_us);
                 }
-                None => self.book.note(|t| Entry::Foreign { t, r, p, o }),
-            }
-            let age_us = crate::pace::micros(age(record.timestamp.0.try_into().ok()));
-            self.made_us.insert((p, o), self.work.clock.now_us().saturating_sub(age_us));
-            tally.handed_out();
-            tally.count(counts::REDELIVERIES, (count > 1).into());
-            true
-        })?)
+                !is_passed
+            });
+        }
+        Ok(())
     }
 
-    async fn settle(&mut self, worker: &mut Worker, one: &Delivered) {
-        let (verdict, what) = match self.chance.below(100) {
-            0 if one.count == 1 => return,
-            0..10 => (Verdict::Release, InQueue::Released),
-            10..15 => (Verdict::Reject, InQueue::Finished),
-            _ => (Verdict::Accept, InQueue::Finished),
+    fn received(&mut self, delivered: &Delivered, asked: u64) -> Result<()> {
+        let partition = delivered.page.partition;
+        delivered.page.visit(|record, _| {
+            let tombstone_header = || {
+                let mut headers = record.headers().flatten();
+                let (_, value) = headers.find(|(key, _)| *key == TOMBSTONE_HEADER.as_bytes())?;
+                value
+            };
+            let offset = record.offset.0;
+            let value = record.value.or_else(tombstone_header);
+            self.reader.acquired(asked, partition, offset, value, delivered.count);
+            let age_us = micros(age(record.timestamp.0.try_into().ok()));
+            let made_us = self.work.clock.now_us().saturating_sub(age_us);
+            self.made_us.insert((partition, offset), made_us);
+            self.work.tally.handed_out();
+            self.work.tally.count(counts::REDELIVERIES, (delivered.count > 1).into());
+            true
+        })?;
+        Ok(())
+    }
+
+    /// Acknowledges a delivery with a random verdict, or holds it until its lock ends.
+    async fn settle(&mut self, worker: &mut Worker, delivered: &Delivered) {
+        let verdict = match self.chance.below(100) {
+            // Only a first delivery is held, so that a record delays the start offset only once.
+            0 if delivered.count == 1 => return,
+            0..10 => Verdict::Release,
+            10..15 => Verdict::Reject,
+            _ => Verdict::Accept,
         };
-        let asked = self.work.clock.now_us();
-        let note = |what| {
-            one.offsets.clone().for_each(|o| self.note(asked, (one.page.partition, o), what));
-        };
-        if what == InQueue::Finished {
-            note(InQueue::Finishing);
-        }
-        match worker.acknowledge(one, verdict).await {
-            Ok(()) => {
-                note(what);
-                self.work.tally.committed();
-            }
+        match acknowledge(self.work, &self.reader, worker, delivered, verdict).await {
+            Ok(()) => self.work.tally.committed(),
             Err(why) => self.work.log(&why),
         }
-    }
-
-    fn note(&self, asked: u64, (p, o): (i32, i64), what: InQueue) {
-        self.book.note(|t| Entry::Queue { t, asked, r: self.r, p, o, what });
     }
 }

@@ -94,6 +94,11 @@ impl Reader {
         reader
     }
 
+    /// Its number in the history.
+    pub(super) const fn id(&self) -> u64 {
+        self.id
+    }
+
     fn places(&self) -> MutexGuard<'_, BTreeMap<i32, Place>> {
         self.places.lock().expect("nothing panics with the places in hand")
     }
@@ -144,6 +149,16 @@ impl Reader {
     /// Records what a member of a share group has learnt about an offset.
     pub(super) fn in_queue(&self, asked: u64, p: i32, o: i64, what: InQueue) {
         self.book.note(|t| Entry::Queue { t, asked, r: self.id, p, o, what });
+    }
+
+    /// Records that a member of a share group has received a record, with its delivery count.
+    pub(super) fn acquired(&self, asked: u64, p: i32, o: i64, value: Option<&[u8]>, count: i16) {
+        match value.and_then(ValueId::decode).filter(|id| id.partition == p) {
+            Some(ValueId { run: writer, seq, .. }) => {
+                self.in_queue(asked, p, o, InQueue::Acquired { writer, seq, count });
+            }
+            None => self.book.note(|t| Entry::Foreign { t, r: self.id, p, o }),
+        }
     }
 
     pub(super) fn fetched(&self, p: i32, o: Option<i64>, asked_us: u64) {

@@ -11,7 +11,7 @@ use rdkafka::topic_partition_list::Offset;
 use tokio::runtime::Builder;
 use tokio::time::{sleep, timeout};
 use walrus_checker::entry::InQueue;
-use walrus_kafka_client::{Client, Delivered, Verdict, Worker};
+use walrus_kafka_client::{Client, Delivered, Verdict};
 use walrus_playbook::witnessed::Reply;
 
 use super::PARTITION;
@@ -116,6 +116,7 @@ impl Readers<'_> {
         Ok(Reply::Done)
     }
 
+    /// Repeats a request until it succeeds, or the patience ends.
     fn persist<T>(&self, ask: impl Fn() -> Result<T>) -> Result<T> {
         let began = Instant::now();
         loop {
@@ -164,15 +165,13 @@ impl Member<'_> {
     async fn session(&mut self) -> Result<()> {
         let Readers { work, topic, end, .. } = *self.readers;
         let configs = queue::CONFIGS.map(|(name, value)| (name.to_owned(), value.to_owned()));
-        self.client.set_group_configs(self.group, &configs.into()).await?;
-        // The leader needs a moment to get the configs.
-        sleep(ASK_AGAIN).await;
-        let mut worker = Worker::join(&self.client, self.group, topic).await?;
+        let mut worker = queue::join(&self.client, self.group, topic, &configs.into()).await?;
         while self.start < end {
             let asked = work.clock.now_us();
             for delivered in worker.fetch(RECORDS_MAX).await? {
                 self.received(&delivered, asked)?;
-                self.finish(&mut worker, &delivered).await?;
+                queue::acknowledge(work, &self.reader, &mut worker, &delivered, Verdict::Accept)
+                    .await?;
             }
             let asked = work.clock.now_us();
             for start in self.client.group_offsets(self.group).await? {
@@ -196,19 +195,6 @@ impl Member<'_> {
             true
         })?;
         ensure!(foreign.is_none(), "no client of the run wrote the record at {foreign:?}");
-        Ok(())
-    }
-
-    async fn finish(&self, worker: &mut Worker, delivered: &Delivered) -> Result<()> {
-        let asked = self.readers.work.clock.now_us();
-        let note = |what| {
-            for offset in delivered.offsets.clone() {
-                self.reader.in_queue(asked, PARTITION, offset, what);
-            }
-        };
-        note(InQueue::Finishing);
-        worker.acknowledge(delivered, Verdict::Accept).await?;
-        note(InQueue::Finished);
         Ok(())
     }
 }
