@@ -234,3 +234,43 @@ pub(super) fn age(made: Option<u64>) -> Duration {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     made.map_or(Duration::ZERO, |ms| now.saturating_sub(Duration::from_millis(ms)))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::client::Cluster;
+    use crate::work::{clock::RunClock, ending::Ending, journal::Journal, tally::Tally};
+
+    #[test]
+    fn an_altered_record_of_a_share_group_is_foreign_in_the_history() -> Result<()> {
+        let folder = tempfile::tempdir()?;
+        let path = folder.path().join("history");
+        let clock = RunClock::new(None)?;
+        let (journal, writing) = Journal::appending_to(&path, clock)?;
+        let work = Arc::new(Work {
+            name: "w".into(),
+            cluster: Cluster::at(""),
+            clock,
+            ending: Ending::default(),
+            tally: Tally::default(),
+            journal,
+            library: None,
+        });
+        let reader = Reader::start(&work, "t", Kind::Member("g"));
+        let mut value = ValueId { run: 1, partition: 0, seq: 0 }.encode(100);
+        reader.acquired(0, 0, 7, Some(&value), 1);
+        value[50] ^= 1;
+        reader.acquired(0, 0, 8, Some(&value), 1);
+        writing.finish()?;
+
+        let history = std::fs::read_to_string(path)?;
+        let entries: Vec<Entry> =
+            history.lines().map(serde_json::from_str).collect::<Result<_, _>>()?;
+        let is_expected = matches!(
+            entries[..],
+            [Entry::Reader { .. }, Entry::Queue { o: 7, .. }, Entry::Foreign { o: 8, .. }]
+        );
+        assert!(is_expected, "{entries:?}");
+        Ok(())
+    }
+}

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use rdkafka::TopicPartitionList;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer as _};
 use rdkafka::message::Message as _;
@@ -15,7 +15,6 @@ use walrus_kafka_client::{Client, Delivered, Verdict};
 use walrus_playbook::witnessed::Reply;
 
 use super::PARTITION;
-use crate::verify::ValueId;
 use crate::work::queue;
 use crate::work::reader::{Kind, Reader};
 use crate::work::shared::{ASK_AGAIN, METADATA_TIMEOUT, Work};
@@ -183,18 +182,10 @@ impl Member<'_> {
     }
 
     fn received(&self, delivered: &Delivered, asked: u64) -> Result<()> {
-        let mut foreign = None;
         delivered.page.visit(|record, _| {
-            match record.value.and_then(ValueId::decode) {
-                Some(ValueId { run: writer, seq, .. }) => {
-                    let what = InQueue::Acquired { writer, seq, count: delivered.count };
-                    self.reader.in_queue(asked, PARTITION, record.offset.0, what);
-                }
-                None => foreign = Some(record.offset),
-            }
+            self.reader.acquired(asked, PARTITION, record.offset.0, record.value, delivered.count);
             true
         })?;
-        ensure!(foreign.is_none(), "no client of the run wrote the record at {foreign:?}");
         Ok(())
     }
 }
