@@ -90,10 +90,7 @@ impl Crew {
     pub(super) async fn settle(&mut self) -> Result<()> {
         let until = Instant::now() + SETTLED_MAX;
         loop {
-            if let Some(ended) = self.tasks.try_join_next() {
-                ended??;
-                bail!("a member ended unexpectedly");
-            }
+            self.check()?;
             let counts = self.counts();
             let settled = counts.chunks(self.members).filter(|group| is_settled(group)).count();
             if settled * self.members == counts.len() {
@@ -107,6 +104,13 @@ impl Crew {
             }
             sleep(LOOK_EVERY).await;
         }
+    }
+
+    /// Fails if a member has ended. Its counts would stand still, as if it had had no error.
+    pub(super) fn check(&mut self) -> Result<()> {
+        let Some(ended) = self.tasks.try_join_next() else { return Ok(()) };
+        ended??;
+        bail!("a member ended unexpectedly")
     }
 
     /// The current counts of all members.
@@ -168,6 +172,21 @@ async fn send_heartbeats(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_member_that_has_failed_fails_the_run() -> Result<()> {
+        tokio::runtime::Builder::new_current_thread().build()?.block_on(async {
+            let mut crew = Crew { counts: Arc::default(), members: 1, tasks: JoinSet::new() };
+            crew.tasks.spawn(std::future::pending());
+            assert!(crew.check().is_ok());
+            let member = crew.tasks.spawn(async { bail!("cannot join") });
+            while !member.is_finished() {
+                tokio::task::yield_now().await;
+            }
+            assert_eq!(crew.check().map_err(|why| why.to_string()), Err("cannot join".to_owned()));
+        });
+        Ok(())
+    }
 
     #[test]
     fn a_rebalance_ends_when_all_members_share_a_generation() {

@@ -87,6 +87,7 @@ async fn run_here(cluster: &Cluster, settings: &HeartbeatsSettings) -> Result<He
     while !ended.load(Ordering::Acquire) && began.elapsed() < longest {
         sleep(Duration::from_millis(10)).await;
     }
+    crew.check()?;
     let members =
         at_first.iter().zip(crew.counts()).map(|(first, last)| member_report(first, last));
     Ok(HeartbeatsReport {

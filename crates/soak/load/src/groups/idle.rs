@@ -91,6 +91,7 @@ async fn run_here(cluster: &Cluster, settings: &IdleGroupsSettings) -> Result<Id
     sleep(measured).await;
     let seconds = window.elapsed().as_secs_f64();
     let broker = meter.map(Meter::finish).transpose()?;
+    crew.check()?;
     let after = Sums::of(&crew.counts());
     let heartbeats = after.kept - before.kept;
     Ok(IdleGroupsReport {
