@@ -10,16 +10,17 @@ use walrus_admin_api::definition::SettingValue;
 use walrus_metadata::{Metadata, NodeState, SETTINGS_CONFIG, limits::CONFIG_KEY_BYTES_MAX};
 use walrus_types::NodeId;
 
-use crate::{Config, Source, live::Layer, retention, topic::TopicConfig};
+use crate::{Config, Source, live::Layer, load::Listed, retention, topic::TopicConfig};
 
 /// Whether nodes may differ in a setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reach {
-    /// They may.
+    /// Each node may have its own value.
     Node,
-    /// They should not.
+    /// The nodes should agree. If they do not, each one uses its own value.
     Cluster,
-    /// They should not, and a lower value deletes something: the greatest one applies everywhere.
+    /// The nodes should agree. If they do not, the greatest value applies everywhere, because a
+    /// lower one deletes something.
     Greatest,
 }
 
@@ -80,19 +81,22 @@ pub fn reach(key: &str) -> Option<Reach> {
 /// # Errors
 /// Suggests a similar one.
 pub fn key_of(name: &str) -> Result<&'static str, Invalid> {
-    // The search for a similar name takes as long as the name is.
+    // The name comes from a client, and the search for a similar one is slow for a long name.
     let name = &name[..name.floor_char_boundary(CONFIG_KEY_BYTES_MAX)];
     let mut config = Config::default();
     let lower = name.to_ascii_lowercase();
-    let found = config.settings().iter().find_map(|one| {
-        (one.key == lower || one.kafka.is_some_and(|(kafka, _)| kafka == lower)).then_some(one.key)
-    });
-    found.ok_or_else(|| {
-        Invalid::Name(match crate::topic::entry(&lower).and_then(|entry| entry.setting) {
-            Some(key) => format!("{name} is a topic config; its default is the setting {key}"),
-            None => format!("{name} {}", config.unknown(Source::Default, &lower).why),
-        })
-    })
+    for setting in config.settings() {
+        let kafka_name = setting.kafka.map(|(name, _)| name);
+        if setting.key == lower || kafka_name == Some(&lower) {
+            return Ok(setting.key);
+        }
+    }
+    if let Some(key) = crate::topic::entry(&lower).and_then(|entry| entry.setting) {
+        return Err(Invalid::Name(format!(
+            "{name} is a topic config; its default is the setting {key}"
+        )));
+    }
+    Err(Invalid::Name(format!("{name} {}", config.unknown(Source::Default, &lower).why)))
 }
 
 /// The key of a setting that the metadata can have for all nodes, or for one.
@@ -121,7 +125,7 @@ pub fn read(key: &str, name: &str, value: &str) -> Result<String, Invalid> {
         return Err(Invalid::Value(format!("{name} needs a clear unit: {ambiguity}")));
     }
     let mut config = Config::default();
-    match config.put(|one| one.key == key, Source::Cluster, value) {
+    match config.put(|setting| setting.key == key, Source::Cluster, value) {
         Some(Ok(())) => Ok(config.text_of(key)),
         Some(Err(problem)) => {
             Err(Invalid::Value(format!("{name} is {value:?} and {}", problem.why)))
@@ -130,7 +134,7 @@ pub fn read(key: &str, name: &str, value: &str) -> Result<String, Invalid> {
     }
 }
 
-/// Orders the values of a limit; -1 is none.
+/// Orders the stored values of a limit. -1 means no limit, so it is the greatest.
 pub fn magnitude(value: &str) -> u64 {
     value.parse().unwrap_or(u64::MAX)
 }
@@ -140,29 +144,66 @@ pub fn magnitude(value: &str) -> u64 {
 pub struct Overrides {
     pub cluster: BTreeMap<String, String>,
     pub node: BTreeMap<String, String>,
-    /// Nodes of released versions publish nothing, and have no say.
+    /// The result of [`Config::published`] on each node. Nodes of released versions publish
+    /// nothing, so their values do not count.
     published: BTreeMap<NodeId, String>,
 }
 
 impl Overrides {
     pub fn of(metadata: &Metadata, me: NodeId) -> Self {
-        // A node that is down still has its say.
-        let members = metadata.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed);
-        let published = members
-            .filter_map(|(id, node)| Some((*id, node.configs.get(SETTINGS_CONFIG)?.clone())));
+        let mut published = BTreeMap::new();
+        for (id, node) in metadata.nodes() {
+            // The values of a node that is down still count, because it may return.
+            if node.state != NodeState::Removed
+                && let Some(text) = node.configs.get(SETTINGS_CONFIG)
+            {
+                published.insert(*id, text.clone());
+            }
+        }
         Self {
             cluster: metadata.cluster_configs().clone(),
             node: metadata.node(me).map(|node| node.configs.clone()).unwrap_or_default(),
-            published: published.collect(),
+            published,
         }
     }
 
+    /// The settings that the metadata has. A value for the node overrides one for the cluster.
     fn layer(&self) -> Layer {
-        let set = KEYS.iter().filter_map(|(key, _)| match self.node.get(*key) {
-            Some(value) => Some((*key, value.clone(), Source::Node)),
-            None => Some((*key, self.cluster.get(*key)?.clone(), Source::Cluster)),
-        });
-        set.collect()
+        let mut layer = Layer::new();
+        for &(key, _) in KEYS {
+            if let Some(value) = self.node.get(key) {
+                layer.push((key, value.clone(), Source::Node));
+            } else if let Some(value) = self.cluster.get(key) {
+                layer.push((key, value.clone(), Source::Cluster));
+            }
+        }
+        layer
+    }
+
+    /// The settings in which the nodes differ, although they should not.
+    fn disagreements(&self) -> Vec<Disagreement> {
+        let mut disagreements = Vec::new();
+        // Usually all nodes publish the same text, and no setting has to be looked up.
+        let texts: BTreeSet<&String> = self.published.values().collect();
+        if texts.len() < 2 {
+            return disagreements;
+        }
+        for &(key, reach) in KEYS {
+            // A value for the cluster overrides those of all nodes.
+            if reach == Reach::Node || self.cluster.contains_key(key) {
+                continue;
+            }
+            let values = self.values(key);
+            if values.len() < 2 {
+                continue;
+            }
+            let applies = match reach {
+                Reach::Greatest => values.keys().max_by_key(|value| magnitude(value)).cloned(),
+                Reach::Cluster | Reach::Node => None,
+            };
+            disagreements.push(Disagreement { key, values, applies });
+        }
+        disagreements
     }
 
     /// Each published value of a setting, with the nodes that have it.
@@ -186,6 +227,17 @@ pub struct Disagreement {
     pub applies: Option<String>,
 }
 
+impl Disagreement {
+    /// The value that the node `me` has to take from another node, and the first node that has it.
+    fn foreign_value(&self, me: NodeId) -> Option<(&String, NodeId)> {
+        let (value, nodes) = self.values.get_key_value(self.applies.as_ref()?)?;
+        if nodes.contains(&me) {
+            return None;
+        }
+        Some((value, *nodes.first()?))
+    }
+}
+
 /// The settings that apply to a node.
 #[derive(Debug)]
 pub struct Settings {
@@ -199,27 +251,12 @@ impl Config {
     /// These settings of a node, under those of the metadata.
     pub fn under(&self, overrides: &Overrides) -> Settings {
         let mut layer = self.live.reloaded();
-        let mut disagreements = Vec::new();
         layer.extend(overrides.layer());
-        let any_differs = overrides.published.values().collect::<BTreeSet<_>>().len() > 1;
-        for (key, reach) in KEYS.iter().filter(|(_, reach)| any_differs && *reach != Reach::Node) {
-            let values = overrides.values(key);
-            if values.len() < 2 || overrides.cluster.contains_key(*key) {
-                continue;
+        let disagreements = overrides.disagreements();
+        for disagreement in &disagreements {
+            if let Some((value, node)) = disagreement.foreign_value(self.node.id) {
+                layer.push((disagreement.key, value.clone(), Source::OtherNode(node)));
             }
-            let greatest = values
-                .iter()
-                .max_by_key(|(value, _)| magnitude(value))
-                .filter(|_| *reach == Reach::Greatest);
-            if let Some((value, nodes)) =
-                greatest.filter(|(_, nodes)| !nodes.contains(&self.node.id))
-            {
-                layer.extend(
-                    nodes.first().map(|node| (*key, value.clone(), Source::OtherNode(*node))),
-                );
-            }
-            let applies = greatest.map(|(value, _)| value.clone());
-            disagreements.push(Disagreement { key, values, applies });
         }
         let config = self.with(&layer);
         Settings { topics: TopicConfig::defaults(&config), config, disagreements }
@@ -230,35 +267,54 @@ impl Config {
         self.live.set_dynamic(self, overrides.layer())
     }
 
-    /// The value for [`SETTINGS_CONFIG`]. It leaves out defaults.
+    /// The value for [`SETTINGS_CONFIG`]: `key=value` for each setting that must be equal on all
+    /// nodes. It leaves out defaults.
     pub fn published(&self) -> String {
-        let own = self.listed().into_iter().filter(|one| {
-            one.value != one.default && reach(one.key).is_some_and(|it| it != Reach::Node)
-        });
-        let pairs = own.filter_map(|one| Some(format!("{}={}", one.key, one.value_text()?)));
-        pairs.collect::<Vec<_>>().join(" ")
+        let mut pairs = Vec::new();
+        for setting in self.listed() {
+            let must_be_equal =
+                matches!(reach(setting.key), Some(Reach::Cluster | Reach::Greatest));
+            if must_be_equal
+                && setting.value != setting.default
+                && let Some(value) = setting.value_text()
+            {
+                pairs.push(format!("{}={value}", setting.key));
+            }
+        }
+        pairs.join(" ")
     }
 
     /// Every setting of this node. `next` is what it would start with now.
     pub fn values(&self, overrides: &Overrides, next: &Self) -> Vec<SettingValue> {
-        let [running, next] = [self.with(&self.live.reloaded()).listed(), next.listed()];
-        let all =
-            self.under(overrides).config.listed().into_iter().zip(running.into_iter().zip(next));
-        all.map(|(one, (running, next))| {
-            let is_pending = running.value != next.value
-                && !matches!(one.source, Source::Cluster | Source::Node);
-            SettingValue {
-                key: one.key.to_owned(),
-                kafka_name: one.kafka.map(|(name, _)| name.to_owned()),
-                value: one.value_text().unwrap_or_default(),
-                source: one.source.kind().to_owned(),
-                is_dynamic: reach(one.key).is_some(),
-                after_restart: is_pending.then(|| next.value_text().unwrap_or_default()),
+        // Each of these lists has all settings, in the same order.
+        let applied = self.under(overrides).config.listed();
+        let own = self.with(&self.live.reloaded()).listed();
+        let next = next.listed();
+        let mut values = Vec::new();
+        for ((applied, own), next) in applied.iter().zip(&own).zip(&next) {
+            values.push(SettingValue {
+                key: applied.key.to_owned(),
+                kafka_name: applied.kafka.map(|(name, _)| name.to_owned()),
+                value: applied.value_text().unwrap_or_default(),
+                source: applied.source.kind().to_owned(),
+                is_dynamic: reach(applied.key).is_some(),
+                after_restart: after_restart(applied, own, next),
                 nodes: vec![self.node.id],
-            }
-        })
-        .collect()
+            });
+        }
+        values
     }
+}
+
+/// The value of a setting after a restart, if a restart changes it. `own` is what the node has from
+/// its flags, variables and file, and `next` is what these say now.
+fn after_restart(applied: &Listed, own: &Listed, next: &Listed) -> Option<String> {
+    // The metadata overrides the new value too.
+    let is_overridden = matches!(applied.source, Source::Cluster | Source::Node);
+    if is_overridden || own.value == next.value {
+        return None;
+    }
+    Some(next.value_text().unwrap_or_default())
 }
 
 #[cfg(test)]
@@ -291,8 +347,12 @@ mod tests {
             };
             let mut overrides = Overrides::default();
             overrides.published.insert(NodeId(1), node(own).published());
-            overrides.published.extend(other.map(|it| (NodeId(2), node(it).published())));
-            overrides.cluster.extend(cluster.map(|it: &str| (KEY.to_owned(), it.to_owned())));
+            if let Some(other) = other {
+                overrides.published.insert(NodeId(2), node(other).published());
+            }
+            if let Some(cluster) = cluster {
+                overrides.cluster.insert(KEY.to_owned(), String::from(cluster));
+            }
             let Settings { topics, disagreements, .. } = node(own).under(&overrides);
             assert_eq!(
                 (topics.retention_ms, !disagreements.is_empty()),

@@ -1,4 +1,5 @@
-//! Settings that change while the node runs: SIGHUP reloads them.
+//! Settings that change while the node runs: SIGHUP reloads them, and the metadata may override
+//! them.
 
 use std::{
     collections::BTreeMap,
@@ -28,7 +29,7 @@ pub(super) type Layer = Vec<(&'static str, String, Source)>;
 #[derive(Debug, Default)]
 struct Layers {
     reloaded: Layer,
-    /// Those of the metadata, which override the reloaded ones.
+    /// The settings in the metadata, which override the reloaded ones.
     dynamic: Layer,
 }
 
@@ -50,15 +51,11 @@ pub struct Live {
 
 impl Default for Live {
     fn default() -> Self {
-        let connections_max = AtomicU32::new(0);
-        let connections_per_ip_max = AtomicU32::new(0);
-        let idle_ms = AtomicU64::new(0);
-        let stop_ms = AtomicU64::new(0);
         let live = Self {
-            connections_max,
-            connections_per_ip_max,
-            idle_ms,
-            stop_ms,
+            connections_max: AtomicU32::new(0),
+            connections_per_ip_max: AtomicU32::new(0),
+            idle_ms: AtomicU64::new(0),
+            stop_ms: AtomicU64::new(0),
             layers: Mutex::default(),
         };
         live.set(&ClientConfig::default(), &NodeConfig::default());
@@ -160,7 +157,7 @@ impl CurrentSettings {
 }
 
 fn values(listed: &[Listed]) -> BTreeMap<&'static str, Value> {
-    listed.iter().map(|one| (one.key, one.value.clone())).collect()
+    listed.iter().map(|setting| (setting.key, setting.value.clone())).collect()
 }
 
 #[cfg(test)]
