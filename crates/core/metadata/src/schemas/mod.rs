@@ -16,6 +16,6 @@ mod state;
 pub(crate) use self::image::Image;
 pub use self::{
     change::{ID_JUMP, SchemaChange, SchemaRefusal},
-    schema::{Digest, Place, Reference, Schema, SchemaId, SubjectVersion, context_of, qualified},
+    schema::{Digest, Reference, Schema, SchemaId, SubjectVersion, context_of, qualified},
     state::{Schemas, Settings, Version},
 };

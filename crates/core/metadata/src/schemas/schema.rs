@@ -13,8 +13,6 @@ const DEFAULT_CONTEXT: &str = ":.:";
 pub type Digest = [u8; 16];
 /// The place of a version: its subject with the context, and its number.
 pub type SubjectVersion = (Arc<str>, i32);
-/// Another name for [`SubjectVersion`].
-pub type Place = SubjectVersion;
 
 /// A schema as it is stored.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
