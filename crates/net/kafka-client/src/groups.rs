@@ -1,11 +1,14 @@
-//! The committed offsets of groups: OffsetFetch, OffsetCommit and DeleteGroups.
+//! Groups and their committed offsets.
+//!
+//! A share group has a start offset for each partition instead, with requests of its own. The
+//! methods here return and accept both kinds, so a caller need not know the kind of a group.
 
 use std::collections::BTreeMap;
 
 use walrus_wire::{
     kafka_protocol::messages::{
         AlterShareGroupOffsetsRequest, DeleteGroupsRequest, DescribeGroupsRequest, GroupId,
-        ListGroupsRequest, OffsetCommitRequest, OffsetFetchRequest, TopicName,
+        ListGroupsRequest, OffsetCommitRequest, OffsetFetchRequest, OffsetFetchResponse, TopicName,
         alter_share_group_offsets_request::{
             AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
         },
@@ -16,6 +19,13 @@ use walrus_wire::{
 
 use crate::{ResponseError, client::Client, error::Error, topics::text};
 
+/// The first version of OffsetFetch with `require_stable`.
+const OFFSET_FETCH_STABLE: i16 = 7;
+/// The state of a group without members.
+const EMPTY: &str = "Empty";
+/// The state of a group that the coordinator does not know.
+const DEAD: &str = "Dead";
+
 /// The committed offset of a group for a partition.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct GroupOffset {
@@ -23,6 +33,7 @@ pub struct GroupOffset {
     pub partition: i32,
     /// The next offset that the group will read.
     pub offset: i64,
+    /// The text that the consumer has committed with the offset.
     pub metadata: String,
     /// Whether it is the start offset of a share group.
     pub is_of_queue: bool,
@@ -34,44 +45,55 @@ pub struct ListedGroup {
     pub name: String,
     /// `classic`, `consumer`, `share` or `streams`; empty before Kafka 3.8.
     pub kind: String,
-    /// Also true if the cluster does not say.
+    /// Also true if the cluster does not report the state of the group.
     pub has_members: bool,
 }
 
 impl Client {
     /// The groups of all nodes.
+    ///
+    /// # Errors
+    /// [`Error`], of the first node that has one.
     pub async fn groups(&self) -> Result<Vec<ListedGroup>, Error> {
-        let mut all = Vec::new();
+        let mut groups = Vec::new();
         for node in self.nodes().await?.into_keys() {
-            all.extend(self.groups_of(node).await?);
+            groups.extend(self.groups_of(node).await?);
         }
-        Ok(all)
+        Ok(groups)
     }
 
+    /// The groups that a node coordinates.
     async fn groups_of(&self, node: i32) -> Result<Vec<ListedGroup>, Error> {
         let response =
             self.ask_node(node, &ListGroupsRequest::default(), self.limits().answer).await?;
         Error::check(response.error_code, None, || format!("the groups of node {node}"))?;
-        let each = response.groups.iter().map(|it| ListedGroup {
-            name: it.group_id.to_string(),
-            kind: it.group_type.to_lowercase(),
-            has_members: !["Empty", "Dead"].contains(&it.group_state.as_str()),
+        let groups = response.groups.iter().map(|group| ListedGroup {
+            name: group.group_id.to_string(),
+            kind: group.group_type.to_lowercase(),
+            has_members: !matches!(group.group_state.as_str(), EMPTY | DEAD),
         });
-        Ok(each.collect())
+        Ok(groups.collect())
     }
 
+    /// Whether a group of any kind has members. False if it does not exist.
+    ///
+    /// # Errors
+    /// [`Error`].
     pub async fn has_members(&self, group: &str) -> Result<bool, Error> {
-        let node = self.coordinator(group).await?;
-        let about = || format!("group {group}");
+        let coordinator = self.coordinator(group).await?;
         let request = DescribeGroupsRequest::default().with_groups(vec![GroupId(text(group))]);
-        let response = self.ask_node(node, &request, self.limits().answer).await?;
-        let found = response.groups.first().ok_or_else(|| Error::missing(about()))?;
-        Error::check(found.error_code, None, about)?;
-        if found.group_state.as_str() != "Dead" {
-            return Ok(found.group_state.as_str() != "Empty");
+        let response = self.ask_node(coordinator, &request, self.limits().answer).await?;
+        let described = response.groups.first().ok_or_else(|| Error::missing(about(group)))?;
+        Error::check(described.error_code, None, || about(group))?;
+        match described.group_state.as_str() {
+            EMPTY => Ok(false),
+            // DescribeGroups knows only classic groups, but ListGroups has all kinds.
+            DEAD => {
+                let groups = self.groups_of(coordinator).await?;
+                Ok(groups.iter().any(|listed| listed.name == group && listed.has_members))
+            }
+            _ => Ok(true),
         }
-        // That request knows only classic groups.
-        Ok(self.groups_of(node).await?.iter().any(|it| it.name == group && it.has_members))
     }
 
     /// All committed offsets of a group, by topic and partition. Empty if the group does not exist.
@@ -82,64 +104,102 @@ impl Client {
         self.offsets_of_group(group, false).await
     }
 
-    /// The same. With `stable` it fails while an open transaction has offsets of the group.
+    /// Like [`Client::group_offsets`]. With `stable`, it fails while an open transaction has
+    /// offsets of the group, provided that the coordinator supports this check.
+    ///
+    /// # Errors
+    /// [`Error`]; `UNSTABLE_OFFSET_COMMIT` for such a transaction.
     pub async fn offsets_of_group(
         &self,
         group: &str,
         stable: bool,
     ) -> Result<Vec<GroupOffset>, Error> {
-        let stable = stable
-            && self.node(self.coordinator(group).await?).await?.supports::<OffsetFetchRequest>(7);
+        let require_stable = stable && self.supports_stable_offsets(group).await?;
         let request = OffsetFetchRequest::default()
             .with_group_id(GroupId(text(group)))
             .with_topics(None)
-            .with_require_stable(stable);
-        let about = || format!("group {group}");
+            .with_require_stable(require_stable);
         let mut retry = self.retry();
-        loop {
-            let answered = self.ask_coordinator(group, &request).await.and_then(|response| {
-                Error::check(response.error_code, None, about)?;
-                Ok(response)
-            });
-            let response = match answered {
+        let mut offsets = loop {
+            let response = match self.fetch_offsets_once(group, &request).await {
                 Ok(response) => response,
                 Err(why) => {
                     retry.pause(why).await?;
                     continue;
                 }
             };
-            let mut offsets = Vec::new();
-            for topic in &response.topics {
-                for one in &topic.partitions {
-                    Error::check(one.error_code, None, about)?;
-                    let topic = topic.name.to_string();
-                    let partition = one.partition_index;
-                    if one.committed_offset >= 0 {
-                        offsets.push(GroupOffset {
-                            topic,
-                            partition,
-                            offset: one.committed_offset,
-                            metadata: one.metadata.as_deref().unwrap_or_default().to_owned(),
-                            is_of_queue: false,
-                        });
-                    }
-                }
+            // The error of a partition is not retried, because a transaction may stay open for
+            // long.
+            let committed = committed_offsets(group, &response)?;
+            if !committed.is_empty() {
+                break committed;
             }
-            if offsets.is_empty() {
-                match self.starts(group).await {
-                    Ok(starts) => offsets = starts,
-                    Err(why) => {
-                        retry.pause(why).await?;
-                        continue;
-                    }
-                }
+            // OffsetFetch returns nothing for a share group.
+            match self.start_offsets(group).await {
+                Ok(starts) => break starts,
+                Err(why) => retry.pause(why).await?,
             }
-            offsets.sort();
-            return Ok(offsets);
-        }
+        };
+        offsets.sort();
+        Ok(offsets)
     }
 
-    /// Commits offsets for a group without members.
+    async fn supports_stable_offsets(&self, group: &str) -> Result<bool, Error> {
+        let coordinator = self.coordinator(group).await?;
+        let connection = self.node(coordinator).await?;
+        Ok(connection.supports::<OffsetFetchRequest>(OFFSET_FETCH_STABLE))
+    }
+
+    async fn fetch_offsets_once(
+        &self,
+        group: &str,
+        request: &OffsetFetchRequest,
+    ) -> Result<OffsetFetchResponse, Error> {
+        let response = self.ask_coordinator(group, request).await?;
+        Error::check(response.error_code, None, || about(group))?;
+        Ok(response)
+    }
+
+    /// The start offsets of a share group. Empty for any other group.
+    async fn start_offsets(&self, group: &str) -> Result<Vec<GroupOffset>, Error> {
+        let request = DescribeOffsetsRequest {
+            groups: vec![WantedGroup { group: group.to_owned(), topics: None }],
+        };
+        let response = match self.ask_coordinator(group, &request).await {
+            // A cluster that lacks the request has no share groups.
+            Err(Error::Version { .. }) => return Ok(Vec::new()),
+            other => other?,
+        };
+        let about = || about(group);
+        let mut offsets = Vec::new();
+        for described in &response.groups {
+            let is_no_share_group = matches!(
+                ResponseError::try_from_code(described.error_code),
+                Some(ResponseError::UnsupportedVersion | ResponseError::GroupIdNotFound)
+            );
+            if is_no_share_group {
+                continue;
+            }
+            Error::check(described.error_code, described.error_message.as_deref(), about)?;
+            for topic in &described.topics {
+                for partition in &topic.partitions {
+                    Error::check(partition.error_code, partition.error_message.as_deref(), about)?;
+                    offsets.push(GroupOffset {
+                        topic: topic.name.clone(),
+                        partition: partition.index,
+                        offset: partition.start.0,
+                        metadata: String::new(),
+                        is_of_queue: true,
+                    });
+                }
+            }
+        }
+        // A partition that the group has not started to read has -1.
+        offsets.retain(|start| start.offset >= 0);
+        Ok(offsets)
+    }
+
+    /// Commits offsets of one topic, by partition, for a group without members.
     ///
     /// # Errors
     /// [`Error`]; `UNKNOWN_MEMBER_ID` if the group has members.
@@ -149,115 +209,57 @@ impl Client {
         topic: &str,
         offsets: &BTreeMap<i32, i64>,
     ) -> Result<(), Error> {
-        let each = offsets.iter().map(|(&partition, &offset)| GroupOffset {
+        let offsets = offsets.iter().map(|(&partition, &offset)| GroupOffset {
             topic: topic.to_owned(),
             partition,
             offset,
             metadata: String::new(),
             is_of_queue: false,
         });
-        self.commit(group, &each.collect::<Vec<_>>()).await
+        self.commit(group, &offsets.collect::<Vec<_>>()).await
     }
 
-    /// The same for offsets of several topics, which are sorted.
+    /// Commits offsets of several topics for a group without members. They must be sorted by topic.
+    ///
+    /// # Errors
+    /// [`Error`]; `UNKNOWN_MEMBER_ID` if the group has members.
     pub async fn commit(&self, group: &str, offsets: &[GroupOffset]) -> Result<(), Error> {
-        if offsets.iter().any(|it| it.is_of_queue) {
-            return self.set_starts(group, offsets).await;
+        if offsets.iter().any(|offset| offset.is_of_queue) {
+            return self.set_start_offsets(group, offsets).await;
         }
-        let partition = |one: &GroupOffset| {
-            OffsetCommitRequestPartition::default()
-                .with_partition_index(one.partition)
-                .with_committed_offset(one.offset)
-                .with_committed_metadata(Some(text(&one.metadata)))
-        };
-        let topics = offsets.chunk_by(|a, b| a.topic == b.topic).map(|some| {
-            OffsetCommitRequestTopic::default()
-                .with_name(TopicName(text(&some[0].topic)))
-                .with_partitions(some.iter().map(partition).collect())
-        });
-        let request = OffsetCommitRequest::default()
-            .with_group_id(GroupId(text(group)))
-            .with_topics(topics.collect());
+        let request = commit_request(group, offsets);
         let mut retry = self.retry();
-        loop {
-            let committed = self.ask_coordinator(group, &request).await.and_then(|response| {
-                let partitions = response
-                    .topics
-                    .iter()
-                    .flat_map(|it| it.partitions.iter().map(|one| (it.name.as_str(), one)));
-                for (topic, one) in partitions {
-                    let about = || format!("group {group}, {topic}/{}", one.partition_index);
-                    Error::check(one.error_code, None, about)?;
-                }
-                Ok(())
-            });
-            match committed {
-                Ok(()) => return Ok(()),
-                // That is how a share group refuses a commit.
-                Err(why) if why.code() == Some(ResponseError::GroupIdNotFound) => {
-                    return self.set_starts(group, offsets).await;
-                }
-                Err(why) => retry.pause(why).await?,
+        while let Err(why) = self.commit_once(group, &request).await {
+            // A share group rejects a commit with this error.
+            if why.code() == Some(ResponseError::GroupIdNotFound) {
+                return self.set_start_offsets(group, offsets).await;
             }
+            retry.pause(why).await?;
         }
+        Ok(())
     }
 
-    /// Empty unless it is a share group.
-    async fn starts(&self, group: &str) -> Result<Vec<GroupOffset>, Error> {
-        let request = DescribeOffsetsRequest {
-            groups: vec![WantedGroup { group: group.to_owned(), topics: None }],
-        };
-        let response = match self.ask_coordinator(group, &request).await {
-            Err(Error::Version { .. }) => return Ok(Vec::new()),
-            other => other?,
-        };
-        let mut all = Vec::new();
-        let about = || format!("group {group}");
-        let has_none =
-            [ResponseError::UnsupportedVersion, ResponseError::GroupIdNotFound].map(|it| it.code());
-        for found in response.groups.iter().filter(|it| !has_none.contains(&it.error_code)) {
-            Error::check(found.error_code, found.error_message.as_deref(), about)?;
-            for (topic, it) in found
-                .topics
-                .iter()
-                .flat_map(|topic| topic.partitions.iter().map(|it| (&topic.name, it)))
-            {
-                Error::check(it.error_code, it.error_message.as_deref(), about)?;
-                all.push(GroupOffset {
-                    topic: topic.clone(),
-                    partition: it.index,
-                    offset: it.start.0,
-                    metadata: String::new(),
-                    is_of_queue: true,
-                });
+    async fn commit_once(&self, group: &str, request: &OffsetCommitRequest) -> Result<(), Error> {
+        let response = self.ask_coordinator(group, request).await?;
+        for topic in &response.topics {
+            let name = topic.name.as_str();
+            for partition in &topic.partitions {
+                let about = || format!("group {group}, {name}/{}", partition.partition_index);
+                Error::check(partition.error_code, None, about)?;
             }
         }
-        all.retain(|it| it.offset >= 0);
-        Ok(all)
+        Ok(())
     }
 
-    async fn set_starts(&self, group: &str, offsets: &[GroupOffset]) -> Result<(), Error> {
-        let topics = offsets.chunk_by(|a, b| a.topic == b.topic).map(|some| {
-            let partitions = some.iter().map(|it| {
-                AlterShareGroupOffsetsRequestPartition::default()
-                    .with_partition_index(it.partition)
-                    .with_start_offset(it.offset)
-            });
-            AlterShareGroupOffsetsRequestTopic::default()
-                .with_topic_name(TopicName(text(&some[0].topic)))
-                .with_partitions(partitions.collect())
-        });
-        let request = AlterShareGroupOffsetsRequest::default()
-            .with_group_id(GroupId(text(group)))
-            .with_topics(topics.collect());
-        let response = self.ask_coordinator(group, &request).await?;
-        let about = || format!("group {group}");
+    /// Sets the start offsets of a share group. The request is sent once.
+    async fn set_start_offsets(&self, group: &str, offsets: &[GroupOffset]) -> Result<(), Error> {
+        let response = self.ask_coordinator(group, &start_offsets_request(group, offsets)).await?;
+        let about = || about(group);
         Error::check(response.error_code, response.error_message.as_deref(), about)?;
-        response
-            .responses
-            .iter()
-            .flat_map(|it| &it.partitions)
-            .try_for_each(|it| Error::check(it.error_code, it.error_message.as_deref(), about))
+        for partition in response.responses.iter().flat_map(|topic| &topic.partitions) {
+            Error::check(partition.error_code, partition.error_message.as_deref(), about)?;
+        }
+        Ok(())
     }
 
     /// Deletes a group and its committed offsets.
@@ -265,17 +267,83 @@ impl Client {
     /// # Errors
     /// [`Error`]; `NON_EMPTY_GROUP` if it has members, `GROUP_ID_NOT_FOUND` if it does not exist.
     pub async fn delete_group(&self, group: &str) -> Result<(), Error> {
-        let request = DeleteGroupsRequest::default().with_groups_names(vec![GroupId(text(group))]);
         let mut retry = self.retry();
-        loop {
-            let deleted = self.ask_coordinator(group, &request).await.and_then(|response| {
-                let code = response.results.first().map_or(0, |result| result.error_code);
-                Error::check(code, None, || format!("group {group}"))
-            });
-            match deleted {
-                Ok(()) => return Ok(()),
-                Err(why) => retry.pause(why).await?,
+        while let Err(why) = self.delete_group_once(group).await {
+            retry.pause(why).await?;
+        }
+        Ok(())
+    }
+
+    async fn delete_group_once(&self, group: &str) -> Result<(), Error> {
+        let request = DeleteGroupsRequest::default().with_groups_names(vec![GroupId(text(group))]);
+        let response = self.ask_coordinator(group, &request).await?;
+        let code = response.results.first().map_or(0, |result| result.error_code);
+        Error::check(code, None, || about(group))
+    }
+}
+
+/// The offsets in a response, without the partitions for which the group has committed none.
+fn committed_offsets(
+    group: &str,
+    response: &OffsetFetchResponse,
+) -> Result<Vec<GroupOffset>, Error> {
+    let mut offsets = Vec::new();
+    for topic in &response.topics {
+        for partition in &topic.partitions {
+            Error::check(partition.error_code, None, || about(group))?;
+            if partition.committed_offset < 0 {
+                continue;
             }
+            offsets.push(GroupOffset {
+                topic: topic.name.to_string(),
+                partition: partition.partition_index,
+                offset: partition.committed_offset,
+                metadata: partition.metadata.as_deref().unwrap_or_default().to_owned(),
+                is_of_queue: false,
+            });
         }
     }
+    Ok(offsets)
+}
+
+fn commit_request(group: &str, offsets: &[GroupOffset]) -> OffsetCommitRequest {
+    let partition = |offset: &GroupOffset| {
+        OffsetCommitRequestPartition::default()
+            .with_partition_index(offset.partition)
+            .with_committed_offset(offset.offset)
+            .with_committed_metadata(Some(text(&offset.metadata)))
+    };
+    let topics = by_topic(offsets).map(|(name, offsets)| {
+        OffsetCommitRequestTopic::default()
+            .with_name(name)
+            .with_partitions(offsets.iter().map(partition).collect())
+    });
+    OffsetCommitRequest::default().with_group_id(GroupId(text(group))).with_topics(topics.collect())
+}
+
+fn start_offsets_request(group: &str, offsets: &[GroupOffset]) -> AlterShareGroupOffsetsRequest {
+    let partition = |offset: &GroupOffset| {
+        AlterShareGroupOffsetsRequestPartition::default()
+            .with_partition_index(offset.partition)
+            .with_start_offset(offset.offset)
+    };
+    let topics = by_topic(offsets).map(|(name, offsets)| {
+        AlterShareGroupOffsetsRequestTopic::default()
+            .with_topic_name(name)
+            .with_partitions(offsets.iter().map(partition).collect())
+    });
+    AlterShareGroupOffsetsRequest::default()
+        .with_group_id(GroupId(text(group)))
+        .with_topics(topics.collect())
+}
+
+/// Each topic with its offsets, which have to be next to each other.
+fn by_topic(offsets: &[GroupOffset]) -> impl Iterator<Item = (TopicName, &[GroupOffset])> {
+    let topics = offsets.chunk_by(|left, right| left.topic == right.topic);
+    topics.map(|offsets| (TopicName(text(&offsets[0].topic)), offsets))
+}
+
+/// The subject of an error.
+fn about(group: &str) -> String {
+    format!("group {group}")
 }
