@@ -217,14 +217,24 @@ impl Client {
         Ok(response)
     }
 
+    /// Stores the address of a node. An address that cannot be used removes the stored one.
     fn learn(&self, node: i32, host: &str, port: i32) {
         let host = if host.contains(':') { format!("[{host}]") } else { host.to_owned() };
         let address = format!("{host}:{port}").parse::<Endpoint>();
         let mut nodes = lock(&self.nodes);
-        match address.ok().filter(|address| node >= 0 && address.is_reachable()) {
-            Some(address) => drop(nodes.insert(node, address)),
-            None => drop(nodes.remove(&node)),
+        if let Ok(address) = address
+            && node >= 0
+            && address.is_reachable()
+        {
+            nodes.insert(node, address);
+        } else {
+            nodes.remove(&node);
         }
+    }
+
+    /// The leader of one partition. See [`Client::leaders`].
+    pub(crate) async fn leader(&self, topic: &str, index: i32) -> Result<i32, Error> {
+        Ok(self.leaders(topic, &[index]).await?[&index])
     }
 
     /// The leaders of partitions. Waits for leaders that are being elected.
@@ -256,7 +266,7 @@ fn leaders_of(topic: &Topic, partitions: &[i32]) -> Result<BTreeMap<i32, i32>, E
     let leader = |index: &i32| {
         let about = || format!("{}/{index}", topic.name);
         let refused = |code| Error::Refused { about: about(), code, message: None };
-        let found = topic.partitions.iter().find(|one| one.index == *index);
+        let found = topic.partitions.iter().find(|partition| partition.index == *index);
         let found = found.ok_or_else(|| refused(ResponseError::UnknownTopicOrPartition))?;
         let leader = found.leader.ok_or_else(|| refused(ResponseError::LeaderNotAvailable))?;
         Ok((*index, leader))
@@ -293,7 +303,8 @@ impl Retry {
 
     /// Call this after progress: the pauses and the time limit start again.
     pub(crate) fn reset(&mut self) {
-        (self.began, self.pause) = (Instant::now(), PAUSE_MIN);
+        self.began = Instant::now();
+        self.pause = PAUSE_MIN;
     }
 }
 

@@ -2,16 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use walrus_wire::kafka_protocol::{
-    messages::{
-        BrokerId, DeleteRecordsRequest, ListOffsetsRequest, TopicName,
-        delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic},
-        list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic},
-    },
-    protocol::StrBytes,
+use walrus_wire::kafka_protocol::messages::{
+    BrokerId, DeleteRecordsRequest, ListOffsetsRequest, TopicName,
+    delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic},
+    list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic},
 };
 
-use crate::{client::Client, error::Error};
+use crate::{client::Client, error::Error, topics::text};
+
+/// The timestamp with which ListOffsets asks for the log start offset.
+const EARLIEST: i64 = -2;
+/// The timestamp with which it asks for the end, which depends on the isolation level.
+const LATEST: i64 = -1;
 
 /// Which offset of a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,25 +40,62 @@ impl Client {
         partitions: &[i32],
         at: At,
     ) -> Result<BTreeMap<i32, i64>, Error> {
+        let mut offsets = self.list_offsets(topic, partitions, at).await?;
+        if matches!(at, At::Beginning | At::Time(_)) {
+            // A node returns -1 for a partition that has no such record.
+            let without_record = offsets.iter().filter(|(_, offset)| **offset < 0);
+            let without_record: Vec<i32> = without_record.map(|(index, _)| *index).collect();
+            offsets.extend(self.list_offsets(topic, &without_record, At::End).await?);
+        }
+        Ok(offsets)
+    }
+
+    /// The offsets as the leaders return them. A retry asks only for those that are still missing.
+    async fn list_offsets(
+        &self,
+        topic: &str,
+        partitions: &[i32],
+        at: At,
+    ) -> Result<BTreeMap<i32, i64>, Error> {
         let mut found = BTreeMap::new();
         let mut retry = self.retry();
         loop {
-            let is_open = |partition: &&i32| !found.contains_key(*partition);
-            let left: Vec<i32> = partitions.iter().filter(is_open).copied().collect();
-            if left.is_empty() {
-                break;
+            let missing: Vec<i32> =
+                partitions.iter().copied().filter(|index| !found.contains_key(index)).collect();
+            if missing.is_empty() {
+                return Ok(found);
             }
-            if let Err(why) = self.offsets_once(topic, &left, at, &mut found).await {
+            if let Err(why) = self.list_offsets_once(topic, &missing, at, &mut found).await {
                 retry.pause(why).await?;
             }
         }
-        // These partitions have no record with such a timestamp: return the end.
-        let none: Vec<i32> =
-            found.iter().filter(|(_, offset)| **offset < 0).map(|(index, _)| *index).collect();
-        if !none.is_empty() && matches!(at, At::Beginning | At::Time(_)) {
-            found.extend(Box::pin(self.offsets(topic, &none, At::End)).await?);
+    }
+
+    /// Asks each leader once, and adds to `found` the offsets that arrive before the first error.
+    async fn list_offsets_once(
+        &self,
+        topic: &str,
+        partitions: &[i32],
+        at: At,
+        found: &mut BTreeMap<i32, i64>,
+    ) -> Result<(), Error> {
+        let mut by_leader = BTreeMap::<i32, Vec<i32>>::new();
+        for (index, leader) in self.leaders(topic, partitions).await? {
+            by_leader.entry(leader).or_default().push(index);
         }
-        Ok(found)
+        for (leader, indexes) in by_leader {
+            let request = list_offsets_request(topic, &indexes, at);
+            let response = self.ask_node(leader, &request, self.limits().answer).await?;
+            for partition in response.topics.iter().flat_map(|topic| &topic.partitions) {
+                let index = partition.partition_index;
+                Error::check(partition.error_code, None, || format!("{topic}/{index}"))?;
+                found.insert(index, partition.offset);
+            }
+        }
+        match partitions.iter().find(|index| !found.contains_key(*index)) {
+            None => Ok(()),
+            Some(index) => Err(Error::missing(format!("{topic}/{index}"))),
+        }
     }
 
     /// Deletes the records of a partition before an offset.
@@ -64,72 +103,58 @@ impl Client {
     /// # Errors
     /// [`Error`]; `OFFSET_OUT_OF_RANGE` past the high watermark.
     pub async fn delete_records(&self, topic: &str, index: i32, before: i64) -> Result<(), Error> {
-        let partition =
-            DeleteRecordsPartition::default().with_partition_index(index).with_offset(before);
-        let of = DeleteRecordsTopic::default()
-            .with_name(TopicName(StrBytes::from_string(topic.to_owned())))
-            .with_partitions(vec![partition]);
-        let request = DeleteRecordsRequest::default()
-            .with_topics(vec![of])
-            .with_timeout_ms(self.timeout_ms());
-        let about = || format!("{topic}/{index}");
         let mut retry = self.retry();
         loop {
-            let leader = self.leaders(topic, &[index]).await?[&index];
-            let done =
-                self.ask_node(leader, &request, self.limits().answer).await.and_then(|response| {
-                    let result = response.topics.first().and_then(|it| it.partitions.first());
-                    Error::check(
-                        result.ok_or_else(|| Error::missing(about()))?.error_code,
-                        None,
-                        about,
-                    )
-                });
-            match done {
+            let leader = self.leader(topic, index).await?;
+            match self.delete_records_once(leader, topic, index, before).await {
+                Ok(()) => return Ok(()),
                 Err(why) => retry.pause(why).await?,
-                done => return done,
             }
         }
     }
 
-    async fn offsets_once(
+    async fn delete_records_once(
         &self,
+        leader: i32,
         topic: &str,
-        left: &[i32],
-        at: At,
-        found: &mut BTreeMap<i32, i64>,
+        index: i32,
+        before: i64,
     ) -> Result<(), Error> {
-        let timestamp = match at {
-            At::Beginning => -2,
-            At::End | At::Stable => -1,
-            At::Time(ms) => ms.max(0),
-        };
-        let mut by_leader = BTreeMap::<i32, Vec<ListOffsetsPartition>>::new();
-        for (index, leader) in self.leaders(topic, left).await? {
-            let partition = ListOffsetsPartition::default()
-                .with_partition_index(index)
-                .with_current_leader_epoch(-1)
-                .with_timestamp(timestamp);
-            by_leader.entry(leader).or_default().push(partition);
-        }
-        for (leader, partitions) in by_leader {
-            let topics = ListOffsetsTopic::default()
-                .with_name(TopicName(StrBytes::from_string(topic.to_owned())))
-                .with_partitions(partitions);
-            let request = ListOffsetsRequest::default()
-                .with_replica_id(BrokerId(-1))
-                .with_isolation_level((at == At::Stable).into())
-                .with_topics(vec![topics]);
-            let response = self.ask_node(leader, &request, self.limits().answer).await?;
-            for one in response.topics.iter().flat_map(|topic| &topic.partitions) {
-                let index = one.partition_index;
-                Error::check(one.error_code, None, || format!("{topic}/{index}"))?;
-                found.insert(index, one.offset);
-            }
-        }
-        match left.iter().find(|index| !found.contains_key(*index)) {
-            None => Ok(()),
-            Some(index) => Err(Error::missing(format!("{topic}/{index}"))),
-        }
+        let about = || format!("{topic}/{index}");
+        let partition =
+            DeleteRecordsPartition::default().with_partition_index(index).with_offset(before);
+        let topic = DeleteRecordsTopic::default()
+            .with_name(TopicName(text(topic)))
+            .with_partitions(vec![partition]);
+        let request = DeleteRecordsRequest::default()
+            .with_topics(vec![topic])
+            .with_timeout_ms(self.timeout_ms());
+        let response = self.ask_node(leader, &request, self.limits().answer).await?;
+        let result = response.topics.first().and_then(|topic| topic.partitions.first());
+        let result = result.ok_or_else(|| Error::missing(about()))?;
+        Error::check(result.error_code, None, about)
     }
+}
+
+fn list_offsets_request(topic: &str, partitions: &[i32], at: At) -> ListOffsetsRequest {
+    let timestamp = match at {
+        At::Beginning => EARLIEST,
+        At::End | At::Stable => LATEST,
+        // Negative timestamps have other meanings.
+        At::Time(ms) => ms.max(0),
+    };
+    let partitions = partitions.iter().map(|index| {
+        ListOffsetsPartition::default()
+            .with_partition_index(*index)
+            .with_current_leader_epoch(-1)
+            .with_timestamp(timestamp)
+    });
+    let topic = ListOffsetsTopic::default()
+        .with_name(TopicName(text(topic)))
+        .with_partitions(partitions.collect());
+    let is_read_committed = at == At::Stable;
+    ListOffsetsRequest::default()
+        .with_replica_id(BrokerId(-1))
+        .with_isolation_level(is_read_committed.into())
+        .with_topics(vec![topic])
 }
