@@ -7,30 +7,29 @@ use walrus_admin_api::{
     security::Rule,
 };
 use walrus_security::{Operation, PatternType, Permission, ResourceType};
-use walrus_wire::kafka_protocol::{
-    messages::{
-        DescribeAclsRequest, DescribeClientQuotasRequest, DescribeConfigsRequest,
-        DescribeLogDirsRequest, DescribeUserScramCredentialsRequest,
-        describe_configs_request::DescribeConfigsResource,
-    },
-    protocol::StrBytes,
+use walrus_wire::kafka_protocol::messages::{
+    DescribeAclsRequest, DescribeClientQuotasRequest, DescribeConfigsRequest,
+    DescribeConfigsResponse, DescribeLogDirsRequest, DescribeUserScramCredentialsRequest,
+    describe_client_quotas_response::EntryData, describe_configs_request::DescribeConfigsResource,
 };
 
-use crate::{client::Client, error::Error, topics::Config};
+use crate::{
+    client::Client,
+    error::Error,
+    topics::{Config, text},
+};
 
-/// Topics in one request.
+/// The most topics in one request.
 const TOPICS_MAX: usize = 500;
-/// Kafka's resource types.
-const TOPIC: i8 = 2;
-const BROKER: i8 = 4;
 /// Kafka's sources of configs.
 const SET_ON_TOPIC: i8 = 1;
 const BUILT_IN: i8 = 5;
-/// In a filter of ACLs.
+/// The code that matches everything in a filter of ACLs.
 const ANY: i8 = 1;
 
 impl Client {
-    /// All configs of these topics. Kafka calls a value built-in even if `log.retention.hours` has set it.
+    /// All configs of these topics. Built-in defaults are included, because Kafka calls a value
+    /// built-in even if `log.retention.hours` has set it.
     ///
     /// # Errors
     /// [`Error`], of the first topic that has one.
@@ -38,11 +37,12 @@ impl Client {
         &self,
         topics: &[&str],
     ) -> Result<BTreeMap<String, Vec<Config>>, Error> {
-        let mut all = BTreeMap::new();
-        for some in topics.chunks(TOPICS_MAX) {
-            all.extend(self.configs(None, some).await?);
+        let mut configs = BTreeMap::new();
+        for names in topics.chunks(TOPICS_MAX) {
+            let response = self.ask_any(&Resource::Topic.request(names)).await?;
+            configs.extend(Resource::Topic.configs_in(response, names)?);
         }
-        Ok(all)
+        Ok(configs)
     }
 
     /// The configs of a broker, without those that have Kafka's built-in default.
@@ -50,43 +50,12 @@ impl Client {
     /// # Errors
     /// [`Error`].
     pub async fn changed_broker_configs(&self, node: i32) -> Result<Vec<Config>, Error> {
-        Ok(self.configs(Some(node), &[&node.to_string()]).await?.into_values().flatten().collect())
-    }
-
-    async fn configs(
-        &self,
-        broker: Option<i32>,
-        names: &[&str],
-    ) -> Result<BTreeMap<String, Vec<Config>>, Error> {
-        let (kind, noun) = if broker.is_some() { (BROKER, "broker") } else { (TOPIC, "topic") };
-        let resources = names.iter().map(|name| {
-            DescribeConfigsResource::default()
-                .with_resource_type(kind)
-                .with_resource_name(StrBytes::from_string((*name).to_owned()))
-                .with_configuration_keys(None)
-        });
-        let request = DescribeConfigsRequest::default().with_resources(resources.collect());
-        let response = match broker {
-            Some(node) => self.ask_node(node, &request, self.limits().answer).await?,
-            None => self.ask_any(&request).await?,
-        };
-        let mut all = BTreeMap::new();
-        for result in response.results {
-            let name = result.resource_name.to_string();
-            Error::check(result.error_code, result.error_message.as_deref(), || {
-                format!("{noun} {name}")
-            })?;
-            let changed =
-                result.configs.iter().filter(|it| broker.is_none() || it.config_source != BUILT_IN);
-            let changed = changed.map(|it| Config {
-                name: it.name.to_string(),
-                value: it.value.as_ref().map(ToString::to_string),
-                is_set: it.config_source == SET_ON_TOPIC,
-            });
-            all.insert(name, changed.collect());
-        }
-        let missing = names.iter().find(|name| !all.contains_key(**name));
-        missing.map_or(Ok(all), |name| Err(Error::missing(format!("{noun} {name}"))))
+        let name = node.to_string();
+        // Only the broker itself knows its static configs.
+        let request = Resource::Broker.request(&[&name]);
+        let response = self.ask_node(node, &request, self.limits().answer).await?;
+        let configs = Resource::Broker.configs_in(response, &[&name])?;
+        Ok(configs.into_values().flatten().collect())
     }
 
     /// All ACLs. A code that Walrus does not know stays a number.
@@ -94,9 +63,6 @@ impl Client {
     /// # Errors
     /// [`Error`]; `SECURITY_DISABLED` without an authorizer.
     pub async fn acls(&self) -> Result<Vec<Rule>, Error> {
-        fn word<T: ToString>(code: i8, known: fn(i8) -> Option<T>) -> String {
-            known(code).map_or_else(|| code.to_string(), |it| it.to_string())
-        }
         let request = DescribeAclsRequest::default()
             .with_resource_type_filter(ANY)
             .with_resource_name_filter(None)
@@ -107,40 +73,51 @@ impl Client {
             .with_permission_type(ANY);
         let response = self.ask_any(&request).await?;
         Error::check(response.error_code, response.error_message.as_deref(), || "ACLs".into())?;
-        let rules = response.resources.iter().flat_map(|of| {
-            of.acls.iter().map(|acl| Rule {
-                permission: word(acl.permission_type, Permission::from_code),
-                principal: acl.principal.to_string(),
-                operation: word(acl.operation, Operation::from_code),
-                resource: word(of.resource_type, ResourceType::from_code),
-                name: of.resource_name.to_string(),
-                pattern: word(of.pattern_type, PatternType::from_code),
-                host: acl.host.to_string(),
-            })
-        });
-        Ok(rules.collect())
+        let mut rules = Vec::new();
+        for resource in &response.resources {
+            for acl in &resource.acls {
+                rules.push(Rule {
+                    permission: word(acl.permission_type, Permission::from_code),
+                    principal: acl.principal.to_string(),
+                    operation: word(acl.operation, Operation::from_code),
+                    resource: word(resource.resource_type, ResourceType::from_code),
+                    name: resource.resource_name.to_string(),
+                    pattern: word(resource.pattern_type, PatternType::from_code),
+                    host: acl.host.to_string(),
+                });
+            }
+        }
+        Ok(rules)
     }
 
-    /// The bytes of the largest replica of each partition, and the most log folders that a node has.
+    /// The bytes of the largest replica of each partition, by topic and index, and the greatest
+    /// number of log directories that a node has.
+    ///
+    /// # Errors
+    /// [`Error`], of the first node that has one.
     pub async fn sizes(&self) -> Result<(BTreeMap<(String, i32), u64>, usize), Error> {
-        let mut sizes = BTreeMap::new();
-        let mut folders = 0;
+        let mut sizes = BTreeMap::<(String, i32), u64>::new();
+        let mut directories_max = 0;
         for node in self.nodes().await?.into_keys() {
             let request = DescribeLogDirsRequest::default().with_topics(None);
             let response = self.ask_node(node, &request, self.limits().answer).await?;
             let about = || format!("the log folders of node {node}");
             Error::check(response.error_code, None, about)?;
-            response.results.first().ok_or_else(|| Error::missing(about()))?;
-            folders = folders.max(response.results.len());
-            for topic in response.results.iter().flat_map(|folder| &folder.topics) {
-                for one in &topic.partitions {
-                    let size: &mut u64 =
-                        sizes.entry((topic.name.to_string(), one.partition_index)).or_default();
-                    *size = one.partition_size.try_into().unwrap_or(0).max(*size);
+            // Old versions of the response have no error code, and are empty after an error.
+            if response.results.is_empty() {
+                return Err(Error::missing(about()));
+            }
+            directories_max = directories_max.max(response.results.len());
+            for topic in response.results.iter().flat_map(|directory| &directory.topics) {
+                for replica in &topic.partitions {
+                    let bytes = u64::try_from(replica.partition_size).unwrap_or(0);
+                    let largest =
+                        sizes.entry((topic.name.to_string(), replica.partition_index)).or_default();
+                    *largest = bytes.max(*largest);
                 }
             }
         }
-        Ok((sizes, folders))
+        Ok((sizes, directories_max))
     }
 
     /// All quotas.
@@ -150,19 +127,7 @@ impl Client {
     pub async fn quotas(&self) -> Result<Vec<Quota>, Error> {
         let response = self.ask_any(&DescribeClientQuotasRequest::default()).await?;
         Error::check(response.error_code, response.error_message.as_deref(), || "quotas".into())?;
-        let each = response.entries.iter().flatten().map(|entry| {
-            let mut entity = QuotaEntity::default();
-            for part in &entry.entity {
-                let slot = entity
-                    .part_mut(&part.entity_type)
-                    .ok_or_else(|| Error::missing("a known entity type of a quota".into()))?;
-                *slot = Some(part.entity_name.as_deref().unwrap_or(DEFAULT_NAME).to_owned());
-            }
-            let limits =
-                entry.values.iter().map(|it| (it.key.to_string(), it.value.to_string())).collect();
-            Ok(Quota { entity, limits })
-        });
-        each.collect()
+        response.entries.iter().flatten().map(quota).collect()
     }
 
     /// The users with a password for SCRAM.
@@ -173,6 +138,83 @@ impl Client {
         let response =
             self.ask_any(&DescribeUserScramCredentialsRequest::default().with_users(None)).await?;
         Error::check(response.error_code, response.error_message.as_deref(), || "users".into())?;
-        Ok(response.results.iter().map(|it| it.user.to_string()).collect())
+        Ok(response.results.iter().map(|result| result.user.to_string()).collect())
     }
+}
+
+/// What has configs. The numbers are Kafka's resource types.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Resource {
+    Topic = 2,
+    Broker = 4,
+}
+
+impl Resource {
+    /// The request for all configs of the resources with these names.
+    fn request(self, names: &[&str]) -> DescribeConfigsRequest {
+        let resources = names.iter().map(|name| {
+            DescribeConfigsResource::default()
+                .with_resource_type(self as i8)
+                .with_resource_name(text(name))
+                .with_configuration_keys(None)
+        });
+        DescribeConfigsRequest::default().with_resources(resources.collect())
+    }
+
+    /// The configs of each resource, which for a broker are without the built-in defaults.
+    ///
+    /// # Errors
+    /// A resource has an error, or one of `names` is missing.
+    fn configs_in(
+        self,
+        response: DescribeConfigsResponse,
+        names: &[&str],
+    ) -> Result<BTreeMap<String, Vec<Config>>, Error> {
+        let mut by_name = BTreeMap::new();
+        for mut result in response.results {
+            let name = result.resource_name.to_string();
+            Error::check(result.error_code, result.error_message.as_deref(), || self.about(&name))?;
+            if self == Self::Broker {
+                result.configs.retain(|config| config.config_source != BUILT_IN);
+            }
+            let configs = result.configs.iter().map(|config| Config {
+                name: config.name.to_string(),
+                value: config.value.as_ref().map(ToString::to_string),
+                is_set: config.config_source == SET_ON_TOPIC,
+            });
+            by_name.insert(name, configs.collect());
+        }
+        if let Some(missing) = names.iter().find(|name| !by_name.contains_key(**name)) {
+            return Err(Error::missing(self.about(missing)));
+        }
+        Ok(by_name)
+    }
+
+    /// The subject of an error.
+    fn about(self, name: &str) -> String {
+        match self {
+            Self::Topic => format!("topic {name}"),
+            Self::Broker => format!("broker {name}"),
+        }
+    }
+}
+
+/// The word for a code in an ACL, or its number if `from_code` does not know it.
+fn word<T: ToString>(code: i8, from_code: fn(i8) -> Option<T>) -> String {
+    match from_code(code) {
+        Some(known) => known.to_string(),
+        None => code.to_string(),
+    }
+}
+
+fn quota(entry: &EntryData) -> Result<Quota, Error> {
+    let mut entity = QuotaEntity::default();
+    for part in &entry.entity {
+        let Some(name) = entity.part_mut(&part.entity_type) else {
+            return Err(Error::missing("a known entity type of a quota".into()));
+        };
+        *name = Some(part.entity_name.as_deref().unwrap_or(DEFAULT_NAME).to_owned());
+    }
+    let limits = entry.values.iter().map(|limit| (limit.key.to_string(), limit.value.to_string()));
+    Ok(Quota { entity, limits: limits.collect() })
 }
