@@ -175,10 +175,12 @@ impl Connection {
         self.begin_in(version, request, within).await
     }
 
+    /// Whether the node supports this version of a request.
     pub(crate) fn supports<R: Ask>(&self, version: i16) -> bool {
-        self.supported.get().is_some_and(|it| it.has::<R>(version))
+        self.supported.get().is_some_and(|supported| supported.has::<R>(version))
     }
 
+    /// Like [`Connection::begin`], with a version that the caller has chosen.
     pub(crate) async fn begin_in<R: Ask>(
         self: &Arc<Self>,
         version: i16,

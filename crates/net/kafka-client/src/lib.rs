@@ -16,9 +16,11 @@
 //! names the address, the topic or the group, and Kafka's error in words.
 //!
 //! [`Reader`] reads partitions from any offset and [`Producer`] writes; both bound their memory.
+//! [`Session`] fetches many partitions for links, and [`Worker`] is a member of a share group.
 //!
 //! `client.rs` finds the right node, `connection.rs` exchanges requests and responses; `topics.rs`,
-//! `leaders.rs`, `offsets.rs` and `groups.rs` have one method for each request.
+//! `leaders.rs`, `offsets.rs`, `groups.rs`, `partition.rs` and `describe.rs` have one method for
+//! each request.
 
 mod client;
 mod codes;

@@ -104,8 +104,15 @@ struct Place {
     markers: Markers,
 }
 
-type Fetched = (i32, Vec<i32>, Result<FetchResponse, Error>);
+/// A Fetch that has ended.
+struct FinishedFetch {
+    node: i32,
+    /// The partitions that it has named.
+    partitions: Vec<i32>,
+    response: Result<FetchResponse, Error>,
+}
 
+/// The task of a [`Reader`].
 struct Fetcher {
     client: Client,
     topic: String,
@@ -125,7 +132,7 @@ impl Fetcher {
     }
 
     async fn read(&mut self) -> Result<(), Error> {
-        let mut under_way = JoinSet::<Fetched>::new();
+        let mut under_way = JoinSet::new();
         let mut busy = BTreeSet::new();
         while !self.places.is_empty() {
             if self.leaders.is_empty() {
@@ -133,21 +140,22 @@ impl Fetcher {
                 self.leaders = self.client.leaders(&self.topic, &partitions).await?;
             }
             for (node, partitions) in self.fetchable(&busy) {
-                let next = |index: &i32| (*index, self.places.get(index).map_or(0, |it| it.next));
+                let next =
+                    |index: &i32| (*index, self.places.get(index).map_or(0, |place| place.next));
                 let request = self.request(partitions.iter().map(next), self.is_committed_only());
                 let client = self.client.clone();
                 busy.insert(node);
                 under_way.spawn(async move {
                     let within = client.limits().answer + WAIT;
                     let response = client.ask_node(node, &request, within).await;
-                    (node, partitions, response)
+                    FinishedFetch { node, partitions, response }
                 });
             }
             let Some(joined) = under_way.join_next().await else {
                 // All leaders are known and none is busy, so the metadata lacks a partition.
                 return Err(Error::missing(format!("topic {}", self.topic)));
             };
-            let Ok((node, partitions, response)) = joined else { return Ok(()) };
+            let Ok(FinishedFetch { node, partitions, response }) = joined else { return Ok(()) };
             busy.remove(&node);
             for index in partitions {
                 if let Some(place) = self.places.get_mut(&index) {
@@ -174,8 +182,8 @@ impl Fetcher {
     fn fetchable(&mut self, busy: &BTreeSet<i32>) -> BTreeMap<i32, Vec<i32>> {
         let mut by_node = BTreeMap::<i32, Vec<i32>>::new();
         for (index, place) in &mut self.places {
-            let leader = self.leaders.get(index).filter(|leader| !busy.contains(leader));
-            if let Some(leader) = leader.filter(|_| !place.is_fetched) {
+            let Some(leader) = self.leaders.get(index) else { continue };
+            if !place.is_fetched && !busy.contains(leader) {
                 place.is_fetched = true;
                 by_node.entry(*leader).or_default().push(*index);
             }
@@ -297,7 +305,7 @@ impl Fetcher {
         markers.forget_before(offsets.start);
         markers.add(batches);
         let mut outcomes = markers.outcomes(batches);
-        while outcomes.values().any(|one| *one == Uncommitted::Open)
+        while outcomes.values().any(|outcome| *outcome == Uncommitted::Open)
             && let Some(next) = markers.next().filter(|next| offsets.contains(next))
         {
             let later =
@@ -325,7 +333,8 @@ impl Fetcher {
         Error::check(response.error_code, None, about)?;
         let data = response.responses.into_iter().flat_map(|topic| topic.partitions).next();
         let data = data.ok_or_else(|| Error::missing(about()))?;
-        Error::check(data.error_code, None, about).map(|()| data)
+        Error::check(data.error_code, None, about)?;
+        Ok(data)
     }
 
     /// Continues at the log start offset if retention has deleted the next records.

@@ -71,22 +71,16 @@ impl Client {
             Position::Time(time) => self.offsets(topic, partitions, At::Time(time.0)).await?,
             _ => BTreeMap::new(),
         };
-        let bounds = partitions.iter().map(|index| {
-            let now = committed
-                .iter()
-                .find(|it| it.topic == topic && it.partition == *index)
-                .map(|it| it.offset);
-            (
-                *index,
-                Bounds {
-                    begin: begins[index],
-                    end: ends[index],
-                    now,
-                    at_time: times.get(index).copied(),
-                },
-            )
-        });
-        Ok(bounds.collect())
+        let mut bounds = BTreeMap::new();
+        for index in partitions {
+            let is_of_partition = |committed: &&GroupOffset| {
+                committed.topic == topic && committed.partition == *index
+            };
+            let now = committed.iter().find(is_of_partition).map(|committed| committed.offset);
+            let at_time = times.get(index).copied();
+            bounds.insert(*index, Bounds { begin: begins[index], end: ends[index], now, at_time });
+        }
+        Ok(bounds)
     }
 }
 

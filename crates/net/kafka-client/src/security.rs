@@ -78,7 +78,8 @@ impl Security {
             Login::Scram(mechanism, _, password) => (*mechanism, password),
             Login::Plain(_, password) => {
                 let both = format!("\0{user}\0{}", password.expose());
-                return message(connection, both.into(), within, about).await.map(drop);
+                message(connection, both.into(), within, about).await?;
+                return Ok(());
             }
             Login::Token(file) => {
                 let token = crate::properties::read(file).map_err(failed)?;

@@ -8,34 +8,56 @@ use tokio::{sync::watch, task::JoinHandle, time::sleep};
 use walrus_queues::Verdict;
 use walrus_types::{Offset, TopicId};
 use walrus_wire::{
-    kafka_protocol::messages::{GroupId, ShareGroupHeartbeatRequest, TopicName},
+    kafka_protocol::messages::{
+        GroupId, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse, TopicName,
+    },
     share::{
-        Acknowledgement, NamedPartition, NamedTopic, ShareAcknowledgeRequest, ShareFetchRequest,
+        Acknowledgement, FetchedPartition, NamedPartition, NamedTopic, ShareAcknowledgeRequest,
+        ShareFetchRequest, ShareFetchResponse,
     },
 };
 
-use crate::{Client, Error, Page, ResponseError, outcomes::Outcomes};
+use crate::{Client, Error, Page, ResponseError, outcomes::Outcomes, session::next_epoch};
 
+/// The greatest size of a response.
 const FETCH_BYTES_MAX: i32 = 8 << 20;
-/// At one node, when none had records.
+/// How long the last node of a round may wait for records, after the others had none.
 const WAIT_MS: i32 = 100;
+/// The acquire mode in which a node acquires no more than the requested number of records.
+const RECORD_LIMIT: i8 = 1;
+/// The member epoch with which a member joins its group.
+const JOIN_EPOCH: i32 = 0;
+/// The member epoch with which it leaves.
+const LEAVE_EPOCH: i32 = -1;
 
-/// `None` until it has joined.
-type Assigned = Option<Result<Vec<i32>, Error>>;
+/// The partitions of the member, or the error that has ended its heartbeats. `None` until it has
+/// joined.
+type Assignment = Option<Result<Vec<i32>, Error>>;
 
+/// A member of a share group that reads one topic.
 #[derive(Debug)]
 pub struct Worker {
     client: Client,
-    topic: (String, TopicId),
-    /// Names group and member.
+    topic: String,
+    topic_id: TopicId,
+    /// The first heartbeat, which has the ids of the group and of the member.
     heartbeat: ShareGroupHeartbeatRequest,
     heartbeats: JoinHandle<()>,
-    assigned: watch::Receiver<Assigned>,
+    assignment: watch::Receiver<Assignment>,
     /// By partition; empty if they have to be looked up.
     leaders: BTreeMap<i32, i32>,
-    /// The last epoch and the partitions of the session at each node.
-    sessions: BTreeMap<i32, (i32, Vec<i32>)>,
+    /// By node. A session is taken out during a request, so that an error ends it.
+    sessions: BTreeMap<i32, ShareSession>,
+    /// The number of fetches so far, by which the nodes take turns.
     turn: usize,
+}
+
+/// The share session at one node.
+#[derive(Debug)]
+struct ShareSession {
+    /// The epoch of the last request.
+    epoch: i32,
+    partitions: Vec<i32>,
 }
 
 /// Offsets that the worker holds. Compaction may have removed some of their records.
@@ -43,7 +65,9 @@ pub struct Worker {
 pub struct Delivered {
     pub page: Page,
     pub offsets: Range<i64>,
+    /// How often the group has delivered them, including this time.
     pub count: i16,
+    /// For how long the worker may hold them without a renewal.
     pub lock: Duration,
     node: i32,
 }
@@ -55,60 +79,78 @@ impl Drop for Worker {
 }
 
 impl Worker {
+    /// Starts to join `group`. The first fetch waits until that is complete.
+    ///
+    /// # Errors
+    /// [`Error`]; `UNKNOWN_TOPIC_OR_PARTITION` if the topic does not exist.
     pub async fn join(client: &Client, group: &str, topic: &str) -> Result<Self, Error> {
-        let id = TopicId(client.topic(topic).await?.id);
+        let topic_id = TopicId(client.topic(topic).await?.id);
+        // A member chooses its own id, in the form in which Kafka writes all UUIDs.
+        let member_id = TopicId(uuid::Uuid::new_v4()).to_string();
         let heartbeat = ShareGroupHeartbeatRequest::default()
             .with_group_id(GroupId(group.to_owned().into()))
-            .with_member_id(TopicId(uuid::Uuid::new_v4()).to_string().into())
+            .with_member_id(member_id.into())
             .with_subscribed_topic_names(Some(vec![TopicName(topic.to_owned().into())]));
-        let (tell, assigned) = watch::channel(None);
-        let heartbeats = tokio::spawn(beat(client.apart(), heartbeat.clone(), tell));
+        let (assign, assignment) = watch::channel(None);
+        let heartbeats = tokio::spawn(send_heartbeats(client.apart(), heartbeat.clone(), assign));
         Ok(Self {
             client: client.apart(),
-            topic: (topic.to_owned(), id),
+            topic: topic.to_owned(),
+            topic_id,
             heartbeat,
             heartbeats,
-            assigned,
+            assignment,
             leaders: BTreeMap::new(),
             sessions: BTreeMap::new(),
             turn: 0,
         })
     }
 
-    /// At most `records`. Empty if no node has one now.
+    /// Acquires at most `records`. The result is empty if no node has a record now.
+    ///
+    /// # Errors
+    /// [`Error`]. The request is repeated after a temporary one.
     pub async fn fetch(&mut self, records: i32) -> Result<Vec<Delivered>, Error> {
         let mut retry = self.client.retry();
         loop {
-            match self.fetch_once(records).await {
+            match self.fetch_round(records).await {
+                Ok(deliveries) => return Ok(deliveries),
                 Err(why) => retry.pause(why).await?,
-                found => return found,
             }
         }
     }
 
-    async fn fetch_once(&mut self, records: i32) -> Result<Vec<Delivered>, Error> {
-        let assigned = self.assigned.wait_for(Option::is_some).await.ok().and_then(|it| it.clone());
-        let assigned = assigned.expect("the heartbeats end only after an error")?;
-        if !self.leaders.keys().eq(&assigned) {
-            self.leaders = self.client.leaders(&self.topic.0, &assigned).await?;
-        }
-        let mut by_node: BTreeMap<i32, Vec<i32>> = BTreeMap::new();
-        for (partition, node) in &self.leaders {
-            by_node.entry(*node).or_default().push(*partition);
-        }
-        let nodes = Vec::from_iter(by_node);
-        for left in (0..nodes.len()).rev() {
+    /// Asks one leader after the other, until one has records.
+    async fn fetch_round(&mut self, records: i32) -> Result<Vec<Delivered>, Error> {
+        let nodes = self.partitions_by_leader().await?;
+        for asked in 1..=nodes.len() {
             self.turn += 1;
             let (node, partitions) = &nodes[self.turn % nodes.len()];
-            let found = self
-                .fetch_at(*node, partitions, records, if left == 0 { WAIT_MS } else { 0 })
-                .await;
-            let found = found.inspect_err(|_| self.leaders.clear())?;
-            if !found.is_empty() {
-                return Ok(found);
+            let wait_ms = if asked == nodes.len() { WAIT_MS } else { 0 };
+            match self.fetch_at(*node, partitions, records, wait_ms).await {
+                Ok(deliveries) if deliveries.is_empty() => {}
+                Ok(deliveries) => return Ok(deliveries),
+                Err(why) => {
+                    self.leaders.clear();
+                    return Err(why);
+                }
             }
         }
         Ok(Vec::new())
+    }
+
+    /// Each node with the assigned partitions that it leads. Waits for the first assignment.
+    async fn partitions_by_leader(&mut self) -> Result<Vec<(i32, Vec<i32>)>, Error> {
+        let assignment = self.assignment.wait_for(Option::is_some).await.ok().as_deref().cloned();
+        let assigned = assignment.flatten().expect("the heartbeats end only after an error")?;
+        if !self.leaders.keys().eq(&assigned) {
+            self.leaders = self.client.leaders(&self.topic, &assigned).await?;
+        }
+        let mut by_leader = BTreeMap::<i32, Vec<i32>>::new();
+        for (partition, leader) in &self.leaders {
+            by_leader.entry(*leader).or_default().push(*partition);
+        }
+        Ok(Vec::from_iter(by_leader))
     }
 
     async fn fetch_at(
@@ -118,166 +160,190 @@ impl Worker {
         max_records: i32,
         max_wait_ms: i32,
     ) -> Result<Vec<Delivered>, Error> {
-        // After an error the next fetch begins a new session.
-        let session = self.sessions.remove(&node).filter(|(_, its)| its == partitions);
+        let epoch = match self.sessions.remove(&node) {
+            Some(session) if session.partitions == partitions => next_epoch(session.epoch),
+            // The epoch 0 opens a new session.
+            _ => 0,
+        };
         let named =
             partitions.iter().map(|&index| NamedPartition { index, acknowledgements: Vec::new() });
-        let ShareAcknowledgeRequest { group, member, session_epoch, topics, .. } =
-            self.request(session.map_or(0, |(epoch, _)| next(epoch)), named.collect());
         let request = ShareFetchRequest {
-            group,
-            member,
-            session_epoch,
-            topics,
+            group: Some(self.heartbeat.group_id.to_string()),
+            member: Some(self.heartbeat.member_id.to_string()),
+            session_epoch: epoch,
+            topics: vec![NamedTopic { id: self.topic_id, partitions: named.collect() }],
             max_wait_ms,
             max_records,
             batch_size: max_records,
             min_bytes: 1,
             max_bytes: FETCH_BYTES_MAX,
-            acquire_mode: 1,
+            acquire_mode: RECORD_LIMIT,
             ..ShareFetchRequest::default()
         };
         let response = self.client.ask_node(node, &request, self.client.limits().answer).await?;
         self.check(response.error_code, response.error_message.as_deref())?;
-        self.sessions.insert(node, (session_epoch, partitions.to_vec()));
-        let mut all = Vec::new();
-        let mut result = Ok(());
-        let lock = Duration::from_millis(response.lock_ms.unsigned_abs().into());
-        for it in response.topics.into_iter().flat_map(|it| it.partitions) {
-            result = result.and(self.check(it.error_code, it.error_message.as_deref()));
-            let batches = Bytes::from(it.records.0.concat());
-            all.extend(it.acquired.iter().map(|range| {
-                let first = range.first.0;
-                let end = range.last.0.saturating_add(1);
-                let page = Page {
-                    topic: self.topic.0.clone(),
-                    partition: it.index,
-                    end,
-                    next: end,
-                    deleted: 0,
-                    wanted: (first, end),
-                    batches: batches.clone(),
-                    outcomes: Outcomes::new(),
-                    is_committed_only: false,
-                };
-                Delivered { page, offsets: first..end, count: range.delivery_count, lock, node }
-            }));
-        }
-        if result.is_err() {
-            self.leaders.clear();
-        }
-        if all.is_empty() { result.map(|()| all) } else { Ok(all) }
+        self.sessions.insert(node, ShareSession { epoch, partitions: partitions.to_vec() });
+        self.take_response(node, response)
     }
 
-    /// It is not repeated. After an error the records may come again.
-    pub async fn acknowledge(&mut self, what: &Delivered, verdict: Verdict) -> Result<(), Error> {
-        let Some((epoch, partitions)) = self.sessions.remove(&what.node) else {
+    /// The records that a response has acquired. The error of a partition is returned only if there
+    /// are none, because their locks are running already.
+    fn take_response(
+        &mut self,
+        node: i32,
+        response: ShareFetchResponse,
+    ) -> Result<Vec<Delivered>, Error> {
+        let lock = Duration::from_millis(response.lock_ms.unsigned_abs().into());
+        let mut deliveries = Vec::new();
+        let mut first_error = None;
+        for partition in response.topics.iter().flat_map(|topic| &topic.partitions) {
+            if let Err(why) = self.check(partition.error_code, partition.error_message.as_deref()) {
+                self.leaders.clear();
+                first_error.get_or_insert(why);
+            }
+            deliveries.extend(self.deliveries_of(partition, node, lock));
+        }
+        match first_error {
+            Some(why) if deliveries.is_empty() => Err(why),
+            _ => Ok(deliveries),
+        }
+    }
+
+    /// One delivery for each range of acquired offsets. They share the batches.
+    fn deliveries_of(
+        &self,
+        partition: &FetchedPartition,
+        node: i32,
+        lock: Duration,
+    ) -> Vec<Delivered> {
+        let batches = Bytes::from(partition.records.0.concat());
+        let deliveries = partition.acquired.iter().map(|range| {
+            let first = range.first.0;
+            let end = range.last.0.saturating_add(1);
+            let page = Page {
+                topic: self.topic.clone(),
+                partition: partition.index,
+                end,
+                next: end,
+                deleted: 0,
+                wanted: (first, end),
+                batches: batches.clone(),
+                outcomes: Outcomes::new(),
+                is_committed_only: false,
+            };
+            Delivered { page, offsets: first..end, count: range.delivery_count, lock, node }
+        });
+        deliveries.collect()
+    }
+
+    /// Tells the group what has become of a delivery.
+    ///
+    /// # Errors
+    /// [`Error`]. The request is not repeated, and the records may be delivered again.
+    pub async fn acknowledge(
+        &mut self,
+        delivery: &Delivered,
+        verdict: Verdict,
+    ) -> Result<(), Error> {
+        let node = delivery.node;
+        let Some(mut session) = self.sessions.remove(&node) else {
             return self.check(ResponseError::ShareSessionNotFound.code(), None);
         };
+        session.epoch = next_epoch(session.epoch);
         let acknowledgements = vec![Acknowledgement {
-            first: Offset(what.offsets.start),
-            last: Offset(what.offsets.end - 1),
+            first: Offset(delivery.offsets.start),
+            last: Offset(delivery.offsets.end - 1),
             types: vec![verdict as i8],
         }];
-        let mut request = self.request(
-            next(epoch),
-            vec![NamedPartition { index: what.page.partition, acknowledgements }],
-        );
-        request.is_renewal = verdict == Verdict::Renew;
-        let response =
-            self.client.ask_node(what.node, &request, self.client.limits().answer).await?;
-        self.check(response.error_code, response.error_message.as_deref())?;
-        self.sessions.insert(what.node, (next(epoch), partitions));
-        let found = response
-            .topics
-            .first()
-            .and_then(|it| it.partitions.first())
-            .ok_or_else(|| Error::missing(self.topic.0.clone()))?;
-        self.check(found.error_code, found.error_message.as_deref())
-    }
-
-    /// Its connections close, which releases what it holds.
-    pub async fn leave(self) -> Result<(), Error> {
-        self.heartbeats.abort();
-        let response = self
-            .client
-            .ask_coordinator(
-                &self.heartbeat.group_id,
-                &self.heartbeat.clone().with_member_epoch(-1),
-            )
-            .await?;
-        self.check(response.error_code, response.error_message.as_deref())
-    }
-
-    fn request(
-        &self,
-        session_epoch: i32,
-        partitions: Vec<NamedPartition>,
-    ) -> ShareAcknowledgeRequest {
-        ShareAcknowledgeRequest {
+        let partitions = vec![NamedPartition { index: delivery.page.partition, acknowledgements }];
+        let request = ShareAcknowledgeRequest {
             group: Some(self.heartbeat.group_id.to_string()),
             member: Some(self.heartbeat.member_id.to_string()),
-            session_epoch,
-            is_renewal: false,
-            topics: vec![NamedTopic { id: self.topic.1, partitions }],
-        }
+            session_epoch: session.epoch,
+            is_renewal: verdict == Verdict::Renew,
+            topics: vec![NamedTopic { id: self.topic_id, partitions }],
+        };
+        let response = self.client.ask_node(node, &request, self.client.limits().answer).await?;
+        self.check(response.error_code, response.error_message.as_deref())?;
+        self.sessions.insert(node, session);
+        let result = response.topics.first().and_then(|topic| topic.partitions.first());
+        let result = result.ok_or_else(|| Error::missing(self.topic.clone()))?;
+        self.check(result.error_code, result.error_message.as_deref())
+    }
+
+    /// Leaves the group. Its connections close, which releases the records that it holds.
+    ///
+    /// # Errors
+    /// [`Error`]. The member then stays in the group until its session times out.
+    pub async fn leave(self) -> Result<(), Error> {
+        self.heartbeats.abort();
+        let request = self.heartbeat.clone().with_member_epoch(LEAVE_EPOCH);
+        let response = self.client.ask_coordinator(&request.group_id, &request).await?;
+        self.check(response.error_code, response.error_message.as_deref())
     }
 
     fn check(&self, code: i16, message: Option<&str>) -> Result<(), Error> {
         Error::check(code, message, || {
-            format!("group {}, topic {}", self.heartbeat.group_id.as_str(), self.topic.0)
+            format!("group {}, topic {}", self.heartbeat.group_id.as_str(), self.topic)
         })
     }
 }
 
-fn next(epoch: i32) -> i32 {
-    epoch.checked_add(1).unwrap_or(1)
-}
-
-/// Ends with the first error that lasts.
-async fn beat(
+/// Keeps the member in its group and passes on its assignments, until an error lasts.
+async fn send_heartbeats(
     client: Client,
     mut request: ShareGroupHeartbeatRequest,
-    tell: watch::Sender<Assigned>,
+    assign: watch::Sender<Assignment>,
 ) {
     let mut retry = client.retry();
     loop {
-        let response = client.ask_coordinator(&request.group_id, &request).await;
-        let about = || format!("group {}", request.group_id.as_str());
-        match response.and_then(|it| {
-            Error::check(it.error_code, it.error_message.as_deref(), about).map(|()| it)
-        }) {
+        match send_heartbeat(&client, &request).await {
             Ok(response) => {
                 request.member_epoch = response.member_epoch;
-                let mut all: Vec<i32> = response
-                    .assignment
-                    .into_iter()
-                    .flat_map(|it| it.topic_partitions)
-                    .flat_map(|it| it.partitions)
-                    .collect();
-                all.sort_unstable();
-                // Without any, the next fetch says what has become of the topic.
-                if !all.is_empty() {
-                    tell.send_replace(Some(Ok(all)));
+                let partitions = assigned_partitions(&response);
+                // An empty assignment is not passed on, so that the next fetch reports what has
+                // become of the topic.
+                if !partitions.is_empty() {
+                    assign.send_replace(Some(Ok(partitions)));
                 }
-                sleep(Duration::from_millis(response.heartbeat_interval_ms.unsigned_abs().into()))
-                    .await;
+                let interval_ms = response.heartbeat_interval_ms.unsigned_abs();
+                sleep(Duration::from_millis(interval_ms.into())).await;
                 retry.reset();
             }
-            Err(why)
-                if request.member_epoch > 0
-                    && matches!(
-                        why.code(),
-                        Some(ResponseError::UnknownMemberId | ResponseError::FencedMemberEpoch)
-                    ) =>
-            {
-                request.member_epoch = 0;
+            Err(why) if request.member_epoch > JOIN_EPOCH && is_removed(&why) => {
+                request.member_epoch = JOIN_EPOCH;
             }
             Err(why) => {
                 if let Err(why) = retry.pause(why).await {
-                    return drop(tell.send_replace(Some(Err(why))));
+                    assign.send_replace(Some(Err(why)));
+                    return;
                 }
             }
         }
     }
+}
+
+async fn send_heartbeat(
+    client: &Client,
+    request: &ShareGroupHeartbeatRequest,
+) -> Result<ShareGroupHeartbeatResponse, Error> {
+    let group = request.group_id.as_str();
+    let response = client.ask_coordinator(group, request).await?;
+    let about = || format!("group {group}");
+    Error::check(response.error_code, response.error_message.as_deref(), about)?;
+    Ok(response)
+}
+
+/// The sorted partitions. There are none either if the assignment has not changed.
+fn assigned_partitions(response: &ShareGroupHeartbeatResponse) -> Vec<i32> {
+    let Some(assignment) = &response.assignment else { return Vec::new() };
+    let topics = assignment.topic_partitions.iter();
+    let mut partitions: Vec<i32> = topics.flat_map(|topic| &topic.partitions).copied().collect();
+    partitions.sort_unstable();
+    partitions
+}
+
+/// Whether the coordinator has removed the member, which then has to join again.
+fn is_removed(why: &Error) -> bool {
+    matches!(why.code(), Some(ResponseError::UnknownMemberId | ResponseError::FencedMemberEpoch))
 }

@@ -35,9 +35,11 @@ fn members(condition: &str) -> Option<Vec<String>> {
         let name: String = after.strip_prefix('.')?.chars().take_while(is_of_name).collect();
         (!name.is_empty()).then_some(name)
     };
-    let names: Option<Vec<String>> = condition.split('@').skip(1).map(name).collect();
-    // With `]` a condition can end the filter and go on from the value itself.
-    names.filter(|_| !condition.contains(['$', ']']))
+    // With `]` a condition can end the filter and continue from the value itself.
+    if condition.contains(['$', ']']) {
+        return None;
+    }
+    condition.split('@').skip(1).map(name).collect()
 }
 
 impl Condition {

@@ -34,7 +34,8 @@ impl Filling {
 
     pub(super) fn push(&mut self, record: &NewRecord<'_>) {
         if self.count == 0 {
-            (self.first, self.newest) = (record.timestamp, record.timestamp);
+            self.first = record.timestamp;
+            self.newest = record.timestamp;
         }
         let since = record.timestamp.0.saturating_sub(self.first.0);
         encode_record(&mut self.body, self.count, since, record);

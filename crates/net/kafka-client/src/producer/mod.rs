@@ -88,7 +88,10 @@ impl Shared {
 
     fn check(&self) -> Result<(), Error> {
         let progress = self.progress.lock().unwrap_or_else(PoisonError::into_inner);
-        progress.failed.clone().map_or(Ok(()), Err)
+        match &progress.failed {
+            Some(why) => Err(why.clone()),
+            None => Ok(()),
+        }
     }
 }
 
