@@ -166,8 +166,8 @@ impl Acceptor {
             .expect("the provider has them")
             .with_client_cert_verifier(Arc::<Handshake>::clone(&handshake))
             .with_cert_resolver(Arc::new(SingleCertAndKey::from(Arc::clone(&current.own))));
-        (config.ticketer, config.session_storage) =
-            (handshake, Arc::new(NoServerSessionStorage {}));
+        config.ticketer = handshake;
+        config.session_storage = Arc::new(NoServerSessionStorage {});
         Arc::new(config)
     }
 
@@ -182,7 +182,8 @@ impl Acceptor {
         if let Some(chain @ [own, ..]) = session.peer_certificates() {
             match Admitted::new(chain, self.trust.subscribe()) {
                 Ok(admitted) => {
-                    (socket.admitted, proved) = (Some(admitted), Certificate::read(own));
+                    socket.admitted = Some(admitted);
+                    proved = Certificate::read(own);
                 }
                 Err(why) if clients.go_on(&self.trust.borrow(), chain, &why) => {}
                 Err(why) => return Err(Failure(why).into()),

@@ -1,4 +1,8 @@
 //! What a certificate says about its owner.
+//!
+//! This file uses `x509-cert`, although `trust.rs` reads revocation lists with `x509-parser`. A
+//! subject is the principal in ACLs, so it must be written by RFC 2253, and `x509-parser` escapes
+//! nothing.
 
 use std::{net::IpAddr, time::Duration};
 

@@ -33,21 +33,23 @@ pub(crate) fn read(files: &Files, contents: &Contents) -> Result<CertifiedKey, T
     let key = provider().key_provider.load_private_key(key).map_err(|_unknown| {
         TlsError::unusable(&files.key, "has an unsupported kind of key", format!("use {KEYS}"))
     })?;
-    let is_own = |one: &CertificateDer<'_>| {
-        ParsedCertificate::try_from(one)
-            .is_ok_and(|it| Some(it.subject_public_key_info()) == key.public_key())
+    let is_own = |der: &CertificateDer<'_>| {
+        ParsedCertificate::try_from(der)
+            .is_ok_and(|parsed| Some(parsed.subject_public_key_info()) == key.public_key())
     };
     let first = rest.iter().position(is_own).ok_or_else(|| mismatch(files, &rest))?;
     let mut chain = vec![rest.remove(first)];
     while let Some(last) = chain.last().and_then(|last| Certificate::read(last))
-        && let Some(next) = rest
-            .iter()
-            .position(|one| Certificate::read(one).is_some_and(|it| it.subject == last.issuer))
+        && let Some(issuer) = rest.iter().position(|der| has_subject(der, &last.issuer))
     {
-        chain.push(rest.remove(next));
+        chain.push(rest.remove(issuer));
     }
     chain.append(&mut rest);
     Ok(CertifiedKey::new(chain, key))
+}
+
+fn has_subject(der: &CertificateDer<'_>, subject: &str) -> bool {
+    Certificate::read(der).is_some_and(|certificate| certificate.subject == subject)
 }
 
 fn mismatch(files: &Files, chain: &Chain) -> TlsError {

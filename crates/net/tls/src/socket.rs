@@ -63,7 +63,8 @@ impl AsyncRead for Socket {
         buffer.put_slice(&ahead[*taken..end]);
         *taken = end;
         if end == ahead.len() {
-            (*ahead, *taken) = (Vec::new(), 0);
+            *ahead = Vec::new();
+            *taken = 0;
         }
         Poll::Ready(Ok(()))
     }

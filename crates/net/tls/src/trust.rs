@@ -123,7 +123,8 @@ impl Admitted {
         trust: watch::Receiver<Arc<Trust>>,
     ) -> Result<Self, Error> {
         let mut new = Self { chain: chain.to_vec(), trust, until: 0 };
-        new.check_again(UnixTime::now()).map(|()| new)
+        new.check_again(UnixTime::now())?;
+        Ok(new)
     }
 
     /// Fails from the moment at which a new connection would be refused.
@@ -134,9 +135,7 @@ impl Admitted {
             return Ok(());
         }
         let Err(why) = self.check_again(now).map_err(Failure) else { return Ok(()) };
-        if let Some(Certificate { subject, serial, .. }) =
-            facts(&self.chain).first().filter(|_| was_valid)
-        {
+        if was_valid && let Some(Certificate { subject, serial, .. }) = facts(&self.chain).first() {
             tracing::info!(
                 subject,
                 serial,

@@ -77,8 +77,10 @@ fn read(message: &[u8]) -> Option<(String, &str)> {
 /// providers add and sign.
 fn verified_claims(token: &str, keys: &KeySet) -> Result<Value, TokenError> {
     let is_short = token.find('.').is_some_and(|header| header <= HEADER_BYTES_MAX);
-    let (signed, signature) =
-        token.rsplit_once('.').filter(|_| is_short).ok_or(TokenError::Malformed)?;
+    if !is_short {
+        return Err(TokenError::Malformed);
+    }
+    let (signed, signature) = token.rsplit_once('.').ok_or(TokenError::Malformed)?;
     let unpadded = token.replace('=', "");
     let header = decode_header(&unpadded).map_err(|why| match why.kind() {
         ErrorKind::Json(why) if why.is_data() => TokenError::Algorithm,
