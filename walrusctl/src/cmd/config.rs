@@ -1,114 +1,147 @@
-//! `walrusctl config`.
+//! `walrusctl config`: shows and changes the settings of the cluster, of a node or of a group.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use walrus_admin_api::{
     definition::{Definition, SettingList, SettingValue},
     edit::{Edit, Values},
 };
 use walrus_admin_client::Client;
-use walrus_config::{dynamic, group};
+use walrus_config::{dynamic, group::GroupConfig};
 
 use super::edit;
 use crate::{
-    cli::{Config, SettingOf},
+    cli::{Config, Consent, SettingOf},
     failure::{Exit, Failure},
     out::{Console, Flush, list, table},
 };
 
+/// The source of a value that nobody has set.
+const DEFAULT_SOURCE: &str = "default";
+
 pub(super) async fn run(verb: Config, client: &Client, console: &Console) -> Result<(), Failure> {
-    let (values, SettingOf { node, group }, consent): (Values, _, _) = match verb {
+    match verb {
         Config::List { changed, of } => {
-            let mut all = settings(client, console, &of).await?;
-            all.items.retain(|it| !changed || it.source != "default" || it.after_restart.is_some());
-            return console.show(&all, text);
-        }
-        Config::Get { key, of } => {
-            let mut all = settings(client, console, &of).await?;
-            let known = dynamic::key_of(&key);
-            all.items.retain(|it| it.key.eq_ignore_ascii_case(known.as_deref().unwrap_or(&key)));
-            if all.items.is_empty() {
-                let why = known.map_or_else(
-                    |why| why.to_string(),
-                    |key| format!("{key} is not one of these settings"),
-                );
-                return Err(
-                    Failure::new(Exit::NotFound, "no value", why).next("walrusctl config list")
-                );
+            let mut settings = read(client, console, &of).await?;
+            if changed {
+                settings.items.retain(is_changed);
             }
-            return console.show(&all, text);
+            console.show(&settings, text)
         }
+        Config::Get { key, of } => get(client, console, &key, &of).await,
         Config::Set { values, of, consent } => {
-            (values.into_iter().map(|(key, it)| (key, Some(it))).collect(), of, consent)
+            change(client, console, of, edit::to_set(values), consent).await
         }
         Config::Unset { keys, of, consent } => {
-            (keys.into_iter().map(|key| (key, None)).collect(), of, consent)
+            change(client, console, of, edit::to_unset(keys), consent).await
         }
-    };
-    let edit = match group {
+    }
+}
+
+/// Whether a setting differs from its default, or will after a restart.
+fn is_changed(setting: &SettingValue) -> bool {
+    setting.source != DEFAULT_SOURCE || setting.after_restart.is_some()
+}
+
+/// Shows one setting. `name` is its key or Kafka's name for it.
+async fn get(
+    client: &Client,
+    console: &Console,
+    name: &str,
+    of: &SettingOf,
+) -> Result<(), Failure> {
+    let mut settings = read(client, console, of).await?;
+    // A name that is no setting of a node is still looked up, because it may be a group config.
+    let known_key = dynamic::key_of(name);
+    let key = known_key.as_deref().unwrap_or(name);
+    settings.items.retain(|setting| setting.key.eq_ignore_ascii_case(key));
+    if settings.items.is_empty() {
+        let why = match known_key {
+            Ok(key) => format!("{key} is not one of these settings"),
+            Err(why) => why.to_string(),
+        };
+        return Err(Failure::new(Exit::NotFound, "no value", why).next("walrusctl config list"));
+    }
+    console.show(&settings, text)
+}
+
+async fn change(
+    client: &Client,
+    console: &Console,
+    of: SettingOf,
+    values: Values,
+    consent: Consent,
+) -> Result<(), Failure> {
+    let edit = match of.group {
         Some(group) => Edit::GroupConfigs { group, values },
-        None => Edit::Settings { node, values },
+        None => Edit::Settings { node: of.node, values },
     };
     edit::run(client, console, vec![edit], consent).await
 }
 
-async fn settings(
-    client: &Client,
-    console: &Console,
-    of: &SettingOf,
-) -> Result<SettingList, Failure> {
-    let mut all: SettingList = client.get("/v1/settings").await?;
-    for missing in &all.missing {
+/// The values that apply to the cluster, the node or the group.
+async fn read(client: &Client, console: &Console, of: &SettingOf) -> Result<SettingList, Failure> {
+    let mut settings: SettingList = client.get("/v1/settings").await?;
+    for missing in &settings.missing {
         console.note(format_args!("warning: {}: {}", missing.node, missing.why));
     }
     if let Some(node) = of.node {
-        all.items.retain(|it| it.nodes.contains(&node));
-        if all.items.is_empty() {
-            return Err(Failure::new(
-                Exit::NotFound,
-                "no settings",
-                format!("{node} has reported none"),
-            )
-            .next("walrusctl node list"));
+        settings.items.retain(|setting| setting.nodes.contains(&node));
+        if settings.items.is_empty() {
+            let why = format!("{node} has reported none");
+            let failure = Failure::new(Exit::NotFound, "no settings", why);
+            return Err(failure.next("walrusctl node list"));
         }
     }
-    if let Some(id) = &of.group {
-        let mut own = client.get::<Definition>("/v1/definition").await?.groups;
-        let own = own.remove(id).unwrap_or_default();
-        let settings = std::mem::take(&mut all.items);
-        let nodes: BTreeSet<_> = settings.iter().flat_map(|it| it.nodes.clone()).collect();
-        for entry in group::GroupConfig::default().entries() {
-            let built_in = SettingValue {
-                key: String::new(),
-                kafka_name: None,
-                value: entry.value(),
-                source: "default".to_owned(),
-                is_dynamic: true,
-                after_restart: None,
-                nodes: nodes.iter().copied().collect(),
-            };
-            let of_nodes = settings.iter().filter(|it| Some(&*it.key) == entry.setting).cloned();
-            for mut item in of_nodes.chain(entry.setting.is_none().then_some(built_in)) {
-                (item.key, item.kafka_name) = (entry.name.to_owned(), None);
-                if let Some(value) = own.get(entry.name) {
-                    (item.value, item.source) = (value.clone(), "group".to_owned());
-                }
-                all.items.push(item);
-            }
-        }
+    if let Some(group) = &of.group {
+        let mut definition: Definition = client.get("/v1/definition").await?;
+        let own = definition.groups.remove(group).unwrap_or_default();
+        settings.items = group_configs(&own, &settings.items);
     }
-    Ok(all)
+    Ok(settings)
 }
 
-fn text(all: &SettingList) -> String {
-    let head = ["SETTING", "VALUE", "SOURCE", "NODES", "RESTART"].map(|name| (name, Flush::Left));
-    let row = |it: &SettingValue| {
-        let restart = match &it.after_restart {
-            Some(next) => format!("NEEDED: the file has {next:?} now"),
-            None if it.is_dynamic => "no".to_owned(),
-            None => "for a change".to_owned(),
+/// All configs of a group that sets `own` itself, in a cluster with these `settings`.
+fn group_configs(own: &BTreeMap<String, String>, settings: &[SettingValue]) -> Vec<SettingValue> {
+    let nodes: BTreeSet<_> = settings.iter().flat_map(|setting| setting.nodes.clone()).collect();
+    let mut configs = Vec::new();
+    for entry in GroupConfig::default().entries() {
+        let defaults = match entry.setting {
+            // The nodes may differ in the setting, and then the config has several rows.
+            Some(key) => settings.iter().filter(|setting| setting.key == key).cloned().collect(),
+            None => vec![SettingValue {
+                value: entry.value(),
+                source: DEFAULT_SOURCE.to_owned(),
+                is_dynamic: true,
+                nodes: nodes.iter().copied().collect(),
+                ..SettingValue::default()
+            }],
         };
-        vec![it.key.clone(), it.value.clone(), it.source.clone(), list(&it.nodes), restart]
+        for default in defaults {
+            let mut config =
+                SettingValue { key: entry.name.to_owned(), kafka_name: None, ..default };
+            if let Some(value) = own.get(entry.name) {
+                config.value = value.clone();
+                config.source = "group".to_owned();
+            }
+            configs.push(config);
+        }
+    }
+    configs
+}
+
+fn text(settings: &SettingList) -> String {
+    let head = ["SETTING", "VALUE", "SOURCE", "NODES", "RESTART"].map(|name| (name, Flush::Left));
+    let rows: Vec<_> = settings.items.iter().map(row).collect();
+    table(&head, &rows)
+}
+
+fn row(setting: &SettingValue) -> Vec<String> {
+    let SettingValue { key, value, source, nodes, .. } = setting;
+    let restart = match &setting.after_restart {
+        Some(next) => format!("NEEDED: the file has {next:?} now"),
+        None if setting.is_dynamic => "no".to_owned(),
+        None => "for a change".to_owned(),
     };
-    table(&head, &all.items.iter().map(row).collect::<Vec<_>>())
+    vec![key.clone(), value.clone(), source.clone(), list(nodes), restart]
 }

@@ -1,20 +1,21 @@
-//! `walrusctl quota`.
+//! `walrusctl quota`: lists, sets and removes the quotas of users, client ids and addresses.
 
 use serde::Serialize;
 use walrus_admin_api::{
     Kind,
     definition::{self, Definition, QuotaEntity},
-    edit::Edit,
+    edit::{Edit, Values},
 };
 use walrus_admin_client::Client;
 
 use super::edit;
 use crate::{
-    cli::{Quota, QuotaOf},
+    cli::{Consent, Quota, QuotaOf},
     failure::Failure,
     out::{Console, Flush, table},
 };
 
+/// The result of `quota list`.
 #[derive(Debug, Serialize)]
 struct QuotaList {
     items: Vec<definition::Quota>,
@@ -29,29 +30,46 @@ pub(super) async fn run(
     client: &Client,
     console: &Console,
 ) -> Result<(), Failure> {
-    let (values, QuotaOf { user, client_id, ip }, consent) = match verb.unwrap_or(Quota::List) {
+    match verb.unwrap_or(Quota::List) {
         Quota::List => {
-            let items = client.get::<Definition>("/v1/definition").await?.quotas;
-            return console.show(&QuotaList { items }, text);
+            let definition: Definition = client.get("/v1/definition").await?;
+            console.show(&QuotaList { items: definition.quotas }, text)
         }
         Quota::Set { values, of, consent } => {
-            (values.into_iter().map(|(key, it)| (key, Some(it))).collect(), of, consent)
+            change(client, console, of, edit::to_set(values), consent).await
         }
         Quota::Unset { keys, of, consent } => {
-            (keys.into_iter().map(|key| (key, None)).collect(), of, consent)
+            change(client, console, of, edit::to_unset(keys), consent).await
         }
-    };
+    }
+}
+
+async fn change(
+    client: &Client,
+    console: &Console,
+    of: QuotaOf,
+    values: Values,
+    consent: Consent,
+) -> Result<(), Failure> {
+    let QuotaOf { user, client_id, ip } = of;
     let entity = QuotaEntity { user, client_id, ip };
     edit::run(client, console, vec![Edit::Quotas { entity, values }], consent).await
 }
 
+/// A table with a row for each limit.
 fn text(list: &QuotaList) -> String {
+    let head = ["USER", "CLIENT ID", "IP", "QUOTA", "VALUE"].map(|name| (name, Flush::Left));
     let mut rows = Vec::new();
-    for definition::Quota { entity: QuotaEntity { user, client_id, ip }, limits } in &list.items {
-        let names = [user, client_id, ip].map(|name| name.clone().unwrap_or_default());
-        rows.extend(
-            limits.iter().map(|(key, value)| names.iter().chain([key, value]).cloned().collect()),
-        );
+    for definition::Quota { entity, limits } in &list.items {
+        for (name, value) in limits {
+            rows.push(vec![
+                entity.user.clone().unwrap_or_default(),
+                entity.client_id.clone().unwrap_or_default(),
+                entity.ip.clone().unwrap_or_default(),
+                name.clone(),
+                value.clone(),
+            ]);
+        }
     }
-    table(&["USER", "CLIENT ID", "IP", "QUOTA", "VALUE"].map(|name| (name, Flush::Left)), &rows)
+    table(&head, &rows)
 }
