@@ -74,3 +74,26 @@ impl Drop for Progress<'_> {
         }
     }
 }
+
+/// A progress line for work of which only the remainder is known. It appears with the first update,
+/// whose remainder becomes the total. Dropping it clears it.
+#[derive(Debug)]
+pub struct Countdown<'a> {
+    console: &'a Console,
+    what: &'static str,
+    line: Option<Progress<'a>>,
+}
+
+impl<'a> Countdown<'a> {
+    /// Shows nothing yet.
+    pub const fn new(console: &'a Console, what: &'static str) -> Self {
+        Self { console, what, line: None }
+    }
+
+    /// Updates the line with the amount that is `left`.
+    pub fn at(&mut self, left: u64, detail: &str) {
+        let line = self.line.get_or_insert_with(|| Progress::new(self.console, self.what, left));
+        let done = line.total.saturating_sub(left);
+        line.at(done, detail);
+    }
+}

@@ -1,40 +1,86 @@
-//! `walrusctl disk`.
+//! `walrusctl disk`: lists the disks of all nodes, and adds, drains and removes one.
 
 use std::{path::Path, time::Duration};
 
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 use walrus_admin_api::{
+    cut::{self, PlannedCut},
     disk::{DiskChange, DiskChanged, DiskList, DiskRequest, DiskState, NodeDisk},
     printable,
 };
 use walrus_admin_client::Client;
 
 use crate::{
-    cli::{Disk, OneDisk},
+    cli::{Consent, Disk, OneDisk},
     consent::confirm,
     failure::{Exit, Failure},
-    out::{Console, Flush, bytes, table},
-    progress::Progress,
+    follow::Deadline,
+    out::{
+        Console,
+        Flush::{Left, Right},
+        bytes, table,
+    },
+    progress::Countdown,
 };
 
 const ROUTE: &str = "/v1/disks";
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// The time between two requests while the command waits for a drain.
+const POLL_EVERY: Duration = Duration::from_millis(500);
 
 /// # Errors
 /// The node refuses or does not respond, or the user declined.
 pub(super) async fn run(client: &Client, console: &Console, verb: Disk) -> Result<(), Failure> {
-    let (disk, change, accept_data_loss, follow) = match verb {
-        Disk::List => return console.show(&client.get::<DiskList>(ROUTE).await?, list_text),
-        Disk::Add(disk) => (disk, DiskChange::Add, false, None),
-        Disk::Drain { disk, follow } => (disk, DiskChange::Drain, false, Some(follow)),
-        Disk::Remove { disk, accept_data_loss } => {
-            (disk, DiskChange::Remove, accept_data_loss, None)
+    match verb {
+        Disk::List => {
+            let list: DiskList = client.get(ROUTE).await?;
+            console.show(&list, list_text)
         }
-    };
-    let OneDisk { node, path, consent } = disk;
-    let mut request = DiskRequest { node, path, change, accept_data_loss, dry_run: true };
+        Disk::Add(disk) => {
+            change(client, console, dry_run(&disk, DiskChange::Add), disk.consent, None).await
+        }
+        Disk::Drain { disk, follow } => {
+            let wait_for = follow.wait.then_some(follow.timeout);
+            change(client, console, dry_run(&disk, DiskChange::Drain), disk.consent, wait_for).await
+        }
+        Disk::Remove { disk, accept_data_loss } => {
+            let request = DiskRequest { accept_data_loss, ..dry_run(&disk, DiskChange::Remove) };
+            change(client, console, request, disk.consent, None).await
+        }
+    }
+}
+
+/// The request for the plan of a change.
+fn dry_run(disk: &OneDisk, change: DiskChange) -> DiskRequest {
+    let path = disk.path.clone();
+    DiskRequest { node: disk.node, path, change, accept_data_loss: false, dry_run: true }
+}
+
+/// Plans, asks and changes. With `wait_for`, it then waits that long for the end of the drain.
+async fn change(
+    client: &Client,
+    console: &Console,
+    mut request: DiskRequest,
+    consent: Consent,
+    wait_for: Option<Duration>,
+) -> Result<(), Failure> {
     let plan: DiskChanged = client.send(ROUTE, &request).await?;
-    for cut in &plan.cuts {
+    note_cuts(console, &plan.cuts);
+    if consent.dry_run {
+        return console.show(&plan, |plan| format!("plan: {}\n", printable(&plan.effect)));
+    }
+    confirm(console, consent.yes, format_args!("{}. Continue?", printable(&plan.effect)))?;
+    request.dry_run = false;
+    let mut done: DiskChanged = client.send(ROUTE, &request).await?;
+    if let Some(timeout) = wait_for {
+        wait_until_drained(client, console, &request, timeout).await?;
+        done.effect = format!("{} of {} is drained", request.path, request.node);
+    }
+    console.show(&done, |done| format!("{}\n", printable(&done.effect)))
+}
+
+/// Shows the records that a removal gives up, and what that means for their clients.
+fn note_cuts(console: &Console, cuts: &[PlannedCut]) {
+    for cut in cuts {
         let offsets = match cut.to {
             Some(to) => format!("{} to {}", cut.from, to.plus(-1)),
             None => format!("from {} on", cut.from),
@@ -42,83 +88,76 @@ pub(super) async fn run(client: &Client, console: &Console, verb: Disk) -> Resul
         let topic = printable(&cut.topic);
         console.note(format_args!("Offsets {offsets} of {topic}/{} are given up.", cut.partition));
     }
-    for sentence in walrus_admin_api::cut::sentences(&plan.cuts) {
+    for sentence in cut::sentences(cuts) {
         console.note(sentence);
     }
-    if consent.dry_run {
-        return console.show(&plan, |plan| format!("plan: {}\n", printable(&plan.effect)));
-    }
-    confirm(console, consent.yes, format_args!("{}. Continue?", printable(&plan.effect)))?;
-    request.dry_run = false;
-    let mut done: DiskChanged = client.send(ROUTE, &request).await?;
-    if let Some(follow) = follow.filter(|it| it.wait) {
-        drained(client, console, &request, follow.timeout).await?;
-        done.effect = format!("{} of {node} is drained", request.path);
-    }
-    console.show(&done, |done| format!("{}\n", printable(&done.effect)))
 }
 
-async fn drained(
+async fn wait_until_drained(
     client: &Client,
     console: &Console,
     request: &DiskRequest,
-    limit: Duration,
+    timeout: Duration,
 ) -> Result<(), Failure> {
-    let began = Instant::now();
-    let mut shown = None;
-    let not_drained = |exit, why: &str| {
-        Failure::new(exit, "the disk is not drained", why).next("walrusctl disk list")
-    };
-    while began.elapsed() < limit {
-        let list: DiskList = client.get(ROUTE).await?;
-        let node = list.items.into_iter().find(|one| one.node == request.node);
-        let (disks, silent) = node.map(|node| (node.disks, node.silent)).unwrap_or_default();
-        match (
-            disks.into_iter().find(|one| Path::new(&one.path) == Path::new(&request.path)),
-            silent,
-        ) {
-            (_, Some(why)) => return Err(not_drained(Exit::Unreachable, &why)),
-            (Some(NodeDisk { state: DiskState::Drained, .. }), _) => return Ok(()),
-            (Some(NodeDisk { state: DiskState::Draining, segments, problem, .. }), _) => {
-                let left = segments.unwrap_or(0);
-                let (progress, all) = shown
-                    .get_or_insert_with(|| (Progress::new(console, "moving segments", left), left));
-                progress.at(all.saturating_sub(left), &printable(&problem.unwrap_or_default()));
+    const ENDED: &str = "its drain was ended";
+    let deadline = Deadline::after(timeout);
+    let mut segments = Countdown::new(console, "moving segments");
+    while !deadline.is_past() {
+        let Some(disk) = find_disk(client, request).await? else {
+            return Err(not_drained(Exit::Failed, ENDED));
+        };
+        let problem = disk.problem.as_deref();
+        match disk.state {
+            DiskState::Drained => return Ok(()),
+            DiskState::Draining => {
+                segments.at(disk.segments.unwrap_or(0), &printable(problem.unwrap_or_default()));
             }
-            (other, _) => {
-                let why = other.and_then(|disk| disk.problem);
-                return Err(not_drained(
-                    Exit::Failed,
-                    why.as_deref().unwrap_or("its drain was ended"),
-                ));
-            }
+            _ => return Err(not_drained(Exit::Failed, problem.unwrap_or(ENDED))),
         }
-        sleep(LOOK_EVERY).await;
+        sleep(POLL_EVERY).await;
     }
     Err(not_drained(Exit::Running, "the time is over; the drain goes on"))
 }
 
+/// The state of the disk that is being drained. `None` if its node does not have it any more.
+async fn find_disk(client: &Client, request: &DiskRequest) -> Result<Option<NodeDisk>, Failure> {
+    let list: DiskList = client.get(ROUTE).await?;
+    let Some(node) = list.items.into_iter().find(|node| node.node == request.node) else {
+        return Ok(None);
+    };
+    if let Some(why) = &node.silent {
+        return Err(not_drained(Exit::Unreachable, why));
+    }
+    // As paths, `/mnt/disk3/` and `/mnt/disk3` are equal.
+    Ok(node.disks.into_iter().find(|disk| Path::new(&disk.path) == Path::new(&request.path)))
+}
+
+fn not_drained(exit: Exit, why: &str) -> Failure {
+    Failure::new(exit, "the disk is not drained", why).next("walrusctl disk list")
+}
+
+/// A table of the disks, and a paragraph for each problem.
 fn list_text(list: &DiskList) -> String {
-    let left = |name| (name, Flush::Left);
-    let right = |name| (name, Flush::Right);
     let head = [
-        left("NODE"),
-        left("PATH"),
-        left("STATE"),
-        right("FREE"),
-        right("SIZE"),
-        right("SEGMENTS"),
-        right("WRITTEN"),
+        ("NODE", Left),
+        ("PATH", Left),
+        ("STATE", Left),
+        ("FREE", Right),
+        ("SIZE", Right),
+        ("SEGMENTS", Right),
+        ("WRITTEN", Right),
     ];
     let mut rows = Vec::new();
-    let mut notes = Vec::new();
-    for one in &list.items {
-        let node = one.node;
-        notes.extend(
-            one.silent.iter().map(|why| format!("the disks of {node} are not known: {why}")),
-        );
-        for disk in &one.disks {
-            notes.extend(disk.problem.iter().map(|why| format!("{node} {}: {why}", disk.path)));
+    let mut problems = Vec::new();
+    for of_node in &list.items {
+        let node = of_node.node;
+        if let Some(why) = &of_node.silent {
+            problems.push(format!("the disks of {node} are not known: {why}"));
+        }
+        for disk in &of_node.disks {
+            if let Some(why) = &disk.problem {
+                problems.push(format!("{node} {}: {why}", disk.path));
+            }
             rows.push(vec![
                 node.to_string(),
                 disk.path.clone(),
@@ -130,5 +169,9 @@ fn list_text(list: &DiskList) -> String {
             ]);
         }
     }
-    notes.iter().fold(table(&head, &rows), |text, note| format!("{text}\n{}\n", printable(note)))
+    let mut text = table(&head, &rows);
+    for problem in &problems {
+        text += &format!("\n{}\n", printable(problem));
+    }
+    text
 }

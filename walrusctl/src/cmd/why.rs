@@ -1,4 +1,4 @@
-//! `walrusctl why`.
+//! `walrusctl why`: shows the cause that the cluster finds for the state of an object.
 
 use walrus_admin_api::{finding::Object, printable, why::Why};
 use walrus_admin_client::Client;
@@ -11,10 +11,16 @@ pub(super) async fn run(
     console: &Console,
 ) -> Result<(), Failure> {
     let why: Why = client.get(&object.path()).await?;
-    console.show(&why, |Why { cause, evidence }| {
-        let mut lines = vec![cause.message.clone()];
-        lines.extend(evidence.iter().map(|line| format!("  {line}")));
-        lines.extend(cause.next.iter().map(|next| format!("next: {next}")));
-        lines.iter().map(|line| printable(line) + "\n").collect()
-    })
+    console.show(&why, text)
+}
+
+fn text(why: &Why) -> String {
+    let mut text = format!("{}\n", printable(&why.cause.message));
+    for line in &why.evidence {
+        text += &format!("  {}\n", printable(line));
+    }
+    if let Some(next) = &why.cause.next {
+        text += &format!("next: {}\n", printable(next));
+    }
+    text
 }
