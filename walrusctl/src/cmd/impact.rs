@@ -1,9 +1,14 @@
-//! `walrusctl impact` and `walrusctl node may-stop`.
+//! `walrusctl impact` and `walrusctl node may-stop`: whether it is safe to stop some nodes now.
 
 use std::time::Duration;
 
 use tokio::time::sleep;
-use walrus_admin_api::{Code, cluster::ClusterStatus, finding::Severity, impact::NodeImpact};
+use walrus_admin_api::{
+    Code,
+    cluster::{ClusterStatus, Readiness},
+    finding::Severity,
+    impact::NodeImpact,
+};
 use walrus_admin_client::{Client, ClientError};
 use walrus_types::NodeId;
 
@@ -14,12 +19,73 @@ use crate::{
     out::{Console, list},
 };
 
-/// Each question makes a node read all chains.
-pub(super) const ASK_EVERY: Duration = Duration::from_secs(1);
+/// The time between two requests. It is long, because each one makes a node read all chains.
+const POLL_EVERY: Duration = Duration::from_secs(1);
 
-/// A node that is silent for longer serves nobody, so a stop hook ends.
+/// How long `may-stop` waits for a node that does not respond. Such a node serves nobody, so a stop
+/// hook gains nothing by waiting longer.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 
+/// Why a node may not stop. Its probe needs no login, and so it gives no details.
+const NEEDED: &str = "the cluster needs this node now; walrusctl impact says why";
+
+/// Shows what would stop, or be at risk, without some nodes.
+///
+/// # Errors
+/// It is not safe to stop them.
+pub(super) async fn run(args: Impact, client: &Client, console: &Console) -> Result<(), Failure> {
+    let Impact { mut nodes, rack, accept_unreplicated, follow } = args;
+    if let Some(rack) = rack {
+        nodes.extend(nodes_of_rack(client, &rack).await?);
+    }
+    let deadline = Deadline::after(follow.timeout);
+    let mut pauses = Pauses::new(console);
+    let impact = loop {
+        let may_wait = follow.wait && !deadline.is_past();
+        match ask(client, &nodes, accept_unreplicated).await {
+            Ok(impact) if may_wait && !impact.safe => pauses.pause(reasons(&impact)).await,
+            Err(why) if may_wait && why.is_passing() => pauses.pause(why.to_string()).await,
+            result => break result?,
+        }
+    };
+    console.show(&impact, text)?;
+    if impact.safe { Ok(()) } else { Err(not_safe(follow)) }
+}
+
+/// Asks the node of the first endpoint whether it may stop.
+///
+/// # Errors
+/// It may not.
+pub(super) async fn may_stop(
+    follow: Follow,
+    client: &Client,
+    console: &Console,
+) -> Result<(), Failure> {
+    let allows_stop = |readiness: &Readiness| readiness.state == "may_stop";
+    let deadline = Deadline::after(follow.timeout);
+    let mut silence = Deadline::after(SILENCE_MAX);
+    let mut pauses = Pauses::new(console);
+    let readiness = loop {
+        let may_wait = follow.wait && !deadline.is_past();
+        match client.probe(&client.endpoints()[0], "/stopz").await {
+            Ok(readiness) if may_wait && !allows_stop(&readiness) => {
+                silence = Deadline::after(SILENCE_MAX);
+                pauses.pause(NEEDED.to_owned()).await;
+            }
+            Err(why @ ClientError::NoAnswer { .. }) if may_wait && !silence.is_past() => {
+                pauses.pause(why.to_string()).await;
+            }
+            result => break result?,
+        }
+    };
+    if allows_stop(&readiness) {
+        return console.show(&readiness, |_| "this node may stop\n".to_owned());
+    }
+    console.show(&readiness, |_| format!("{NEEDED}\n"))?;
+    Err(not_safe(follow))
+}
+
+/// Asks the cluster what would happen without `nodes`.
 pub(super) async fn ask(
     client: &Client,
     nodes: &[NodeId],
@@ -30,128 +96,98 @@ pub(super) async fn ask(
         list(nodes),
         u8::from(accepts_unreplicated)
     );
-    match (client.get(&path).await, nodes) {
-        (Err(why), [node]) if why.refusal().is_some_and(|it| it.code == Code::NotFound) => {
-            by_health(client, *node, accepts_unreplicated).await?.ok_or(why)
-        }
-        (known, _) => known,
+    let why = match client.get(&path).await {
+        Ok(impact) => return Ok(impact),
+        Err(why) => why,
+    };
+    // Either the node is unknown, or the cluster runs a version that lacks the route.
+    let is_not_found = why.refusal().is_some_and(|refusal| refusal.code == Code::NotFound);
+    if is_not_found
+        && let [node] = nodes
+        && let Some(impact) = estimate_from_health(client, *node, accepts_unreplicated).await?
+    {
+        return Ok(impact);
     }
+    Err(why)
 }
 
-/// For the upgrade from a version without the route. `None` if the node is unknown.
-async fn by_health(
+/// Replaces the route `/v1/impact`, so that a rolling restart can upgrade a cluster that lacks it.
+/// `None` if the node is unknown.
+async fn estimate_from_health(
     client: &Client,
     node: NodeId,
     accepts_unreplicated: bool,
 ) -> Result<Option<NodeImpact>, ClientError> {
     let status: ClusterStatus = client.get("/v1/cluster").await?;
-    let Some(known) = status.node(node) else { return Ok(None) };
-    let findings = client.health().await?.findings.into_iter();
-    let risks: Vec<String> =
-        findings.filter(|it| it.severity > Severity::Note).map(|it| it.message).collect();
-    let stops = [
-        (status.group.voters <= status.group.quorum, "the metadata quorum has no voter to spare"),
-        (
-            known.holding.sole > 0 && !accepts_unreplicated,
-            "the node has the only copy of some segments",
-        ),
-    ];
-    let stops: Vec<String> =
-        stops.iter().filter(|(is, _)| *is).map(|(_, why)| (*why).into()).collect();
+    let Some(member) = status.node(node) else { return Ok(None) };
+    let mut risks = Vec::new();
+    for finding in client.health().await?.findings {
+        if finding.severity > Severity::Note {
+            risks.push(finding.message);
+        }
+    }
+    let mut stops = Vec::new();
+    if status.group.voters <= status.group.quorum {
+        stops.push("the metadata quorum has no voter to spare".to_owned());
+    }
+    if member.holding.sole > 0 && !accepts_unreplicated {
+        stops.push("the node has the only copy of some segments".to_owned());
+    }
+    let safe = stops.is_empty() && risks.is_empty();
     let notes = vec!["an older node has answered, so min.insync.replicas was not checked".into()];
-    Ok(Some(NodeImpact {
-        nodes: vec![node],
-        safe: stops.is_empty() && risks.is_empty(),
-        stops,
-        risks,
-        notes,
-    }))
+    Ok(Some(NodeImpact { nodes: vec![node], safe, stops, risks, notes }))
 }
 
+/// Why it is not safe to stop the nodes, in one line.
 pub(super) fn reasons(impact: &NodeImpact) -> String {
     [&impact.stops[..], &impact.risks[..]].concat().join("; ")
 }
 
-/// Writes a note unless it is the last one again.
-pub(super) fn progress(console: &Console, last: &mut String, now: String) {
-    if *last != now {
-        console.note(format_args!("waiting: {now}"));
-        *last = now;
+/// The pauses between the requests of a command that waits until nodes may stop.
+pub(super) struct Pauses<'a> {
+    console: &'a Console,
+    last_reason: String,
+}
+
+impl<'a> Pauses<'a> {
+    pub(super) const fn new(console: &'a Console) -> Self {
+        Self { console, last_reason: String::new() }
+    }
+
+    /// Shows `reason` unless the last pause had the same one, and sleeps until the next request.
+    pub(super) async fn pause(&mut self, reason: String) {
+        if reason != self.last_reason {
+            self.console.note(format_args!("waiting: {reason}"));
+            self.last_reason = reason;
+        }
+        sleep(POLL_EVERY).await;
     }
 }
 
-pub(super) async fn run(what: Impact, client: &Client, console: &Console) -> Result<(), Failure> {
-    let Impact { mut nodes, rack, accept_unreplicated, follow } = what;
-    if let Some(rack) = rack {
-        let status: ClusterStatus = client.get("/v1/cluster").await?;
-        let named = nodes.len();
-        nodes.extend(
-            status.members().filter(|it| it.rack.as_ref() == Some(&rack)).map(|it| it.node),
-        );
-        if nodes.len() == named {
-            return Err(
-                Failure::new(Exit::NotFound, "no such rack", rack).next("walrusctl node list")
-            );
-        }
+async fn nodes_of_rack(client: &Client, rack: &str) -> Result<Vec<NodeId>, Failure> {
+    let status: ClusterStatus = client.get("/v1/cluster").await?;
+    let members = status.members().filter(|member| member.rack.as_deref() == Some(rack));
+    let nodes: Vec<NodeId> = members.map(|member| member.node).collect();
+    if nodes.is_empty() {
+        return Err(Failure::new(Exit::NotFound, "no such rack", rack).next("walrusctl node list"));
     }
-    let until = Deadline::after(follow.timeout);
-    let mut said = String::new();
-    let impact = loop {
-        let waits = follow.wait && !until.is_past();
-        match ask(client, &nodes, accept_unreplicated).await {
-            Ok(impact) if waits && !impact.safe => progress(console, &mut said, reasons(&impact)),
-            Err(why) if waits && why.is_passing() => progress(console, &mut said, why.to_string()),
-            known => break known?,
-        }
-        sleep(ASK_EVERY).await;
-    };
-    console.show(&impact, text)?;
-    verdict(impact.safe, follow)
+    Ok(nodes)
 }
 
-fn verdict(is_safe: bool, follow: Follow) -> Result<(), Failure> {
+/// With `--wait`, the exit status is that of every timeout.
+fn not_safe(follow: Follow) -> Failure {
     let exit = if follow.wait { Exit::Running } else { Exit::Unhealthy };
-    if is_safe { Ok(()) } else { Err(Failure::new(exit, "do not stop it", "it is still not safe")) }
+    Failure::new(exit, "do not stop it", "it is still not safe")
 }
 
 fn text(impact: &NodeImpact) -> String {
-    let mut text = format!(
-        "{} to stop {} now\n",
-        if impact.safe { "SAFE" } else { "NOT SAFE" },
-        list(&impact.nodes)
-    );
-    for (kind, lines) in
-        [("stops", &impact.stops), ("risk", &impact.risks), ("note", &impact.notes)]
-    {
-        text.extend(lines.iter().map(|line| format!("  {kind:5}  {line}\n")));
+    let verdict = if impact.safe { "SAFE" } else { "NOT SAFE" };
+    let mut text = format!("{verdict} to stop {} now\n", list(&impact.nodes));
+    let kinds = [("stops", &impact.stops), ("risk", &impact.risks), ("note", &impact.notes)];
+    for (kind, lines) in kinds {
+        for line in lines {
+            text += &format!("  {kind:5}  {line}\n");
+        }
     }
     text
-}
-
-pub(super) async fn may_stop(
-    follow: Follow,
-    client: &Client,
-    console: &Console,
-) -> Result<(), Failure> {
-    const NEEDED: &str = "the cluster needs this node now; walrusctl impact says why";
-    let until = Deadline::after(follow.timeout);
-    let mut said = String::new();
-    let mut hangs = Deadline::after(SILENCE_MAX);
-    let answer = loop {
-        let waits = follow.wait && !until.is_past();
-        match client.probe(&client.endpoints()[0], "/stopz").await {
-            Ok(answer) if waits && answer.state != "may_stop" => {
-                hangs = Deadline::after(SILENCE_MAX);
-                progress(console, &mut said, NEEDED.into());
-            }
-            Err(why @ ClientError::NoAnswer { .. }) if waits && !hangs.is_past() => {
-                progress(console, &mut said, why.to_string());
-            }
-            known => break known?,
-        }
-        sleep(ASK_EVERY).await;
-    };
-    let may = answer.state == "may_stop";
-    console.show(&answer, |_| format!("{}\n", if may { "this node may stop" } else { NEEDED }))?;
-    verdict(may, follow)
 }

@@ -1,16 +1,23 @@
-//! `walrusctl cluster restart`: one node after the other, each behind the gate of `impact`.
+//! `walrusctl cluster restart`: restarts one node after the other, with a command of the user.
+//!
+//! For each node it waits until `impact` allows the stop, runs the command, and waits until the
+//! node serves again. The controller comes last, so that the cluster elects a new one only once.
 
-use std::{io, process::Command};
+use std::{fmt::Display, io, process::Command};
 
 use serde::Serialize;
 use tokio::time::sleep;
 use walrus_admin_api::{
-    Endpoint, Kind, cluster::ClusterStatus, health::Verdict, in_shell, node::Node,
+    Endpoint, Kind,
+    cluster::ClusterStatus,
+    health::{ClusterHealth, Verdict},
+    in_shell,
+    node::Node,
 };
 use walrus_admin_client::Client;
 use walrus_types::NodeId;
 
-use super::impact::{self, ASK_EVERY, progress, reasons};
+use super::impact::{self, Pauses, reasons};
 use crate::{
     cli::Restart,
     consent::confirm,
@@ -19,187 +26,223 @@ use crate::{
     out::{Console, list},
 };
 
+/// The plan or the result of `cluster restart`.
 #[derive(Debug, Serialize)]
-struct Restarted {
-    /// In their order.
+struct ClusterRestart {
+    /// In the order of their restarts.
     nodes: Vec<NodeId>,
     /// False for a plan.
     done: bool,
 }
 
-impl Kind for Restarted {
+impl Kind for ClusterRestart {
     const KIND: &'static str = "ClusterRestart";
 }
 
-pub(super) async fn run(how: Restart, client: &Client, console: &Console) -> Result<(), Failure> {
-    if !how.exec.contains("{node}") && !how.exec.contains("{host}") {
-        return Err(Failure::new(
-            Exit::Usage,
-            "nothing was restarted",
-            "the command names no node",
-        )
-        .next("put {node} or {host} into it"));
+pub(super) async fn run(args: Restart, client: &Client, console: &Console) -> Result<(), Failure> {
+    if !args.exec.contains("{node}") && !args.exec.contains("{host}") {
+        let failure =
+            Failure::new(Exit::Usage, "nothing was restarted", "the command names no node");
+        return Err(failure.next("put {node} or {host} into it"));
     }
-    let rolling = Rolling { client: client.with_registered().await, console, how };
-    let mut left = rolling.plan().await?;
-    if rolling.how.consent.dry_run {
-        return console.show(&Restarted { nodes: left, done: false }, |it| {
-            format!("would restart {}\n", list(&it.nodes))
-        });
+    // The given endpoint is down during its own restart, so the client needs those of all nodes.
+    let restarter = Restarter { client: client.with_registered().await, console, args };
+    let mut left = restarter.plan().await?;
+    if restarter.args.consent.dry_run {
+        return console.show(&ClusterRestart { nodes: left, done: false }, text);
     }
-    confirm(console, rolling.how.consent.yes, "Restart these nodes?")?;
-    let mut nodes = Vec::new();
+    confirm(console, restarter.args.consent.yes, "Restart these nodes?")?;
+    let mut restarted = Vec::new();
     while !left.is_empty() {
-        let rest = format!(
-            "see walrusctl cluster health; to go on, repeat the command with the nodes that are left: {}",
+        let how_to_continue = format!(
+            "see walrusctl cluster health; to go on, repeat the command with the nodes that are \
+             left: {}",
             list(&left)
         );
-        console.goes_on(&rest);
-        let node = rolling.next(&left).await.map_err(|why| why.next(rest))?;
+        console.goes_on(&how_to_continue);
+        let node = restarter.restart_next(&left).await.map_err(|why| why.next(how_to_continue))?;
         left.retain(|other| *other != node);
-        nodes.push(node);
+        restarted.push(node);
     }
-    console.show(&Restarted { nodes, done: true }, |it| format!("restarted {}\n", list(&it.nodes)))
+    console.show(&ClusterRestart { nodes: restarted, done: true }, text)
 }
 
-struct Rolling<'c> {
+fn text(restart: &ClusterRestart) -> String {
+    let verb = if restart.done { "restarted" } else { "would restart" };
+    format!("{verb} {}\n", list(&restart.nodes))
+}
+
+/// The steps of a rolling restart.
+struct Restarter<'a> {
     client: Client,
-    console: &'c Console,
-    how: Restart,
+    console: &'a Console,
+    args: Restart,
 }
 
-fn refused(why: impl std::fmt::Display) -> Failure {
-    Failure::new(Exit::Refused, "it is not safe to restart", why)
-}
-
-fn check_all_run(status: &ClusterStatus) -> Result<(), Failure> {
-    let down = status.members().find(|node| !node.state.serves());
-    down.map_or(Ok(()), |it| {
-        Err(refused(format!("{} is down", it.node)).next("start it, or remove it"))
-    })
-}
-
-impl Rolling<'_> {
-    /// Refuses at once what would stop the restart half way.
+impl Restarter<'_> {
+    /// Shows the command for each node, and returns the nodes in their order.
+    ///
+    /// # Errors
+    /// Something would stop the restart half way.
     async fn plan(&self) -> Result<Vec<NodeId>, Failure> {
-        let status: ClusterStatus = self.client.get("/v1/cluster").await?;
-        check_all_run(&status)?;
-        let named = &self.how.nodes;
-        if let Some(unknown) = named.iter().find(|id| status.members().all(|it| it.node != **id)) {
-            return Err(
-                Failure::new(Exit::NotFound, "no such node", unknown).next("walrusctl node list")
-            );
+        let status = self.status_if_all_serve().await?;
+        let named = &self.args.nodes;
+        let is_member = |id: NodeId| status.members().any(|node| node.node == id);
+        if let Some(unknown) = named.iter().find(|id| !is_member(**id)) {
+            let failure = Failure::new(Exit::NotFound, "no such node", unknown);
+            return Err(failure.next("walrusctl node list"));
         }
-        let mut nodes: Vec<&Node> =
-            status.members().filter(|it| named.is_empty() || named.contains(&it.node)).collect();
-        nodes.sort_by_key(|it| Some(it.node) == status.group.leader);
-        for node in &nodes {
-            let impact =
-                impact::ask(&self.client, &[node.node], self.how.accept_unreplicated).await?;
+        let mut order = Vec::new();
+        for node in in_order(&status).filter(|node| named.is_empty() || named.contains(&node.node))
+        {
+            let id = node.node;
+            let impact = impact::ask(&self.client, &[id], self.args.accept_unreplicated).await?;
+            // A risk may pass while the restart waits for it, so only what would stop counts here.
             if !impact.stops.is_empty() {
-                return Err(refused(format!("without {}, {}", node.node, reasons(&impact))).next("add nodes or replicas; --accept-unreplicated lets topics with one replica stop"));
+                let next = "add nodes or replicas; --accept-unreplicated lets topics with one \
+                            replica stop";
+                return Err(not_safe(format!("without {id}, {}", reasons(&impact))).next(next));
             }
-            self.console.note(format_args!("  {}: {}", node.node, self.command(node)?));
+            self.console.note(format_args!("  {id}: {}", self.command_for(node)?));
+            order.push(id);
         }
-        Ok(nodes.iter().map(|it| it.node).collect())
+        Ok(order)
     }
 
-    fn command(&self, node: &Node) -> Result<String, Failure> {
-        let command = self.how.exec.replace("{node}", &node.node.0.to_string());
-        // Quotes would not help: the place may be within quotes.
-        match node.addresses.peer.parse::<Endpoint>() {
-            Ok(at) if in_shell(at.host()) == at.host() && !at.host().starts_with('-') => {
-                Ok(command.replace("{host}", at.host()))
-            }
-            _ if !command.contains("{host}") => Ok(command),
-            _ => Err(refused(format!("{:?} has no plain host name", node.addresses.peer))),
-        }
-    }
-
-    /// Restarts one of these nodes.
-    async fn next(&self, left: &[NodeId]) -> Result<NodeId, Failure> {
-        let node = self.gate(left).await?;
+    /// Restarts one of the nodes that are `left`, and returns it.
+    async fn restart_next(&self, left: &[NodeId]) -> Result<NodeId, Failure> {
+        let node = self.wait_until_safe(left).await?;
         let id = node.node;
-        let until = || Deadline::after(self.how.timeout);
         self.console.note(format_args!("{id}: restarting"));
         self.execute(&node).await?;
         self.console.note(format_args!("{id}: waiting until it serves again"));
-        let is_back = |status: &ClusterStatus| {
-            status
-                .node(id)
-                .filter(|it| it.incarnation > node.incarnation && it.state.serves())
-                .map(drop)
-        };
-        follow(
-            until(),
-            || self.client.get("/v1/cluster"),
-            is_back,
-            |_| format!("{id} has not started again"),
-        )
-        .await?;
-        follow(
-            until(),
-            || self.client.health(),
-            |health| {
-                let check = health.checks.iter().find(|check| check.node == id)?;
-                let is_ready =
-                    check.answer.as_ref().map_or_else(|| check.runs(), |it| it.state == "ready");
-                (is_ready && health.verdict != Verdict::Failed).then_some(id)
-            },
-            |last| last.map(|health| health.summary.clone()).unwrap_or_default(),
-        )
-        .await
+        self.wait_until_registered(&node).await?;
+        self.wait_until_ready(id).await?;
+        Ok(id)
     }
 
-    /// Waits until the next node may stop.
-    async fn gate(&self, left: &[NodeId]) -> Result<Node, Failure> {
-        let until = Deadline::after(self.how.timeout);
-        let mut said = String::new();
+    /// Waits until the next of the nodes that are `left` may stop, and returns it.
+    async fn wait_until_safe(&self, left: &[NodeId]) -> Result<Node, Failure> {
+        let deadline = self.step_deadline();
+        let mut pauses = Pauses::new(self.console);
         loop {
-            let status: ClusterStatus = self.client.get("/v1/cluster").await?;
-            check_all_run(&status)?;
-            let next = status
-                .members()
-                .filter(|it| left.contains(&it.node))
-                .min_by_key(|it| Some(it.node) == status.group.leader);
-            let next = next.ok_or_else(|| refused("a node was removed meanwhile"))?;
-            let why =
-                match impact::ask(&self.client, &[next.node], self.how.accept_unreplicated).await {
-                    Ok(impact) if impact.safe => return Ok(next.clone()),
-                    Ok(impact) => format!("without {}, {}", next.node, reasons(&impact)),
-                    Err(why) if why.is_passing() => why.to_string(),
-                    Err(why) => return Err(why.into()),
-                };
-            if until.is_past() {
-                return Err(refused(why));
+            // The node is chosen again each time, because the controller may have changed.
+            let status = self.status_if_all_serve().await?;
+            let Some(node) = in_order(&status).find(|node| left.contains(&node.node)) else {
+                return Err(not_safe("a node was removed meanwhile"));
+            };
+            let id = node.node;
+            let why = match impact::ask(&self.client, &[id], self.args.accept_unreplicated).await {
+                Ok(impact) if impact.safe => return Ok(node.clone()),
+                Ok(impact) => format!("without {id}, {}", reasons(&impact)),
+                Err(why) if why.is_passing() => why.to_string(),
+                Err(why) => return Err(why.into()),
+            };
+            if deadline.is_past() {
+                return Err(not_safe(why));
             }
-            progress(self.console, &mut said, why);
-            sleep(ASK_EVERY).await;
+            pauses.pause(why).await;
         }
     }
 
+    /// Runs the command for a node, and waits for its end.
     async fn execute(&self, node: &Node) -> Result<(), Failure> {
         let failed = |why: String| {
             Failure::new(Exit::Failed, format!("the command for {} failed", node.node), why)
         };
-        let child =
-            Command::new("sh").args(["-c", &self.command(node)?]).stdout(io::stderr()).spawn();
-        let mut child = child.map_err(|why| failed(why.to_string()))?;
-        let until = Deadline::after(self.how.timeout);
+        // Standard output is only for the result of this program.
+        let mut child = Command::new("sh")
+            .args(["-c", &self.command_for(node)?])
+            .stdout(io::stderr())
+            .spawn()
+            .map_err(|why| failed(why.to_string()))?;
+        let deadline = self.step_deadline();
         loop {
-            match child.try_wait().map_err(|why| failed(why.to_string()))? {
-                Some(status) if status.success() => return Ok(()),
-                Some(status) => return Err(failed(status.to_string())),
-                // It may be in the middle of an upgrade, so it is not killed.
-                None if until.is_past() => {
-                    return Err(failed(format!(
-                        "process {} still runs after {:?}",
-                        child.id(),
-                        until.timeout()
-                    )));
-                }
-                None => sleep(POLL_EVERY).await,
+            if let Some(status) = child.try_wait().map_err(|why| failed(why.to_string()))? {
+                return if status.success() { Ok(()) } else { Err(failed(status.to_string())) };
             }
+            // The command may be in the middle of an upgrade, so it is not killed.
+            if deadline.is_past() {
+                let timeout = deadline.timeout();
+                return Err(failed(format!("process {} still runs after {timeout:?}", child.id())));
+            }
+            sleep(POLL_EVERY).await;
         }
     }
+
+    /// Waits for a greater broker epoch than the node had `before`. The command may end while the
+    /// old process still serves, and only the epoch tells the two processes apart.
+    async fn wait_until_registered(&self, before: &Node) -> Result<(), Failure> {
+        let id = before.node;
+        let is_back = |status: &ClusterStatus| {
+            let node = status.node(id)?;
+            (node.incarnation > before.incarnation && node.state.serves()).then_some(())
+        };
+        let status = || self.client.get("/v1/cluster");
+        follow(self.step_deadline(), status, is_back, |_| format!("{id} has not started again"))
+            .await
+    }
+
+    async fn wait_until_ready(&self, id: NodeId) -> Result<(), Failure> {
+        let is_ready = |health: &ClusterHealth| {
+            let check = health.checks.iter().find(|check| check.node == id)?;
+            let is_node_ready = match &check.answer {
+                Some(answer) => answer.state == "ready",
+                // Its admin port cannot be reached from here, so the view of other nodes counts.
+                None => check.runs(),
+            };
+            (is_node_ready && health.verdict != Verdict::Failed).then_some(())
+        };
+        let summary = |last: Option<&ClusterHealth>| {
+            last.map(|health| health.summary.clone()).unwrap_or_default()
+        };
+        follow(self.step_deadline(), || self.client.health(), is_ready, summary).await
+    }
+
+    /// The command of `--exec`, with the id and the host of `node` in it.
+    fn command_for(&self, node: &Node) -> Result<String, Failure> {
+        let command = self.args.exec.replace("{node}", &node.node.0.to_string());
+        if !command.contains("{host}") {
+            return Ok(command);
+        }
+        let address = &node.addresses.peer;
+        match address.parse::<Endpoint>() {
+            Ok(endpoint) if is_plain(endpoint.host()) => {
+                Ok(command.replace("{host}", endpoint.host()))
+            }
+            _ => Err(not_safe(format!("{address:?} has no plain host name"))),
+        }
+    }
+
+    /// # Errors
+    /// A node is down, so that the cluster may not be able to spare another one.
+    async fn status_if_all_serve(&self) -> Result<ClusterStatus, Failure> {
+        let status: ClusterStatus = self.client.get("/v1/cluster").await?;
+        if let Some(down) = status.members().find(|node| !node.state.serves()) {
+            return Err(not_safe(format!("{} is down", down.node)).next("start it, or remove it"));
+        }
+        Ok(status)
+    }
+
+    /// Each step of each node gets the whole timeout.
+    fn step_deadline(&self) -> Deadline {
+        Deadline::after(self.args.timeout)
+    }
+}
+
+/// The members of the cluster, with the controller last.
+fn in_order(status: &ClusterStatus) -> impl Iterator<Item = &Node> {
+    let mut nodes: Vec<&Node> = status.members().collect();
+    nodes.sort_by_key(|node| Some(node.node) == status.group.leader);
+    nodes.into_iter()
+}
+
+/// Whether a shell takes `host` as one word, and a program does not take it as a flag. Quoting
+/// another name would not help, because the placeholder may be within quotes already.
+fn is_plain(host: &str) -> bool {
+    in_shell(host) == host && !host.starts_with('-')
+}
+
+fn not_safe(why: impl Display) -> Failure {
+    Failure::new(Exit::Refused, "it is not safe to restart", why)
 }
