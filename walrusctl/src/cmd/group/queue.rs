@@ -1,4 +1,7 @@
-//! `walrusctl group release` and `walrusctl group resend`.
+//! `walrusctl group release` and `walrusctl group resend`: a share group delivers records again.
+//!
+//! `release` ends the locks and delays of unfinished records. `resend` starts finished records
+//! again: those that the dead letters of the group name.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,14 +26,20 @@ use crate::{
     out::{Console, Flush, table},
 };
 
+/// The most dead letters of one command, whose offsets are all kept in memory.
 const LETTERS_MAX: usize = 1_000_000;
 
-/// As a plan or as a result.
+/// Offsets of records, by topic and partition.
+type OffsetsByPartition = BTreeMap<(String, i32), BTreeSet<Offset>>;
+
+/// The plan or the result of `group resend`.
 #[derive(Debug, Default, Serialize)]
 struct Resend {
+    /// False for a plan.
     done: bool,
+    /// The requests. None is without offsets.
     items: Vec<Redelivery>,
-    /// Letters whose records are not in the log any more.
+    /// The number of dead letters whose records are not in the log any more.
     gone: usize,
 }
 
@@ -38,6 +47,7 @@ impl Kind for Resend {
     const KIND: &'static str = "GroupResend";
 }
 
+/// Makes the records at `offsets` available to the members of `group` at once.
 pub(in crate::cmd) async fn release(
     client: &Client,
     console: &Console,
@@ -45,20 +55,23 @@ pub(in crate::cmd) async fn release(
     Place { topic, partition }: Place,
     offsets: Vec<i64>,
 ) -> Result<(), Failure> {
-    let partition = partition.ok_or_else(|| {
-        Failure::new(Exit::Usage, "the partition is missing", format!("write it like {topic}/0"))
-    })?;
-    let what = Redelivery {
+    let Some(partition) = partition else {
+        let why = format!("write it like {topic}/0");
+        return Err(Failure::new(Exit::Usage, "the partition is missing", why));
+    };
+    let request = Redelivery {
         topic,
         partition: PartitionIndex(partition),
         offsets: offsets.into_iter().map(Offset).collect(),
         finished: false,
     };
-    console.show(&send(client, group, &what).await?, |it| {
-        format!("released {}\n", count(it.offsets.len(), "record"))
+    let released = redeliver(client, group, &request).await?;
+    console.show(&released, |released| {
+        format!("released {}\n", count(released.offsets.len(), "record"))
     })
 }
 
+/// Delivers the records again that have become dead letters of `group` from `since` on.
 pub(in crate::cmd) async fn resend(
     client: &Client,
     console: &Console,
@@ -67,124 +80,143 @@ pub(in crate::cmd) async fn resend(
     since: TimestampMs,
     consent: Consent,
 ) -> Result<(), Failure> {
-    let configs = client.get::<Definition>("/v1/definition").await?.groups;
-    let Some(source) =
-        configs.get(group).and_then(|it| it.get(DEAD_LETTER_TOPIC)).filter(|it| !it.is_empty())
-    else {
-        return Err(Failure::new(
-            Exit::NotFound,
-            "nothing to send",
-            format!("group {group} has no {DEAD_LETTER_TOPIC}"),
-        ));
-    };
+    let letter_topic = dead_letter_topic(client, group).await?;
     let kafka = kafka::connect(client, bootstrap).await?;
-    let mut plan = Resend::default();
-    for ((topic, index), mut offsets) in letters(&kafka, source, group, since).await? {
-        let start = kafka.offsets(&topic, &[index], At::Beginning).await?[&index];
-        let there = Vec::from_iter(offsets.split_off(&Offset(start)));
-        plan.gone += offsets.len();
-        plan.items.extend(there.chunks(OFFSETS_MAX).map(|some| Redelivery {
-            topic: topic.clone(),
-            partition: PartitionIndex(index),
-            offsets: some.to_vec(),
-            finished: true,
-        }));
-    }
+    let origins = read_origins(&kafka, &letter_topic, group, since).await?;
+    let mut plan = plan_resend(&kafka, origins).await?;
     if plan.gone > 0 {
         console.note(format_args!(
-            "leaving out {} that retention has deleted; copy them from {source}",
+            "leaving out {} that retention has deleted; copy them from {letter_topic}",
             count(plan.gone, "record")
         ));
     }
-    let sum = |some: &[Redelivery]| {
-        count(some.iter().map(|it| it.offsets.len()).sum::<usize>(), "record")
-    };
     if consent.dry_run {
-        return console.show(&plan, text);
+        return console.show(&plan, plan_text);
     }
     if !plan.items.is_empty() {
-        console.note(text(&plan).trim_end());
-        confirm(console, consent.yes, format_args!("Deliver {} again?", sum(&plan.items)))?;
+        console.note(plan_text(&plan).trim_end());
+        confirm(console, consent.yes, format_args!("Deliver {} again?", records_of(&plan.items)))?;
     }
-    for (at, item) in plan.items.iter().enumerate() {
-        if let Err(mut failure) = send(client, group, item).await {
-            failure.message +=
-                &format!(" (the first {} of the plan were sent)", sum(&plan.items[..at]));
+    for (sent, request) in plan.items.iter().enumerate() {
+        if let Err(mut failure) = redeliver(client, group, request).await {
+            let records = records_of(&plan.items[..sent]);
+            failure.message += &format!(" (the first {records} of the plan were sent)");
             return Err(failure);
         }
     }
     plan.done = true;
-    console.show(&plan, |plan| format!("sent {} again\n", sum(&plan.items)))
+    console.show(&plan, |plan| format!("sent {} again\n", records_of(&plan.items)))
 }
 
-async fn send(client: &Client, group: &str, what: &Redelivery) -> Result<Redelivery, Failure> {
-    Ok(client.send(&format!("/v1/groups/{}/redeliver", escape(group)), what).await?)
+async fn redeliver(
+    client: &Client,
+    group: &str,
+    request: &Redelivery,
+) -> Result<Redelivery, Failure> {
+    Ok(client.send(&format!("/v1/groups/{}/redeliver", escape(group)), request).await?)
 }
 
-/// The records that the letters of a group name.
-async fn letters(
+async fn dead_letter_topic(client: &Client, group: &str) -> Result<String, Failure> {
+    let definition: Definition = client.get("/v1/definition").await?;
+    let topic = definition.groups.get(group).and_then(|configs| configs.get(DEAD_LETTER_TOPIC));
+    match topic {
+        Some(topic) if !topic.is_empty() => Ok(topic.clone()),
+        _ => {
+            let why = format!("group {group} has no {DEAD_LETTER_TOPIC}");
+            Err(Failure::new(Exit::NotFound, "nothing to send", why))
+        }
+    }
+}
+
+/// Reads the dead letters of `group` in `topic`, and returns the records that they name.
+async fn read_origins(
     kafka: &Kafka,
     topic: &str,
     group: &str,
     since: TimestampMs,
-) -> Result<BTreeMap<(String, i32), BTreeSet<Offset>>, Failure> {
-    let partitions: Vec<i32> =
-        kafka.topic(topic).await?.partitions.iter().map(|it| it.index).collect();
-    let from = kafka.offsets(topic, &partitions, At::Time(since.0.max(0))).await?;
-    let mut reader = Reader::new(
-        kafka,
-        topic,
-        &from,
-        Some(&kafka.offsets(topic, &partitions, At::End).await?),
-        None,
-    );
-    let mut all = BTreeMap::<_, BTreeSet<_>>::new();
+) -> Result<OffsetsByPartition, Failure> {
+    let partitions = kafka.topic(topic).await?.partitions;
+    let indexes: Vec<i32> = partitions.iter().map(|partition| partition.index).collect();
+    let from = kafka.offsets(topic, &indexes, At::Time(since.0.max(0))).await?;
+    let until = kafka.offsets(topic, &indexes, At::End).await?;
+    let mut reader = Reader::new(kafka, topic, &from, Some(&until), None);
+    let mut origins = OffsetsByPartition::new();
     while let Some(page) = reader.next().await? {
         page.visit(|letter, _| {
-            if let Some((place, offset)) = origin(letter, group) {
-                all.entry(place).or_default().insert(offset);
+            if let Some(Origin { topic, partition, offset }) = Origin::of(letter, group) {
+                origins.entry((topic, partition)).or_default().insert(offset);
             }
             true
         })?;
-        if all.values().map(BTreeSet::len).sum::<usize>() > LETTERS_MAX {
-            return Err(Failure::new(
-                Exit::Refused,
-                "nothing was sent",
-                format!("there are more than {LETTERS_MAX} letters"),
-            )
-            .next("choose a later --since, or use walrusctl group reset"));
+        if origins.values().map(BTreeSet::len).sum::<usize>() > LETTERS_MAX {
+            let why = format!("there are more than {LETTERS_MAX} letters");
+            let failure = Failure::new(Exit::Refused, "nothing was sent", why);
+            return Err(failure.next("choose a later --since, or use walrusctl group reset"));
         }
     }
-    Ok(all)
+    Ok(origins)
 }
 
-fn origin(letter: &Record<'_>, group: &str) -> Option<((String, i32), Offset)> {
-    let header = |name: &str| {
-        str::from_utf8(
-            letter
-                .headers()
-                .flatten()
-                .find(|it| it.0.strip_prefix(LETTER_HEADER.as_bytes()) == Some(name.as_bytes()))?
-                .1?,
-        )
-        .ok()
-    };
-    header("group").filter(|it| *it == group)?;
-    Some((
-        (header("topic")?.to_owned(), header("partition")?.parse().ok()?),
-        Offset(header("offset")?.parse().ok()?),
-    ))
+/// Makes requests for those of the records that are still in their logs.
+async fn plan_resend(kafka: &Kafka, origins: OffsetsByPartition) -> Result<Resend, Failure> {
+    let mut plan = Resend::default();
+    for ((topic, index), offsets) in origins {
+        let log_start = kafka.offset(&topic, index, At::Beginning).await?;
+        let stored: Vec<Offset> = offsets.range(log_start..).copied().collect();
+        plan.gone += offsets.len() - stored.len();
+        for offsets in stored.chunks(OFFSETS_MAX) {
+            plan.items.push(Redelivery {
+                topic: topic.clone(),
+                partition: PartitionIndex(index),
+                offsets: offsets.to_vec(),
+                finished: true,
+            });
+        }
+    }
+    Ok(plan)
 }
 
-fn text(plan: &Resend) -> String {
+/// The record that a dead letter stands for.
+struct Origin {
+    topic: String,
+    partition: i32,
+    offset: Offset,
+}
+
+impl Origin {
+    /// `None` unless `letter` is a dead letter of `group`. Several groups may share the topic.
+    fn of(letter: &Record<'_>, group: &str) -> Option<Self> {
+        if letter_header(letter, "group")? != group {
+            return None;
+        }
+        Some(Self {
+            topic: letter_header(letter, "topic")?.to_owned(),
+            partition: letter_header(letter, "partition")?.parse().ok()?,
+            offset: Offset(letter_header(letter, "offset")?.parse().ok()?),
+        })
+    }
+}
+
+/// The text of the first header whose name is [`LETTER_HEADER`] followed by `field`.
+fn letter_header<'a>(letter: &Record<'a>, field: &str) -> Option<&'a str> {
+    let is_field =
+        |name: &[u8]| name.strip_prefix(LETTER_HEADER.as_bytes()) == Some(field.as_bytes());
+    let (_, value) = letter.headers().flatten().find(|(name, _)| is_field(name))?;
+    str::from_utf8(value?).ok()
+}
+
+/// The number of records in these requests, like `3 records`.
+fn records_of(requests: &[Redelivery]) -> String {
+    count(requests.iter().map(|request| request.offsets.len()).sum::<usize>(), "record")
+}
+
+fn plan_text(plan: &Resend) -> String {
     let head =
         [("TOPIC/P", Flush::Left), ("RECORDS", Flush::Right), ("FIRST OFFSET", Flush::Right)];
-    let row = |it: &Redelivery| {
-        vec![
-            format!("{}/{}", it.topic, it.partition),
-            it.offsets.len().to_string(),
-            it.offsets[0].to_string(),
-        ]
-    };
-    table(&head, &plan.items.iter().map(row).collect::<Vec<_>>())
+    let mut rows = Vec::new();
+    for Redelivery { topic, partition, offsets, .. } in &plan.items {
+        let name = format!("{topic}/{partition}");
+        rows.push(vec![name, offsets.len().to_string(), offsets[0].to_string()]);
+    }
+    table(&head, &rows)
 }

@@ -1,10 +1,11 @@
-//! `walrusctl topic delete-records`.
+//! `walrusctl topic delete-records`: advances the log start offsets of partitions.
 
 use walrus_admin_api::{
     edit::{Edit, LogStart},
     finding::count,
 };
 use walrus_admin_client::Client;
+use walrus_kafka_client::Client as Kafka;
 use walrus_types::{Offset, PartitionIndex};
 
 use super::show::{self, Change};
@@ -16,6 +17,16 @@ use crate::{
     out::Console,
 };
 
+/// What a command deletes.
+#[derive(Debug, Default)]
+struct Deletion {
+    /// The new log start offset of each partition that loses records.
+    log_starts: Vec<LogStart>,
+    /// The number of offsets before them.
+    records: i64,
+}
+
+/// Deletes the records before `position`, in one partition or in all partitions of a topic.
 pub(super) async fn delete(
     (client, bootstrap): (&Client, &Bootstrap),
     console: &Console,
@@ -23,50 +34,63 @@ pub(super) async fn delete(
     position: Position,
     consent: Consent,
 ) -> Result<(), Failure> {
-    let refuse = |why: String| Failure::new(Exit::Usage, "nothing was deleted", why);
     let kafka = connect(client, bootstrap).await?;
     let topic = place.topic.clone();
-    if kafka.topic(&topic).await?.is_internal {
-        return Err(refuse(format!("the cluster manages {topic} itself")));
-    }
-    let partitions: Vec<i32> =
-        chosen(&kafka, &[], &[place]).await?.into_values().flatten().collect();
-    let mut before = Vec::new();
-    let mut records = 0;
-    for (index, bounds) in kafka.bounds(&topic, &partitions, &[], position).await? {
-        // A digit too many must not empty the partition.
-        if matches!(position, Position::Offset(offset) if offset > bounds.end) {
-            return Err(refuse(format!("{topic}/{index} ends at offset {}", bounds.end))
-                .next("to delete all records: --before end"));
-        }
-        let offset = bounds
-            .target(position)
-            .ok_or_else(|| refuse("give an offset without a sign".into()))?;
-        if offset > bounds.begin {
-            console.note(format_args!(
-                "  {topic}/{index}: log start offset: {} -> {offset}",
-                bounds.begin
-            ));
-            records += offset - bounds.begin;
-            before.push(LogStart { partition: PartitionIndex(index), offset: Offset(offset) });
-        }
-    }
-    if before.is_empty() {
-        return console
-            .show(&Change::new(&topic, "has no such records", consent.dry_run), show::change);
+    let Deletion { log_starts, records } = plan(&kafka, console, place, position).await?;
+    if log_starts.is_empty() {
+        let change = Change::new(&topic, "has no such records", consent.dry_run);
+        return console.show(&change, show::change);
     }
     let what = if consent.dry_run { "records can be deleted" } else { "records deleted" };
     let mut change = Change::new(&topic, what, consent.dry_run);
     let records = count(records, "record");
-    let edit = Edit::DeleteRecords { topic: topic.clone(), before: before.clone() };
+    let edit = Edit::DeleteRecords { topic: topic.clone(), before: log_starts.clone() };
     change.plan = edit::advise(client, console, bootstrap, vec![edit]).await;
     if !consent.dry_run {
         confirm(console, consent.yes, format_args!("Delete {records} of {topic}?"))?;
         console.goes_on("the records of some partitions may be deleted");
-        for LogStart { partition, offset } in before {
+        for LogStart { partition, offset } in log_starts {
             kafka.delete_records(&topic, partition.0, offset.0).await?;
         }
     }
     change.detail = Some(records);
     console.show(&change, show::change)
+}
+
+/// Finds the new log start offsets, and shows each.
+async fn plan(
+    kafka: &Kafka,
+    console: &Console,
+    place: Place,
+    position: Position,
+) -> Result<Deletion, Failure> {
+    let usage = |why: &str| Failure::new(Exit::Usage, "nothing was deleted", why);
+    let topic = place.topic.clone();
+    if kafka.topic(&topic).await?.is_internal {
+        return Err(usage(&format!("the cluster manages {topic} itself")));
+    }
+    let partitions: Vec<i32> =
+        chosen(kafka, &[], &[place]).await?.into_values().flatten().collect();
+    let mut deletion = Deletion::default();
+    for (index, bounds) in kafka.bounds(&topic, &partitions, &[], position).await? {
+        // One digit too many must not empty the partition.
+        if let Position::Offset(offset) = position
+            && offset > bounds.end
+        {
+            let failure = usage(&format!("{topic}/{index} ends at offset {}", bounds.end));
+            return Err(failure.next("to delete all records: --before end"));
+        }
+        // A signed offset is relative to the offset of a group, and there is none here.
+        let offset =
+            bounds.target(position).ok_or_else(|| usage("give an offset without a sign"))?;
+        let start = bounds.begin;
+        if offset <= start {
+            continue;
+        }
+        console.note(format_args!("  {topic}/{index}: log start offset: {start} -> {offset}"));
+        deletion.records += offset - start;
+        let partition = PartitionIndex(index);
+        deletion.log_starts.push(LogStart { partition, offset: Offset(offset) });
+    }
+    Ok(deletion)
 }
