@@ -1,4 +1,5 @@
-//! `walrusctl export`, `diff` and `apply`.
+//! `walrusctl export`, `diff` and `apply`. `crate::definition` reads, writes and compares the
+//! files.
 
 use walrus_admin_api::{definition::Definition, edit::Edit, finding::count, printable};
 use walrus_admin_client::Client;
@@ -12,18 +13,21 @@ use crate::{
     out::Console,
 };
 
+/// Writes what is configured in a cluster as a file. With `--bootstrap`, that may be a Kafka
+/// cluster.
 pub(super) async fn export(
-    what: Export,
+    args: Export,
     client: &Client,
     console: &Console,
 ) -> Result<(), Failure> {
-    if what.schema {
+    if args.schema {
         return console.write(format!("{:#}\n", write::schema()).as_bytes());
     }
-    let mut definition: Definition = if what.bootstrap.addresses.is_empty() {
+    let mut definition: Definition = if args.bootstrap.addresses.is_empty() {
         client.get("/v1/definition").await?
     } else {
-        kafka::definition(&connect(client, &what.bootstrap).await?).await?
+        let cluster = connect(client, &args.bootstrap).await?;
+        kafka::definition(&cluster).await?
     };
     for what in &definition.left_out {
         console.note(format_args!("not in the file: {}", printable(what)));
@@ -31,22 +35,17 @@ pub(super) async fn export(
     if console.is_json() {
         return console.show(&definition, |_| String::new());
     }
+    // The notes have shown this list, and it is no section of a file.
     definition.left_out.clear();
     console.write(write::yaml(&definition).as_bytes())
 }
 
-async fn compared(files: &Files, client: &Client, console: &Console) -> Result<Diff, Failure> {
-    let wanted = read::wanted(&files::read(&files.paths)?).map_err(|mistakes| {
-        for mistake in &mistakes {
-            console.error(printable(&mistake.to_string()));
-        }
-        Failure::new(Exit::Usage, "nothing was changed", "the files have mistakes")
-    })?;
-    Ok(Diff::of(client.get("/v1/definition").await?, wanted))
-}
-
+/// Shows the plan of `apply --prune`.
+///
+/// # Errors
+/// [`Exit::Differs`] unless the cluster is equal to the files.
 pub(super) async fn diff(files: Files, client: &Client, console: &Console) -> Result<(), Failure> {
-    let Diff { changes, removals } = compared(&files, client, console).await?;
+    let Diff { changes, removals } = compare(&files, client, console).await?;
     let next = if removals.is_empty() {
         "walrusctl apply makes them equal"
     } else {
@@ -54,35 +53,55 @@ pub(super) async fn diff(files: Files, client: &Client, console: &Console) -> Re
     };
     let plan = edit::plan(client, [changes, removals].concat()).await?;
     console.show(&plan, edit::text)?;
-    match plan.changes.len() + plan.refusals.len() {
-        0 => Ok(()),
-        number => Err(Failure::new(
-            Exit::Differs,
-            "the cluster differs from the files",
-            count(number, "difference"),
-        )
-        .next(next)),
+    let differences = plan.changes.len() + plan.refusals.len();
+    if differences == 0 {
+        return Ok(());
     }
+    let why = count(differences, "difference");
+    Err(Failure::new(Exit::Differs, "the cluster differs from the files", why).next(next))
 }
 
-pub(super) async fn apply(what: Apply, client: &Client, console: &Console) -> Result<(), Failure> {
-    let Diff { changes, mut removals } = compared(&what.files, client, console).await?;
-    if !what.prune && !removals.is_empty() {
+/// Makes the cluster equal to the files.
+pub(super) async fn apply(args: Apply, client: &Client, console: &Console) -> Result<(), Failure> {
+    let Diff { changes, mut removals } = compare(&args.files, client, console).await?;
+    if !args.prune && !removals.is_empty() {
         console.note(format_args!(
             "the files lack {} of the cluster: walrusctl diff lists them, --prune deletes them",
             count(removals.len(), "item")
         ));
         removals.clear();
     }
-    // A deleted topic is among those that lose records.
-    let others = removals.iter().filter(|it| !matches!(it, Edit::DeleteTopic { .. })).count();
+    // The plan lists a deleted topic among its losses of records, and it must not count twice.
+    let other_removals =
+        removals.iter().filter(|edit| !matches!(edit, Edit::DeleteTopic { .. })).count();
     let plan = edit::plan(client, [changes, removals].concat()).await?;
-    let agree = || match others + plan.losses.len() {
-        0 => confirm(console, what.consent.yes || what.confirm.is_some(), "Go on?"),
-        number => {
-            let question = format!("This plan has {}.", count(number, "deletion"));
-            confirm_name(console, what.confirm.as_deref(), &format!("delete-{number}"), question)
+    let deletions = other_removals + plan.losses.len();
+    let agree = || {
+        if deletions == 0 {
+            return confirm(console, args.consent.yes || args.confirm.is_some(), "Go on?");
+        }
+        // The text has the number, so that a script cannot delete more than its author has seen.
+        let question = format!("This plan has {}.", count(deletions, "deletion"));
+        confirm_name(console, args.confirm.as_deref(), &format!("delete-{deletions}"), question)
+    };
+    edit::carry_out(client, console, &plan, args.consent.dry_run, agree).await
+}
+
+/// Reads the files and compares them with the cluster. Shows each mistake in the files.
+async fn compare(files: &Files, client: &Client, console: &Console) -> Result<Diff, Failure> {
+    let declaration = match read::declaration(&files::read(&files.paths)?) {
+        Ok(declaration) => declaration,
+        Err(mistakes) => {
+            for mistake in &mistakes {
+                console.error(printable(&mistake.to_string()));
+            }
+            return Err(Failure::new(
+                Exit::Usage,
+                "nothing was changed",
+                "the files have mistakes",
+            ));
         }
     };
-    edit::carry_out(client, console, &plan, what.consent.dry_run, agree).await
+    let actual: Definition = client.get("/v1/definition").await?;
+    Ok(Diff::of(&actual, &declaration))
 }

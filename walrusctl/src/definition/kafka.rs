@@ -1,93 +1,80 @@
-//! The definition of a Kafka cluster, in the terms of Walrus. What has none is listed.
+//! Reads the definition of a Kafka cluster through Kafka's protocol, in the terms of Walrus.
+//!
+//! What Walrus cannot express is no error: it becomes a sentence in [`Definition::left_out`].
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use walrus_admin_api::{
     definition::{Definition, Quota, TopicDefinition, UserDefinition},
     security::Rule,
 };
-use walrus_config::{access, dynamic, topic};
-use walrus_kafka_client::{Client, Config, Error, ResponseError};
+use walrus_config::{dynamic, topic};
+use walrus_kafka_client::{Client as Kafka, Config, Error, ResponseError, Topic};
 
-use super::read;
+use super::{Configs, stored};
 
-pub(crate) async fn definition(kafka: &Client) -> Result<Definition, Error> {
-    let mut all = Definition::default();
+/// The principal of an ACL that applies to all users.
+const EVERYBODY: &str = "User:*";
+
+/// All that the user of `kafka` may describe.
+pub(crate) async fn definition(kafka: &Kafka) -> Result<Definition, Error> {
+    let mut definition = Definition::default();
     let mut topics = kafka.topics().await?;
     topics.retain(|topic| !topic.is_internal);
-    settings(kafka, &mut all).await?;
+    // The settings come first, because they decide which configs a topic needs of its own.
+    add_settings(kafka, &mut definition).await?;
     let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
     let mut configs = kafka.all_topic_configs(&names).await?;
     for topic in topics {
-        // A partition has more replicas while it is reassigned.
-        let factor = topic.partitions.iter().map(|it| it.replicas.len()).min();
-        let definition = TopicDefinition {
-            partitions: topic.partitions.len().try_into().ok(),
-            replication_factor: factor.and_then(|it| it.try_into().ok()),
-            config: of_topic(
-                &topic.name,
-                configs.remove(&topic.name).unwrap_or_default(),
-                &mut all,
-            ),
-        };
-        all.topics.insert(topic.name, definition);
+        let configs = configs.remove(&topic.name).unwrap_or_default();
+        add_topic(topic, configs, &mut definition);
     }
-    access(kafka, &mut all).await?;
-    all.left_out
-        .push("passwords, group configs, and topics that this user may not describe".into());
-    Ok(all)
+    add_access(kafka, &mut definition).await?;
+    let unreadable = "passwords, group configs, and topics that this user may not describe";
+    definition.left_out.push(unreadable.to_owned());
+    Ok(definition)
 }
 
-/// Adds ACLs, quotas and users.
-pub(crate) async fn access(kafka: &Client, all: &mut Definition) -> Result<(), Error> {
+/// Adds ACLs, quotas and users. After an error, `definition` has those that were read before it.
+pub(crate) async fn add_access(kafka: &Kafka, definition: &mut Definition) -> Result<(), Error> {
     let acls = match kafka.acls().await {
+        // A cluster without an authorizer has no ACLs.
         Err(why) if why.code() == Some(ResponseError::SecurityDisabled) => Vec::new(),
         other => other?,
     };
-    add_acls(acls, all);
-    for Quota { entity, limits } in kafka.quotas().await? {
-        let limits = limits.iter().filter_map(|(key, value)| {
-            read::limit(&entity, key, value)
-                .map_err(|why| {
-                    all.left_out.push(format!("the quota {key} of {}: {why}", entity.flags()));
-                })
-                .ok()
-        });
-        let limits: BTreeMap<_, _> = limits.collect();
-        if let Ok(set) = access::quotas(&entity, &BTreeMap::new())
-            && !limits.is_empty()
-        {
-            all.quotas.push(Quota { entity: access::shown_entity(&set.entity), limits });
-        }
+    add_acls(acls, definition);
+    for quota in kafka.quotas().await? {
+        add_quota(&quota, definition);
     }
-    all.quotas.sort_by(|one, other| one.entity.cmp(&other.entity));
-    all.users.extend(
-        kafka
-            .users()
-            .await?
-            .into_iter()
-            .map(|name| (name, UserDefinition { role: None, has_password: true })),
-    );
+    definition.quotas.sort_by(|left, right| left.entity.cmp(&right.entity));
+    for name in kafka.users().await? {
+        definition.users.insert(name, UserDefinition { role: None, has_password: true });
+    }
     Ok(())
 }
 
-/// Whoever has a denial that Walrus cannot express gets no permission.
-fn add_acls(acls: Vec<Rule>, all: &mut Definition) {
-    let lost =
-        acls.iter().filter(|it| it.permission != "allow" && read::rule((*it).clone()).is_err());
-    let denied: BTreeSet<String> = lost.map(|it| it.principal.clone()).collect();
+/// If a denial has to be left out, so are the permissions of its principal. Otherwise that user
+/// would be allowed more here than in Kafka.
+fn add_acls(acls: Vec<Rule>, definition: &mut Definition) {
+    let mut with_lost_denial = BTreeSet::new();
+    for acl in &acls {
+        if acl.permission != "allow" && stored::acl(acl.clone()).is_err() {
+            with_lost_denial.insert(acl.principal.clone());
+        }
+    }
     for acl in acls {
-        let is_denied = denied
-            .iter()
-            .any(|it| *it == acl.principal || it == "User:*" || acl.principal == "User:*");
-        let rule = if is_denied && acl.permission == "allow" {
+        let would_allow_more = acl.permission == "allow"
+            && with_lost_denial.iter().any(|denied| overlap(denied, &acl.principal));
+        let checked = if would_allow_more {
             Err("a denial for this principal is left out".to_owned())
         } else {
-            read::rule(acl.clone())
+            stored::acl(acl.clone())
         };
-        match rule {
-            Ok(rule) => drop(all.acls.insert(rule)),
-            Err(why) => all.left_out.push(format!(
+        match checked {
+            Ok(rule) => {
+                definition.acls.insert(rule);
+            }
+            Err(why) => definition.left_out.push(format!(
                 "the ACL {} {} to {} {} {}: {why}",
                 acl.permission, acl.principal, acl.operation, acl.resource, acl.name
             )),
@@ -95,66 +82,114 @@ fn add_acls(acls: Vec<Rule>, all: &mut Definition) {
     }
 }
 
-/// Those of the first broker.
-async fn settings(kafka: &Client, all: &mut Definition) -> Result<(), Error> {
-    let mut others = BTreeSet::new();
-    for node in kafka.nodes().await?.into_keys().take(1) {
-        for Config { name, value, .. } in kafka.changed_broker_configs(node).await? {
-            let Some((key, value)) = dynamic::settable(&name, false).ok().zip(value) else {
-                others.insert(name);
-                continue;
-            };
-            match dynamic::read(key, &name, &value) {
-                Ok(value) => drop(all.settings.insert(key.to_owned(), value)),
-                Err(why) => all.left_out.push(format!("a broker config: {why}")),
+/// Whether a user can match both principals.
+fn overlap(principal: &str, other: &str) -> bool {
+    principal == other || principal == EVERYBODY || other == EVERYBODY
+}
+
+fn add_quota(quota: &Quota, definition: &mut Definition) {
+    let mut limits = Configs::new();
+    for (name, value) in &quota.limits {
+        match stored::quota_limit(&quota.entity, name, value) {
+            Ok(limit) => {
+                limits.insert(limit.name, limit.value);
+            }
+            Err(why) => {
+                let entity = quota.entity.flags();
+                definition.left_out.push(format!("the quota {name} of {entity}: {why}"));
             }
         }
     }
-    if !others.is_empty() {
-        all.left_out.push(format!(
+    if !limits.is_empty()
+        && let Ok(entity) = stored::quota_entity(&quota.entity)
+    {
+        definition.quotas.push(Quota { entity, limits });
+    }
+}
+
+/// Adds the configs of the first broker for which Walrus has a dynamic setting.
+async fn add_settings(kafka: &Kafka, definition: &mut Definition) -> Result<(), Error> {
+    let Some(broker) = kafka.nodes().await?.into_keys().next() else { return Ok(()) };
+    let mut without_setting = BTreeSet::new();
+    for Config { name, value, .. } in kafka.changed_broker_configs(broker).await? {
+        // A secret has no value.
+        let Some((key, value)) = dynamic::settable(&name, false).ok().zip(value) else {
+            without_setting.insert(name);
+            continue;
+        };
+        match dynamic::read(key, &name, &value) {
+            Ok(value) => {
+                definition.settings.insert(key.to_owned(), value);
+            }
+            Err(why) => definition.left_out.push(format!("a broker config: {why}")),
+        }
+    }
+    if !without_setting.is_empty() {
+        definition.left_out.push(format!(
             "these broker configs, except for what topics inherit from them: {}",
-            Vec::from_iter(others).join(", ")
+            Vec::from_iter(without_setting).join(", ")
         ));
     }
     Ok(())
 }
 
-/// What a topic inherits from the brokers becomes a setting, or else a config of its own.
-fn of_topic(topic: &str, configs: Vec<Config>, all: &mut Definition) -> BTreeMap<String, String> {
-    let mut own = BTreeMap::new();
+fn add_topic(topic: Topic, configs: Vec<Config>, definition: &mut Definition) {
+    // A partition has more replicas while it is reassigned, so the least number counts.
+    let replicas = topic.partitions.iter().map(|partition| partition.replicas.len()).min();
+    let described = TopicDefinition {
+        partitions: topic.partitions.len().try_into().ok(),
+        replication_factor: replicas.and_then(|replicas| replicas.try_into().ok()),
+        config: own_configs(&topic.name, configs, definition),
+    };
+    definition.topics.insert(topic.name, described);
+}
+
+/// The configs that a topic has to set itself, to have the same values here as in Kafka.
+///
+/// A value that it inherits from Kafka's brokers becomes a setting of the cluster where possible.
+fn own_configs(topic: &str, configs: Vec<Config>, definition: &mut Definition) -> Configs {
     let defaults = topic::TopicConfig::defaults(&walrus_config::Config::default());
+    let mut own = Configs::new();
     for Config { name, value, is_set } in configs {
         let value = value.unwrap_or_default();
-        let entry = topic::entry(&name);
-        if !is_set
-            && entry.is_none_or(|entry| is_inherited(entry, &value, &defaults, &mut all.settings))
-        {
-            continue;
+        if !is_set {
+            // Nobody has chosen an inherited config that Walrus lacks, so it is not worth a note.
+            let Some(entry) = topic::entry(&name) else { continue };
+            if try_inherit(entry, &value, &defaults, &mut definition.settings) {
+                continue;
+            }
         }
         match topic::check(&name, &value) {
-            Ok(value) => drop(own.insert(name, value)),
-            Err(why) => all.left_out.push(format!("a config of topic {topic}: {why}")),
+            Ok(value) => {
+                own.insert(name, value);
+            }
+            Err(why) => definition.left_out.push(format!("a config of topic {topic}: {why}")),
         }
     }
     own
 }
 
-/// Whether a topic has this value here without a config of its own. Adds the setting for that.
-fn is_inherited(
+/// Returns whether a topic can do without a config of its own for `value`. If that takes a setting
+/// which is not in `settings` yet, the setting is added.
+fn try_inherit(
     entry: &topic::Entry,
     value: &str,
     defaults: &topic::TopicConfig,
-    settings: &mut BTreeMap<String, String>,
+    settings: &mut Configs,
 ) -> bool {
-    match entry.setting {
-        Some(key) if let Some(set) = settings.get(key) => set == value,
-        _ if entry.is_kept() || entry.default(defaults) == value => true,
-        Some(key) if dynamic::read(key, key, value).is_ok() => {
-            settings.insert(key.to_owned(), value.to_owned());
-            true
-        }
-        _ => false,
+    if let Some(inherited) = entry.setting.and_then(|key| settings.get(key)) {
+        return inherited == value;
     }
+    let has_no_effect = entry.is_kept();
+    if has_no_effect || entry.default(defaults) == value {
+        return true;
+    }
+    let Some(key) = entry.setting else { return false };
+    if dynamic::read(key, key, value).is_err() {
+        return false;
+    }
+    settings.insert(key.to_owned(), value.to_owned());
+    true
 }
 
 #[cfg(test)]
@@ -172,18 +207,15 @@ mod tests {
             pattern: "literal".into(),
             host: "*".into(),
         };
-        let mut all = Definition::default();
-        add_acls(
-            [
-                ("deny", "a", "99"),
-                ("allow", "a", "all"),
-                ("allow", "*", "read"),
-                ("allow", "b", "read"),
-            ]
-            .map(rule)
-            .into(),
-            &mut all,
-        );
-        assert_eq!((all.acls, all.left_out.len()), ([rule(("allow", "b", "read"))].into(), 3));
+        let acls = [
+            ("deny", "a", "99"),
+            ("allow", "a", "all"),
+            ("allow", "*", "read"),
+            ("allow", "b", "read"),
+        ];
+        let mut definition = Definition::default();
+        add_acls(acls.map(rule).into(), &mut definition);
+        assert_eq!(definition.acls, [rule(("allow", "b", "read"))].into());
+        assert_eq!(definition.left_out.len(), 3);
     }
 }

@@ -2,416 +2,311 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fmt::Display,
+    num::{NonZeroU8, NonZeroU16},
     path::PathBuf,
-    str::FromStr,
 };
 
 use walrus_admin_api::{
     acl,
     definition::{Definition, Quota, QuotaEntity, TopicDefinition, UserDefinition},
-    schema::{SchemaReference, SchemaVersion, SubjectDefinition, Subjects},
+    schema::{SchemaReference, SchemaVersion, SubjectDefinition},
     security::Rule,
     yaml::{self, Node, Value},
 };
-use walrus_config::{access, dynamic, group, topic};
-use walrus_link::settings as link;
-use walrus_playbook::parse::{Mistake, nearest, shown, syntax_mistake};
+use walrus_link::settings as link_settings;
+use walrus_playbook::parse::Mistake;
 use walrus_schema_client::Format;
-use walrus_security::{Change, Operation, PatternType, Permission, ResourceType, Role, Security};
+use walrus_security::{Operation, PatternType, Permission, ResourceType, Role};
 
-/// Values in one file, with those that aliases repeat.
-const NODES_MAX: u32 = 4_000_000;
-/// The file is parsed again for the position of each.
-const MISTAKES_MAX: usize = 20;
-const SECTIONS: [&str; 8] =
-    ["settings", "topics", "groups", "users", "acls", "quotas", "links", "schemas"];
-/// What `export -o json` adds.
-const IGNORED: [&str; 3] = ["apiVersion", "kind", "left-out"];
+use super::{
+    Configs,
+    stored::{self, Pair},
+    tree::{Entry, TreeReader},
+};
 
-/// What files say.
+/// The keys that `export -o json` adds beside the sections, so that its output can be applied too.
+const IGNORED_KEYS: [&str; 3] = ["apiVersion", "kind", "left-out"];
+
+/// What some files say about a cluster.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Wanted {
+pub(crate) struct Declaration {
     pub definition: Definition,
-    /// The sections that they have. They say nothing about the others.
-    pub sections: BTreeSet<&'static str>,
+    /// The sections that the files have, even if empty. The files say nothing about the others.
+    pub sections: BTreeSet<Section>,
 }
 
-/// A topic config as it is stored, or what is expected instead.
-pub(crate) fn topic_config(name: &str, value: &str) -> Result<String, String> {
-    topic::check(name, &topic::plain(name, value)).map_err(|why| match why {
-        topic::ConfigRefusal::Unknown(_) => {
-            match nearest(name, topic::ENTRIES.iter().map(|it| it.name)) {
-                Some(near) => format!("a topic config; did you mean `{near}`?"),
-                None => "a topic config of docs/topic-configs.md".to_owned(),
+/// A key at the top of a file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Section {
+    Settings,
+    Topics,
+    Groups,
+    Users,
+    Acls,
+    Quotas,
+    Links,
+    Schemas,
+}
+
+impl Section {
+    const ALL: [Self; 8] = [
+        Self::Settings,
+        Self::Topics,
+        Self::Groups,
+        Self::Users,
+        Self::Acls,
+        Self::Quotas,
+        Self::Links,
+        Self::Schemas,
+    ];
+
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Settings => "settings",
+            Self::Topics => "topics",
+            Self::Groups => "groups",
+            Self::Users => "users",
+            Self::Acls => "acls",
+            Self::Quotas => "quotas",
+            Self::Links => "links",
+            Self::Schemas => "schemas",
+        }
+    }
+}
+
+/// Joins all documents of `files`, which has each path with its text.
+///
+/// # Errors
+/// The mistakes in the files, by file and position.
+pub(crate) fn declaration(files: &[(PathBuf, String)]) -> Result<Declaration, Vec<Mistake>> {
+    let mut parser = Parser {
+        tree: TreeReader::new(files),
+        declaration: Declaration::default(),
+        quotas: BTreeMap::new(),
+    };
+    for file in 0..files.len() {
+        for root in parser.tree.documents(file) {
+            parser.add_document(&root);
+        }
+    }
+    parser.finish()
+}
+
+/// Builds a declaration from one document after the other.
+struct Parser<'f> {
+    tree: TreeReader<'f>,
+    /// It gets its quotas at the end.
+    declaration: Declaration,
+    /// The limits of each entity, which may be spread over several items and files.
+    quotas: BTreeMap<QuotaEntity, Configs>,
+}
+
+impl Parser<'_> {
+    fn add_document(&mut self, root: &Node) {
+        let nodes = self.tree.fields_ignoring(root, Section::ALL.map(Section::name), &IGNORED_KEYS);
+        for (section, node) in Section::ALL.into_iter().zip(nodes) {
+            if node.is_some() {
+                self.declaration.sections.insert(section);
             }
         }
-        topic::ConfigRefusal::Invalid { expected, .. } => expected,
-        other => format!("another value: {other}"),
+        let [settings, topics, groups, users, acls, quotas, links, schemas] = nodes;
+        let definition = &mut self.declaration.definition;
+        let tree = &mut self.tree;
+
+        tree.add_configs(settings, &mut definition.settings, &stored::setting);
+        for Entry { key, name, value } in tree.entries(topics) {
+            tree.checked(key, "a topic name", walrus_admin_api::topic::name(name));
+            let topic = topic(tree, value);
+            tree.reject_repeated(key, definition.topics.insert(name.to_owned(), topic));
+        }
+        for Entry { name, value, .. } in tree.entries(groups) {
+            let configs = definition.groups.entry(name.to_owned()).or_default();
+            tree.add_configs(Some(value), configs, &stored::group_config);
+        }
+        for Entry { key, name, value } in tree.entries(users) {
+            let user = user(tree, value);
+            tree.reject_repeated(key, definition.users.insert(name.to_owned(), user));
+        }
+        for Entry { key, name, value } in tree.entries(schemas) {
+            let subject = subject(tree, value);
+            tree.reject_repeated(key, definition.schemas.insert(name.to_owned(), subject));
+        }
+        for Entry { key, name, value } in tree.entries(links) {
+            let link = link(tree, value);
+            tree.reject_repeated(key, definition.links.insert(name.to_owned(), link));
+        }
+        for node in tree.items(acls) {
+            if let Some(acl) = acl(tree, node) {
+                definition.acls.insert(acl);
+            }
+        }
+        for node in tree.items(quotas) {
+            self.add_quota(node);
+        }
+    }
+
+    fn add_quota(&mut self, node: &Node) {
+        let tree = &mut self.tree;
+        let [user, client_id, ip, limits] =
+            tree.fields(node, ["user", "client-id", "ip", "limits"]);
+        let given = QuotaEntity {
+            user: tree.text(user),
+            client_id: tree.text(client_id),
+            ip: tree.text(ip),
+        };
+        let Some(entity) = tree.checked(node, "a quota", stored::quota_entity(&given)) else {
+            return;
+        };
+        let check = |name: &str, value: &str| {
+            stored::quota_limit(&entity, name, value).map_err(|why| format!("a quota: {why}"))
+        };
+        tree.add_configs(limits, self.quotas.entry(entity.clone()).or_default(), &check);
+    }
+
+    fn finish(self) -> Result<Declaration, Vec<Mistake>> {
+        let Self { mut tree, mut declaration, quotas } = self;
+        // An export that has failed leaves an empty file, which must not pass as equal.
+        if declaration.sections.is_empty() && !tree.has_mistakes() {
+            let start = Node { place: yaml::Place { file: 0, node: 0 }, value: Value::Nothing };
+            let names = Section::ALL.map(Section::name).join(", ");
+            tree.reject(&start, format!("one of the sections {names}"));
+        }
+        tree.finish()?;
+        declaration.definition.quotas =
+            quotas.into_iter().map(|(entity, limits)| Quota { entity, limits }).collect();
+        Ok(declaration)
+    }
+}
+
+fn topic(tree: &mut TreeReader<'_>, node: &Node) -> TopicDefinition {
+    let [partitions, factor, configs] =
+        tree.fields(node, ["partitions", "replication-factor", "config"]);
+    let check = |name: &str, value: &str| {
+        Ok(Pair { name: name.to_owned(), value: stored::topic_config(name, value)? })
+    };
+    let mut config = Configs::new();
+    tree.add_configs(configs, &mut config, &check);
+    let expected = "a whole number above 0";
+    let partitions: Option<NonZeroU16> = tree.parsed(partitions, expected);
+    let factor: Option<NonZeroU8> = tree.parsed(factor, expected);
+    TopicDefinition {
+        partitions: partitions.map(|partitions| partitions.get().into()),
+        replication_factor: factor.map(|factor| factor.get().into()),
+        config,
+    }
+}
+
+fn user(tree: &mut TreeReader<'_>, node: &Node) -> UserDefinition {
+    let [role, has_password] = tree.fields(node, ["role", "has-password"]);
+    UserDefinition { role: tree.word::<Role>(role), has_password: flag(tree, has_password) }
+}
+
+fn subject(tree: &mut TreeReader<'_>, node: &Node) -> SubjectDefinition {
+    let [configs, versions] = tree.fields(node, ["config", "versions"]);
+    let mut subject = SubjectDefinition::default();
+    tree.add_configs(configs, &mut subject.config, &stored::subject_config);
+    let mut numbers = BTreeSet::new();
+    for node in tree.items(versions) {
+        let version = schema_version(tree, node);
+        tree.reject_repeated(node, numbers.replace(version.version));
+        subject.versions.push(version);
+    }
+    subject
+}
+
+fn schema_version(tree: &mut TreeReader<'_>, node: &Node) -> SchemaVersion {
+    let keys =
+        ["version", "schema", "type", "id", "guid", "references", "metadata", "rules", "deleted"];
+    let [version, schema, format, id, guid, references, metadata, rules, deleted] =
+        tree.fields(node, keys);
+    if version.is_none() || schema.is_none() {
+        tree.reject(node, "a version with `version` and `schema`");
+    }
+    SchemaVersion {
+        metadata: json(tree, metadata),
+        rules: json(tree, rules),
+        version: tree.parsed(version, "a number").unwrap_or(0),
+        id: tree.parsed(id, "a number"),
+        guid: tree.text(guid),
+        format: tree.word::<Format>(format).unwrap_or_else(|| Format::Avro.to_string()),
+        schema: tree.text(schema).unwrap_or_default(),
+        references: tree
+            .items(references)
+            .iter()
+            .filter_map(|node| reference(tree, node))
+            .collect(),
+        deleted: flag(tree, deleted),
+    }
+}
+
+fn reference(tree: &mut TreeReader<'_>, node: &Node) -> Option<SchemaReference> {
+    let [name, subject, version] = tree.fields(node, ["name", "subject", "version"]);
+    if name.is_none() || subject.is_none() || version.is_none() {
+        tree.reject(node, "a reference with `name`, `subject` and `version`");
+    }
+    Some(SchemaReference {
+        name: tree.text(name)?,
+        subject: tree.text(subject)?,
+        version: tree.parsed(version, "a number")?,
     })
 }
 
-/// A rule as it is stored, or why it cannot be.
-pub(super) fn rule(given: Rule) -> Result<Rule, String> {
-    let rule = access::rule(given).map_err(|why| why.to_string())?;
-    Security::default().apply(&Change::AddRule(rule.clone())).map_err(|why| why.to_string())?;
-    Ok(access::shown_rule(&rule))
+/// The settings of a link. Like the cluster, it leaves out those that have their default.
+fn link(tree: &mut TreeReader<'_>, node: &Node) -> Configs {
+    let nodes = tree.fields(node, link_settings::NAMES);
+    let mut settings = Configs::new();
+    for (name, node) in link_settings::NAMES.into_iter().zip(nodes) {
+        let Some(node) = node else { continue };
+        let Some(given) = tree.text(Some(node)) else { continue };
+        let checked = tree.checked(node, "a setting of a link", link_settings::check(name, &given));
+        if let Some(value) = checked.flatten() {
+            settings.insert(name.to_owned(), value);
+        }
+    }
+    settings
 }
 
-/// The name and the value of a quota as they are stored, or why they cannot be.
-pub(super) fn limit(
-    entity: &QuotaEntity,
-    key: &str,
-    value: &str,
-) -> Result<(String, String), String> {
-    let set = access::quotas(entity, &[(key.to_owned(), Some(value.to_owned()))].into());
-    let (kind, rate) = set.map_err(|why| why.to_string())?.changes[0];
-    Ok((kind.name().to_owned(), rate.map(|it| it.get().to_string()).unwrap_or_default()))
+fn acl(tree: &mut TreeReader<'_>, node: &Node) -> Option<Rule> {
+    let keys = ["permission", "principal", "operation", "resource", "name", "pattern", "host"];
+    let [permission, principal, operation, resource, name, pattern, host] = tree.fields(node, keys);
+    let required = [permission, principal, operation, resource, name];
+    if let Some(missing) = required.iter().position(Option::is_none) {
+        tree.reject(node, format!("an ACL with `{}`", keys[missing]));
+    }
+    let given = Rule {
+        permission: tree.word::<Permission>(permission)?,
+        principal: acl::principal(&tree.text(principal)?),
+        operation: tree.word::<Operation>(operation)?,
+        resource: tree.word::<ResourceType>(resource)?,
+        name: tree.text(name)?,
+        pattern: tree.word::<PatternType>(pattern).unwrap_or_else(|| "literal".into()),
+        host: tree.text(host).unwrap_or_else(|| "*".into()),
+    };
+    if pattern.is_none()
+        && let Some(prefix) = given.name.strip_suffix('*')
+        && !prefix.is_empty()
+    {
+        // Commands read this star as a prefix, and Kafka reads it as part of the name.
+        let expected = format!(
+            "a `pattern`, because the star can mean two things: write `name: {prefix:?}, \
+             pattern: prefixed` for all names that begin so, or add `pattern: literal` for \
+             the one name that ends in a star"
+        );
+        tree.reject(name?, expected);
+        return None;
+    }
+    tree.checked(node, "an ACL", stored::acl(given))
 }
 
-pub(crate) fn wanted(files: &[(PathBuf, String)]) -> Result<Wanted, Vec<Mistake>> {
-    let mut reading = Reading { files, mistakes: Vec::new() };
-    let mut wanted = Wanted::default();
-    let mut quotas = BTreeMap::new();
-    for (number, (path, text)) in files.iter().enumerate() {
-        match yaml::read_all(number, text, NODES_MAX) {
-            Ok(documents) => {
-                for document in &documents {
-                    reading.document(document, &mut wanted, &mut quotas);
-                }
-            }
-            Err(error) => reading.mistakes.push(syntax_mistake(path, text, &error)),
-        }
-    }
-    // An export that has failed leaves an empty file, which must not pass as equal.
-    if wanted.sections.is_empty() && reading.mistakes.is_empty() {
-        let start = Node { place: yaml::Place { file: 0, node: 0 }, value: Value::Nothing };
-        reading.refuse(&start, format!("one of the sections {}", SECTIONS.join(", ")));
-    }
-    wanted.definition.quotas =
-        quotas.into_iter().map(|(entity, limits)| Quota { entity, limits }).collect();
-    reading.mistakes.sort_by_key(|it| (it.file.clone(), it.at));
-    if reading.mistakes.is_empty() { Ok(wanted) } else { Err(reading.mistakes) }
+/// A boolean that is false if it is absent.
+fn flag(tree: &mut TreeReader<'_>, node: Option<&Node>) -> bool {
+    tree.parsed(node, "true or false").unwrap_or(false)
 }
 
-type Values = BTreeMap<String, String>;
-/// Makes a name and a value as they are stored, or says what is expected.
-type Check<'c> = &'c dyn Fn(&str, &str) -> Result<(String, String), String>;
-
-struct Reading<'f> {
-    files: &'f [(PathBuf, String)],
-    mistakes: Vec<Mistake>,
-}
-
-impl Reading<'_> {
-    fn document(
-        &mut self,
-        root: &Node,
-        wanted: &mut Wanted,
-        quotas: &mut BTreeMap<QuotaEntity, Values>,
-    ) {
-        let found @ [settings, topics, groups, users, acls, limits, links, schemas] =
-            self.fields(root, SECTIONS);
-        wanted
-            .sections
-            .extend(SECTIONS.iter().zip(found).filter_map(|(name, node)| node.map(|_| name)));
-        let all = &mut wanted.definition;
-        self.values(settings, "", &mut all.settings, &|name, value| {
-            let read = dynamic::settable(name, false)
-                .and_then(|key| Ok((key.to_owned(), dynamic::read(key, name, value)?)));
-            read.map_err(|why| format!("a setting of the cluster: {why}"))
-        });
-        for (key, name, node) in self.entries(topics) {
-            self.checked(key, "a topic name", walrus_admin_api::topic::name(name));
-            let topic = self.topic(node);
-            self.once(key, all.topics.insert(name.to_owned(), topic));
-        }
-        for (_, id, node) in self.entries(groups) {
-            self.values(
-                Some(node),
-                "",
-                all.groups.entry(id.to_owned()).or_default(),
-                &|name, value| {
-                    Ok((
-                        name.to_owned(),
-                        group::check(name, value)
-                            .map_err(|why| format!("a group config: {why}"))?,
-                    ))
-                },
-            );
-        }
-        for (key, name, node) in self.entries(users) {
-            let [role, password] = self.fields(node, ["role", "has-password"]);
-            let user = UserDefinition {
-                role: self.word::<Role>(role),
-                has_password: self.parsed(password, "true or false").unwrap_or(false),
-            };
-            self.once(key, all.users.insert(name.to_owned(), user));
-        }
-        self.subjects(schemas, &mut all.schemas);
-        for (key, name, node) in self.entries(links) {
-            let link = self.link(node);
-            self.once(key, all.links.insert(name.to_owned(), link));
-        }
-        for node in self.items(acls) {
-            all.acls.extend(self.acl(node));
-        }
-        for node in self.items(limits) {
-            let [user, client_id, ip, limits] =
-                self.fields(node, ["user", "client-id", "ip", "limits"]);
-            let [user, client_id, ip] = [user, client_id, ip].map(|it| self.text(it));
-            let set = access::quotas(&QuotaEntity { user, client_id, ip }, &BTreeMap::new());
-            let Some(set) = self.checked(node, "a quota", set) else { continue };
-            let entity = access::shown_entity(&set.entity);
-            self.values(limits, "", quotas.entry(entity.clone()).or_default(), &|key, value| {
-                limit(&entity, key, value).map_err(|why| format!("a quota: {why}"))
-            });
-        }
-    }
-
-    fn topic(&mut self, node: &Node) -> TopicDefinition {
-        let [partitions, factor, configs] =
-            self.fields(node, ["partitions", "replication-factor", "config"]);
-        let mut config = Values::new();
-        self.values(configs, "", &mut config, &|name, value| {
-            Ok((name.to_owned(), topic_config(name, value)?))
-        });
-        let expected = "a whole number above 0";
-        TopicDefinition {
-            partitions: self
-                .parsed::<std::num::NonZeroU16>(partitions, expected)
-                .map(|it| it.get().into()),
-            replication_factor: self
-                .parsed::<std::num::NonZeroU8>(factor, expected)
-                .map(|it| it.get().into()),
-            config,
-        }
-    }
-
-    fn subjects(&mut self, node: Option<&Node>, all: &mut Subjects) {
-        for (key, name, node) in self.entries(node) {
-            let [given, versions] = self.fields(node, ["config", "versions"]);
-            let mut config = Values::new();
-            self.values(given, "", &mut config, &|name, value| {
-                let checked = walrus_registry::settings::with(
-                    Values::new(),
-                    &[(name.to_owned(), value.to_owned())].into(),
-                );
-                checked.map_err(|why| why.message)?.pop_first().ok_or_else(|| "a value".to_owned())
-            });
-            let mut numbers = BTreeSet::new();
-            let mut subject = SubjectDefinition { config, versions: Vec::new() };
-            for node in self.items(versions) {
-                let version = self.schema(node);
-                self.once(node, numbers.replace(version.version));
-                subject.versions.push(version);
-            }
-            self.once(key, all.insert(name.to_owned(), subject));
-        }
-    }
-
-    fn schema(&mut self, node: &Node) -> SchemaVersion {
-        let keys = [
-            "version",
-            "schema",
-            "type",
-            "id",
-            "guid",
-            "references",
-            "metadata",
-            "rules",
-            "deleted",
-        ];
-        let [version, schema, format, id, guid, references, metadata, rules, deleted] =
-            self.fields(node, keys);
-        if version.and(schema).is_none() {
-            self.refuse(node, "a version with `version` and `schema`");
-        }
-        let [metadata, rules] = [metadata, rules]
-            .map(|it| Some(self.parsed::<serde_json::Value>(it, "JSON in quotes")?.to_string()));
-        SchemaVersion {
-            version: self.parsed(version, "a number").unwrap_or(0),
-            id: self.parsed(id, "a number"),
-            guid: self.text(guid),
-            format: self.word::<Format>(format).unwrap_or_else(|| Format::Avro.to_string()),
-            schema: self.text(schema).unwrap_or_default(),
-            references: self.items(references).iter().filter_map(|it| self.reference(it)).collect(),
-            metadata,
-            rules,
-            deleted: self.parsed(deleted, "true or false").unwrap_or(false),
-        }
-    }
-
-    fn reference(&mut self, node: &Node) -> Option<SchemaReference> {
-        let [name, subject, version] = self.fields(node, ["name", "subject", "version"]);
-        if name.and(subject).and(version).is_none() {
-            self.refuse(node, "a reference with `name`, `subject` and `version`");
-        }
-        Some(SchemaReference {
-            name: self.text(name)?,
-            subject: self.text(subject)?,
-            version: self.parsed(version, "a number")?,
-        })
-    }
-
-    fn link(&mut self, node: &Node) -> Values {
-        let given = link::NAMES.into_iter().zip(self.fields(node, link::NAMES));
-        given
-            .filter_map(|(name, node)| {
-                let value = link::check(name, &self.text(node)?);
-                Some((name.to_owned(), self.checked(node?, "a setting of a link", value)??))
-            })
-            .collect()
-    }
-
-    fn acl(&mut self, node: &Node) -> Option<Rule> {
-        let keys = ["permission", "principal", "operation", "resource", "name", "pattern", "host"];
-        let found @ [permission, principal, operation, resource, name, pattern, host] =
-            self.fields(node, keys);
-        if let Some((key, _)) = keys.iter().zip(found).take(5).find(|(_, node)| node.is_none()) {
-            self.refuse(node, format!("an ACL with `{key}`"));
-        }
-        let given = Rule {
-            permission: self.word::<Permission>(permission)?,
-            principal: acl::principal(&self.text(principal)?),
-            operation: self.word::<Operation>(operation)?,
-            resource: self.word::<ResourceType>(resource)?,
-            name: self.text(name)?,
-            pattern: self.word::<PatternType>(pattern).unwrap_or_else(|| "literal".into()),
-            host: self.text(host).unwrap_or_else(|| "*".into()),
-        };
-        if pattern.is_none()
-            && let Some(prefix) = given.name.strip_suffix('*')
-            && !prefix.is_empty()
-        {
-            // Commands read this star as a prefix, and Kafka reads it as part of the name.
-            let expected = format!(
-                "a `pattern`, because the star can mean two things: write `name: {prefix:?}, \
-                 pattern: prefixed` for all names that begin so, or add `pattern: literal` for \
-                 the one name that ends in a star"
-            );
-            self.refuse(name?, expected);
-            return None;
-        }
-        self.checked(node, "an ACL", rule(given))
-    }
-
-    /// Names with values. `topics: {partitions: 3}` is `topics.partitions`, as in the file of a node.
-    fn values(&mut self, node: Option<&Node>, section: &str, all: &mut Values, check: Check<'_>) {
-        for (key, name, node) in self.entries(node) {
-            let name = format!("{section}{}", name.to_ascii_lowercase());
-            if let Value::Map(_) = node.value {
-                self.values(Some(node), &format!("{name}."), all, check);
-            } else if let Some(value) = self.text(Some(node)) {
-                match check(&name, &value) {
-                    Ok((name, value)) => self.once(key, all.insert(name, value)),
-                    Err(expected) => {
-                        self.wrong(key, format!("`{name}` with {}", shown(node)), expected, None);
-                    }
-                }
-            }
-        }
-    }
-
-    fn fields<'n, const N: usize>(
-        &mut self,
-        node: &'n Node,
-        names: [&str; N],
-    ) -> [Option<&'n Node>; N] {
-        let mut found = [None; N];
-        for (key, given, value) in self.entries(Some(node)) {
-            match names.iter().position(|name| given.replace('_', "-").eq_ignore_ascii_case(name)) {
-                Some(at) => self.once(key, found[at].replace(value)),
-                None if names[..] == SECTIONS && IGNORED.contains(&given) => {}
-                None => self.wrong(
-                    key,
-                    shown(key),
-                    format!("one of {}", names.join(", ")),
-                    nearest(given, names),
-                ),
-            }
-        }
-        found
-    }
-
-    /// Each key with its text and its value.
-    fn entries<'n>(&mut self, node: Option<&'n Node>) -> Vec<(&'n Node, &'n str, &'n Node)> {
-        match node {
-            None | Some(Node { value: Value::Nothing, .. }) => Vec::new(),
-            Some(Node { value: Value::Map(entries), .. }) => entries
-                .iter()
-                .filter_map(|(key, value)| {
-                    self.text(Some(key))?;
-                    Some((key, key.text()?, value))
-                })
-                .collect(),
-            Some(other) => {
-                self.refuse(other, "keys with values");
-                Vec::new()
-            }
-        }
-    }
-
-    fn items<'n>(&mut self, node: Option<&'n Node>) -> &'n [Node] {
-        match node {
-            None | Some(Node { value: Value::Nothing, .. }) => &[],
-            Some(Node { value: Value::List(items), .. }) => items,
-            Some(other) => {
-                self.refuse(other, "a list");
-                &[]
-            }
-        }
-    }
-
-    fn text(&mut self, node: Option<&Node>) -> Option<String> {
-        let text = node?.text().map(str::to_owned);
-        if text.is_none() {
-            self.refuse(node?, "one value");
-        }
-        text
-    }
-
-    fn parsed<T: FromStr>(&mut self, node: Option<&Node>, expected: &str) -> Option<T> {
-        let value = self.text(node)?.to_ascii_lowercase().parse().ok();
-        if value.is_none() {
-            self.refuse(node?, expected);
-        }
-        value
-    }
-
-    /// A word in its usual spelling.
-    fn word<T: FromStr<Err: Display> + ToString>(&mut self, node: Option<&Node>) -> Option<String> {
-        let word = self.text(node)?.parse::<T>();
-        self.checked(node?, "another word", word).map(|it| it.to_string())
-    }
-
-    fn checked<T>(
-        &mut self,
-        node: &Node,
-        expected: &str,
-        result: Result<T, impl Display>,
-    ) -> Option<T> {
-        result.map_err(|why| self.refuse(node, format!("{expected}: {why}"))).ok()
-    }
-
-    fn once<T>(&mut self, key: &Node, earlier: Option<T>) {
-        if earlier.is_some() {
-            self.wrong(key, format!("{} again", shown(key)), "it once in all files".into(), None);
-        }
-    }
-
-    fn refuse(&mut self, node: &Node, expected: impl Into<String>) {
-        self.wrong(node, shown(node), expected.into(), None);
-    }
-
-    fn wrong(&mut self, node: &Node, found: String, expected: String, nearest: Option<String>) {
-        if self.mistakes.len() < MISTAKES_MAX {
-            let (path, text) = &self.files[node.place.file];
-            let file = path.display().to_string();
-            let at = Some(yaml::position(text, node.place.node));
-            self.mistakes.push(Mistake { file, at, found, expected, nearest });
-        }
-    }
+/// A string that contains JSON. The result has no white space, as in the registry.
+fn json(tree: &mut TreeReader<'_>, node: Option<&Node>) -> Option<String> {
+    let json: serde_json::Value = tree.parsed(node, "JSON in quotes")?;
+    Some(json.to_string())
 }
 
 #[cfg(test)]
@@ -420,8 +315,9 @@ mod tests {
 
     use super::*;
 
-    fn read(bytes: &[u8]) -> Result<Wanted, String> {
-        wanted(&[("f".into(), settings::text(bytes).unwrap())]).map_err(|all| all[0].to_string())
+    fn read(bytes: &[u8]) -> Result<Declaration, String> {
+        let files = [("f".into(), settings::text(bytes).unwrap())];
+        declaration(&files).map_err(|mistakes| mistakes[0].to_string())
     }
 
     #[test]

@@ -1,75 +1,141 @@
 //! A definition as YAML, and the JSON Schema of such files.
 
-use serde_json::json;
-use serde_yaml::Value;
+use serde_json::{Value as Json, json};
+use serde_yaml::Value as Yaml;
 use walrus_admin_api::definition::Definition;
-use walrus_config::{dynamic, group, topic};
+use walrus_config::{dynamic, group::GroupConfig, topic};
 use walrus_security::{Operation, PatternType, Permission, ResourceType, Role};
 
+/// The file that `export` writes.
 pub(crate) fn yaml(definition: &Definition) -> String {
     let mut tree = serde_yaml::to_value(definition).expect("plain data");
-    unquote(&mut tree);
+    unquote_numbers(&mut tree);
     serde_yaml::to_string(&tree).expect("plain data")
 }
 
-/// Whole numbers are read back as they are written, so they need no quotes.
-fn unquote(value: &mut Value) {
-    match value {
-        Value::Mapping(entries) => entries.values_mut().for_each(unquote),
-        Value::Sequence(items) => items.iter_mut().for_each(unquote),
-        Value::String(text) => {
-            if let Some(number) = text.parse::<i64>().ok().filter(|it| it.to_string() == *text) {
-                *value = number.into();
+/// Removes the quotes from whole numbers, which a definition has as strings.
+fn unquote_numbers(node: &mut Yaml) {
+    match node {
+        Yaml::Mapping(entries) => entries.values_mut().for_each(unquote_numbers),
+        Yaml::Sequence(items) => items.iter_mut().for_each(unquote_numbers),
+        Yaml::String(text) => {
+            // A text like `007` or `+1` would change, so it keeps its quotes.
+            if let Ok(number) = text.parse::<i64>()
+                && number.to_string() == *text
+            {
+                *node = number.into();
             }
         }
         _ => {}
     }
 }
 
-fn one_of(words: &[impl ToString]) -> serde_json::Value {
-    json!({ "enum": words.iter().map(ToString::to_string).collect::<Vec<_>>() })
-}
-
-/// The form that `export` writes.
-pub(crate) fn schema() -> serde_json::Value {
-    let text = json!({ "type": ["string", "number", "boolean"] });
-    let object = |keys| json!({ "type": ["object", "null"], "properties": keys, "additionalProperties": false });
-    let named = |each| json!({ "type": ["object", "null"], "additionalProperties": each });
-    let list = |each| json!({ "type": ["array", "null"], "items": each });
-    let count = json!({ "type": "integer", "minimum": 1 });
-    let configs = topic::ENTRIES
-        .iter()
-        .map(|it| (it.name, json!({ "type": text["type"], "description": it.doc })));
-    let topic = json!({ "partitions": count, "replication-factor": count, "config": object(configs.collect()) });
-    let mut acl = object(json!({
-        "permission": one_of(Permission::ALL),
-        "principal": text,
-        "operation": one_of(Operation::ALL),
-        "resource": one_of(ResourceType::ALL),
-        "name": text,
-        "pattern": one_of(PatternType::ALL),
-        "host": text,
-    }));
-    acl["required"] = json!(["permission", "principal", "operation", "resource", "name"]);
-    let user = json!({ "role": one_of(&Role::ALL), "has-password": { "type": "boolean" } });
-    let quota =
-        json!({ "user": text, "client-id": text, "ip": text, "limits": named(text.clone()) });
-    let version = object(json!({
-        "version": count, "id": count, "guid": text, "type": text, "schema": text, "metadata": text,
-        "rules": text, "deleted": { "type": "boolean" },
-        "references": list(object(json!({ "name": text, "subject": text, "version": count }))),
-    }));
+/// The JSON Schema of the form that `export` writes, for editors. `read.rs` accepts more spellings.
+pub(crate) fn schema() -> Json {
+    let group_configs = GroupConfig::default().entries().iter().map(|entry| entry.name).collect();
     let mut schema = object(json!({
-        "settings": object(dynamic::KEYS.iter().map(|(key, _)| (*key, text.clone())).collect()),
-        "topics": named(object(topic)),
-        "groups": named(object(group::GroupConfig::default().entries().iter().map(|it| (it.name, text.clone())).collect())),
-        "users": named(object(user)),
-        "acls": list(acl),
-        "schemas": named(object(json!({ "config": named(text.clone()), "versions": list(version) }))),
-        "quotas": list(object(quota)),
-        "links": named(object(walrus_link::settings::NAMES.iter().map(|it| (*it, text.clone())).collect())),
+        "settings": scalars(dynamic::KEYS.iter().map(|(key, _)| *key).collect()),
+        "topics": map_of(topic()),
+        "groups": map_of(scalars(group_configs)),
+        "users": map_of(user()),
+        "acls": list_of(acl()),
+        "schemas": map_of(subject()),
+        "quotas": list_of(quota()),
+        "links": map_of(scalars(walrus_link::settings::NAMES.into())),
     }));
     schema["$schema"] = json!("http://json-schema.org/draft-07/schema#");
     schema["title"] = json!("A Walrus cluster, for walrusctl apply");
     schema
+}
+
+fn topic() -> Json {
+    let configs = topic::ENTRIES.iter().map(|entry| {
+        let mut config = scalar();
+        config["description"] = json!(entry.doc);
+        (entry.name, config)
+    });
+    object(json!({
+        "partitions": positive(),
+        "replication-factor": positive(),
+        "config": object(configs.collect()),
+    }))
+}
+
+fn user() -> Json {
+    object(json!({ "role": one_of(&Role::ALL), "has-password": boolean() }))
+}
+
+fn acl() -> Json {
+    let mut acl = object(json!({
+        "permission": one_of(Permission::ALL),
+        "principal": scalar(),
+        "operation": one_of(Operation::ALL),
+        "resource": one_of(ResourceType::ALL),
+        "name": scalar(),
+        "pattern": one_of(PatternType::ALL),
+        "host": scalar(),
+    }));
+    acl["required"] = json!(["permission", "principal", "operation", "resource", "name"]);
+    acl
+}
+
+fn subject() -> Json {
+    let reference = object(json!({ "name": scalar(), "subject": scalar(), "version": positive() }));
+    let version = object(json!({
+        "version": positive(),
+        "id": positive(),
+        "guid": scalar(),
+        "type": scalar(),
+        "schema": scalar(),
+        "metadata": scalar(),
+        "rules": scalar(),
+        "deleted": boolean(),
+        "references": list_of(reference),
+    }));
+    object(json!({ "config": map_of(scalar()), "versions": list_of(version) }))
+}
+
+fn quota() -> Json {
+    object(json!({
+        "user": scalar(),
+        "client-id": scalar(),
+        "ip": scalar(),
+        "limits": map_of(scalar()),
+    }))
+}
+
+/// A map with only these keys. Like each map and list, it may be null: YAML reads `topics:` so.
+fn object(properties: Json) -> Json {
+    json!({ "type": ["object", "null"], "properties": properties, "additionalProperties": false })
+}
+
+/// A map with only these keys, each with a single value.
+fn scalars(keys: Vec<&str>) -> Json {
+    object(keys.into_iter().map(|key| (key, scalar())).collect())
+}
+
+/// A map whose keys the user chooses.
+fn map_of(values: Json) -> Json {
+    json!({ "type": ["object", "null"], "additionalProperties": values })
+}
+
+fn list_of(items: Json) -> Json {
+    json!({ "type": ["array", "null"], "items": items })
+}
+
+fn one_of(words: &[impl ToString]) -> Json {
+    json!({ "enum": words.iter().map(ToString::to_string).collect::<Vec<_>>() })
+}
+
+/// A single value, which `read.rs` takes as text.
+fn scalar() -> Json {
+    json!({ "type": ["string", "number", "boolean"] })
+}
+
+fn positive() -> Json {
+    json!({ "type": "integer", "minimum": 1 })
+}
+
+fn boolean() -> Json {
+    json!({ "type": "boolean" })
 }

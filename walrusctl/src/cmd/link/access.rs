@@ -21,7 +21,7 @@ pub(super) async fn run(
 ) -> Result<(), Failure> {
     let mut theirs = Definition::default();
     let ours = client.get::<Definition>("/v1/definition").await?;
-    kafka::access(&both::source_of(&status::one(client, link).await?, login).await?, &mut theirs)
+    kafka::add_access(&both::source_of(&status::one(client, link).await?, login).await?, &mut theirs)
         .await?;
     let mut edits = Vec::new();
     for rule in theirs.acls {

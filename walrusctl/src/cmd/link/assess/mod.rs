@@ -209,7 +209,7 @@ async fn brokers(source: &Client, report: &mut Assessment) {
     report.seen(
         "ACLs, quotas and users",
         "Describe and DescribeConfigs on the cluster",
-        kafka::access(source, &mut access).await,
+        kafka::add_access(source, &mut access).await,
     );
     report.access(&access);
 }
