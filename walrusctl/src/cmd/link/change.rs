@@ -1,33 +1,69 @@
 //! Changes of links and their topics: the plan, the question, and the wait for the end.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 use walrus_admin_api::{
-    link::{LinkAction, LinkPartition, LinkPlan, LinkRequest, LinkState, LinkStatus},
+    link::{LinkAction, LinkPartition, LinkPlan, LinkRequest, LinkState},
     printable,
     topic::TopicList,
 };
 use walrus_admin_client::Client;
-use walrus_link::settings::{Patterns, Settings};
 
-use super::status::{self, ROUTE};
+use super::{
+    ROUTE,
+    find::{self, Selection},
+};
 use crate::{
     cli::{Consent, LinkTopics},
     consent::confirm,
     failure::{Exit, Failure},
+    follow::Deadline,
     out::{Console, sections},
-    progress::Progress,
+    progress::Countdown,
 };
 
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// The time between two requests while a command waits.
+const POLL_EVERY: Duration = Duration::from_millis(250);
 
-fn text(plan: &LinkPlan) -> String {
-    sections(&[
-        ("Changes", &plan.changes),
-        ("Effects", &plan.effects),
-        ("Waits for", &plan.waits_for),
-    ])
+/// Changes a link itself. The change is complete with the response.
+pub(super) async fn of_link(
+    client: &Client,
+    console: &Console,
+    link: String,
+    action: LinkAction,
+    consent: Consent,
+) -> Result<(), Failure> {
+    let mut request = LinkRequest { link, action, topics: Vec::new(), dry_run: true };
+    let plan = client.send(ROUTE, &request).await?;
+    if !agreed(console, &plan, consent)? {
+        return Ok(());
+    }
+    request.dry_run = false;
+    let result = client.send(ROUTE, &request).await?;
+    done(console, &result)
+}
+
+/// Changes topics of a link, and waits until the change has reached all their partitions.
+pub(super) async fn of_topics(
+    client: &Client,
+    console: &Console,
+    which: LinkTopics,
+    action: LinkAction,
+) -> Result<(), Failure> {
+    let unlinked = unlinked_topics(client, &which, &action).await?;
+    let Selection { link, topics } = find::topics(client, &which, &unlinked).await?;
+    let mut request = LinkRequest { link: link.link, action, topics, dry_run: true };
+    let plan = client.send(ROUTE, &request).await?;
+    if !agreed(console, &plan, which.consent)? {
+        return Ok(());
+    }
+    request.dry_run = false;
+    let mut wait = Wait::new(console, which.timeout);
+    let result = wait.until_accepted(client, &request).await?;
+    console.goes_on("the change; walrusctl link status shows it");
+    wait.until_finished(client, &request).await?;
+    done(console, &result)
 }
 
 /// Shows a plan. Returns whether it is to be carried out.
@@ -37,156 +73,139 @@ pub(super) fn agreed(
     consent: Consent,
 ) -> Result<bool, Failure> {
     if consent.dry_run || plan.changes.is_empty() {
-        return console.show(plan, text).map(|()| false);
+        console.show(plan, plan_text)?;
+        return Ok(false);
     }
-    console.note(text(plan).trim_end());
-    confirm(console, consent.yes, "Go on?").map(|()| true)
+    console.note(plan_text(plan).trim_end());
+    confirm(console, consent.yes, "Go on?")?;
+    Ok(true)
 }
 
+/// Shows that a plan was carried out.
 pub(super) fn done(console: &Console, plan: &LinkPlan) -> Result<(), Failure> {
     console.show(plan, |_| "done; next: walrusctl link status\n".to_owned())
 }
 
-pub(super) async fn of_link(
-    client: &Client,
-    console: &Console,
-    link: String,
-    action: LinkAction,
-    consent: Consent,
-) -> Result<(), Failure> {
-    let request = LinkRequest { link, action, topics: Vec::new(), dry_run: true };
-    if !agreed(console, &client.send(ROUTE, &request).await?, consent)? {
-        return Ok(());
-    }
-    done(console, &client.send(ROUTE, &LinkRequest { dry_run: false, ..request }).await?)
+fn plan_text(plan: &LinkPlan) -> String {
+    sections(&[
+        ("Changes", &plan.changes),
+        ("Effects", &plan.effects),
+        ("Waits for", &plan.waits_for),
+    ])
 }
 
-/// The link that has all the named topics, and their names. `others` count for a link that names them.
-pub(super) async fn chosen(
+/// The topics that `action` may be for, although no link has them yet.
+async fn unlinked_topics(
     client: &Client,
     which: &LinkTopics,
-    others: &[String],
-) -> Result<(LinkStatus, Vec<String>), Failure> {
-    let mut found = Vec::new();
-    for link in status::list(client, which.link.as_deref()).await?.items {
-        let named = Settings::of(&link.settings).topics;
-        let has: BTreeSet<_> = link
-            .topics
-            .iter()
-            .map(|it| &it.sum.topic)
-            .chain(others.iter().filter(|it| named.matches(it)))
-            .cloned()
-            .collect();
-        let is_whole = which.topics == [&*link.link] && !has.contains(&link.link);
-        let wanted = Patterns(if is_whole { "*".to_owned() } else { which.topics.join(",") });
-        let is_there = |given: &str| {
-            given.starts_with('!') || has.iter().any(|it| Patterns(given.to_owned()).matches(it))
-        };
-        if wanted.0.split(',').all(is_there) {
-            found.push((link, has.into_iter().filter(|it| wanted.matches(it)).collect()));
+    action: &LinkAction,
+) -> Result<Vec<String>, Failure> {
+    let mut names = match action {
+        // Any topic of this cluster can become a mirror.
+        LinkAction::Demote => {
+            let list: TopicList = client.get("/v1/topics").await?;
+            list.items.into_iter().map(|topic| topic.topic).collect()
         }
-    }
-    match <[_; 1]>::try_from(found) {
-        Ok([one]) => Ok(one),
-        Err(none) if none.is_empty() => Err(Failure::new(
-            Exit::NotFound,
-            "no link has all these topics",
-            which.topics.join(", "),
-        )
-        .next("walrusctl link status")),
-        Err(_) => Err(Failure::new(
-            Exit::Usage,
-            "several links have such topics",
-            which.topics.join(", "),
-        )
-        .next("add --link NAME")),
-    }
-}
-
-pub(super) async fn of_topics(
-    client: &Client,
-    console: &Console,
-    which: LinkTopics,
-    action: LinkAction,
-) -> Result<(), Failure> {
-    let mut others = match action {
-        LinkAction::Demote => client
-            .get::<TopicList>("/v1/topics")
-            .await?
-            .items
-            .into_iter()
-            .map(|it| it.topic)
-            .collect(),
+        // A mirror that was deleted is in no list, so only the command line has its name.
         LinkAction::Retry => which.topics.clone(),
         _ => Vec::new(),
     };
-    others.retain(|name| !name.starts_with("__") && !name.contains('*'));
-    let (link, topics) = chosen(client, &which, &others).await?;
-    let mut request = LinkRequest { link: link.link, action, topics, dry_run: true };
-    if !agreed(console, &client.send(ROUTE, &request).await?, which.consent)? {
-        return Ok(());
-    }
-    request.dry_run = false;
-    let until = Instant::now() + which.timeout;
-    let mut progress = None;
-    let mut wait = async |what: &str, left: &[String]| {
-        let count = left.len() as u64;
-        let (line, all) =
-            progress.get_or_insert_with(|| (Progress::new(console, "partitions", count), count));
-        line.at(all.saturating_sub(count), &printable(&left[0]));
-        sleep(LOOK_EVERY).await;
-        if Instant::now() < until {
-            Ok(())
-        } else {
-            Err(Failure::new(Exit::Running, what, &left[0]).next("walrusctl link status"))
-        }
-    };
-    let plan = loop {
-        match client.send::<LinkPlan>(ROUTE, &request).await? {
-            plan if plan.waits_for.is_empty() => break plan,
-            plan => wait("nothing was changed", &plan.waits_for).await?,
-        }
-    };
-    console.goes_on("the change; walrusctl link status shows it");
-    while let left = unfinished(client, &request).await?
-        && !left.is_empty()
-    {
-        wait("the change goes on", &left).await?;
-    }
-    drop(progress);
-    done(console, &plan)
+    let is_internal = |name: &str| name.starts_with("__");
+    let is_pattern = |name: &str| name.contains('*');
+    names.retain(|name| !is_internal(name) && !is_pattern(name));
+    Ok(names)
 }
 
-/// The partitions that the change has not reached.
-async fn unfinished(client: &Client, request: &LinkRequest) -> Result<Vec<String>, Failure> {
-    let is_done = |it: &LinkPartition| match request.action {
-        LinkAction::Promote { .. } | LinkAction::Failover => !it.is_mirror,
-        LinkAction::Demote => it.is_mirror,
-        LinkAction::Reverse => it.state == LinkState::Reversed,
-        _ => true,
-    };
-    let mut left = Vec::new();
-    for topic in status::one(client, &request.link)
-        .await?
-        .topics
-        .iter()
-        .filter(|it| request.topics.contains(&it.sum.topic))
-    {
-        for one in topic.partitions.iter().filter(|it| !is_done(it)) {
-            let why = format!(
-                "{}/{}: {}",
-                topic.sum.topic,
-                one.partition,
-                one.problem.clone().unwrap_or_else(|| one.state.word())
-            );
-            if matches!(one.state, LinkState::Stopped | LinkState::Diverged)
-                && request.action != LinkAction::Failover
-            {
-                return Err(Failure::new(Exit::Failed, "a partition has stopped", why)
-                    .next("walrusctl link status"));
+/// The wait for a change of topics. Both of its phases share the timeout and the progress line.
+struct Wait<'a> {
+    deadline: Deadline,
+    partitions: Countdown<'a>,
+}
+
+impl<'a> Wait<'a> {
+    fn new(console: &'a Console, timeout: Duration) -> Self {
+        let partitions = Countdown::new(console, "partitions");
+        Self { deadline: Deadline::after(timeout), partitions }
+    }
+
+    /// Repeats `request` until the cluster carries it out. A promotion, for example, changes
+    /// nothing while producers still write to the source.
+    async fn until_accepted(
+        &mut self,
+        client: &Client,
+        request: &LinkRequest,
+    ) -> Result<LinkPlan, Failure> {
+        loop {
+            let plan: LinkPlan = client.send(ROUTE, request).await?;
+            if plan.waits_for.is_empty() {
+                return Ok(plan);
             }
-            left.push(why);
+            self.pause(&plan.waits_for, "nothing was changed").await?;
         }
     }
-    Ok(left)
+
+    /// Waits until the change has reached all partitions, and then clears the progress line.
+    async fn until_finished(
+        mut self,
+        client: &Client,
+        request: &LinkRequest,
+    ) -> Result<(), Failure> {
+        loop {
+            let unfinished = unfinished(client, request).await?;
+            if unfinished.is_empty() {
+                return Ok(());
+            }
+            self.pause(&unfinished, "the change goes on").await?;
+        }
+    }
+
+    /// Shows the first of `reasons`, which must not be empty, and sleeps until the next request.
+    ///
+    /// # Errors
+    /// The timeout has passed. The message begins with `outcome`.
+    async fn pause(&mut self, reasons: &[String], outcome: &str) -> Result<(), Failure> {
+        let first = &reasons[0];
+        self.partitions.at(reasons.len() as u64, &printable(first));
+        sleep(POLL_EVERY).await;
+        if self.deadline.is_past() {
+            return Err(Failure::new(Exit::Running, outcome, first).next("walrusctl link status"));
+        }
+        Ok(())
+    }
+}
+
+/// A line with the name and the state of each partition that the change has not reached.
+///
+/// # Errors
+/// Such a partition has stopped, so that the change will not reach it without an operator.
+async fn unfinished(client: &Client, request: &LinkRequest) -> Result<Vec<String>, Failure> {
+    let link = find::link(client, &request.link).await?;
+    let mut lines = Vec::new();
+    for topic in link.topics.iter().filter(|topic| request.topics.contains(&topic.sum.topic)) {
+        for partition in &topic.partitions {
+            if has_reached(&request.action, partition) {
+                continue;
+            }
+            let reason = partition.problem.clone().unwrap_or_else(|| partition.state.word());
+            let line = format!("{}/{}: {reason}", topic.sum.topic, partition.partition);
+            let has_stopped = matches!(partition.state, LinkState::Stopped | LinkState::Diverged);
+            // A failover needs nothing from the source, so it also reaches a stopped partition.
+            if has_stopped && request.action != LinkAction::Failover {
+                let failure = Failure::new(Exit::Failed, "a partition has stopped", line);
+                return Err(failure.next("walrusctl link status"));
+            }
+            lines.push(line);
+        }
+    }
+    Ok(lines)
+}
+
+fn has_reached(action: &LinkAction, partition: &LinkPartition) -> bool {
+    match action {
+        LinkAction::Promote { .. } | LinkAction::Failover => !partition.is_mirror,
+        LinkAction::Demote => partition.is_mirror,
+        LinkAction::Reverse => partition.state == LinkState::Reversed,
+        // The other actions are complete with the response.
+        _ => true,
+    }
 }

@@ -1,14 +1,21 @@
-//! `walrusctl link`.
+//! `walrusctl link`: passes each command to its file.
+//!
+//! Most commands are one request to the admin API (`change.rs`). `assess`, `verify`, `rewind` and
+//! `copy-access` also talk to the source, as an ordinary Kafka client.
+//!
+//! In all these files, *source* is the other cluster, and *here* is the cluster that has the link.
 
 mod access;
 mod assess;
-mod both;
 mod change;
+mod clusters;
+mod find;
 mod rewind;
+mod source;
 mod status;
 mod verify;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, path::PathBuf};
 
 use walrus_admin_api::link::LinkAction;
 use walrus_admin_client::Client;
@@ -19,42 +26,42 @@ use crate::{
     out::Console,
 };
 
+/// The route of the admin API that lists and changes links.
+const ROUTE: &str = "/v1/links";
+
 pub(super) async fn run(verb: Link, client: &Client, console: &Console) -> Result<(), Failure> {
-    let pause =
-        |is: bool| LinkAction::Alter { settings: [("paused".into(), is.to_string())].into() };
     let of_link = |link, action, consent| change::of_link(client, console, link, action, consent);
     let of_topics = |which, action| change::of_topics(client, console, which, action);
     let agreed = Consent { yes: true, dry_run: false };
     match verb {
-        Link::Assess(what) => assess::run(console, &what).await,
+        Link::Assess(args) => assess::run(console, &args).await,
         Link::Status { link, partitions } => {
-            status::run(client, console, link.as_deref(), partitions).await
+            let rows = if partitions { status::Rows::Partitions } else { status::Rows::Topics };
+            status::run(client, console, link.as_deref(), rows).await
         }
         Link::Verify { link, topics, login } => {
             verify::run(client, console, &link, topics, &login).await
         }
         Link::Rewind { which, login } => rewind::run(client, console, &which, &login).await,
         Link::CopyAccess { link, cluster_rights, login, consent } => {
-            access::run(client, console, (&link, &login), &cluster_rights, consent).await
+            access::run(client, console, &link, &login, &cluster_rights, consent).await
         }
         Link::Create { link, source, settings } => {
             let consent = Consent { yes: true, ..settings.consent };
-            of_link(link, LinkAction::Create { settings: values(Some(source), settings) }, consent)
-                .await
+            let settings = given_settings(Some(source), settings);
+            of_link(link, LinkAction::Create { settings }, consent).await
         }
         Link::Alter { link, source, settings } => {
             let consent = settings.consent;
-            of_link(link, LinkAction::Alter { settings: values(source, settings) }, consent).await
+            let settings = given_settings(source, settings);
+            of_link(link, LinkAction::Alter { settings }, consent).await
         }
-        Link::Pause { link } => of_link(link, pause(true), agreed).await,
-        Link::Resume { link } => of_link(link, pause(false), agreed).await,
+        Link::Pause { link } => of_link(link, set_paused("true"), agreed).await,
+        Link::Resume { link } => of_link(link, set_paused("false"), agreed).await,
         Link::Delete { link, consent } => of_link(link, LinkAction::Delete, consent).await,
         Link::Promote { which, idle } => {
-            of_topics(
-                which,
-                LinkAction::Promote { quiet_ms: idle.as_millis().try_into().unwrap_or(u64::MAX) },
-            )
-            .await
+            let quiet_ms = idle.as_millis().try_into().unwrap_or(u64::MAX);
+            of_topics(which, LinkAction::Promote { quiet_ms }).await
         }
         Link::Failover(which) => of_topics(which, LinkAction::Failover).await,
         Link::Reverse(which) => of_topics(which, LinkAction::Reverse).await,
@@ -63,7 +70,14 @@ pub(super) async fn run(verb: Link, client: &Client, console: &Console) -> Resul
     }
 }
 
-fn values(source: Option<String>, given: LinkSettings) -> BTreeMap<String, String> {
+/// A pause is a setting like any other, so it has no action of its own.
+fn set_paused(value: &str) -> LinkAction {
+    LinkAction::Alter { settings: BTreeMap::from([("paused".to_owned(), value.to_owned())]) }
+}
+
+/// The settings that the command line has, by their names in the admin API.
+fn given_settings(source: Option<String>, flags: LinkSettings) -> BTreeMap<String, String> {
+    // The pattern names every field, so that a new flag cannot be forgotten.
     let LinkSettings {
         topics,
         groups,
@@ -75,20 +89,23 @@ fn values(source: Option<String>, given: LinkSettings) -> BTreeMap<String, Strin
         registry,
         registry_config,
         consent: _,
-    } = given;
-    let file =
-        |path: std::path::PathBuf| std::path::absolute(&path).unwrap_or(path).display().to_string();
-    let all = [
+    } = flags;
+    let settings = [
         ("source", source),
-        ("source-config", source_config.map(file)),
+        ("source-config", source_config.map(absolute)),
         ("registry", registry),
-        ("registry-config", registry_config.map(file)),
+        ("registry-config", registry_config.map(absolute)),
         ("topics", topics),
         ("groups", groups),
         ("rate", rate),
-        ("from", from.map(|at| at.0.to_string())),
+        ("from", from.map(|time| time.0.to_string())),
         ("keep", keep),
         ("forward", forward),
     ];
-    all.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect()
+    settings.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect()
+}
+
+/// The nodes open the file, and they run in another directory than this program.
+fn absolute(path: PathBuf) -> String {
+    std::path::absolute(&path).unwrap_or(path).display().to_string()
 }

@@ -1,5 +1,8 @@
-//! `walrusctl link rewind`: finds where mirrors have left their source, saves their records from
-//! there on, and only then has them removed.
+//! `walrusctl link rewind`: makes mirrors follow their source again after the logs have diverged.
+//!
+//! It finds the offset at which each mirror differs, saves the records from there on in
+//! `TOPIC.diverged`, and only then has the cluster remove them. So an interrupted command loses no
+//! record.
 
 use std::{collections::BTreeMap, ops::Range};
 
@@ -9,16 +12,16 @@ use walrus_admin_api::{
 };
 use walrus_admin_client::Client;
 use walrus_kafka_client::{
-    At, Codec, Error, Isolation, NewRecord, NewTopic, Producer, Reader, ResponseError, Uncommitted,
-    Writing,
+    At, Client as Kafka, Codec, Error, Isolation, NewRecord, NewTopic, Producer, Reader, Record,
+    ResponseError, Uncommitted, Writing,
 };
-use walrus_link::compare::Comparison;
-use walrus_types::{Offset, limits::BATCH_BYTES_MAX};
+use walrus_link::compare::{Comparison, Difference};
+use walrus_types::{Offset, TimestampMs, limits::BATCH_BYTES_MAX};
 
 use super::{
-    both::{Both, Place},
-    change,
-    status::ROUTE,
+    ROUTE, change,
+    clusters::{Clusters, TopicPartition},
+    find::{self, Selection},
 };
 use crate::{
     cli::{LinkTopics, SourceLogin},
@@ -26,138 +29,202 @@ use crate::{
     out::Console,
 };
 
+/// The header in which a saved record has the offset that it had in the mirror.
+const OFFSET_HEADER: &str = "walrus.offset";
+
+/// The rewind of one partition.
+struct Rewind<'a> {
+    partition: TopicPartition<'a>,
+    /// The offsets that are saved and removed. They reach to the end of the mirror.
+    offsets: Range<Offset>,
+}
+
+impl Rewind<'_> {
+    /// The request names the end too, so that the cluster removes no record that was not saved.
+    fn request(&self, link: &str) -> LinkRequest {
+        let TopicPartition { topic, index } = self.partition;
+        let Range { start, end } = self.offsets;
+        LinkRequest {
+            link: link.to_owned(),
+            action: LinkAction::Rewind { partition: index, offset: start, end },
+            topics: vec![topic.to_owned()],
+            dry_run: false,
+        }
+    }
+
+    /// The line of the plan that says where the records are saved.
+    fn effect(&self) -> String {
+        let TopicPartition { topic, index } = self.partition;
+        let offsets = count(self.offsets.end.since(self.offsets.start), "offset");
+        format!("{topic}.diverged/{index} gets the records of {offsets} first")
+    }
+}
+
 pub(super) async fn run(
     client: &Client,
     console: &Console,
     which: &LinkTopics,
     login: &SourceLogin,
 ) -> Result<(), Failure> {
-    let (link, names) = change::chosen(client, which, &[]).await?;
-    let both = Both::of(client, &link, login).await?;
+    let Selection { link, topics } = find::topics(client, which, &[]).await?;
+    let clusters = Clusters::connect(client, &link, login).await?;
+
     let mut plan = LinkPlan::default();
-    let mut steps = Vec::new();
-    for topic in link.topics.iter().filter(|it| names.contains(&it.sum.topic)) {
-        for one in topic.partitions.iter().filter(|it| it.is_mirror) {
-            let place @ (name, partition) = (topic.sum.topic.as_str(), one.partition);
-            console.note(format_args!("comparing {name}/{partition}"));
-            let offsets = diverged(&both, place).await?;
-            if offsets.is_empty() && one.state != LinkState::Diverged {
+    let mut rewinds = Vec::new();
+    for topic in link.topics.iter().filter(|topic| topics.contains(&topic.sum.topic)) {
+        for mirror in topic.partitions.iter().filter(|partition| partition.is_mirror) {
+            let partition = TopicPartition { topic: &topic.sum.topic, index: mirror.partition };
+            console.note(format_args!("comparing {partition}"));
+            let offsets = diverged_offsets(&clusters, partition).await?;
+            // A diverged mirror needs the request even if it has no record to remove.
+            if offsets.is_empty() && mirror.state != LinkState::Diverged {
                 continue;
             }
-            let action = LinkAction::Rewind { partition, offset: offsets.start, end: offsets.end };
-            let request = LinkRequest {
-                link: link.link.clone(),
-                action,
-                topics: vec![name.to_owned()],
-                dry_run: true,
-            };
-            plan.changes.extend(client.send::<LinkPlan>(ROUTE, &request).await?.changes);
-            plan.effects.push(format!(
-                "{name}.diverged/{partition} gets the records of {} first",
-                count(offsets.end.since(offsets.start), "offset")
-            ));
-            steps.push((place, offsets, request));
+            let rewind = Rewind { partition, offsets };
+            let dry_run = LinkRequest { dry_run: true, ..rewind.request(&link.link) };
+            let planned: LinkPlan = client.send(ROUTE, &dry_run).await?;
+            plan.changes.extend(planned.changes);
+            plan.effects.push(rewind.effect());
+            rewinds.push(rewind);
         }
     }
     if !change::agreed(console, &plan, which.consent)? {
         return Ok(());
     }
-    for (place, offsets, request) in steps {
-        save(&both.here, place, offsets).await?;
-        client.send::<LinkPlan>(ROUTE, &LinkRequest { dry_run: false, ..request }).await?;
+
+    for rewind in &rewinds {
+        save(&clusters.here, rewind).await?;
+        client.send::<LinkPlan>(ROUTE, &rewind.request(&link.link)).await?;
     }
     change::done(console, &LinkPlan { is_done: true, ..plan })
 }
 
-/// From the first offset that is not known to be equal to the end of the mirror.
-async fn diverged(both: &Both, place: Place<'_>) -> Result<Range<Offset>, Error> {
-    let end = both.here.offset(place.0, place.1, At::End).await?;
-    let starts = both.offsets(place, At::Beginning).await?;
-    let ends = both.offsets(place, At::End).await?;
-    let common = starts.0.max(starts.1)..ends.0.min(end);
-    let mut comparison = Comparison::new(both.is_compacted(place.0).await?);
-    let found =
-        both.compare(place, common.clone(), Isolation::Uncommitted, &mut comparison, drop).await?;
-    // A transaction that only one cluster has committed differs from its first record on.
-    let stable = both.offsets(place, At::Stable).await?;
-    let decided =
-        common.start..stable.0.min(stable.1).min(found.map_or(common.end, |it| it.offset));
-    let torn = both
-        .compare(place, decided, Isolation::Committed, &mut Comparison::new(true), drop)
+/// The offsets of a mirror from the first one that is not known to be equal to the source.
+async fn diverged_offsets(
+    clusters: &Clusters,
+    partition: TopicPartition<'_>,
+) -> Result<Range<Offset>, Error> {
+    let mirror_end = partition.offset(&clusters.here, At::End).await?;
+    let starts = clusters.offsets(partition, At::Beginning).await?;
+    let ends = clusters.offsets(partition, At::End).await?;
+    let common = starts.max()..ends.source.min(mirror_end);
+
+    let mut comparison = Comparison::new(clusters.is_compacted(partition.topic).await?);
+    let of_records = clusters
+        .compare(partition, common.clone(), Isolation::Uncommitted, &mut comparison, |_| ())
         .await?;
-    let first = found
-        .iter()
-        .chain(&comparison.of_keys())
-        .chain(&torn)
-        .map(|it| it.offset)
-        .fold(common.end, Offset::min);
-    // Without an equal record before it, the logs may have parted where the source keeps none.
-    let first = if (found.is_some() || starts.0 > end) && comparison.records == 0 {
-        starts.1
-    } else {
-        first
-    };
-    Ok(first..end)
+    let equal_end = of_records.map_or(common.end, |difference| difference.offset);
+    let of_outcomes = outcome_difference(clusters, partition, common.start..equal_end).await?;
+
+    // Without an equal record before it, the logs may have diverged at offsets that the source has
+    // deleted. Then no record of the mirror is known to be equal.
+    let may_differ = of_records.is_some() || starts.source > mirror_end;
+    if may_differ && comparison.records == 0 {
+        return Ok(starts.here..mirror_end);
+    }
+    let differences = [of_records, comparison.of_keys(), of_outcomes].into_iter().flatten();
+    let first = differences.map(|difference| difference.offset).fold(common.end, Offset::min);
+    Ok(first..mirror_end)
 }
 
-/// Writes the records to the same partition of `TOPIC.diverged`, except the aborted ones.
-async fn save(
-    here: &walrus_kafka_client::Client,
-    (topic, index): Place<'_>,
+/// The first record at `offsets` whose transaction only one cluster has committed.
+///
+/// The records of such a transaction are equal and only its markers differ. But consumers see a
+/// difference from its first record on, so the rewind has to begin there.
+async fn outcome_difference(
+    clusters: &Clusters,
+    partition: TopicPartition<'_>,
     offsets: Range<Offset>,
-) -> Result<(), Error> {
-    if offsets.is_empty() {
+) -> Result<Option<Difference>, Error> {
+    let stable = clusters.offsets(partition, At::Stable).await?;
+    let decided = offsets.start..offsets.end.min(stable.min());
+    // The rules for compacted logs allow missing records, which the caller has looked for already.
+    let mut comparison = Comparison::new(true);
+    clusters.compare(partition, decided, Isolation::Committed, &mut comparison, |_| ()).await
+}
+
+/// Writes the records of a rewind, except aborted ones, to the same partition of `TOPIC.diverged`.
+async fn save(here: &Kafka, rewind: &Rewind<'_>) -> Result<(), Error> {
+    if rewind.offsets.is_empty() {
         return Ok(());
     }
-    let configs = [
-        ("retention.ms", "-1".to_owned()),
-        ("retention.bytes", "-1".to_owned()),
-        ("max.message.bytes", BATCH_BYTES_MAX.to_string()),
-    ];
-    let partitions = here.topic(topic).await?.partitions.len().try_into().ok();
-    let new = NewTopic {
-        name: format!("{topic}.diverged"),
-        partitions,
-        replication_factor: None,
-        configs: configs.map(|(name, it)| (name.to_owned(), it)).into(),
-    };
-    here.create_topic(&new, false).await.or_else(|why| {
-        if why.code() == Some(ResponseError::TopicAlreadyExists) { Ok(()) } else { Err(why) }
-    })?;
+    let TopicPartition { topic, index } = rewind.partition;
+    let diverged = create_diverged_topic(here, topic).await?;
     let writing = Writing { partition: Some(index), compression: Codec::None };
     let mut producer =
-        Producer::new(here, here.topic_or_created(&new.name).await?, writing).await?;
-    let [from, until] = [offsets.start, offsets.end].map(|it| BTreeMap::from([(index, it.0)]));
+        Producer::new(here, here.topic_or_created(&diverged).await?, writing).await?;
+
+    let from = BTreeMap::from([(index, rewind.offsets.start.0)]);
+    let until = BTreeMap::from([(index, rewind.offsets.end.0)]);
     let mut reader = Reader::new(here, topic, &from, Some(&until), Some(Isolation::Uncommitted));
     while let Some(page) = reader.next().await? {
         let mut records = Vec::new();
-        let own = |bytes: Option<&[u8]>| bytes.map(<[u8]>::to_vec);
         page.visit(|record, outcome| {
-            let headers = record
-                .headers()
-                .flatten()
-                .map(|(name, it)| (String::from_utf8_lossy(name).into_owned(), own(it)));
-            let headers: Vec<_> = headers
-                .chain([("walrus.offset".to_owned(), Some(record.offset.to_string().into()))])
-                .collect();
-            records.extend(
-                (outcome != Some(Uncommitted::Aborted))
-                    .then(|| (record.timestamp, own(record.key), own(record.value), headers)),
-            );
+            if outcome != Some(Uncommitted::Aborted) {
+                records.push(SavedRecord::of(record));
+            }
             true
         })?;
-        for (timestamp, key, value, headers) in records {
-            let headers: Vec<_> =
-                headers.iter().map(|(name, it)| (name.as_str(), it.as_deref())).collect();
-            producer
-                .send(&NewRecord {
-                    timestamp,
-                    key: key.as_deref(),
-                    value: value.as_deref(),
-                    headers: &headers,
-                })
-                .await?;
+        for record in &records {
+            record.send(&mut producer).await?;
         }
     }
     producer.flush().await
+}
+
+/// Creates `TOPIC.diverged` unless it exists, and returns its name.
+///
+/// It gets the only copy of its records, so it deletes none and accepts batches of any size.
+async fn create_diverged_topic(here: &Kafka, topic: &str) -> Result<String, Error> {
+    let configs = BTreeMap::from([
+        ("retention.ms".to_owned(), "-1".to_owned()),
+        ("retention.bytes".to_owned(), "-1".to_owned()),
+        ("max.message.bytes".to_owned(), BATCH_BYTES_MAX.to_string()),
+    ]);
+    let partitions = here.topic(topic).await?.partitions.len().try_into().ok();
+    let name = format!("{topic}.diverged");
+    let new = NewTopic { name, partitions, replication_factor: None, configs };
+    if let Err(why) = here.create_topic(&new, false).await
+        && why.code() != Some(ResponseError::TopicAlreadyExists)
+    {
+        return Err(why);
+    }
+    Ok(new.name)
+}
+
+/// A record on its way to `TOPIC.diverged`. It owns its bytes, because a page lends them only to a
+/// callback, which cannot wait for the producer.
+struct SavedRecord {
+    timestamp: TimestampMs,
+    key: Option<Vec<u8>>,
+    value: Option<Vec<u8>>,
+    headers: Vec<(String, Option<Vec<u8>>)>,
+}
+
+impl SavedRecord {
+    fn of(record: &Record<'_>) -> Self {
+        let mut headers = Vec::new();
+        for (name, value) in record.headers().flatten() {
+            headers.push((String::from_utf8_lossy(name).into_owned(), value.map(<[u8]>::to_vec)));
+        }
+        headers.push((OFFSET_HEADER.to_owned(), Some(record.offset.to_string().into_bytes())));
+        Self {
+            timestamp: record.timestamp,
+            key: record.key.map(<[u8]>::to_vec),
+            value: record.value.map(<[u8]>::to_vec),
+            headers,
+        }
+    }
+
+    async fn send(&self, producer: &mut Producer) -> Result<(), Error> {
+        let headers: Vec<_> =
+            self.headers.iter().map(|(name, value)| (name.as_str(), value.as_deref())).collect();
+        let record = NewRecord {
+            timestamp: self.timestamp,
+            key: self.key.as_deref(),
+            value: self.value.as_deref(),
+            headers: &headers,
+        };
+        producer.send(&record).await
+    }
 }

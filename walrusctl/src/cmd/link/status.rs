@@ -1,13 +1,14 @@
-//! `walrusctl link status`.
+//! `walrusctl link status`: the topics, the groups and the problems of links, as text.
 
 use walrus_admin_api::{
-    link::{LinkList, LinkPartition, LinkStatus, LinkTopic},
+    link::{LinkGroup, LinkList, LinkStatus, LinkTopic},
     printable,
 };
 use walrus_admin_client::Client;
 
+use super::find;
 use crate::{
-    failure::{Exit, Failure},
+    failure::Failure,
     out::{
         Console,
         Flush::{Left, Right},
@@ -15,129 +16,150 @@ use crate::{
     },
 };
 
-pub(super) const ROUTE: &str = "/v1/links";
-
-/// All links, or the one with this name.
-pub(super) async fn list(client: &Client, only: Option<&str>) -> Result<LinkList, Failure> {
-    let mut list: LinkList = client.get(ROUTE).await?;
-    list.items.retain(|it| only.is_none_or(|name| it.link == name));
-    match only.filter(|_| list.items.is_empty()) {
-        Some(name) => Err(Failure::new(Exit::NotFound, "there is no such link", name)
-            .next("walrusctl link status")),
-        None => Ok(list),
-    }
+/// What the table of a link has a row for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Rows {
+    Topics,
+    Partitions,
 }
 
-pub(super) async fn one(client: &Client, name: &str) -> Result<LinkStatus, Failure> {
-    Ok(list(client, Some(name)).await?.items.remove(0))
-}
-
+/// Shows all links, or only the one with this name.
 pub(super) async fn run(
     client: &Client,
     console: &Console,
-    only: Option<&str>,
-    partitions: bool,
+    name: Option<&str>,
+    rows: Rows,
 ) -> Result<(), Failure> {
-    console.show(&list(client, only).await?, |list| {
-        let missing = list
-            .missing
-            .iter()
-            .map(|it| format!("{} has not reported: {}\n", it.node, printable(&it.why)));
-        let all: Vec<_> =
-            list.items.iter().map(|link| text(link, partitions)).chain(missing).collect();
-        if all.is_empty() {
-            "there are no links; next: walrusctl link assess SOURCE\n".to_owned()
-        } else {
-            all.join("\n")
-        }
-    })
+    let list = find::links(client, name).await?;
+    console.show(&list, |list| list_text(list, rows))
 }
 
-fn cell(value: Option<impl ToString>) -> String {
-    value.map(|it| it.to_string()).unwrap_or_default()
+fn list_text(list: &LinkList, rows: Rows) -> String {
+    let mut paragraphs: Vec<String> = list.items.iter().map(|link| link_text(link, rows)).collect();
+    for missing in &list.missing {
+        let why = printable(&missing.why);
+        paragraphs.push(format!("{} has not reported: {why}\n", missing.node));
+    }
+    if paragraphs.is_empty() {
+        return "there are no links; next: walrusctl link assess SOURCE\n".to_owned();
+    }
+    paragraphs.join("\n")
 }
 
-fn text(link: &LinkStatus, by_partition: bool) -> String {
-    let settings: Vec<_> =
+fn link_text(link: &LinkStatus, rows: Rows) -> String {
+    let settings: Vec<String> =
         link.settings.iter().map(|(name, value)| format!("{name}={}", printable(value))).collect();
     let mut text = format!("link {}: {}\n\n", link.link, settings.join(" "));
-    let each = || {
-        link.topics.iter().flat_map(|topic| {
-            topic.partitions.iter().map(|it| (format!("{}/{}", topic.sum.topic, it.partition), it))
-        })
-    };
-    text += &if by_partition {
-        let head = [
-            ("PARTITION", Left),
-            ("STATE", Left),
-            ("END", Right),
-            ("SOURCE", Right),
-            ("CUT", Right),
-            ("LAG", Right),
-            ("PROBLEM", Left),
-        ];
-        let row = |(name, it): (String, &LinkPartition)| {
-            vec![
-                name,
-                it.state.word(),
-                cell(it.end),
-                cell(it.source_end),
-                cell(it.cut),
-                cell(it.lag),
-                cell(it.problem.as_ref()),
-            ]
-        };
-        table(&head, &each().map(row).collect::<Vec<_>>())
-    } else {
-        let head = [
-            ("TOPIC", Left),
-            ("STATE", Left),
-            ("LAG", Right),
-            ("BEHIND", Right),
-            ("DONE IN", Right),
-            ("OVERTAKEN IN", Right),
-            ("VERIFIED", Left),
-        ];
-        table(&head, &link.topics.iter().map(row).collect::<Vec<_>>())
+    text += &match rows {
+        Rows::Topics => topics_table(&link.topics),
+        Rows::Partitions => partitions_table(&link.topics),
     };
     if !link.groups.is_empty() {
-        let rows = link.groups.iter().map(|it| {
-            vec![
-                it.group.clone(),
-                it.works_at.clone(),
-                if it.is_current { "copied" } else { "behind" }.to_owned(),
-            ]
-        });
-        text = text
-            + "\n"
-            + &table(
-                &[("GROUP", Left), ("MEMBERS", Left), ("OFFSETS", Left)],
-                &rows.collect::<Vec<_>>(),
-            );
+        text += "\n";
+        text += &groups_table(&link.groups);
     }
     for finding in &link.findings {
         text += &format!("\n{}: {}\n", finding.severity.name(), printable(&finding.message));
-        text.extend(finding.next.iter().map(|next| format!("  next: {}\n", printable(next))));
+        if let Some(next) = &finding.next {
+            text += &format!("  next: {}\n", printable(next));
+        }
     }
-    // A problem becomes a finding when it lasts.
-    let first = each()
-        .find_map(|(name, it)| Some(format!("\n{name}: {}\n", printable(it.problem.as_ref()?))));
-    text.extend(first.filter(|_| link.findings.is_empty() && !by_partition));
+    // A problem becomes a finding only when it lasts, and the table of topics has no column for it.
+    if rows == Rows::Topics
+        && link.findings.is_empty()
+        && let Some(problem) = first_problem(&link.topics)
+    {
+        text += &format!("\n{problem}\n");
+    }
     text
 }
 
-fn row(LinkTopic { sum, verified_at_ms, is_equal, partitions }: &LinkTopic) -> Vec<String> {
+fn topics_table(topics: &[LinkTopic]) -> String {
+    let head = [
+        ("TOPIC", Left),
+        ("STATE", Left),
+        ("LAG", Right),
+        ("BEHIND", Right),
+        ("DONE IN", Right),
+        ("OVERTAKEN IN", Right),
+        ("VERIFIED", Left),
+    ];
+    let rows: Vec<_> = topics.iter().map(topic_row).collect();
+    table(&head, &rows)
+}
+
+fn topic_row(topic: &LinkTopic) -> Vec<String> {
+    let LinkTopic { sum, verified_at_ms, is_equal, partitions } = topic;
+    let behind = if sum.lag_ms > 0 { age(sum.lag_ms) } else { String::new() };
+    // A topic is done with its last partition, and loses records with its first.
+    let done_in_ms = partitions.iter().filter_map(|partition| partition.catch_up_ms).max();
+    let overtaken_in_ms = partitions.iter().filter_map(|partition| partition.overtaken_in_ms).min();
+    let verified = match is_equal {
+        Some(false) => "differs".to_owned(),
+        Some(true) | None => cell(verified_at_ms.map(clock)),
+    };
     vec![
         sum.topic.clone(),
         sum.state.word(),
         cell(sum.lag),
-        cell((sum.lag_ms > 0).then(|| age(sum.lag_ms))),
-        cell(partitions.iter().filter_map(|it| it.catch_up_ms).max().map(age)),
-        cell(partitions.iter().filter_map(|it| it.overtaken_in_ms).min().map(age)),
-        if *is_equal == Some(false) {
-            "differs".to_owned()
-        } else {
-            cell(verified_at_ms.map(clock))
-        },
+        behind,
+        cell(done_in_ms.map(age)),
+        cell(overtaken_in_ms.map(age)),
+        verified,
     ]
+}
+
+fn partitions_table(topics: &[LinkTopic]) -> String {
+    let head = [
+        ("PARTITION", Left),
+        ("STATE", Left),
+        ("END", Right),
+        ("SOURCE", Right),
+        ("CUT", Right),
+        ("LAG", Right),
+        ("PROBLEM", Left),
+    ];
+    let mut rows = Vec::new();
+    for topic in topics {
+        for partition in &topic.partitions {
+            rows.push(vec![
+                format!("{}/{}", topic.sum.topic, partition.partition),
+                partition.state.word(),
+                cell(partition.end),
+                cell(partition.source_end),
+                cell(partition.cut),
+                cell(partition.lag),
+                cell(partition.problem.as_ref()),
+            ]);
+        }
+    }
+    table(&head, &rows)
+}
+
+fn groups_table(groups: &[LinkGroup]) -> String {
+    let head = [("GROUP", Left), ("MEMBERS", Left), ("OFFSETS", Left)];
+    let mut rows = Vec::new();
+    for group in groups {
+        let offsets = if group.is_current { "copied" } else { "behind" };
+        rows.push(vec![group.group.clone(), group.works_at.clone(), offsets.to_owned()]);
+    }
+    table(&head, &rows)
+}
+
+/// The first partition that has a problem, with that problem.
+fn first_problem(topics: &[LinkTopic]) -> Option<String> {
+    for topic in topics {
+        for partition in &topic.partitions {
+            if let Some(problem) = &partition.problem {
+                let problem = printable(problem);
+                return Some(format!("{}/{}: {problem}", topic.sum.topic, partition.partition));
+            }
+        }
+    }
+    None
+}
+
+/// A cell of a table, which is empty if the value is not known.
+fn cell(value: Option<impl ToString>) -> String {
+    value.map(|value| value.to_string()).unwrap_or_default()
 }

@@ -1,4 +1,7 @@
-//! `walrusctl link verify`. Of the link it uses only the names of the topics, and who writes them.
+//! `walrusctl link verify`: reads the partitions of both clusters, and compares their records.
+//!
+//! The result must not depend on the link that it checks. So it takes from the link only the names
+//! of the topics, and which cluster writes them.
 
 use std::{cell::RefCell, ops::Range};
 
@@ -7,20 +10,21 @@ use serde::Serialize;
 use walrus_admin_api::{
     Kind,
     finding::count,
-    link::{LinkAction, LinkPartition, LinkPlan, LinkRequest, LinkState},
+    link::{LinkAction, LinkPartition, LinkPlan, LinkRequest, LinkState, LinkTopic},
     printable,
 };
 use walrus_admin_client::Client;
 use walrus_kafka_client::{At, Error, Isolation};
 use walrus_link::{
-    compare::{Comparison, KEYS_MAX},
+    compare::{Comparison, Difference, KEYS_MAX},
     settings::Patterns,
 };
 use walrus_types::Offset;
 
 use super::{
-    both::Both,
-    status::{self, ROUTE},
+    ROUTE,
+    clusters::{Clusters, OffsetPair, TopicPartition},
+    find,
 };
 use crate::{
     cli::SourceLogin,
@@ -33,31 +37,43 @@ use crate::{
     progress::Progress,
 };
 
+/// The partitions that are compared at the same time. Each may keep [`KEYS_MAX`] keys in memory.
 const AT_ONCE_MAX: usize = 4;
 
+/// The result of `link verify`.
 #[derive(Debug, Serialize)]
 struct Verification {
-    items: Vec<Compared>,
+    /// The partitions of a topic are next to each other.
+    items: Vec<PartitionResult>,
 }
 
 impl Kind for Verification {
     const KIND: &'static str = "LinkVerification";
 }
 
+/// The result for one partition. Its records are equal if it has no difference and no failure.
 #[derive(Debug, Default, Serialize)]
-struct Compared {
+struct PartitionResult {
     topic: String,
     partition: i32,
+    /// The first offset to compare.
     from: i64,
+    /// The offset after the last one to compare.
     to: i64,
+    /// The number of records that were found equal.
     records: u64,
     differs_at: Option<Offset>,
     difference: Option<String>,
     /// Why it is not known whether the records are equal.
     failure: Option<String>,
+    /// A sentence for each range of offsets that is left out.
     not_compared: Vec<String>,
 }
 
+/// Compares those topics of the link `name` that match the patterns in `topics`.
+///
+/// # Errors
+/// [`Exit::Differs`] if records differ, and [`Exit::NotProven`] if some could not be compared.
 pub(super) async fn run(
     client: &Client,
     console: &Console,
@@ -65,153 +81,283 @@ pub(super) async fn run(
     topics: String,
     login: &SourceLogin,
 ) -> Result<(), Failure> {
-    let mut link = status::one(client, name).await?;
-    let wanted = Patterns(topics);
-    link.topics.retain(|it| wanted.matches(&it.sum.topic));
+    let mut link = find::link(client, name).await?;
+    let patterns = Patterns(topics);
+    link.topics.retain(|topic| patterns.matches(&topic.sum.topic));
     if link.topics.is_empty() {
-        return Err(Failure::new(
-            Exit::NotFound,
-            "nothing was compared",
-            "the link has no such topics",
-        )
-        .next("walrusctl link status"));
+        let why = "the link has no such topics";
+        let failure = Failure::new(Exit::NotFound, "nothing was compared", why);
+        return Err(failure.next("walrusctl link status"));
     }
-    let both = Both::of(client, &link, login).await?;
-    let all: Vec<_> = link
-        .topics
-        .iter()
-        .flat_map(|topic| topic.partitions.iter().map(|it| (&topic.sum.topic, it)))
-        .collect();
-    let progress = RefCell::new((Progress::new(console, "partitions", all.len() as u64), 0, 0));
-    let passed = |partitions, offsets| {
-        let (line, done, read) = &mut *progress.borrow_mut();
-        (*done, *read) = (*done + partitions, *read + offsets);
-        line.at(*done, &count(*read, "offset"));
-    };
-    let each = stream::iter(all).map(async |(topic, one)| {
-        let mut result =
-            Compared { topic: topic.clone(), partition: one.partition, ..Compared::default() };
-        result.failure = result
-            .fill(&both, one, |offsets| passed(0, offsets))
-            .await
-            .err()
-            .map(|why| why.to_string());
-        passed(1, 0);
+    let clusters = Clusters::connect(client, &link, login).await?;
+    let verification = compare_topics(&clusters, console, &link.topics).await;
+    console.show(&verification, Verification::text)?;
+    record(client, console, name, &verification).await;
+    verification.verdict()
+}
+
+async fn compare_topics(
+    clusters: &Clusters,
+    console: &Console,
+    topics: &[LinkTopic],
+) -> Verification {
+    let mut partitions = Vec::new();
+    for topic in topics {
+        for status in &topic.partitions {
+            let partition = TopicPartition { topic: &topic.sum.topic, index: status.partition };
+            partitions.push((partition, status));
+        }
+    }
+    // The comparisons run in one task, so they can share the line without a lock.
+    let progress = RefCell::new(VerifyProgress::new(console, partitions.len()));
+    let results = stream::iter(partitions).map(async |(partition, status)| {
+        let mut result = PartitionResult::new(partition);
+        let on_read = |offsets| progress.borrow_mut().add_offsets(offsets);
+        if let Err(why) = result.compare(clusters, partition, status, on_read).await {
+            result.failure = Some(why.to_string());
+        }
+        progress.borrow_mut().add_partition();
         result
     });
-    let report = Verification { items: each.buffered(AT_ONCE_MAX).collect().await };
-    drop(progress);
-    console.show(&report, text)?;
-    for of_topic in report.items.chunk_by(|a, b| a.topic == b.topic) {
-        let is_equal = of_topic.iter().all(|it| it.difference.is_none());
+    let items = results.buffered(AT_ONCE_MAX).collect().await;
+    Verification { items }
+}
+
+/// Stores the result of each topic in the cluster, where `link status` shows it.
+///
+/// An error is only a note, because the result holds without that.
+async fn record(client: &Client, console: &Console, link: &str, verification: &Verification) {
+    for results in verification.items.chunk_by(|left, right| left.topic == right.topic) {
+        let is_equal = results.iter().all(|result| result.difference.is_none());
+        let is_complete = results.iter().all(|result| result.failure.is_none());
+        // One difference proves that a topic differs, but only all partitions prove it equal.
+        if is_equal && !is_complete {
+            continue;
+        }
         let request = LinkRequest {
-            link: name.to_owned(),
+            link: link.to_owned(),
             action: LinkAction::Verified { is_equal },
-            topics: vec![of_topic[0].topic.clone()],
+            topics: vec![results[0].topic.clone()],
             dry_run: false,
         };
-        if (!is_equal || of_topic.iter().all(|it| it.failure.is_none()))
-            && let Err(why) = client.send::<LinkPlan>(ROUTE, &request).await
-        {
+        if let Err(why) = client.send::<LinkPlan>(ROUTE, &request).await {
             console.note(format_args!("the cluster has not recorded the result: {why}"));
-            break;
+            return;
         }
-    }
-    let first = |of: fn(&Compared) -> Option<&String>| {
-        report
-            .items
-            .iter()
-            .find_map(|it| Some(format!("{}/{}: {}", it.topic, it.partition, of(it)?)))
-    };
-    if let Some(why) = first(|it| it.difference.as_ref()) {
-        return Err(Failure::new(Exit::Differs, "the clusters differ", why)
-            .next("walrusctl link rewind TOPIC --dry-run"));
-    }
-    first(|it| it.failure.as_ref())
-        .map_or(Ok(()), |why| Err(Failure::new(Exit::NotProven, "not all was compared", why)))
-}
-
-impl Compared {
-    async fn fill(
-        &mut self,
-        both: &Both,
-        one: &LinkPartition,
-        passed: impl Fn(u64),
-    ) -> Result<(), Error> {
-        let place = (self.topic.as_str(), self.partition);
-        let starts = both.offsets(place, At::Beginning).await?;
-        let stable = both.offsets(place, At::Stable).await?;
-        // Ours first: a mirror is never ahead of what its source has afterwards.
-        let ours = both.here.offset(place.0, place.1, At::End).await?;
-        let theirs = both.source.offset(place.0, place.1, At::End).await?;
-        let from = starts.0.max(starts.1);
-        let is_compacted = both.is_compacted(place.0).await?;
-        let to = stable.0.min(stable.1).max(from);
-        (self.from, self.to) = (from.0, to.0);
-        let skipped = [
-            (starts.0.min(starts.1)..from, "only one cluster keeps them"),
-            (to..theirs, "they are not copied yet, or in an open transaction"),
-        ];
-        let sentence = |(it, why): (Range<Offset>, &str)| {
-            (!it.is_empty()).then(|| format!("offsets {} to {}: {why}", it.start, it.end.plus(-1)))
-        };
-        self.not_compared = skipped.into_iter().filter_map(sentence).collect();
-        let mut comparison = Comparison::new(is_compacted);
-        let mut found =
-            both.compare(place, from..to, Isolation::Committed, &mut comparison, passed).await?;
-        if found.is_none() && comparison.of_keys().is_some() {
-            both.excuse_later(place, to, &mut comparison).await?;
-            found = comparison.of_keys();
-        }
-        let at = |offset, what| walrus_link::compare::Difference { offset, what };
-        let found = found
-            .or((one.is_mirror && ours > theirs)
-                .then(|| at(theirs, "the source ends here, and the mirror goes on")))
-            .or((!one.is_mirror && theirs > ours && one.state != LinkState::Reversed)
-                .then(|| at(ours, "only the source has a record")));
-        (self.records, self.differs_at, self.difference) =
-            (comparison.records, found.map(|it| it.offset), found.map(|it| it.to_string()));
-        let count = async |client: &walrus_kafka_client::Client| {
-            Ok::<_, Error>(client.topic(place.0).await?.partitions.len())
-        };
-        let why = if place.1 == 0 && count(&both.source).await? > count(&both.here).await? {
-            "the topic has more partitions at the source".to_owned()
-        } else if comparison.lacks_keys {
-            format!("only the first {KEYS_MAX} keys were compared")
-        } else if from == to && stable.0 > to {
-            "none of its records is copied yet".to_owned()
-        } else {
-            return Ok(());
-        };
-        Err(Error::Records { about: "it is not proven".into(), why })
     }
 }
 
-fn text(report: &Verification) -> String {
-    let rows = report.items.iter().map(|it| {
-        let result = it.difference.as_ref().or(it.failure.as_ref()).map_or("equal", String::as_str);
-        vec![
-            format!("{}/{}", it.topic, it.partition),
-            it.from.to_string(),
-            it.to.to_string(),
-            it.records.to_string(),
-            result.to_owned(),
-        ]
-    });
-    let mut text = table(
-        &[
+impl Verification {
+    /// Fails with the first difference, or else with the first partition that is not proven equal.
+    fn verdict(&self) -> Result<(), Failure> {
+        for result in &self.items {
+            if let Some(difference) = &result.difference {
+                let why = format!("{}: {difference}", result.name());
+                let failure = Failure::new(Exit::Differs, "the clusters differ", why);
+                return Err(failure.next("walrusctl link rewind TOPIC --dry-run"));
+            }
+        }
+        for result in &self.items {
+            if let Some(failure) = &result.failure {
+                let why = format!("{}: {failure}", result.name());
+                return Err(Failure::new(Exit::NotProven, "not all was compared", why));
+            }
+        }
+        Ok(())
+    }
+
+    fn text(&self) -> String {
+        let head = [
             ("PARTITION", Left),
             ("FROM", Right),
             ("TO", Right),
             ("RECORDS", Right),
             ("RESULT", Left),
-        ],
-        &rows.collect::<Vec<_>>(),
-    );
-    for one in &report.items {
-        text.extend(one.not_compared.iter().map(|what| {
-            format!("not compared: {}/{} {what}\n", printable(&one.topic), one.partition)
-        }));
+        ];
+        let rows: Vec<_> = self.items.iter().map(PartitionResult::row).collect();
+        let mut text = table(&head, &rows);
+        for result in &self.items {
+            for offsets in &result.not_compared {
+                text += &format!("not compared: {} {offsets}\n", printable(&result.name()));
+            }
+        }
+        text
     }
-    text
+}
+
+impl PartitionResult {
+    fn new(partition: TopicPartition<'_>) -> Self {
+        Self { topic: partition.topic.to_owned(), partition: partition.index, ..Self::default() }
+    }
+
+    /// Compares the partition. After an error, the result keeps what was known before it.
+    async fn compare(
+        &mut self,
+        clusters: &Clusters,
+        partition: TopicPartition<'_>,
+        status: &LinkPartition,
+        on_read: impl Fn(u64),
+    ) -> Result<(), Error> {
+        let bounds = Bounds::read(clusters, partition).await?;
+        let mut comparison = Comparison::new(clusters.is_compacted(partition.topic).await?);
+        let offsets = bounds.comparable();
+        self.from = offsets.start.0;
+        self.to = offsets.end.0;
+        self.not_compared = bounds.left_out();
+
+        let of_records =
+            record_difference(clusters, partition, offsets, &mut comparison, on_read).await?;
+        self.records = comparison.records;
+        if let Some(difference) = of_records.or(bounds.end_difference(status)) {
+            self.differs_at = Some(difference.offset);
+            self.difference = Some(difference.to_string());
+        }
+        if let Some(why) = doubt(clusters, partition, &bounds, &comparison).await? {
+            self.failure = Some(format!("it is not proven: {why}"));
+        }
+        Ok(())
+    }
+
+    fn name(&self) -> String {
+        format!("{}/{}", self.topic, self.partition)
+    }
+
+    fn row(&self) -> Vec<String> {
+        let result = self.difference.as_deref().or(self.failure.as_deref()).unwrap_or("equal");
+        vec![
+            self.name(),
+            self.from.to_string(),
+            self.to.to_string(),
+            self.records.to_string(),
+            result.to_owned(),
+        ]
+    }
+}
+
+/// The first difference between the committed records at `offsets`.
+async fn record_difference(
+    clusters: &Clusters,
+    partition: TopicPartition<'_>,
+    offsets: Range<Offset>,
+    comparison: &mut Comparison,
+    on_read: impl Fn(u64),
+) -> Result<Option<Difference>, Error> {
+    let end = offsets.end;
+    let difference =
+        clusters.compare(partition, offsets, Isolation::Committed, comparison, on_read).await?;
+    if difference.is_some() || comparison.of_keys().is_none() {
+        return Ok(difference);
+    }
+    // The logs agree wherever both have a record, but not on the newest record of some key.
+    clusters.ignore_rewritten_keys(partition, end, comparison).await?;
+    Ok(comparison.of_keys())
+}
+
+/// Why a comparison without a difference would not prove that the partition is equal.
+async fn doubt(
+    clusters: &Clusters,
+    partition: TopicPartition<'_>,
+    bounds: &Bounds,
+    comparison: &Comparison,
+) -> Result<Option<String>, Error> {
+    // A partition that is missing here has no result of its own, so the first one reports it.
+    if partition.index == 0 {
+        let at_source = clusters.source.topic(partition.topic).await?.partitions.len();
+        let here = clusters.here.topic(partition.topic).await?.partitions.len();
+        if at_source > here {
+            return Ok(Some("the topic has more partitions at the source".to_owned()));
+        }
+    }
+    if comparison.lacks_keys {
+        return Ok(Some(format!("only the first {KEYS_MAX} keys were compared")));
+    }
+    let compared = bounds.comparable();
+    if compared.is_empty() && bounds.stable.source > compared.end {
+        return Ok(Some("none of its records is copied yet".to_owned()));
+    }
+    Ok(None)
+}
+
+/// Where a partition begins and ends in both clusters.
+struct Bounds {
+    starts: OffsetPair,
+    stable: OffsetPair,
+    ends: OffsetPair,
+}
+
+impl Bounds {
+    async fn read(clusters: &Clusters, partition: TopicPartition<'_>) -> Result<Self, Error> {
+        let starts = clusters.offsets(partition, At::Beginning).await?;
+        let stable = clusters.offsets(partition, At::Stable).await?;
+        // The end here is read first. Otherwise the link could copy a new record between the two
+        // requests, and the mirror would seem to be ahead of its source.
+        let here = partition.offset(&clusters.here, At::End).await?;
+        let source = partition.offset(&clusters.source, At::End).await?;
+        Ok(Self { starts, stable, ends: OffsetPair { source, here } })
+    }
+
+    /// The offsets that both clusters have, up to the first open transaction in either.
+    fn comparable(&self) -> Range<Offset> {
+        let start = self.starts.max();
+        start..self.stable.min().max(start)
+    }
+
+    /// A sentence each for the offsets before and after the comparable ones, if there are any.
+    fn left_out(&self) -> Vec<String> {
+        let Range { start, end } = self.comparable();
+        let ranges = [
+            (self.starts.min()..start, "only one cluster keeps them"),
+            (end..self.ends.source, "they are not copied yet, or in an open transaction"),
+        ];
+        let mut sentences = Vec::new();
+        for (offsets, why) in ranges {
+            if !offsets.is_empty() {
+                let last = offsets.end.plus(-1);
+                sentences.push(format!("offsets {} to {last}: {why}", offsets.start));
+            }
+        }
+        sentences
+    }
+
+    /// The difference if a cluster has records past the end of the cluster that clients write.
+    fn end_difference(&self, status: &LinkPartition) -> Option<Difference> {
+        let OffsetPair { source, here } = self.ends;
+        if status.is_mirror && here > source {
+            let what = "the source ends here, and the mirror goes on";
+            return Some(Difference { offset: source, what });
+        }
+        // On the way back the link writes to the source, which may grow after the end here is read.
+        if !status.is_mirror && source > here && status.state != LinkState::Reversed {
+            return Some(Difference { offset: here, what: "only the source has a record" });
+        }
+        None
+    }
+}
+
+/// The progress line, with the sums over all comparisons.
+struct VerifyProgress<'a> {
+    line: Progress<'a>,
+    partitions: u64,
+    offsets: u64,
+}
+
+impl<'a> VerifyProgress<'a> {
+    fn new(console: &'a Console, partitions: usize) -> Self {
+        let line = Progress::new(console, "partitions", partitions as u64);
+        Self { line, partitions: 0, offsets: 0 }
+    }
+
+    fn add_offsets(&mut self, offsets: u64) {
+        self.offsets += offsets;
+        self.show();
+    }
+
+    fn add_partition(&mut self) {
+        self.partitions += 1;
+        self.show();
+    }
+
+    fn show(&mut self) {
+        self.line.at(self.partitions, &count(self.offsets, "offset"));
+    }
 }

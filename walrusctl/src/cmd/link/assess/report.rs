@@ -1,350 +1,300 @@
-//! What the facts of a cluster mean for a move. No I/O.
+//! The result of `link assess`: its findings, the estimate of the copy, and its text. No I/O.
 
 use std::{collections::BTreeSet, time::Duration};
 
 use serde::Serialize;
 use walrus_admin_api::{Kind, definition::Definition, finding::count, printable, topic::listed};
-use walrus_config::topic::{
-    self,
-    copied::{Copied, is_copied},
-};
 use walrus_kafka_client::{Config, Error, Topic};
-use walrus_types::limits::{BATCH_BYTES_MAX, PARTITIONS_MAX, TOPIC_PARTITIONS_MAX};
+use walrus_types::limits::PARTITIONS_MAX;
 
+use super::advice::{Advice, Class};
 use crate::{
     failure::{Exit, Failure},
     out::{age, bytes, sections},
 };
 
+/// What a move from a cluster takes.
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Assessment {
-    pub cluster: String,
-    pub topics: Vec<Size>,
-    pub groups: Vec<String>,
-    pub findings: Vec<Finding>,
-    /// Topics that groups or transactions join.
-    pub together: Vec<BTreeSet<String>>,
-    /// Bytes per second.
-    pub rate: u64,
-    /// Missing if a size is not known, or producers write more than `rate`.
-    pub copy_ms: Option<u64>,
+    /// The id of the source.
+    cluster: String,
+    topics: Vec<TopicSize>,
+    groups: Vec<String>,
+    /// No two findings have the same message.
+    findings: Vec<Finding>,
+    /// Sets of topics that have to move at the same time, because groups or transactions join them.
+    /// No topic is in two sets.
+    together: Vec<BTreeSet<String>>,
+    /// The bytes per second that the link would copy.
+    rate: u64,
+    /// The time to copy all topics. `None` if a size is not known, or producers write more than
+    /// `rate`.
+    copy_ms: Option<u64>,
 }
 
 impl Kind for Assessment {
     const KIND: &'static str = "LinkAssessment";
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub(super) enum Class {
-    Blocks,
-    Changes,
-    NotSeen,
-}
-
+/// One advice, and all that it applies to.
 #[derive(Debug, Serialize)]
-pub(super) struct Finding {
+struct Finding {
     class: Class,
+    /// The names of topics, groups or configs. There is at least one.
     subjects: Vec<String>,
     message: String,
     remedy: String,
 }
 
+/// How large a topic is, and how fast it grows.
 #[derive(Debug, Serialize)]
-pub(super) struct Size {
+pub(super) struct TopicSize {
     topic: String,
     partitions: usize,
     replicas: usize,
-    /// Of one replica.
+    /// The bytes of one replica of each partition. `None` if the source has not shown them.
     bytes: Option<u64>,
     bytes_per_s: u64,
+    /// `None` if the topic does not delete records by their age.
     retention_ms: Option<u64>,
 }
 
-impl Size {
+/// The offsets that a topic has got while it was watched, as sums over its partitions.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Growth {
+    pub offsets_before: u64,
+    pub offsets_added: u64,
+    pub within: Duration,
+}
+
+impl TopicSize {
     pub(super) fn new(
         topic: &Topic,
         bytes: Option<u64>,
-        offsets: u64,
-        (grown, within): (u64, Duration),
+        growth: Growth,
+        configs: &[Config],
     ) -> Self {
-        let written =
-            u128::from(bytes.unwrap_or(0)) * u128::from(grown) / u128::from(offsets.max(1));
         Self {
             topic: topic.name.clone(),
             partitions: topic.partitions.len(),
-            replicas: topic.partitions.first().map_or(1, |it| it.replicas.len()),
+            replicas: topic.partitions.first().map_or(1, |partition| partition.replicas.len()),
             bytes,
-            bytes_per_s: (written.saturating_mul(1_000) / within.as_millis().max(1))
-                .try_into()
-                .unwrap_or(u64::MAX),
-            retention_ms: None,
+            bytes_per_s: growth.bytes_per_s(bytes.unwrap_or(0)),
+            retention_ms: retention_ms(configs),
         }
+    }
+
+    fn bytes_of_all_replicas(&self) -> Option<u64> {
+        Some(self.bytes?.saturating_mul(self.replicas as u64))
+    }
+
+    /// The rate is derived from the size, so it is known only if the size is.
+    fn known_bytes_per_s(&self) -> Option<u64> {
+        self.bytes.is_some().then_some(self.bytes_per_s)
     }
 }
 
+impl Growth {
+    /// Estimates the rate by taking new records to be as large as those in `bytes_before`.
+    fn bytes_per_s(self, bytes_before: u64) -> u64 {
+        let bytes_added = u128::from(bytes_before) * u128::from(self.offsets_added)
+            / u128::from(self.offsets_before.max(1));
+        let rate = bytes_added.saturating_mul(1_000) / self.within.as_millis().max(1);
+        rate.try_into().unwrap_or(u64::MAX)
+    }
+}
+
+fn retention_ms(configs: &[Config]) -> Option<u64> {
+    let value_of = |name: &str| configs.iter().find(|config| config.name == name)?.value.as_deref();
+    if !value_of("cleanup.policy")?.contains("delete") {
+        return None;
+    }
+    // The value -1, which keeps records for ever, does not parse as unsigned.
+    value_of("retention.ms")?.parse().ok()
+}
+
 impl Assessment {
-    pub(super) fn add(&mut self, class: Class, subject: &str, message: &str, remedy: &str) {
-        match self.findings.iter_mut().find(|it| it.message == message) {
-            Some(same) => same.subjects.push(subject.to_owned()),
-            None => self.findings.push(Finding {
-                class,
-                subjects: vec![subject.to_owned()],
-                message: message.to_owned(),
-                remedy: remedy.to_owned(),
-            }),
+    pub(super) fn new(cluster: String, rate: u64) -> Self {
+        Self { cluster, rate, ..Self::default() }
+    }
+
+    /// Adds a finding. Subjects with the same message share one, so that the report stays short.
+    pub(super) fn add(&mut self, subject: &str, advice: Advice) {
+        let Advice { class, message, remedy } = advice;
+        let subject = subject.to_owned();
+        match self.findings.iter_mut().find(|finding| finding.message == message) {
+            Some(finding) => finding.subjects.push(subject),
+            None => self.findings.push(Finding { class, subjects: vec![subject], message, remedy }),
         }
     }
 
-    /// The answer, or a finding that there was none.
+    /// Returns what the source has responded. An error becomes a finding that names the
+    /// `permission` which the request needs.
     pub(super) fn seen<T>(
         &mut self,
         subject: &str,
-        right: &str,
-        answer: Result<T, Error>,
+        permission: &str,
+        response: Result<T, Error>,
     ) -> Option<T> {
-        answer
-            .map_err(|why| {
-                self.add(Class::NotSeen, subject, &why.to_string(), &format!("this takes {right}"));
-            })
-            .ok()
+        if let Err(why) = &response {
+            let remedy = format!("this takes {permission}");
+            self.add(subject, Advice::not_seen(why.to_string(), remedy));
+        }
+        response.ok()
     }
 
-    pub(super) fn topic(&mut self, mut size: Size, configs: &[Config]) {
-        let name = size.topic.clone();
-        let each = || configs.iter().filter_map(Config::parts);
-        if i32::try_from(size.partitions).is_ok_and(|it| it > TOPIC_PARTITIONS_MAX) {
-            self.add(
-                Class::Blocks,
-                &name,
-                &format!("a topic can have {TOPIC_PARTITIONS_MAX} partitions at most"),
-                "leave it out",
-            );
-        }
-        let mut changes =
-            |message: &str, remedy: &str| self.add(Class::Changes, &name, message, remedy);
-        Copied::of(each())
-            .refused
-            .iter()
-            .for_each(|why| changes(why, "the mirror does without this config"));
-        for (key, value, is_set) in each() {
-            let says = |what| format!("{key}={value} {what}");
-            match key {
-                "retention.ms"
-                    if each()
-                        .any(|(key, it, _)| key == "cleanup.policy" && it.contains("delete")) =>
-                {
-                    size.retention_ms = value.parse().ok();
-                }
-                "compression.type" if value != "producer" => {
-                    changes(&says("has no effect"), "set compression.type in the producers");
-                }
-                "max.message.bytes"
-                    if value.parse().is_ok_and(|it: usize| it > BATCH_BYTES_MAX) =>
-                {
-                    changes(&says("is above 32 MiB"), "a larger batch stops its mirror");
-                }
-                "remote.storage.enable" if value == "true" => changes(
-                    "it is tiered, and only its local size was counted",
-                    "add a bucket, and set this config on the mirror",
-                ),
-                "min.insync.replicas" if value != "1" => {
-                    changes(&says("is not copied"), "set it on the mirror, or for the cluster");
-                }
-                _ if is_set && !is_copied(key) => {
-                    changes(&says("is not copied"), "see docs/topic-configs.md");
-                }
-                _ if is_set && topic::entry(key).is_some_and(topic::Entry::is_kept) => {
-                    changes(&says("has no effect"), "see docs/topic-configs.md");
-                }
-                _ => {}
-            }
-        }
-        if name == "_schemas" {
-            changes(
-                "a schema registry writes it",
-                "copy its schemas with --registry URL; or promote it, and point the registry at Walrus",
-            );
-        }
+    pub(super) fn add_topic(&mut self, size: TopicSize) {
         self.topics.push(size);
     }
 
-    pub(super) fn broker_config(&mut self, Config { name, value, .. }: &Config) {
-        let value = value.as_deref().unwrap_or_default();
-        let is_own = !value.is_empty()
-            && !value.starts_with("org.apache.kafka.")
-            && !value.starts_with("kafka.");
-        if name.ends_with("sasl.enabled.mechanisms") && value.contains("GSSAPI") {
-            self.add(
-                Class::Blocks,
-                name,
-                "Walrus has no Kerberos",
-                "move its clients to SCRAM, OAUTHBEARER or certificates",
-            );
-        } else if name.starts_with("delegation.token.") && name.ends_with(".key") {
-            self.add(
-                Class::Blocks,
-                name,
-                "Walrus has no delegation tokens",
-                "move their clients to SCRAM or OAUTHBEARER",
-            );
-        } else if is_own && (name.ends_with(".class.name") || name.ends_with(".class")) {
-            self.add(
-                Class::Changes,
-                name,
-                "Walrus runs no Java classes",
-                "use ACLs, quotas and the logins of docs/security.md",
-            );
+    pub(super) fn add_group(&mut self, name: String) {
+        self.groups.push(name);
+    }
+
+    /// Adds the findings for the ACLs, the quotas and the users of the source.
+    pub(super) fn add_access(&mut self, access: &Definition) {
+        for what in &access.left_out {
+            self.add("not copied", Advice::changes(what, "see docs/security.md"));
+        }
+        for user in access.users.keys() {
+            let message = "passwords cannot be read from Kafka";
+            self.add(user, Advice::changes(message, "walrusctl user create"));
+        }
+        if !access.acls.is_empty() || !access.quotas.is_empty() {
+            let acls = count(access.acls.len(), "ACL");
+            let quotas = count(access.quotas.len(), "quota");
+            let advice =
+                Advice::changes("they are copied on request", "walrusctl link copy-access");
+            self.add(&format!("{acls} and {quotas}"), advice);
         }
     }
 
-    pub(super) fn access(&mut self, theirs: &Definition) {
-        theirs
-            .left_out
-            .iter()
-            .for_each(|what| self.add(Class::Changes, "not copied", what, "see docs/security.md"));
-        theirs.users.keys().for_each(|user| {
-            self.add(
-                Class::Changes,
-                user,
-                "passwords cannot be read from Kafka",
-                "walrusctl user create",
-            );
-        });
-        if !theirs.acls.is_empty() || !theirs.quotas.is_empty() {
-            let both = format!(
-                "{} and {}",
-                count(theirs.acls.len(), "ACL"),
-                count(theirs.quotas.len(), "quota")
-            );
-            self.add(
-                Class::Changes,
-                &both,
-                "they are copied on request",
-                "walrusctl link copy-access",
-            );
+    /// Notes that one group or one transactional producer uses all these topics. Sets that share a
+    /// topic become one.
+    pub(super) fn move_together(&mut self, mut topics: BTreeSet<String>) {
+        if topics.len() < 2 {
+            return;
         }
+        let overlapping: Vec<_> =
+            self.together.extract_if(.., |other| !other.is_disjoint(&topics)).collect();
+        topics.extend(overlapping.into_iter().flatten());
+        self.together.push(topics);
     }
 
-    fn sum(&self, of: impl Fn(&Size) -> Option<u64>) -> Option<u64> {
-        self.topics.iter().try_fold(0, |sum, it| Some(of(it)?.saturating_add(sum)))
-    }
-
-    /// `sets` has the topics of each group and transactional producer.
-    pub(super) fn finish(&mut self, sets: Vec<BTreeSet<String>>, folders: usize) {
-        for mut set in sets.into_iter().filter(|it| it.len() > 1) {
-            let joined: Vec<_> =
-                self.together.extract_if(.., |other| !other.is_disjoint(&set)).collect();
-            set.extend(joined.into_iter().flatten());
-            self.together.push(set);
-        }
+    /// Adds what follows from all topics together. `log_directories` is the greatest number that a
+    /// broker has.
+    pub(super) fn finish(&mut self, log_directories: usize) {
         if self.topics.is_empty() {
-            self.add(
-                Class::NotSeen,
-                "topics",
-                "none was found",
-                "check --topics, and Describe on the topics",
-            );
+            let remedy = "check --topics, and Describe on the topics";
+            self.add("topics", Advice::not_seen("none was found", remedy));
         }
-        if self.topics.iter().map(|it| it.partitions).sum::<usize>() > PARTITIONS_MAX {
-            self.add(
-                Class::Blocks,
-                "cluster",
-                &format!("it can have {PARTITIONS_MAX} partitions at most"),
-                "use several clusters",
-            );
+        let partitions: usize = self.topics.iter().map(|topic| topic.partitions).sum();
+        if partitions > PARTITIONS_MAX {
+            let message = format!("it can have {PARTITIONS_MAX} partitions at most");
+            self.add("cluster", Advice::blocks(message, "use several clusters"));
         }
-        if folders > 1 {
-            self.add(
-                Class::Changes,
-                "brokers",
-                &format!("they have up to {folders} log folders"),
-                "see docs/several-disks.md",
-            );
+        if log_directories > 1 {
+            let message = format!("they have up to {log_directories} log folders");
+            self.add("brokers", Advice::changes(message, "see docs/several-disks.md"));
         }
-        let spare = self.rate.saturating_sub(self.sum(|it| Some(it.bytes_per_s)).unwrap_or(0));
-        if spare == 0 {
-            self.add(
-                Class::Blocks,
-                "producers",
-                "they write more than the link would copy",
-                "plan with a higher --rate",
-            );
+        self.estimate_copy();
+        self.check_retention();
+    }
+
+    /// The link has to copy new records too, so only the rest of its rate serves the old ones.
+    fn estimate_copy(&mut self) {
+        let written_per_s = self.sum(|topic| Some(topic.bytes_per_s)).unwrap_or(0);
+        let spare_per_s = self.rate.saturating_sub(written_per_s);
+        if spare_per_s == 0 {
+            let message = "they write more than the link would copy";
+            self.add("producers", Advice::blocks(message, "plan with a higher --rate"));
+            return;
         }
-        self.copy_ms =
-            self.sum(|it| it.bytes).and_then(|all| all.saturating_mul(1_000).checked_div(spare));
-        let short = self
-            .topics
-            .iter()
-            .filter(|it| it.retention_ms.is_some() && it.retention_ms < self.copy_ms);
-        for name in short.map(|it| it.topic.clone()).collect::<Vec<_>>() {
-            self.add(
-                Class::Changes,
-                &name,
-                "retention is shorter than the time to copy",
-                "raise retention.ms, or copy it first",
-            );
+        let bytes = self.sum(|topic| topic.bytes);
+        self.copy_ms = bytes.map(|bytes| bytes.saturating_mul(1_000) / spare_per_s);
+    }
+
+    /// Finds the topics whose records the source may delete before they are copied.
+    fn check_retention(&mut self) {
+        let Some(copy_ms) = self.copy_ms else { return };
+        let mut too_short = Vec::new();
+        for topic in &self.topics {
+            if topic.retention_ms.is_some_and(|retention_ms| retention_ms < copy_ms) {
+                too_short.push(topic.topic.clone());
+            }
         }
+        for topic in too_short {
+            let message = "retention is shorter than the time to copy";
+            self.add(&topic, Advice::changes(message, "raise retention.ms, or copy it first"));
+        }
+    }
+
+    /// The sum of a figure over all topics. `None` if it is not known for one of them.
+    fn sum(&self, figure: impl Fn(&TopicSize) -> Option<u64>) -> Option<u64> {
+        let mut sum = 0_u64;
+        for topic in &self.topics {
+            sum = sum.saturating_add(figure(topic)?);
+        }
+        Some(sum)
+    }
+
+    /// Fails with the first finding that blocks the move, or else with the first that was not seen.
+    pub(super) fn verdict(&self) -> Result<(), Failure> {
+        if let Some(finding) = self.findings_of(Class::Blocks).next() {
+            return Err(finding.failure(Exit::Refused, "the move is blocked"));
+        }
+        if let Some(finding) = self.findings_of(Class::NotSeen).next() {
+            return Err(finding.failure(Exit::NotProven, "not all was seen"));
+        }
+        Ok(())
     }
 
     pub(super) fn text(&self) -> String {
-        let lines = |class| -> Vec<String> {
-            let of_class = self.findings.iter().filter(|it| it.class == class);
-            of_class
-                .map(|it| {
-                    format!(
-                        "{}: {}; {}",
-                        listed(it.subjects.iter().cloned(), ""),
-                        it.message,
-                        it.remedy
-                    )
-                })
-                .collect()
-        };
-        let known = |it: Option<String>| it.unwrap_or_else(|| "not known".to_owned());
-        let size = [
-            format!("records: {}", known(self.sum(|it| it.bytes).map(bytes))),
-            format!(
-                "disks, with as many replicas: {}",
-                known(self.sum(|it| Some(it.bytes?.saturating_mul(it.replicas as u64))).map(bytes))
-            ),
-            format!(
-                "written per second: {}",
-                known(self.sum(|it| it.bytes.and(Some(it.bytes_per_s))).map(bytes))
-            ),
-            format!("time to copy at {}/s: {}", bytes(self.rate), known(self.copy_ms.map(age))),
-        ];
-        let together: Vec<_> =
-            self.together.iter().map(|set| Vec::from_iter(set.clone()).join(", ")).collect();
+        let lines = |class| self.findings_of(class).map(Finding::line).collect::<Vec<_>>();
+        let together: Vec<String> =
+            self.together.iter().map(|topics| Vec::from_iter(topics.clone()).join(", ")).collect();
+        let sections = sections(&[
+            ("Blocks", &lines(Class::Blocks)),
+            ("Changes", &lines(Class::Changes)),
+            ("Not seen", &lines(Class::NotSeen)),
+            ("Size", &self.size_lines()),
+            ("Move together", &together),
+        ]);
         format!(
-            "cluster {}: {} and {} that this user may describe\n{}",
+            "cluster {}: {} and {} that this user may describe\n{sections}",
             printable(&self.cluster),
             count(self.topics.len(), "topic"),
             count(self.groups.len(), "group"),
-            sections(&[
-                ("Blocks", &lines(Class::Blocks)),
-                ("Changes", &lines(Class::Changes)),
-                ("Not seen", &lines(Class::NotSeen)),
-                ("Size", &size),
-                ("Move together", &together)
-            ])
         )
     }
 
-    pub(super) fn verdict(&self) -> Result<(), Failure> {
-        for (class, exit, what) in [
-            (Class::Blocks, Exit::Refused, "the move is blocked"),
-            (Class::NotSeen, Exit::NotProven, "not all was seen"),
-        ] {
-            if let Some(first) = self.findings.iter().find(|it| it.class == class) {
-                return Err(Failure::new(
-                    exit,
-                    what,
-                    format!("{}: {}", first.subjects[0], first.message),
-                )
-                .next(&first.remedy));
-            }
-        }
-        Ok(())
+    fn size_lines(&self) -> [String; 4] {
+        let shown = |figure: Option<String>| figure.unwrap_or_else(|| "not known".to_owned());
+        let records = shown(self.sum(|topic| topic.bytes).map(bytes));
+        let disks = shown(self.sum(TopicSize::bytes_of_all_replicas).map(bytes));
+        let written = shown(self.sum(TopicSize::known_bytes_per_s).map(bytes));
+        let time = shown(self.copy_ms.map(age));
+        [
+            format!("records: {records}"),
+            format!("disks, with as many replicas: {disks}"),
+            format!("written per second: {written}"),
+            format!("time to copy at {}/s: {time}", bytes(self.rate)),
+        ]
+    }
+
+    fn findings_of(&self, class: Class) -> impl Iterator<Item = &Finding> {
+        self.findings.iter().filter(move |finding| finding.class == class)
+    }
+}
+
+impl Finding {
+    fn line(&self) -> String {
+        let subjects = listed(self.subjects.iter().cloned(), "");
+        format!("{subjects}: {}; {}", self.message, self.remedy)
+    }
+
+    fn failure(&self, exit: Exit, what: &str) -> Failure {
+        let why = format!("{}: {}", self.subjects[0], self.message);
+        Failure::new(exit, what, why).next(&self.remedy)
     }
 }

@@ -1,0 +1,50 @@
+//! Connects to the source of a link, with the TLS and the login of a Kafka client.
+
+use std::path::{Path, PathBuf};
+
+use walrus_admin_api::link::LinkStatus;
+use walrus_kafka_client::{Client as Kafka, Limits, Topic};
+use walrus_link::settings::Settings;
+
+use crate::{
+    cli::SourceLogin,
+    failure::{Exit, Failure},
+};
+
+/// A cluster that has responded.
+#[derive(Debug)]
+pub(super) struct Source {
+    pub client: Kafka,
+    pub cluster_id: String,
+    /// The topics that the user may describe.
+    pub topics: Vec<Topic>,
+}
+
+/// Connects to the cluster at `addresses`. The file `properties` has the TLS and the login.
+pub(super) async fn connect(addresses: &str, properties: Option<&Path>) -> Result<Source, Failure> {
+    let next = "check the address, and TLS and login in the file of --source-config";
+    let client = Kafka::of_source(addresses, properties, Limits::default())
+        .map_err(|why| Failure::new(Exit::Usage, "cannot connect to the source", why).next(next))?;
+    let (cluster_id, topics) =
+        client.cluster().await.map_err(|why| Failure::from(why).next(next))?;
+    Ok(Source { client, cluster_id, topics })
+}
+
+/// Connects to the source of `link`.
+///
+/// # Errors
+/// The source cannot be reached, or its address leads to another cluster from this machine.
+pub(super) async fn of_link(link: &LinkStatus, login: &SourceLogin) -> Result<Kafka, Failure> {
+    let Settings { source: addresses, source_config, .. } = Settings::of(&link.settings);
+    // The link names a file on the nodes, which this machine need not have. So the flag wins.
+    let properties = login.source_config.clone().or(source_config.map(PathBuf::from));
+    let source = connect(&addresses, properties.as_deref()).await?;
+    if link.cluster.as_ref().is_some_and(|recorded| *recorded != source.cluster_id) {
+        return Err(Failure::new(
+            Exit::Refused,
+            format!("{addresses} is not the source of the link"),
+            format!("it is cluster {}", source.cluster_id),
+        ));
+    }
+    Ok(source.client)
+}
