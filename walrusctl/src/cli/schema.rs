@@ -110,6 +110,7 @@ pub struct SchemaImport {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Versioned {
     pub subject: String,
+    /// `None` stands for the latest version, or for all of them.
     pub version: Option<i32>,
 }
 
@@ -117,25 +118,35 @@ impl FromStr for Versioned {
     type Err = &'static str;
 
     fn from_str(given: &str) -> Result<Self, Self::Err> {
-        let numbered = given
-            .rsplit_once('@')
-            .and_then(|(subject, it)| Some((subject, Some(it.parse().ok()?))));
-        match numbered.unwrap_or((given, None)) {
-            ("", _) | (_, Some(..1)) => {
-                Err("expected a subject like orders-value, or orders-value@2")
-            }
-            (subject, version) => Ok(Self { subject: subject.to_owned(), version }),
+        let schema = Self::with_version(given)
+            .unwrap_or_else(|| Self { subject: given.to_owned(), version: None });
+        if schema.subject.is_empty() || schema.version.is_some_and(|version| version < 1) {
+            return Err("expected a subject like orders-value, or orders-value@2");
         }
+        Ok(schema)
+    }
+}
+
+impl Versioned {
+    /// `None` unless a number follows the last `@`, because a subject may contain that character.
+    fn with_version(given: &str) -> Option<Self> {
+        let (subject, version) = given.rsplit_once('@')?;
+        Some(Self { subject: subject.to_owned(), version: Some(version.parse().ok()?) })
     }
 }
 
 impl fmt::Display for Versioned {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.subject).and(self.version.map_or(Ok(()), |it| write!(f, "@{it}")))
+        match self.version {
+            Some(version) => write!(f, "{}@{version}", self.subject),
+            None => f.write_str(&self.subject),
+        }
     }
 }
 
+/// Parses `NAME=VALUE`.
 fn pair<T: FromStr<Err: ToString>>(given: &str) -> Result<(String, T), String> {
     let (name, value) = given.split_once('=').ok_or("it has no =")?;
-    Ok((name.to_owned(), value.parse().map_err(|why: T::Err| why.to_string())?))
+    let value = value.parse::<T>().map_err(|why| why.to_string())?;
+    Ok((name.to_owned(), value))
 }

@@ -1,12 +1,18 @@
-//! `walrusctl schema`.
+//! `walrusctl schema`: passes each command to its file.
+//!
+//! The commands use the REST API of a schema registry, so they also work with the registry of
+//! another vendor. Only `import` writes through the admin API.
 
-mod change;
+mod config;
+mod delete;
 mod import;
+mod register;
 mod show;
 
 use walrus_admin_client::Client;
 use walrus_schema_client::{Error, Registry};
 
+use self::delete::Deletion;
 use crate::{
     cli::{Bootstrap, Schema},
     failure::{Exit, Failure},
@@ -19,25 +25,32 @@ pub(super) async fn run(verb: Schema, client: &Client, console: &Console) -> Res
         Schema::List { subject } => show::list(registry, console, subject).await,
         Schema::Get { schema } => show::get(registry, console, &schema).await,
         Schema::Diff { first, second } => show::diff(registry, console, first, second).await,
-        Schema::Check(what) => change::check(registry, console, &what).await,
-        Schema::Register(what) => change::register(registry, console, &what).await,
+        Schema::Check(file) => register::check(registry, console, &file).await,
+        Schema::Register(file) => register::run(registry, console, &file).await,
         Schema::Config { subject, set } => {
-            change::config(registry, console, &subject.unwrap_or_default(), set).await
+            config::run(registry, console, &subject.unwrap_or_default(), set).await
         }
         Schema::Delete { schema, permanent, consent } => {
-            change::delete((client, registry), console, &schema, permanent, consent).await
+            let deletion = if permanent { Deletion::Permanent } else { Deletion::Soft };
+            delete::run(client, registry, console, &schema, deletion, consent).await
         }
-        Schema::Import(what) => import::run(client, console, what).await,
+        Schema::Import(args) => import::run(client, console, args).await,
     }
 }
 
-/// The registry of the records. With `--bootstrap`, the admin port may be that of another cluster.
+/// The registry for the records that `produce` and `consume` handle. `None` if it is not known.
 pub(super) fn of_records(
     client: &Client,
     bootstrap: &Bootstrap,
 ) -> Result<Option<Registry>, Failure> {
-    Ok(Some(Registry::of(client)?)
-        .filter(|it| bootstrap.addresses.is_empty() || matches!(it, Registry::Other { .. })))
+    let registry = Registry::of(client)?;
+    // With `--bootstrap` the records may be in another cluster than that of the admin port, where
+    // the same id means another schema. So only a registry that the context names is used then.
+    let is_named = matches!(registry, Registry::Other { .. });
+    if !bootstrap.addresses.is_empty() && !is_named {
+        return Ok(None);
+    }
+    Ok(Some(registry))
 }
 
 impl From<Error> for Failure {

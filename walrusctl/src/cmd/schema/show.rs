@@ -1,68 +1,147 @@
-//! `walrusctl schema list`, `get` and `diff`.
+//! `walrusctl schema list`, `get` and `diff`: the commands that only read the registry.
 
 use std::collections::BTreeSet;
 
 use serde::Serialize;
+use similar::TextDiff;
 use walrus_admin_api::{Kind, escape, printable_lines, schema::SchemaVersion};
 use walrus_schema_client::{Label, Registry};
 
 use crate::{
     cli::Versioned,
     failure::Failure,
-    out::{Console, Flush, table},
+    out::{self, Console, Flush, table},
     progress::Progress,
 };
 
-/// A longer list takes long enough for a progress line.
+/// The longest list that is read without updates of the progress line.
 const QUIET_MAX: usize = 100;
 
+/// The result of `schema list` and `schema delete`.
 #[derive(Debug, Serialize)]
 pub(super) struct SchemaList {
     pub items: Vec<Label>,
-}
-
-#[derive(Debug, Serialize)]
-struct Shown {
-    subject: String,
-    #[serde(flatten)]
-    schema: SchemaVersion,
-    #[serde(skip)]
-    pretty: String,
-}
-
-#[derive(Debug, Serialize)]
-struct Diff {
-    diff: String,
 }
 
 impl Kind for SchemaList {
     const KIND: &'static str = "SchemaList";
 }
 
-impl Kind for Shown {
+/// The result of `schema get`.
+#[derive(Debug, Serialize)]
+struct SubjectVersion {
+    subject: String,
+    #[serde(flatten)]
+    schema: SchemaVersion,
+}
+
+impl Kind for SubjectVersion {
     const KIND: &'static str = "Schema";
 }
 
-impl Kind for Diff {
+/// The result of `schema diff`.
+#[derive(Debug, Serialize)]
+struct SchemaDiff {
+    /// In the unified format.
+    diff: String,
+}
+
+impl Kind for SchemaDiff {
     const KIND: &'static str = "SchemaDiff";
 }
 
+/// Lists the versions of `subject`, or else the latest version of each subject.
+pub(super) async fn list(
+    registry: &Registry,
+    console: &Console,
+    subject: Option<String>,
+) -> Result<(), Failure> {
+    let schemas = match subject {
+        Some(subject) => versions(registry, &subject).await?,
+        None => {
+            let subjects: BTreeSet<String> = registry.get("/subjects").await?;
+            subjects.into_iter().map(|subject| Versioned { subject, version: None }).collect()
+        }
+    };
+    let list = SchemaList::read(registry, console, schemas).await?;
+    console.show(&list, SchemaList::text)
+}
+
+/// Prints a schema.
+pub(super) async fn get(
+    registry: &Registry,
+    console: &Console,
+    schema: &Versioned,
+) -> Result<(), Failure> {
+    let version = SubjectVersion::read(registry, schema).await?;
+    console.show(&version, |version| printable_lines(&version.pretty()).into_owned())
+}
+
+/// Shows how `second` differs from `first`, or else how `first` differs from the version before it.
+pub(super) async fn diff(
+    registry: &Registry,
+    console: &Console,
+    first: Versioned,
+    second: Option<Versioned>,
+) -> Result<(), Failure> {
+    let new = SubjectVersion::read(registry, second.as_ref().unwrap_or(&first)).await?;
+    let old = match second {
+        Some(_) => Some(first),
+        None => new.previous(registry).await?,
+    };
+    let old = match old {
+        Some(old) => SubjectVersion::read(registry, &old).await?.side(),
+        None => Side { name: "nothing".to_owned(), text: String::new() },
+    };
+    let new = new.side();
+    let lines = TextDiff::from_lines(&old.text, &new.text);
+    let diff = lines.unified_diff().header(&old.name, &new.name).to_string();
+    console.show(&SchemaDiff { diff }, |result| printable_lines(&result.diff).into_owned())
+}
+
+/// The versions of a subject that are not deleted, the oldest first.
+pub(super) async fn versions(
+    registry: &Registry,
+    subject: &str,
+) -> Result<Vec<Versioned>, Failure> {
+    query_versions(registry, subject, "deleted=false").await
+}
+
+/// All versions of a subject that the registry remembers, the oldest first.
+pub(super) async fn versions_with_deleted(
+    registry: &Registry,
+    subject: &str,
+) -> Result<Vec<Versioned>, Failure> {
+    query_versions(registry, subject, "deleted=true").await
+}
+
+async fn query_versions(
+    registry: &Registry,
+    subject: &str,
+    query: &str,
+) -> Result<Vec<Versioned>, Failure> {
+    let path = format!("/subjects/{}/versions?{query}", escape(subject));
+    let numbers: BTreeSet<i32> = registry.get(&path).await?;
+    let versioned = |number| Versioned { subject: subject.to_owned(), version: Some(number) };
+    Ok(numbers.into_iter().map(versioned).collect())
+}
+
 impl SchemaList {
-    pub(super) async fn of(
+    /// Asks the registry for the id and the format of each schema.
+    pub(super) async fn read(
         registry: &Registry,
         console: &Console,
-        all: Vec<Versioned>,
+        schemas: Vec<Versioned>,
     ) -> Result<Self, Failure> {
         let mut items = Vec::new();
-        let mut progress = Progress::new(console, "reading schemas", all.len() as u64);
-        for Versioned { subject, version } in all {
-            let SchemaVersion { id, format, version, .. } =
-                registry.version(&subject, version).await?;
+        let mut progress = Progress::new(console, "reading schemas", schemas.len() as u64);
+        for Versioned { subject, version } in schemas {
+            let schema = registry.version(&subject, version).await?;
             items.push(Label {
-                id: id.unwrap_or_default(),
-                format,
+                id: schema.id.unwrap_or_default(),
+                format: schema.format,
                 subject: Some(subject),
-                version: Some(version),
+                version: Some(schema.version),
             });
             if items.len() > QUIET_MAX {
                 progress.at(items.len() as u64, "");
@@ -72,108 +151,58 @@ impl SchemaList {
     }
 
     pub(super) fn text(&self) -> String {
-        let row = |it: &Label| {
-            vec![
-                it.subject.clone().unwrap_or_default(),
-                crate::out::list(it.version),
-                it.id.to_string(),
-                it.format.clone(),
-            ]
-        };
         let head = [
             ("SUBJECT", Flush::Left),
             ("VERSION", Flush::Right),
             ("ID", Flush::Right),
             ("TYPE", Flush::Left),
         ];
-        table(&head, &self.items.iter().map(row).collect::<Vec<_>>())
+        let mut rows = Vec::new();
+        for label in &self.items {
+            rows.push(vec![
+                label.subject.clone().unwrap_or_default(),
+                out::list(label.version),
+                label.id.to_string(),
+                label.format.clone(),
+            ]);
+        }
+        table(&head, &rows)
     }
 }
 
-pub(super) async fn versions(
-    registry: &Registry,
-    subject: &str,
-    with_deleted: bool,
-) -> Result<Vec<Versioned>, Failure> {
-    let all: BTreeSet<i32> = registry
-        .get(&format!("/subjects/{}/versions?deleted={with_deleted}", escape(subject)))
-        .await?;
-    Ok(all
-        .into_iter()
-        .map(|it| Versioned { subject: subject.to_owned(), version: Some(it) })
-        .collect())
+/// One of the two texts of a diff.
+struct Side {
+    name: String,
+    text: String,
 }
 
-pub(super) async fn list(
-    registry: &Registry,
-    console: &Console,
-    subject: Option<String>,
-) -> Result<(), Failure> {
-    let all = match subject {
-        Some(subject) => versions(registry, &subject, false).await?,
-        None => registry
-            .get::<BTreeSet<_>>("/subjects")
-            .await?
-            .into_iter()
-            .map(|subject| Versioned { subject, version: None })
-            .collect(),
-    };
-    console.show(&SchemaList::of(registry, console, all).await?, SchemaList::text)
-}
+impl SubjectVersion {
+    async fn read(registry: &Registry, which: &Versioned) -> Result<Self, Failure> {
+        let schema = registry.version(&which.subject, which.version).await?;
+        Ok(Self { subject: which.subject.clone(), schema })
+    }
 
-pub(super) async fn get(
-    registry: &Registry,
-    console: &Console,
-    which: &Versioned,
-) -> Result<(), Failure> {
-    console.show(&read(registry, which).await?, |it| printable_lines(&it.pretty).into_owned())
-}
+    /// The version before this one. Its number may be smaller by more than 1, after a deletion.
+    async fn previous(&self, registry: &Registry) -> Result<Option<Versioned>, Failure> {
+        let versions = versions(registry, &self.subject).await?;
+        Ok(versions.into_iter().rfind(|other| other.version < Some(self.schema.version)))
+    }
 
-pub(super) async fn diff(
-    registry: &Registry,
-    console: &Console,
-    first: Versioned,
-    second: Option<Versioned>,
-) -> Result<(), Failure> {
-    let new = read(registry, second.as_ref().unwrap_or(&first)).await?;
-    let old = match second {
-        Some(_) => Some(first),
-        None => versions(registry, &first.subject, false)
-            .await?
-            .into_iter()
-            .rfind(|it| it.version < Some(new.schema.version)),
-    };
-    let side = |Shown { subject, schema, mut pretty }: Shown| {
-        pretty.extend(
-            schema
-                .references
-                .iter()
-                .map(|it| format!("reference {}={}@{}\n", it.name, it.subject, it.version)),
-        );
-        pretty.extend(schema.metadata.iter().chain(&schema.rules).map(|it| format!("{it}\n")));
-        (format!("{subject}@{}", schema.version), pretty)
-    };
-    let old = if let Some(old) = old {
-        side(read(registry, &old).await?)
-    } else {
-        ("nothing".to_owned(), String::new())
-    };
-    let new = side(new);
-    let diff = similar::TextDiff::from_lines(&old.1, &new.1)
-        .unified_diff()
-        .header(&old.0, &new.0)
-        .to_string();
-    console.show(&Diff { diff }, |it| printable_lines(&it.diff).into_owned())
-}
+    /// The schema with line ends and indentation.
+    fn pretty(&self) -> String {
+        walrus_schema_client::pretty(&self.schema.schema)
+    }
 
-async fn read(
-    registry: &Registry,
-    Versioned { subject, version }: &Versioned,
-) -> Result<Shown, Failure> {
-    let schema = registry.version(subject, *version).await?;
-    Ok(Shown {
-        subject: subject.clone(),
-        pretty: walrus_schema_client::pretty(&schema.schema),
-        schema,
-    })
+    /// Includes references, metadata and rules, because two versions may differ only in those.
+    fn side(&self) -> Side {
+        let mut text = self.pretty();
+        for reference in &self.schema.references {
+            let name = &reference.name;
+            text += &format!("reference {name}={}@{}\n", reference.subject, reference.version);
+        }
+        for json in self.schema.metadata.iter().chain(&self.schema.rules) {
+            text += &format!("{json}\n");
+        }
+        Side { name: format!("{}@{}", self.subject, self.schema.version), text }
+    }
 }
