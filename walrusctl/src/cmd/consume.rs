@@ -14,15 +14,15 @@ use tokio::{
     sync::mpsc,
     time::{Instant, interval, sleep_until},
 };
+use walrus_admin_api::printable;
 use walrus_admin_client::Client;
 use walrus_kafka_client::{At, Client as Kafka, Filter, Page, Reader};
-use walrus_schema_client::Decoder;
 
 use super::kafka::connect;
 use crate::{
     cli::{Consume, Format, Isolation, Start},
     failure::{Exit, Failure},
-    lines::{Newest, PrintError, Printed, Search, Shape, print},
+    lines::{Decoders, NewestOffsets, PrintError, Printed, Printer, Search, Shape},
     out::Console,
     progress::Progress,
     tally::{Tally, records},
@@ -56,18 +56,10 @@ pub(super) async fn run(
         what.isolation = Isolation::Committed;
     }
     let kafka = connect(client, &what.bootstrap).await?;
-    let registry = super::schema::of_records(client, &what.bootstrap)?
-        .filter(|_| what.format != Some(Format::Raw));
-    let decoders = registry.map(|it| Decoder::both(&it, &what.topic));
+    let decoders = decoders(client, &what)?;
+    let shape = shape(&what, console);
     if let Some(group) = &what.queue {
-        return Box::pin(worker::run(
-            &kafka,
-            group,
-            &what,
-            (shape(&what, console), decoders),
-            console,
-        ))
-        .await;
+        return Box::pin(worker::run(&kafka, group, &what, shape, decoders, console)).await;
     }
     let partitions = partitions(&kafka, &what).await?;
     let ends = kafka.offsets(&what.topic, &partitions, At::End).await?;
@@ -81,25 +73,48 @@ pub(super) async fn run(
         // Fails at once if the group has members, because then only they may commit.
         kafka.commit_offsets(group, &what.topic, &from).await?;
     }
-    let until = (!what.follow).then_some(&readable);
     let search = search(&kafka, &what, console, &from, &readable).await?;
-    let first = search.filter.first_partition(from.len()).filter(|_| !what.follow);
-    let (first, rest): (Offsets, Offsets) =
-        from.iter().partition(|(index, _)| Some(**index) == first);
-    let readers = [first, rest]
-        .map(|from| Reader::new(&kafka, &what.topic, &from, until, Some(what.isolation.into())));
+    let readers = readers(&kafka, &what, &search, &from, &readable);
     let total = (!search.is_for_all() && !what.follow).then(|| between(&from, &readable));
     let mut reading = Reading { next: from, committed: true, total, ..Reading::default() };
-    let shown = show(&kafka, &what, console, readers, (search, decoders), &mut reading).await;
+    let printer = Printer::new(shape, search, decoders, what.count);
+    let shown = show(&kafka, &what, console, readers, printer, &mut reading).await;
     // After a closed pipe it is unknown which records the reader received.
     let committed = if shown.as_ref().is_err_and(|failure| failure.exit == Exit::Pipe) {
         Ok(())
     } else {
         reading.commit(&kafka, &what).await
     };
-    shown.and(committed)?;
+    shown?;
+    committed?;
     sum_up(console, &what.topic, &reading, &readable, &ends);
     Ok(())
+}
+
+/// Raw output has the stored bytes, so it needs no decoders.
+fn decoders(client: &Client, what: &Consume) -> Result<Decoders, Failure> {
+    Ok(match super::schema::of_records(client, &what.bootstrap)? {
+        Some(registry) if what.format != Some(Format::Raw) => Decoders::new(&registry, &what.topic),
+        _ => Decoders::default(),
+    })
+}
+
+/// Two readers that run one after the other: the first for the partition that most likely has the
+/// searched key, and the second for the other partitions.
+fn readers(
+    kafka: &Kafka,
+    what: &Consume,
+    search: &Search,
+    from: &Offsets,
+    readable: &Offsets,
+) -> [Reader; 2] {
+    let until = (!what.follow).then_some(readable);
+    // A reader that follows never ends, so the second one would never get its turn.
+    let likely = if what.follow { None } else { search.filter.first_partition(from.len()) };
+    let (first, rest): (Offsets, Offsets) =
+        from.iter().partition(|(index, _)| Some(**index) == likely);
+    [first, rest]
+        .map(|from| Reader::new(kafka, &what.topic, &from, until, Some(what.isolation.into())))
 }
 
 fn sum_up(console: &Console, topic: &str, reading: &Reading, readable: &Offsets, ends: &Offsets) {
@@ -136,18 +151,20 @@ async fn search(
     until: &Offsets,
 ) -> Result<Search, Failure> {
     let mut filter = Filter::containing(what.grep.as_deref());
-    (filter.key, filter.headers, filter.condition) =
-        (what.key.clone(), what.headers.clone(), what.condition.clone());
+    filter.key = what.key.clone();
+    filter.headers = what.headers.clone();
+    filter.condition = what.condition.clone();
     if !what.latest {
         return Ok(Search { filter, newest: None });
     }
     let mut reader =
         Reader::new(kafka, &what.topic, from, Some(until), Some(what.isolation.into()));
     let mut progress = Progress::new(console, "reading the keys", between(from, until));
-    let mut newest = Newest::default();
+    let mut newest = NewestOffsets::default();
     let mut next = from.clone();
     while let Some(page) = reader.next().await? {
-        if !newest.add(&page, what.key.as_deref())? {
+        newest.add(&page, what.key.as_deref())?;
+        if newest.is_too_large() {
             return Err(Failure::new(Exit::Refused, "--latest", "the keys take more than 1 GiB")
                 .next("read one partition at a time: --partition N"));
         }
@@ -230,18 +247,21 @@ async fn committed(
     ends: &Offsets,
 ) -> Result<Offsets, Failure> {
     let mut offsets = Offsets::new();
-    for one in kafka.group_offsets(group).await? {
-        let Some(end) = ends.get(&one.partition).filter(|_| one.topic == topic) else { continue };
-        if one.offset > *end {
+    for committed in kafka.group_offsets(group).await? {
+        if committed.topic != topic {
+            continue;
+        }
+        let Some(end) = ends.get(&committed.partition) else { continue };
+        if committed.offset > *end {
             let why = format!(
                 "group {group} has committed offset {} of {topic}/{}, which ends at {end}: was the \
                  topic deleted and created again?",
-                one.offset, one.partition
+                committed.offset, committed.partition
             );
             return Err(Failure::new(Exit::Refused, "nothing was read", why)
                 .next(format!("walrusctl group reset {group} --topic {topic}")));
         }
-        offsets.insert(one.partition, one.offset);
+        offsets.insert(committed.partition, committed.offset);
     }
     Ok(offsets)
 }
@@ -267,16 +287,15 @@ struct Reading {
 impl Reading {
     fn add(&mut self, console: &Console, topic: &str, printed: &Printed) {
         let Printed { partition, next, records, bytes, deleted, uncommitted, .. } = *printed;
-        if let Some((count, why)) = &printed.undecoded {
-            if self.undecoded == 0 {
-                console.note(format_args!(
-                    "{topic}/{partition}: {}",
-                    walrus_admin_api::printable(why)
-                ));
-            }
-            self.undecoded += count;
+        if self.undecoded == 0
+            && let Some(why) = &printed.decode_error
+        {
+            console.note(format_args!("{topic}/{partition}: {}", printable(why)));
         }
-        if let Some((offset, outcome)) = uncommitted.filter(|_| !self.has_warned) {
+        self.undecoded += printed.undecoded;
+        if !self.has_warned
+            && let Some((offset, outcome)) = uncommitted
+        {
             self.has_warned = true;
             console.note(format_args!(
                 "{topic}/{partition}: offset {offset} belongs to an {} transaction; --isolation \
@@ -296,7 +315,9 @@ impl Reading {
     }
 
     async fn commit(&mut self, kafka: &Kafka, what: &Consume) -> Result<(), Failure> {
-        if let Some(group) = what.group.as_ref().filter(|_| !self.committed) {
+        if !self.committed
+            && let Some(group) = &what.group
+        {
             kafka.commit_offsets(group, &what.topic, &self.next).await?;
             self.committed = true;
         }
@@ -310,18 +331,16 @@ async fn show(
     what: &Consume,
     console: &Console,
     readers: [Reader; 2],
-    (search, decoders): (Search, Option<[Decoder; 2]>),
+    printer: Printer,
     reading: &mut Reading,
 ) -> Result<(), Failure> {
     let to_terminal = io::stdout().is_terminal();
-    let shape = shape(what, console);
     let tally = Tally::new(console, !to_terminal && reading.total.is_none());
     let mut said = Instant::now();
     let (to_print, pages) = mpsc::channel(1);
-    let (tell, mut told) = mpsc::channel(1);
-    let count = what.count;
+    let (report, mut results) = mpsc::channel(1);
     let reads = tokio::spawn(read(readers, to_print));
-    thread::spawn(move || print(&shape, &search, decoders, count, pages, &tell));
+    thread::spawn(move || printer.run(pages, &report));
     let failed = |why| Failure::new(Exit::Failed, "cannot listen for signals", why);
     let mut interrupts = signal(SignalKind::interrupt()).map_err(failed)?;
     let mut commits = interval(COMMIT_EVERY);
@@ -331,7 +350,7 @@ async fn show(
     };
     loop {
         tokio::select! {
-            printed = told.recv() => match printed {
+            printed = results.recv() => match printed {
                 Some(printed) => reading.add(console, &what.topic, &printed.map_err(not_printed)?),
                 None => break,
             },
@@ -348,7 +367,9 @@ async fn show(
         }
         tally.at(reading.records, reading.bytes);
         // Lines and not a bar, because the records may go to the same terminal.
-        if let Some(total) = reading.total.filter(|_| said.elapsed() >= PROGRESS_EVERY) {
+        if let Some(total) = reading.total
+            && said.elapsed() >= PROGRESS_EVERY
+        {
             said = Instant::now();
             console
                 .note(format_args!("searched {} of {total} offsets; Ctrl-C stops", reading.passed));
@@ -362,7 +383,10 @@ async fn show(
         return Ok(());
     }
     // Every page is written; only the reader can still have an error.
-    reads.await.map_or(Ok(()), |read| read.map_err(Failure::from))
+    if let Ok(Err(why)) = reads.await {
+        return Err(why.into());
+    }
+    Ok(())
 }
 
 fn shape(what: &Consume, console: &Console) -> Shape {

@@ -18,10 +18,7 @@ use super::kafka::connect;
 use crate::{
     cli::{Produce, Versioned},
     failure::{Exit, Failure},
-    lines::{
-        BLOCKS_AHEAD, Block, SendError, Sender,
-        encoder::{Encoder, Encoders},
-    },
+    lines::{BLOCKS_AHEAD, Block, Encoder, Encoders, LineFormat, SendError, Sender},
     out::Console,
     tally::{Tally, records},
 };
@@ -82,7 +79,8 @@ pub(super) async fn run(
                 "leave out --partition",
             ));
         }
-        (what.partition, what.topic) = (index.parse().ok(), topic.to_owned());
+        what.partition = index.parse().ok();
+        what.topic = topic.to_owned();
     }
     let encoders = Box::pin(encoders(&what, client)).await?;
     let mut blocks = open(what.file.as_deref())?;
@@ -120,19 +118,18 @@ pub(super) async fn run(
 }
 
 async fn encoders(what: &Produce, client: &Client) -> Result<Encoders, Failure> {
-    let of = async |which: Option<&Versioned>, message| {
+    let fetch = async |which: Option<&Versioned>, message| {
         let Some(which) = which else { return Ok::<_, Failure>(None) };
         let unnamed = || {
             Failure::new(Exit::Usage, "--schema", "with --bootstrap the registry is not known")
                 .next("name it in the context: registry = \"URL\"")
         };
         let registry = super::schema::of_records(client, &what.bootstrap)?.ok_or_else(unnamed)?;
-        Ok(Some(Encoder::of(&registry, &which.subject, which.version, message).await?))
+        Ok(Some(Encoder::fetch(&registry, &which.subject, which.version, message).await?))
     };
-    Ok([
-        of(what.key_schema.as_ref(), None).await?,
-        of(what.schema.as_ref(), what.message.clone()).await?,
-    ])
+    let key = fetch(what.key_schema.as_ref(), None).await?;
+    let value = fetch(what.schema.as_ref(), what.message.clone()).await?;
+    Ok(Encoders { key, value })
 }
 
 fn interrupted() -> Failure {
@@ -161,9 +158,9 @@ async fn send(
     producer: &mut Producer,
     tally: &Tally,
 ) -> Result<(), Failure> {
-    let mut sender = Sender::new(what.key_separator.as_deref(), &what.headers);
-    sender.is_json = what.format.as_ref().is_some_and(|it| it.eq_ignore_ascii_case("json"));
-    sender.encoders = encoders;
+    let is_json = what.format.as_ref().is_some_and(|format| format.eq_ignore_ascii_case("json"));
+    let format = if is_json { LineFormat::Json } else { LineFormat::Text };
+    let mut sender = Sender::new(format, what.key_separator.as_deref(), &what.headers, encoders);
     let mut bytes = 0_u64;
     let mut pushed = Instant::now();
     while let Some(block) = next(blocks, producer).await? {

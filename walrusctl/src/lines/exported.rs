@@ -1,81 +1,114 @@
-//! Reads a record as `consume --format json` writes it.
+//! Reads a record as `consume --format json` writes it. `shape.rs` has the other direction.
+//!
+//! A key or a value `NAME` has one of three forms:
+//!
+//! | fields | for |
+//! |---|---|
+//! | `NAME` | text, or null |
+//! | `NAME_base64` | other bytes |
+//! | `NAME`, `NAME_schema` and `NAME_base64` | decoded JSON, its schema, and its stored bytes |
+//!
+//! Each error is a text for the user.
 
-use super::encoder::{Encoder, Encoders, without_mark};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::Value;
 use walrus_schema_client::Part;
 use walrus_types::TimestampMs;
 
-pub(super) struct Exported {
-    pub(super) timestamp: Option<TimestampMs>,
-    pub(super) key: Option<Vec<u8>>,
-    pub(super) value: Option<Vec<u8>>,
-    pub(super) headers: Vec<(String, Option<Vec<u8>>)>,
+use super::encoder::{Encoder, Encoders, without_byte_order_mark};
+
+/// The name and the value of a header.
+type Header = (String, Option<Vec<u8>>);
+
+/// A record that is ready to be sent.
+pub(super) struct ExportedRecord {
+    pub timestamp: Option<TimestampMs>,
+    pub key: Option<Vec<u8>>,
+    pub value: Option<Vec<u8>>,
+    pub headers: Vec<Header>,
 }
 
-impl Exported {
-    pub(super) fn parse(line: &[u8], [keys, values]: &Encoders) -> Result<Self, String> {
-        let record: Value = serde_json::from_slice(without_mark(line)?)
+impl ExportedRecord {
+    /// A part with an encoder is encoded from its JSON. Otherwise it keeps its exported bytes.
+    pub(super) fn parse(line: &[u8], encoders: &Encoders) -> Result<Self, String> {
+        let record: Value = serde_json::from_slice(without_byte_order_mark(line)?)
             .map_err(|why| format!("it is not JSON, at column {}", why.column()))?;
-        // A typing mistake must not delete a key.
-        if record.get("value").or(record.get("value_base64")).is_none() {
+        // A typing mistake must not make a tombstone, which deletes its key.
+        if record.get("value").is_none() && record.get("value_base64").is_none() {
             return Err("it has no \"value\"; that of a tombstone is null".to_owned());
         }
+        // The copy would be an ordinary record, which consumers take for committed.
         if let Some(state) = record["transaction"].as_str() {
             return Err(format!(
                 "its transaction was {state}; export with --isolation read_committed"
             ));
         }
-        let header = |header: &Value| {
-            let name = header["name"].as_str().ok_or("a header has no \"name\"")?;
-            Ok::<_, String>((name.to_owned(), bytes(header, "value")?))
-        };
-        let mut headers = match &record["headers"] {
-            Value::Null => Vec::new(),
-            list => list
-                .as_array()
-                .ok_or("\"headers\" is not a list")?
-                .iter()
-                .map(header)
-                .collect::<Result<_, _>>()?,
-        };
-        let mut part = |part: Part, encoder: Option<&Encoder>| {
-            let (name, Some(encoder)) = (part.name(), encoder) else {
-                return bytes(&record, part.name());
-            };
-            // Readers prefer the id in a header to the new one.
-            headers.retain(|(header, _)| header != part.header());
-            match (
-                &record[name],
-                record.get(format!("{name}_schema")),
-                record.get(format!("{name}_base64")),
-            ) {
-                (Value::Null, None, None) => Ok(None),
-                (Value::Null, None, Some(_)) => Err(format!("its {name} was not decoded")),
-                (json, ..) => encoder.encode(json.to_string().as_bytes()).map(Some),
-            }
-        };
-        let key = part(Part::Key, keys.as_ref())?;
-        let value = part(Part::Value, values.as_ref())?;
-        let timestamp = match &record["timestamp"] {
-            Value::Null => None,
-            at => Some(TimestampMs(
-                at.as_i64().ok_or("\"timestamp\" is not a number of milliseconds")?,
-            )),
-        };
-        Ok(Self { timestamp, key, value, headers })
+        let mut headers = headers(&record)?;
+        let key = part(&record, Part::Key, encoders.key.as_ref(), &mut headers)?;
+        let value = part(&record, Part::Value, encoders.value.as_ref(), &mut headers)?;
+        Ok(Self { timestamp: timestamp(&record)?, key, value, headers })
     }
 }
 
-fn bytes(of: &Value, field: &str) -> Result<Option<Vec<u8>>, String> {
-    match (&of[field], &of[format!("{field}_base64")]) {
+fn headers(record: &Value) -> Result<Vec<Header>, String> {
+    let items = match &record["headers"] {
+        Value::Null => return Ok(Vec::new()),
+        Value::Array(items) => items,
+        _ => return Err("\"headers\" is not a list".to_owned()),
+    };
+    let mut headers = Vec::with_capacity(items.len());
+    for header in items {
+        let name = header["name"].as_str().ok_or("a header has no \"name\"")?;
+        headers.push((name.to_owned(), exported_bytes(header, "value")?));
+    }
+    Ok(headers)
+}
+
+/// The bytes of the key or the value.
+fn part(
+    record: &Value,
+    part: Part,
+    encoder: Option<&Encoder>,
+    headers: &mut Vec<Header>,
+) -> Result<Option<Vec<u8>>, String> {
+    let name = part.name();
+    let Some(encoder) = encoder else { return exported_bytes(record, name) };
+    // A header may name the old schema, and consumers would prefer it to the id in the new bytes.
+    headers.retain(|(header, _)| header != part.header());
+    let json = &record[name];
+    // With a schema, null is a decoded value like any other.
+    if json.is_null() && !has_schema(record, name) {
+        if record.get(format!("{name}_base64")).is_some() {
+            return Err(format!("its {name} was not decoded"));
+        }
+        return Ok(None);
+    }
+    encoder.encode(json.to_string().as_bytes()).map(Some)
+}
+
+/// The bytes that the field `name` of a record or of a header had when it was exported.
+fn exported_bytes(object: &Value, name: &str) -> Result<Option<Vec<u8>>, String> {
+    let shown = &object[name];
+    let base64 = &object[format!("{name}_base64")];
+    match (shown, base64) {
         (Value::Null, Value::Null) => Ok(None),
         (Value::String(text), Value::Null) => Ok(Some(text.clone().into_bytes())),
-        (shown, Value::String(text))
-            if shown.is_null() || of.get(format!("{field}_schema")).is_some() =>
-        {
-            BASE64_STANDARD.decode(text).map(Some).map_err(|why| format!("{field}_base64: {why}"))
+        (_, Value::String(base64)) if shown.is_null() || has_schema(object, name) => {
+            BASE64_STANDARD.decode(base64).map(Some).map_err(|why| format!("{name}_base64: {why}"))
         }
-        _ => Err(format!("give either {field} or {field}_base64, as a string")),
+        _ => Err(format!("give either {name} or {name}_base64, as a string")),
     }
+}
+
+fn has_schema(object: &Value, name: &str) -> bool {
+    object.get(format!("{name}_schema")).is_some()
+}
+
+fn timestamp(record: &Value) -> Result<Option<TimestampMs>, String> {
+    let given = &record["timestamp"];
+    if given.is_null() {
+        return Ok(None);
+    }
+    let ms = given.as_i64().ok_or("\"timestamp\" is not a number of milliseconds")?;
+    Ok(Some(TimestampMs(ms)))
 }

@@ -1,6 +1,9 @@
 //! Reads a file or standard input in blocks of whole lines.
 
-use std::io::{self, Read};
+use std::{
+    io::{self, Read},
+    mem,
+};
 
 use memchr::{memchr, memrchr};
 use tokio::sync::mpsc;
@@ -16,35 +19,52 @@ const LINE_BYTES_MAX: usize = BATCH_BYTES_MAX;
 /// Whole lines with their ends; the last line of the input may lack its own.
 pub(crate) type Block = Vec<u8>;
 
-/// Sends blocks until the input ends or the receiver is dropped. A complete line is sent at once,
-/// so that a record does not wait for the next one.
-pub(crate) fn read(mut input: impl Read, blocks: &mpsc::Sender<io::Result<Block>>) {
-    let mut buffer = vec![0; BLOCK_BYTES];
-    // Start of a line whose end was not read yet.
-    let mut begun = Vec::new();
-    loop {
-        let read = match input.read(&mut buffer) {
-            Ok(0) => break,
-            Ok(read) => &buffer[..read],
-            Err(why) if why.kind() == io::ErrorKind::Interrupted => continue,
-            Err(why) => return drop(blocks.blocking_send(Err(why))),
-        };
-        let (lines, after) = read.split_at(memrchr(b'\n', read).map_or(0, |at| at + 1));
-        if !lines.is_empty() {
-            let mut block = std::mem::take(&mut begun);
-            block.extend_from_slice(lines);
-            if blocks.blocking_send(Ok(block)).is_err() {
-                return;
-            }
-        }
-        begun.extend_from_slice(after);
-        if begun.len() > LINE_BYTES_MAX {
-            let why = format!("a line has more than {LINE_BYTES_MAX} bytes");
-            return drop(blocks.blocking_send(Err(io::Error::other(why))));
+/// Sends blocks until the input ends, fails, or the receiver is dropped.
+pub(crate) fn read(input: impl Read, blocks: &mpsc::Sender<io::Result<Block>>) {
+    let mut reader =
+        BlockReader { input: Some(input), buffer: vec![0; BLOCK_BYTES], unfinished: Vec::new() };
+    while let Some(block) = reader.next_block().transpose() {
+        let has_failed = block.is_err();
+        if blocks.blocking_send(block).is_err() || has_failed {
+            return;
         }
     }
-    if !begun.is_empty() {
-        drop(blocks.blocking_send(Ok(begun)));
+}
+
+/// Cuts an input into blocks.
+struct BlockReader<R> {
+    /// `None` after its end, because a terminal would wait for more after a Ctrl-D.
+    input: Option<R>,
+    buffer: Vec<u8>,
+    /// The start of a line whose end is not read yet.
+    unfinished: Vec<u8>,
+}
+
+impl<R: Read> BlockReader<R> {
+    /// Returns as soon as it has one whole line, so that a record does not wait for the next one.
+    fn next_block(&mut self) -> io::Result<Option<Block>> {
+        while let Some(input) = &mut self.input {
+            let read = match input.read(&mut self.buffer) {
+                Ok(0) => break,
+                Ok(length) => &self.buffer[..length],
+                Err(why) if why.kind() == io::ErrorKind::Interrupted => continue,
+                Err(why) => return Err(why),
+            };
+            if let Some(last_end) = memrchr(b'\n', read) {
+                let (lines, rest) = read.split_at(last_end + 1);
+                let mut block = mem::replace(&mut self.unfinished, rest.to_vec());
+                block.extend_from_slice(lines);
+                return Ok(Some(block));
+            }
+            self.unfinished.extend_from_slice(read);
+            if self.unfinished.len() > LINE_BYTES_MAX {
+                let why = format!("a line has more than {LINE_BYTES_MAX} bytes");
+                return Err(io::Error::other(why));
+            }
+        }
+        self.input = None;
+        let last_line = mem::take(&mut self.unfinished);
+        Ok(if last_line.is_empty() { None } else { Some(last_line) })
     }
 }
 
@@ -55,7 +75,7 @@ pub(super) fn lines(block: &[u8]) -> impl Iterator<Item = &[u8]> {
         if rest.is_empty() {
             return None;
         }
-        let Some(at) = memchr(b'\n', rest) else { return Some(std::mem::take(&mut rest)) };
+        let Some(at) = memchr(b'\n', rest) else { return Some(mem::take(&mut rest)) };
         let line = &rest[..at];
         rest = &rest[at + 1..];
         Some(line.strip_suffix(b"\r").unwrap_or(line))

@@ -3,10 +3,12 @@
 //! This is what `walrusctl produce` and `walrusctl consume` do for each record.
 //!
 //! ```text
-//!  input ── read ── Block ── Sender ── Producer        Reader ── Page ── print ── standard output
+//!  produce:  input ── read ── Block ── Sender (Encoders) ── Producer
+//!  consume:  Reader ── Page ── Printer (Decoders, Search, Shape) ── standard output
 //! ```
 
-pub(crate) mod encoder;
+mod decoder;
+mod encoder;
 mod exported;
 mod input;
 mod printer;
@@ -14,8 +16,10 @@ mod search;
 mod sender;
 mod shape;
 
-pub(crate) use self::search::{Newest, Search};
+pub(crate) use decoder::Decoders;
+pub(crate) use encoder::{Encoder, Encoders};
 pub(crate) use input::{BLOCKS_AHEAD, Block, read};
-pub(crate) use printer::{PrintError, Printed, print};
-pub(crate) use sender::{SendError, Sender};
-pub(crate) use shape::{Format, Parts, Shape};
+pub(crate) use printer::{PrintError, Printed, Printer};
+pub(crate) use search::{NewestOffsets, Search};
+pub(crate) use sender::{LineFormat, SendError, Sender};
+pub(crate) use shape::{Format, Shape};

@@ -3,10 +3,9 @@
 use std::io::{self, Write as _};
 
 use tokio::sync::mpsc;
-use walrus_kafka_client::{Page, Uncommitted};
-use walrus_schema_client::Decoder;
+use walrus_kafka_client::{Page, Record, Uncommitted};
 
-use super::{search::Search, shape::Parts, shape::Shape};
+use super::{decoder::Decoders, search::Search, shape::Shape};
 
 /// Size of the write buffer.
 const WRITE_BYTES: usize = 256 << 10;
@@ -21,11 +20,11 @@ pub(crate) enum PrintError {
 }
 
 /// The written part of one page.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Printed {
     /// The partition of the page.
     pub partition: i32,
-    /// The offset after the last record that was written.
+    /// The offset at which a later command would continue.
     pub next: i64,
     /// The number of records.
     pub records: u64,
@@ -33,89 +32,111 @@ pub(crate) struct Printed {
     pub bytes: u64,
     /// Number of offsets before these records that retention deleted.
     pub deleted: i64,
-    /// The offset of the first uncommitted record that was written.
+    /// The offset of the first uncommitted record that was written, with its state.
     pub uncommitted: Option<(i64, Uncommitted)>,
-    /// Values that name a schema and are not decoded: their number, and why the first is not.
-    pub undecoded: Option<(u64, String)>,
+    /// The number of values that name a schema and are not decoded.
+    pub undecoded: u64,
+    /// Why the first of these values is not decoded.
+    pub decode_error: Option<String>,
 }
 
-/// Writes records until `count` are written or `pages` is closed.
-pub(crate) fn print(
-    shape: &Shape,
-    search: &Search,
-    mut decoders: Option<[Decoder; 2]>,
-    count: Option<u64>,
-    mut pages: mpsc::Receiver<Page>,
-    results: &mpsc::Sender<Result<Printed, PrintError>>,
-) {
-    let mut left = count.unwrap_or(u64::MAX);
-    let mut out = Vec::with_capacity(WRITE_BYTES);
-    while let Some(page) = pages.blocking_recv().filter(|_| left > 0) {
-        let printed = print_page(shape, search, &mut decoders, &page, &mut left, &mut out);
-        let failed = printed.is_err();
-        if results.blocking_send(printed).is_err() || failed || left == 0 {
-            return;
+/// Decodes, selects, formats and writes the records of pages.
+pub(crate) struct Printer {
+    shape: Shape,
+    search: Search,
+    decoders: Decoders,
+    /// The number of records that may still be written.
+    left: u64,
+    /// Formatted records that are not written yet. It is empty between two pages.
+    buffer: Vec<u8>,
+}
+
+impl Printer {
+    /// With a `count`, it ends after that number of records.
+    pub(crate) fn new(
+        shape: Shape,
+        search: Search,
+        decoders: Decoders,
+        count: Option<u64>,
+    ) -> Self {
+        let left = count.unwrap_or(u64::MAX);
+        Self { shape, search, decoders, left, buffer: Vec::with_capacity(WRITE_BYTES) }
+    }
+
+    /// Writes pages and sends a result for each, until the count is reached, a page fails, or one
+    /// of the channels is closed. Blocks.
+    pub(crate) fn run(
+        mut self,
+        mut pages: mpsc::Receiver<Page>,
+        results: &mpsc::Sender<Result<Printed, PrintError>>,
+    ) {
+        while let Some(page) = pages.blocking_recv()
+            && self.left > 0
+        {
+            let result = self.print_page(&page);
+            let is_last = result.is_err() || self.left == 0;
+            if results.blocking_send(result).is_err() || is_last {
+                return;
+            }
         }
     }
-}
 
-fn print_page(
-    shape: &Shape,
-    search: &Search,
-    decoders: &mut Option<[Decoder; 2]>,
-    page: &Page,
-    left: &mut u64,
-    out: &mut Vec<u8>,
-) -> Result<Printed, PrintError> {
-    let partition = page.partition;
-    let deleted = page.deleted;
-    let mut printed = Printed {
-        partition,
-        next: page.next,
-        records: 0,
-        bytes: 0,
-        deleted,
-        uncommitted: None,
-        undecoded: None,
-    };
-    let mut written = Ok(());
-    let visited = page.visit(|record, outcome| {
-        let parts = decoders
-            .as_mut()
-            .map_or_else(Parts::default, |both| Parts(both.each_mut().map(|it| it.decode(record))));
-        if let Some(Err(why)) = &parts.0[1] {
-            printed
-                .undecoded
-                .get_or_insert_with(|| {
-                    (0, format!("offset {} is not decoded: {why}", record.offset))
-                })
-                .0 += 1;
+    fn print_page(&mut self, page: &Page) -> Result<Printed, PrintError> {
+        let mut printed = Printed {
+            partition: page.partition,
+            next: page.next,
+            deleted: page.deleted,
+            ..Printed::default()
+        };
+        let mut written = Ok(());
+        let visited = page.visit(|record, outcome| {
+            self.add_record(page, record, outcome, &mut printed);
+            if self.buffer.len() >= WRITE_BYTES {
+                written = self.flush(&mut printed);
+            }
+            self.left > 0 && written.is_ok()
+        });
+        written?;
+        // The records before a damaged batch are valid, so they are written before its error.
+        self.flush(&mut printed)?;
+        visited.map_err(PrintError::Records)?;
+        Ok(printed)
+    }
+
+    /// Appends a record to the buffer, if the search wants it.
+    fn add_record(
+        &mut self,
+        page: &Page,
+        record: &Record<'_>,
+        outcome: Option<Uncommitted>,
+        printed: &mut Printed,
+    ) {
+        let offset = record.offset.0;
+        let record = self.decoders.decode(record);
+        if let Some(error) = record.value_error() {
+            printed.undecoded += 1;
+            printed.decode_error.get_or_insert_with(|| error.to_string());
         }
-        if !search.wants(partition, record, &parts) {
-            return true;
+        if !self.search.wants(page.partition, &record) {
+            return;
         }
-        shape.write(&page.topic, partition, (record, &parts), outcome, out);
-        printed.uncommitted = printed.uncommitted.or(outcome.map(|it| (record.offset.0, it)));
+        self.shape.write(&page.topic, page.partition, &record, outcome, &mut self.buffer);
+        if let Some(outcome) = outcome {
+            printed.uncommitted.get_or_insert((offset, outcome));
+        }
         printed.records += 1;
-        *left -= 1;
-        if *left == 0 {
-            printed.next = record.offset.0 + 1;
+        self.left -= 1;
+        // The rest of the page is not written, so a group must not commit it.
+        if self.left == 0 {
+            printed.next = offset + 1;
         }
-        if out.len() >= WRITE_BYTES {
-            written = write(out, &mut printed.bytes);
-        }
-        *left > 0 && written.is_ok()
-    });
-    // Records before a damaged batch are valid.
-    written.and_then(|()| write(out, &mut printed.bytes))?;
-    visited.map_err(PrintError::Records)?;
-    Ok(printed)
-}
+    }
 
-fn write(out: &mut Vec<u8>, bytes: &mut u64) -> Result<(), PrintError> {
-    let mut stdout = io::stdout().lock();
-    let written = stdout.write_all(out).and_then(|()| stdout.flush());
-    *bytes += u64::try_from(out.len()).unwrap_or(0);
-    out.clear();
-    written.map_err(PrintError::Output)
+    fn flush(&mut self, printed: &mut Printed) -> Result<(), PrintError> {
+        let mut stdout = io::stdout().lock();
+        let written = stdout.write_all(&self.buffer).and_then(|()| stdout.flush());
+        printed.bytes += self.buffer.len() as u64;
+        self.buffer.clear();
+        written.map_err(PrintError::Output)
+    }
 }

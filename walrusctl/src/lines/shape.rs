@@ -1,11 +1,13 @@
 //! Formats a record as text, as JSON or as raw bytes.
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use serde::{Serialize, Serializer, ser::SerializeMap as _};
+use serde::{Serialize, Serializer, ser::SerializeMap};
 use serde_json::value::RawValue;
 use walrus_admin_api::printable_bytes;
-use walrus_kafka_client::{Record, Uncommitted};
+use walrus_kafka_client::Uncommitted;
 use walrus_schema_client::Decoded;
+
+use super::decoder::DecodedRecord;
 
 /// The format of a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,54 +32,45 @@ pub(crate) struct Shape {
     pub escapes: bool,
 }
 
-/// What schemas make of the key and the value of a record.
-#[derive(Debug, Default)]
-pub(crate) struct Parts(pub [Option<Result<Decoded, String>>; 2]);
-
-impl Parts {
-    pub(super) const fn has_key(&self) -> bool {
-        matches!(self.0[0], Some(Ok(_)))
-    }
-
-    pub(super) fn key<'a>(&'a self, of: &Record<'a>) -> Option<&'a [u8]> {
-        if let Some(Ok(it)) = &self.0[0] { Some(&it.json) } else { of.key }
-    }
-
-    pub(super) fn value<'a>(&'a self, of: &Record<'a>) -> Option<&'a [u8]> {
-        if let Some(Ok(it)) = &self.0[1] { Some(&it.json) } else { of.value }
-    }
-}
-
 impl Shape {
-    /// Appends a record.
+    /// Appends a record to `out`. `outcome` is the state of its transaction, unless it is
+    /// committed.
     pub(crate) fn write(
         &self,
         topic: &str,
         partition: i32,
-        (record, parts): (&Record<'_>, &Parts),
+        record: &DecodedRecord<'_>,
         outcome: Option<Uncommitted>,
         out: &mut Vec<u8>,
     ) {
-        if self.format == Format::Json {
-            let shown = Shown { topic, partition, record, parts, outcome };
-            serde_json::to_writer(&mut *out, &shown).expect("writing to a vector cannot fail");
-            out.push(b'\n');
-            return;
-        }
-        if let Some(outcome) = outcome.filter(|_| self.escapes && self.format == Format::Text) {
-            out.extend_from_slice(["[", outcome.name(), "] "].concat().as_bytes());
-        }
-        if let Some(separator) = &self.separator {
-            self.bytes(parts.key(record).unwrap_or_default(), out);
-            out.extend_from_slice(separator.as_bytes());
-        }
-        self.bytes(parts.value(record).unwrap_or_default(), out);
-        if self.format == Format::Text {
-            out.push(b'\n');
+        match self.format {
+            Format::Json => {
+                let json = JsonRecord { topic, partition, record, outcome };
+                serde_json::to_writer(&mut *out, &json).expect("writing to a vector cannot fail");
+                out.push(b'\n');
+            }
+            Format::Text => {
+                if self.escapes
+                    && let Some(outcome) = outcome
+                {
+                    out.extend_from_slice(format!("[{}] ", outcome.name()).as_bytes());
+                }
+                self.write_key_and_value(record, out);
+                out.push(b'\n');
+            }
+            Format::Raw => self.write_key_and_value(record, out),
         }
     }
 
-    fn bytes(&self, bytes: &[u8], out: &mut Vec<u8>) {
+    fn write_key_and_value(&self, record: &DecodedRecord<'_>, out: &mut Vec<u8>) {
+        if let Some(separator) = &self.separator {
+            self.write_bytes(record.shown_key().unwrap_or_default(), out);
+            out.extend_from_slice(separator.as_bytes());
+        }
+        self.write_bytes(record.shown_value().unwrap_or_default(), out);
+    }
+
+    fn write_bytes(&self, bytes: &[u8], out: &mut Vec<u8>) {
         if self.escapes && self.format == Format::Text {
             out.extend_from_slice(printable_bytes(bytes).as_bytes());
         } else {
@@ -86,76 +79,88 @@ impl Shape {
     }
 }
 
-/// A record as JSON. Bytes that are not UTF-8 are base64 in a field with the suffix `_base64`.
-struct Shown<'a> {
+/// A record as JSON, which `exported.rs` reads back.
+struct JsonRecord<'a> {
     topic: &'a str,
     partition: i32,
-    record: &'a Record<'a>,
-    parts: &'a Parts,
+    record: &'a DecodedRecord<'a>,
     outcome: Option<Uncommitted>,
 }
 
-impl Serialize for Shown<'_> {
+impl Serialize for JsonRecord<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let Self { topic, partition, record, parts: Parts([key, value]), outcome } = self;
+        let Self { topic, partition, record, outcome } = self;
+        let stored = record.stored;
         let mut map = serializer.serialize_map(None)?;
         map.serialize_entry("topic", topic)?;
         map.serialize_entry("partition", partition)?;
-        map.serialize_entry("offset", &record.offset.0)?;
-        map.serialize_entry("timestamp", &record.timestamp.0)?;
+        map.serialize_entry("offset", &stored.offset.0)?;
+        map.serialize_entry("timestamp", &stored.timestamp.0)?;
         if let Some(outcome) = outcome {
             map.serialize_entry("transaction", outcome.name())?;
         }
-        decoded(&mut map, ["key", "key_base64", "key_schema"], record.key, key.as_ref())?;
-        decoded(&mut map, ["value", "value_base64", "value_schema"], record.value, value.as_ref())?;
-        let headers: Vec<Header<'_>> =
-            record.headers().flatten().map(|(name, value)| Header { name, value }).collect();
+        KEY.add(&mut map, stored.key, record.decoded_key(), "key_schema")?;
+        VALUE.add(&mut map, stored.value, record.decoded_value(), "value_schema")?;
+        let headers: Vec<JsonHeader<'_>> =
+            stored.headers().flatten().map(|(name, value)| JsonHeader { name, value }).collect();
         map.serialize_entry("headers", &headers)?;
         map.end()
     }
 }
 
-struct Header<'a> {
+struct JsonHeader<'a> {
     name: &'a [u8],
     value: Option<&'a [u8]>,
 }
 
-impl Serialize for Header<'_> {
+impl Serialize for JsonHeader<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut map = serializer.serialize_map(None)?;
-        part(&mut map, ["name", "name_base64"], Some(self.name))?;
-        part(&mut map, ["value", "value_base64"], self.value)?;
+        NAME.add_bytes(&mut map, Some(self.name))?;
+        VALUE.add_bytes(&mut map, self.value)?;
         map.end()
     }
 }
 
-/// The bytes stay beside the JSON, so that `produce --format json` writes the same record.
-fn decoded<M: serde::ser::SerializeMap>(
-    map: &mut M,
-    [name, base64_name, schema_name]: [&'static str; 3],
-    bytes: Option<&[u8]>,
-    decoded: Option<&Result<Decoded, String>>,
-) -> Result<(), M::Error> {
-    let json = decoded
-        .into_iter()
-        .flatten()
-        .find_map(|it| Some((serde_json::from_slice::<&RawValue>(&it.json).ok()?, &*it.schema)));
-    let Some((json, schema)) = json else { return part(map, [name, base64_name], bytes) };
-    map.serialize_entry(name, json)?;
-    map.serialize_entry(schema_name, schema)?;
-    map.serialize_entry(base64_name, &bytes.map(|it| BASE64_STANDARD.encode(it)))
+/// The names of the JSON fields for some bytes. They are constants, so that no record builds them.
+struct Fields {
+    plain: &'static str,
+    base64: &'static str,
 }
 
-fn part<M: serde::ser::SerializeMap>(
-    map: &mut M,
-    [text, base64_name]: [&'static str; 2],
-    bytes: Option<&[u8]>,
-) -> Result<(), M::Error> {
-    match bytes.map(|bytes| (bytes, str::from_utf8(bytes))) {
-        None => map.serialize_entry(text, &()),
-        Some((_, Ok(valid))) => map.serialize_entry(text, valid),
-        Some((bytes, Err(_binary))) => {
-            map.serialize_entry(base64_name, &BASE64_STANDARD.encode(bytes))
+const KEY: Fields = Fields { plain: "key", base64: "key_base64" };
+const VALUE: Fields = Fields { plain: "value", base64: "value_base64" };
+const NAME: Fields = Fields { plain: "name", base64: "name_base64" };
+
+impl Fields {
+    /// Adds a key or a value, as its JSON and its schema if it is decoded.
+    fn add<M: SerializeMap>(
+        &self,
+        map: &mut M,
+        bytes: Option<&[u8]>,
+        decoded: Option<&Decoded>,
+        schema_field: &'static str,
+    ) -> Result<(), M::Error> {
+        let Some(decoded) = decoded else { return self.add_bytes(map, bytes) };
+        let Ok(json) = serde_json::from_slice::<&RawValue>(&decoded.json) else {
+            return self.add_bytes(map, bytes);
+        };
+        map.serialize_entry(self.plain, json)?;
+        map.serialize_entry(schema_field, &*decoded.schema)?;
+        // The bytes stay beside the JSON, so that `produce --format json` writes the same record.
+        map.serialize_entry(self.base64, &bytes.map(|bytes| BASE64_STANDARD.encode(bytes)))
+    }
+
+    /// Adds bytes as text if they are UTF-8, and otherwise as base64.
+    fn add_bytes<M: SerializeMap>(
+        &self,
+        map: &mut M,
+        bytes: Option<&[u8]>,
+    ) -> Result<(), M::Error> {
+        let Some(bytes) = bytes else { return map.serialize_entry(self.plain, &()) };
+        match str::from_utf8(bytes) {
+            Ok(text) => map.serialize_entry(self.plain, text),
+            Err(_binary) => map.serialize_entry(self.base64, &BASE64_STANDARD.encode(bytes)),
         }
     }
 }
@@ -167,6 +172,7 @@ mod tests {
     use walrus_wire::records::{Records, build_batch};
 
     use super::*;
+    use crate::lines::Decoders;
 
     fn shown(shape: &Shape, key: Option<&[u8]>, value: Option<&[u8]>) -> String {
         marked(shape, key, value, None)
@@ -182,14 +188,9 @@ mod tests {
         let record = NewRecord { timestamp: TimestampMs(7), key, value, headers: &headers };
         let batch = build_batch(&[record]);
         let records = Records::decode(&batch, 0).unwrap();
+        let record = records.iter().next().unwrap().unwrap();
         let mut out = Vec::new();
-        shape.write(
-            "t",
-            3,
-            (&records.iter().next().unwrap().unwrap(), &Parts::default()),
-            outcome,
-            &mut out,
-        );
+        shape.write("t", 3, &Decoders::default().decode(&record), outcome, &mut out);
         String::from_utf8_lossy(&out).into_owned()
     }
 

@@ -1,4 +1,7 @@
-//! `walrusctl consume --queue`.
+//! `walrusctl consume --queue`: takes records as a member of a share group.
+//!
+//! Each delivery is written to standard output, or passed to the command of `--exec`, and is
+//! acknowledged only afterwards. So a record is delivered again if this program ends before that.
 
 use std::{
     io::{self, Write as _},
@@ -7,199 +10,260 @@ use std::{
 };
 
 use tokio::{
-    signal::unix::{SignalKind, signal},
+    signal::unix::{Signal, SignalKind, signal},
     sync::watch,
     task::spawn_blocking,
     time::sleep,
 };
-use walrus_kafka_client::{Client, Delivered, Verdict, Worker};
-use walrus_schema_client::Decoder;
+use walrus_admin_api::printable;
+use walrus_kafka_client::{Client as Kafka, Delivered, Verdict, Worker};
 
 use super::not_printed;
 use crate::{
     cli::Consume,
     failure::{Exit, Failure},
-    lines::{Parts, PrintError, Shape},
+    lines::{Decoders, PrintError, Shape},
     out::Console,
 };
 
-/// Of one fetch, unless a command runs for each.
+/// The most records of one fetch.
 const RECORDS_MAX: i32 = 500;
-/// `EX_DATAERR` of sysexits.
-const REJECTS: i32 = 65;
-
-type Form = (Shape, Option<[Decoder; 2]>);
-
-/// What has become of delivered offsets.
-struct Handled {
-    verdict: Verdict,
-    records: u64,
-    notes: Vec<String>,
-}
+/// The exit status with which a command rejects its record: `EX_DATAERR` of sysexits.
+const EXIT_REJECT: i32 = 65;
+/// The exit statuses of a shell that cannot run a command.
+const EXIT_NOT_EXECUTABLE: i32 = 126;
+const EXIT_NOT_FOUND: i32 = 127;
 
 pub(super) async fn run(
-    kafka: &Client,
+    kafka: &Kafka,
     group: &str,
-    what: &Consume,
-    form: Form,
+    args: &Consume,
+    shape: Shape,
+    decoders: Decoders,
     console: &Console,
 ) -> Result<(), Failure> {
-    if !what.partitions.is_empty() {
-        return Err(Failure::new(Exit::Usage, "--queue", "the group assigns the partitions")
-            .next("name only the topic"));
+    if !args.partitions.is_empty() {
+        let failure = Failure::new(Exit::Usage, "--queue", "the group assigns the partitions");
+        return Err(failure.next("name only the topic"));
     }
-    let listen = |kind| {
-        signal(kind).map_err(|why| Failure::new(Exit::Failed, "cannot listen for signals", why))
+    let mut signals = Signals::listen()?;
+    let mut worker = Worker::join(kafka, group, &args.topic).await?;
+    let handler = Arc::new(Mutex::new(Handler { shape, decoders, command: args.exec.clone() }));
+    let (stop, should_stop) = watch::channel(false);
+    let result = tokio::select! {
+        result = work(&mut worker, args, &handler, &should_stop, console) => result,
+        failure = signals.stop_then_interrupt(&stop, console) => Err(failure),
     };
-    let mut interrupts = listen(SignalKind::interrupt())?;
-    let mut ends = listen(SignalKind::terminate())?;
-    let mut worker = Worker::join(kafka, group, &what.topic).await?;
-    let (stop, stops) = watch::channel(false);
-    let signals = async {
-        loop {
-            tokio::select! { _ = interrupts.recv() => {}, _ = ends.recv() => {} }
-            if stop.send_replace(true) {
-                return Err(Failure::new(
-                    Exit::Interrupted,
-                    "interrupted",
-                    "held records are released",
-                ));
-            }
-            console.note("finishing the records at hand; another Ctrl-C releases them");
-        }
-    };
-    let done = tokio::select! { done = work(&mut worker, what, form, &stops, console) => done, done = signals => done };
-    if let (Err(why), Ok(_)) = (worker.leave().await, &done) {
+    // The member leaves after a failure too, because that releases the records that it holds.
+    let left = worker.leave().await;
+    let records = result?;
+    if let Err(why) = left {
         console.note(format_args!("the member stays listed until its session ends: {why}"));
     }
-    if done? == 0 && !what.follow {
-        console.note("no record is available; a new group starts at the end unless share.auto.offset.reset is set, and --follow waits");
+    if records == 0 && !args.follow {
+        console.note(
+            "no record is available; a new group starts at the end unless share.auto.offset.reset \
+             is set, and --follow waits",
+        );
     }
     Ok(())
 }
 
-/// Returns the number of deliveries.
+/// SIGINT and SIGTERM, which mean the same here.
+struct Signals {
+    interrupt: Signal,
+    terminate: Signal,
+}
+
+impl Signals {
+    fn listen() -> Result<Self, Failure> {
+        let failed = |why| Failure::new(Exit::Failed, "cannot listen for signals", why);
+        let interrupt = signal(SignalKind::interrupt()).map_err(failed)?;
+        let terminate = signal(SignalKind::terminate()).map_err(failed)?;
+        Ok(Self { interrupt, terminate })
+    }
+
+    /// Sets `stop` at the first signal, and returns at the second one.
+    async fn stop_then_interrupt(
+        &mut self,
+        stop: &watch::Sender<bool>,
+        console: &Console,
+    ) -> Failure {
+        self.next().await;
+        stop.send_replace(true);
+        console.note("finishing the records at hand; another Ctrl-C releases them");
+        self.next().await;
+        Failure::new(Exit::Interrupted, "interrupted", "held records are released")
+    }
+
+    async fn next(&mut self) {
+        tokio::select! {
+            _ = self.interrupt.recv() => {}
+            _ = self.terminate.recv() => {}
+        }
+    }
+}
+
+/// Fetches, handles and acknowledges records. Returns how many it has handled.
 async fn work(
     worker: &mut Worker,
-    what: &Consume,
-    form: Form,
-    stops: &watch::Receiver<bool>,
+    args: &Consume,
+    handler: &Arc<Mutex<Handler>>,
+    should_stop: &watch::Receiver<bool>,
     console: &Console,
 ) -> Result<u64, Failure> {
-    let mut count = 0;
-    let most = what.count.unwrap_or(u64::MAX);
-    let form = Arc::new(Mutex::new(form));
-    while count < most && !*stops.borrow() {
-        let wanted = if what.exec.is_some() {
-            1
-        } else {
-            (most - count).try_into().unwrap_or(i32::MAX).min(RECORDS_MAX)
-        };
-        let all = worker.fetch(wanted).await?;
-        if all.is_empty() && !what.follow {
+    let records_max = args.count.unwrap_or(u64::MAX);
+    let mut records = 0;
+    while records < records_max && !*should_stop.borrow() {
+        let left = i32::try_from(records_max - records).unwrap_or(i32::MAX);
+        // A command may take long, and the locks of further records would run out meanwhile.
+        let wanted = if args.exec.is_some() { 1 } else { left.min(RECORDS_MAX) };
+        let deliveries = worker.fetch(wanted).await?;
+        if deliveries.is_empty() && !args.follow {
             break;
         }
-        for one in all {
-            let note = |what: &str| {
-                console.note(format_args!(
-                    "{}/{}, offset {}, attempt {}: {}",
-                    one.page.topic,
-                    one.page.partition,
-                    one.offsets.start,
-                    one.count,
-                    walrus_admin_api::printable(what)
-                ));
-            };
-            let form = Arc::clone(&form);
-            let its = one.clone();
-            let command = what.exec.clone();
-            let mut handling = spawn_blocking(move || {
-                handle(
-                    &mut form.lock().expect("a panic ends the command"),
-                    &its,
-                    command.as_deref(),
-                )
-            });
-            let handled = loop {
-                tokio::select! {
-                    done = &mut handling => break done.map_err(|why| Failure::new(Exit::Failed, "internal error", why))??,
-                    () = sleep(one.lock / 3) => {}
-                }
-                if let Err(why) = worker.acknowledge(&one, Verdict::Renew).await {
-                    note(&format!("the lock was not renewed: {why}"));
-                }
-            };
-            count += handled.records;
-            for it in &handled.notes {
-                note(it);
+        for delivery in &deliveries {
+            let outcome = handle_with_lock(worker, handler, delivery, console).await?;
+            records += outcome.records;
+            for text in &outcome.notes {
+                note(console, delivery, text);
             }
-            if let Err(why) = worker.acknowledge(&one, handled.verdict).await {
-                note(&format!("it may be delivered again: {why}"));
+            if let Err(why) = worker.acknowledge(delivery, outcome.verdict).await {
+                note(console, delivery, &format!("it may be delivered again: {why}"));
             }
         }
     }
-    Ok(count)
+    Ok(records)
 }
 
-fn handle(
-    (shape, decoders): &mut Form,
-    one: &Delivered,
-    command: Option<&str>,
-) -> Result<Handled, Failure> {
-    let page = &one.page;
-    let mut text = Vec::new();
-    let mut records = 0;
-    let mut notes = Vec::new();
-    page.visit(|record, _| {
-        let parts = decoders
-            .as_mut()
-            .map_or_else(Parts::default, |both| Parts(both.each_mut().map(|it| it.decode(record))));
-        if let (Some(Err(why)), true) = (&parts.0[1], notes.is_empty()) {
-            notes.push(format!("offset {} is not decoded: {why}", record.offset));
-        }
-        shape.write(&page.topic, page.partition, (record, &parts), None, &mut text);
-        records += 1;
-        true
-    })?;
-    let verdict = match command {
-        _ if records == 0 => Verdict::Gap,
-        None => {
-            io::stdout()
-                .write_all(&text)
-                .and_then(|()| io::stdout().flush())
-                .map_err(|why| not_printed(PrintError::Output(why)))?;
-            Verdict::Accept
-        }
-        Some(command) => execute(command, one, &text, &mut notes)
-            .map_err(|why| Failure::new(Exit::Failed, "cannot run the command of --exec", why))?,
+/// Handles a delivery on another thread, because that may block, and renews its lock meanwhile.
+async fn handle_with_lock(
+    worker: &mut Worker,
+    handler: &Arc<Mutex<Handler>>,
+    delivery: &Delivered,
+    console: &Console,
+) -> Result<Outcome, Failure> {
+    let mut handling = {
+        let handler = Arc::clone(handler);
+        let delivery = delivery.clone();
+        spawn_blocking(move || handler.lock().expect("a panic ends the command").handle(&delivery))
     };
-    Ok(Handled { verdict, records, notes })
+    // With three renewals in the time of a lock, one of them may fail without harm.
+    let renew_every = delivery.lock / 3;
+    loop {
+        tokio::select! {
+            joined = &mut handling => {
+                return joined.map_err(|why| Failure::new(Exit::Failed, "internal error", why))?;
+            }
+            () = sleep(renew_every) => {}
+        }
+        if let Err(why) = worker.acknowledge(delivery, Verdict::Renew).await {
+            note(console, delivery, &format!("the lock was not renewed: {why}"));
+        }
+    }
 }
 
+fn note(console: &Console, delivery: &Delivered, text: &str) {
+    console.note(format_args!(
+        "{}/{}, offset {}, attempt {}: {}",
+        delivery.page.topic,
+        delivery.page.partition,
+        delivery.offsets.start,
+        delivery.count,
+        printable(text)
+    ));
+}
+
+/// Formats the records of deliveries and passes them on.
+struct Handler {
+    shape: Shape,
+    decoders: Decoders,
+    /// The command of `--exec`. Without one, the records go to standard output.
+    command: Option<String>,
+}
+
+/// What has become of a delivery.
+struct Outcome {
+    verdict: Verdict,
+    records: u64,
+    /// For the user.
+    notes: Vec<String>,
+}
+
+impl Handler {
+    fn handle(&mut self, delivery: &Delivered) -> Result<Outcome, Failure> {
+        let page = &delivery.page;
+        let mut text = Vec::new();
+        let mut records = 0;
+        let mut notes = Vec::new();
+        page.visit(|record, _| {
+            let record = self.decoders.decode(record);
+            // One note is enough, because the records of a delivery usually fail for one reason.
+            if notes.is_empty()
+                && let Some(error) = record.value_error()
+            {
+                notes.push(error.to_string());
+            }
+            self.shape.write(&page.topic, page.partition, &record, None, &mut text);
+            records += 1;
+            true
+        })?;
+        // Compaction may have removed all records at the delivered offsets.
+        if records == 0 {
+            return Ok(Outcome { verdict: Verdict::Gap, records, notes });
+        }
+        let verdict = match &self.command {
+            Some(command) => execute(command, delivery, &text, &mut notes).map_err(|why| {
+                Failure::new(Exit::Failed, "cannot run the command of --exec", why)
+            })?,
+            None => {
+                print(&text).map_err(|why| not_printed(PrintError::Output(why)))?;
+                Verdict::Accept
+            }
+        };
+        Ok(Outcome { verdict, records, notes })
+    }
+}
+
+fn print(text: &[u8]) -> io::Result<()> {
+    let mut stdout = io::stdout().lock();
+    stdout.write_all(text)?;
+    stdout.flush()
+}
+
+/// Runs `command` with `input`. Its exit status decides the verdict, and a failure adds a note.
 fn execute(
     command: &str,
-    one: &Delivered,
+    delivery: &Delivered,
     input: &[u8],
     notes: &mut Vec<String>,
 ) -> io::Result<Verdict> {
     let mut child = Command::new("sh")
         .args(["-c", command])
-        .env("RECORD_TOPIC", &one.page.topic)
-        .env("RECORD_PARTITION", one.page.partition.to_string())
-        .env("RECORD_OFFSET", one.offsets.start.to_string())
-        .env("RECORD_ATTEMPT", one.count.to_string())
+        .env("RECORD_TOPIC", &delivery.page.topic)
+        .env("RECORD_PARTITION", delivery.page.partition.to_string())
+        .env("RECORD_OFFSET", delivery.offsets.start.to_string())
+        .env("RECORD_ATTEMPT", delivery.count.to_string())
         .stdin(Stdio::piped())
         .spawn()?;
-    // A command need not read its input.
-    drop(child.stdin.take().map(|mut it| it.write_all(input)));
+    if let Some(mut stdin) = child.stdin.take() {
+        // A command need not read its input, so a closed pipe is no error.
+        drop(stdin.write_all(input));
+    }
     let status = child.wait()?;
-    let (verdict, what) = match status.code() {
-        Some(0) => return Ok(Verdict::Accept),
-        // A typing error must not use up the attempts of every record.
-        Some(126 | 127) => return Err(io::Error::other(format!("the shell ended with {status}"))),
-        Some(REJECTS) => (Verdict::Reject, "rejected"),
-        _ => (Verdict::Release, "released"),
-    };
-    notes.push(format!("{what} after {status}"));
-    Ok(verdict)
+    match status.code() {
+        Some(0) => Ok(Verdict::Accept),
+        // A typing mistake in the command must not use up the attempts of every record.
+        Some(EXIT_NOT_EXECUTABLE | EXIT_NOT_FOUND) => {
+            Err(io::Error::other(format!("the shell ended with {status}")))
+        }
+        Some(EXIT_REJECT) => {
+            notes.push(format!("rejected after {status}"));
+            Ok(Verdict::Reject)
+        }
+        _ => {
+            notes.push(format!("released after {status}"));
+            Ok(Verdict::Release)
+        }
+    }
 }
