@@ -189,7 +189,8 @@ pub struct Args {
 fn contexts_file(text: &str) -> Result<PathBuf, &'static str> {
     let path = PathBuf::from(text);
     // `context add` creates the file, so what looks like a path need not exist.
-    let is_path = text.contains('/') || path.extension().is_some_and(|it| it == "toml");
+    let is_path =
+        text.contains('/') || path.extension().is_some_and(|extension| extension == "toml");
     if text.contains('=') && !is_path && !path.is_file() {
         return Err(
             "--config names the file with the contexts; set a config with --set NAME=VALUE",

@@ -83,10 +83,12 @@ impl Failure {
     #[must_use]
     pub fn next(mut self, next: impl Into<String>) -> Self {
         // A cause that knows its remedy, as those of TLS do, knows it better than the caller.
-        (self.message, self.next) = match self.message.split_once("; next: ") {
-            Some((cause, own)) => (cause.into(), Some(own.into())),
-            None => (self.message, Some(next.into())),
-        };
+        if let Some((cause, remedy)) = self.message.split_once("; next: ") {
+            self.next = Some(remedy.to_owned());
+            self.message = cause.to_owned();
+        } else {
+            self.next = Some(next.into());
+        }
         self
     }
 

@@ -185,8 +185,12 @@ pub fn list(items: impl IntoIterator<Item = impl Display>) -> String {
 pub fn sections(all: &[(&str, &[String])]) -> String {
     let mut text = String::new();
     for (title, lines) in all {
-        text.extend(lines.first().map(|_| format!("{title}:\n")));
-        text.extend(lines.iter().map(|line| format!("  {}\n", printable(line))));
+        if !lines.is_empty() {
+            text += &format!("{title}:\n");
+        }
+        for line in *lines {
+            text += &format!("  {}\n", printable(line));
+        }
     }
     if text.is_empty() { "nothing to change\n".to_owned() } else { text }
 }

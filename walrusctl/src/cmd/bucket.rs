@@ -211,7 +211,8 @@ pub(super) async fn carry_out(
     let mut progress: Option<(String, Progress<'_>)> = None;
     while !task.ended {
         tokio::time::sleep(ASK_EVERY).await;
-        (task, asks) = (client.get_at(at, &path).await?, asks + 1);
+        task = client.get_at(at, &path).await?;
+        asks += 1;
         if asks >= QUIET_ASKS {
             progress.take_if(|(step, _)| *step != task.step);
             let new = || (task.step.clone(), Progress::new(console, &task.step, task.total));

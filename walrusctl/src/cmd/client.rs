@@ -39,7 +39,10 @@ pub(super) async fn list(
             None => all = Some(page),
         }
         let told = all.as_ref().map_or(0, |all| all.items.len());
-        let Some(next) = next.filter(|_| told < limit) else { break };
+        if told >= limit {
+            break;
+        }
+        let Some(next) = next else { break };
         after = format!("&after={next}");
     }
     let Some(all) = all else { return Ok(()) };

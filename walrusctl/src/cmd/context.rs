@@ -143,8 +143,12 @@ fn section(new: &NewContext, asked: Asked<'_>, tls_dir: Option<&Path>) -> Result
         ));
     }
     let mut text = format!("\n[contexts.{}]\nendpoints = {}\n", json!(new.name), json!(endpoints));
-    text.extend(new.production.then_some("production = true\n"));
-    text.extend(new.user.as_ref().map(|user| format!("user = {}\n", json!(user))));
+    if new.production {
+        text += "production = true\n";
+    }
+    if let Some(user) = &new.user {
+        text += &format!("user = {}\n", json!(user));
+    }
     for (key, path) in [
         ("tls-dir", tls_dir),
         ("ca", new.ca.as_deref()),
@@ -165,7 +169,9 @@ fn section(new: &NewContext, asked: Asked<'_>, tls_dir: Option<&Path>) -> Result
 /// Appends a section to the file, which need not exist.
 fn add(path: &Path, section: &str, current: Option<&str>) -> Result<(), Failure> {
     let failed = |why| Failure::new(Exit::Failed, format!("cannot write {}", path.display()), why);
-    path.parent().map_or(Ok(()), std::fs::create_dir_all).map_err(failed)?;
+    if let Some(directory) = path.parent() {
+        std::fs::create_dir_all(directory).map_err(failed)?;
+    }
     std::fs::File::options().create(true).append(true).open(path).map_err(failed)?;
     let mut text = context::read(path).map_err(failed)? + section;
     if let Some(name) = current {

@@ -105,9 +105,16 @@ async fn drill(
 
 /// Partitions with records, evenly spread over the topics.
 fn sample(plan: &RestorePlan) -> Vec<(&str, &RestoredPartition)> {
-    let all = plan.topics.iter().flat_map(|it| it.partitions.iter().map(|one| (&*it.name, one)));
-    let all: Vec<_> = all.filter(|(_, one)| one.start < one.end).collect();
-    all.iter().copied().step_by(all.len().div_ceil(SAMPLE_MAX).max(1)).collect()
+    let mut with_records = Vec::new();
+    for topic in &plan.topics {
+        for partition in &topic.partitions {
+            if partition.start < partition.end {
+                with_records.push((&*topic.name, partition));
+            }
+        }
+    }
+    let step = with_records.len().div_ceil(SAMPLE_MAX).max(1);
+    with_records.into_iter().step_by(step).collect()
 }
 
 /// Reads the batch at `offset` and decodes its records.

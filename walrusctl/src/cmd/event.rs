@@ -39,11 +39,14 @@ pub(super) async fn list(client: &Client, console: &Console, which: Events) -> R
         all.truncated = false;
     }
     all.items.retain(|event| which.filter.wants(event));
-    while let Some(next) = all.next.filter(|_| which.after.is_none() || all.items.len() < limit) {
+    while let Some(next) = all.next
+        && (which.after.is_none() || all.items.len() < limit)
+    {
         let path = format!("/v1/events?after={next}&limit={EVENTS_PAGE_MAX}");
         let more: EventList = client.get(&path).await?;
         all.items.extend(more.items.into_iter().filter(|event| which.filter.wants(event)));
-        (all.metadata_version, all.next) = (more.metadata_version, more.next);
+        all.metadata_version = more.metadata_version;
+        all.next = more.next;
     }
     all.items.retain(|event| Some(event.at_ms) >= which.since);
     if which.after.is_none() {
@@ -123,7 +126,7 @@ pub(super) async fn watch(
             }
             first = first.or(Some(ended));
         }
-        if let Some(why) = first.filter(|_| !heard) {
+        if !heard && let Some(why) = first {
             return Err(why.into());
         }
         tokio::time::sleep(AGAIN).await;

@@ -246,8 +246,11 @@ fn holders(segment: &HeldSegment) -> String {
         let time = holder.for_ms.map_or_else(String::new, |ms| format!(" for {}", age(ms)));
         format!("{}{whose}{time}", holder.purpose.word())
     });
-    let unnamed = (segment.unnamed > 0).then(|| format!("{} unnamed", segment.unnamed));
-    named.chain(unnamed).collect::<Vec<_>>().join(", ")
+    let mut holders: Vec<String> = named.collect();
+    if segment.unnamed > 0 {
+        holders.push(format!("{} unnamed", segment.unnamed));
+    }
+    holders.join(", ")
 }
 
 fn next(one: &NodeGc, now: TimestampMs) -> Vec<Vec<String>> {

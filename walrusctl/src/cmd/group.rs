@@ -31,7 +31,10 @@ pub(super) async fn list(client: &Client, console: &Console) -> Result<(), Failu
         let path = format!("/v1/groups?limit={GROUPS_PAGE_MAX}{after}");
         let page: GroupList = client.get(&path).await?;
         all.items.extend(page.items);
-        all.missing.extend(page.missing.into_iter().filter(|_| after.is_empty()));
+        // Each page names the missing nodes again, so only those of the first one count.
+        if after.is_empty() {
+            all.missing.extend(page.missing);
+        }
         let Some(next) = page.next else { break };
         after = format!("&after={}", escape(&next));
     }
@@ -131,17 +134,14 @@ fn group_text(status: &GroupStatus) -> String {
         }
     }
     for lag in &status.items {
-        let stalled = lag
-            .queue
-            .iter()
-            .filter_map(|it| Some(format!("dead letters wait: {}", it.letters_stalled.as_ref()?)));
-        text.extend(
-            status
-                .queue_lines(lag)
-                .into_iter()
-                .chain(stalled)
-                .map(|line| format!("{}\n", printable(&line))),
-        );
+        for line in status.queue_lines(lag) {
+            text += &format!("{}\n", printable(&line));
+        }
+        if let Some(queue) = &lag.queue
+            && let Some(why) = &queue.letters_stalled
+        {
+            text += &format!("dead letters wait: {}\n", printable(why));
+        }
     }
     if !status.member_list.is_empty() {
         text += "\n";

@@ -172,13 +172,15 @@ async fn of_segment(verb: Segment, client: &Client, console: &Console) -> Result
             Asked { wanted, agreed: Agreed::Name(confirm), order, follow }
         }
         Segment::UnsafeSeal { ref partition, node, confirm, order, follow } => {
-            let wanted =
-                match partition.as_ref().map(|it| one(it, "segment unsafe-seal")).transpose()? {
-                    Some((topic, partition)) => Wanted::UnsafeSeal { topic, partition },
-                    None => {
-                        Wanted::UnsafeSealWithout { node: node.expect("clap asks for one of them") }
-                    }
-                };
+            let wanted = match partition {
+                Some(partition) => {
+                    let (topic, partition) = one(partition, "segment unsafe-seal")?;
+                    Wanted::UnsafeSeal { topic, partition }
+                }
+                None => {
+                    Wanted::UnsafeSealWithout { node: node.expect("clap asks for one of them") }
+                }
+            };
             Asked { wanted, agreed: Agreed::Name(confirm), order, follow }
         }
     };

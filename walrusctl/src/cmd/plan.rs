@@ -6,7 +6,10 @@ use crate::{failure::Failure, out::Console};
 
 /// Fails with the first refusal of a plan, if it has any.
 pub(super) fn refused(refusals: &[ApiError]) -> Result<(), Failure> {
-    refusals.first().map_or(Ok(()), |first| Err(first.clone().into()))
+    match refusals.first() {
+        Some(first) => Err(first.clone().into()),
+        None => Ok(()),
+    }
 }
 
 /// Shows the effects and warnings of a plan.

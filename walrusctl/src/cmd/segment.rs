@@ -70,6 +70,11 @@ fn chain_text(chain: &Chain) -> String {
         .items
         .iter()
         .map(|segment| {
+            let mut copies: Vec<String> = segment.members.iter().map(ToString::to_string).collect();
+            copies.extend(segment.unconfirmed.iter().map(|node| format!("({node})")));
+            if segment.in_bucket {
+                copies.push("bucket".to_owned());
+            }
             vec![
                 segment.epoch.to_string(),
                 if segment.open { "open" } else { "sealed" }.to_owned(),
@@ -77,14 +82,7 @@ fn chain_text(chain: &Chain) -> String {
                 segment.end.map_or_else(String::new, |end| end.to_string()),
                 segment.bytes.map_or_else(String::new, bytes),
                 segment.leader.to_string(),
-                list(
-                    segment
-                        .members
-                        .iter()
-                        .map(ToString::to_string)
-                        .chain(segment.unconfirmed.iter().map(|node| format!("({node})")))
-                        .chain(segment.in_bucket.then(|| "bucket".into())),
-                ),
+                list(copies),
                 segment.reason.clone(),
             ]
         })

@@ -139,7 +139,8 @@ fn issue_admin(clients: &Authority, dir: &Path, days: u64) -> Result<(), Failure
         hosts: &[],
         days,
     };
-    clients.issue(&wanted, &folder::admin(dir)).map_err(failed).map(drop)
+    clients.issue(&wanted, &folder::admin(dir)).map_err(failed)?;
+    Ok(())
 }
 
 fn authorities(dir: &Path) -> Result<(Authority, Authority), Failure> {

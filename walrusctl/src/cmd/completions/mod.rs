@@ -110,7 +110,10 @@ fn with_names(command: Command, cluster: &Arc<Cluster>) -> Command {
         if arg.get_id() == "context" || (takes_context && arg.get_id() == "name") {
             return arg.add(ArgValueCompleter::new(move |typed: &OsStr| cluster.contexts(typed)));
         }
-        match Kind::of(&arg).filter(|_| !creates) {
+        if creates {
+            return arg;
+        }
+        match Kind::of(&arg) {
             Some(kind) => {
                 arg.add(ArgValueCompleter::new(move |typed: &OsStr| cluster.names(kind, typed)))
             }

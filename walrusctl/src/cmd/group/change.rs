@@ -82,11 +82,10 @@ pub(in crate::cmd) async fn copy(
         let partitions: Vec<i32> = offsets.iter().map(|one| one.partition).collect();
         let bounds =
             kafka.bounds(&offsets[0].topic, &partitions, &committed, Position::Latest).await?;
-        plan.items.extend(
-            offsets
-                .iter()
-                .map(|it| Move::new(&it.topic, it.partition, bounds[&it.partition], it.offset)),
-        );
+        for copied in offsets {
+            let index = copied.partition;
+            plan.items.push(Move::new(&copied.topic, index, bounds[&index], copied.offset));
+        }
     }
     carry_out(&kafka, console, plan, wanted[0].is_of_queue, consent).await
 }

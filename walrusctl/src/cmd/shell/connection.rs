@@ -114,7 +114,9 @@ impl<'a> Connection<'a> {
         loop {
             let why = match self.connect().await {
                 Ok(stream) => {
-                    if let Some(at) = self.at.as_ref().filter(|_| before.is_some()) {
+                    if before.is_some()
+                        && let Some(at) = &self.at
+                    {
                         self.console.note(format_args!("reconnected to {at}"));
                     }
                     return Ok(stream);

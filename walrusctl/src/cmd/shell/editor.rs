@@ -80,7 +80,7 @@ impl<F: Fn(&str) -> Vec<String>> Prompt<F> {
     /// share the file.
     fn remember(&mut self, text: &str) {
         let added = !text.trim().is_empty() && self.editor.add_history_entry(text).unwrap_or(false);
-        if let Some(file) = self.history.as_ref().filter(|_| added) {
+        if added && let Some(file) = &self.history {
             // A full disk must not end the shell.
             drop(self.editor.append_history(file));
         }

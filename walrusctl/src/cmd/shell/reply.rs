@@ -89,7 +89,7 @@ fn document(command: &Command<'_>, reply: &Reply<'_>) -> Value {
         Reply::Err(why) => document["message"] = json!(why),
         Reply::Payload(payload) => {
             let is_json = matches!(command, Command::State { .. } | Command::Metrics);
-            let value = serde_json::from_slice::<Value>(payload).ok().filter(|_| is_json);
+            let value = if is_json { serde_json::from_slice::<Value>(payload).ok() } else { None };
             match (value, str::from_utf8(payload)) {
                 (Some(value), _) => document["payload"] = value,
                 (None, Ok(text)) => document["payload"] = json!(text),

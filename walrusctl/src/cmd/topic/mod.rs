@@ -63,8 +63,10 @@ pub(super) async fn run(verb: Topic, client: &Client, console: &Console) -> Resu
             // Without a bucket the deletion leaves nothing to purge.
             let purge = purge && client.get::<BucketStatus>("/v1/bucket").await?.url.is_some();
             delete((client, &bootstrap), console, &topics, consent).await?;
-            for topic in topics.into_iter().filter(|_| purge && !consent.dry_run) {
-                bucket::purge(client, console, topic).await?;
+            if purge && !consent.dry_run {
+                for topic in topics {
+                    bucket::purge(client, console, topic).await?;
+                }
             }
             Ok(())
         }
@@ -110,7 +112,9 @@ async fn create(
         Err(why) => return Err(why.into()),
     };
     let mut change = Change::new(&new.name, what, dry_run);
-    if let Some(topic) = kafka.topic(&new.name).await.ok().filter(|_| !dry_run) {
+    if let Ok(topic) = kafka.topic(&new.name).await
+        && !dry_run
+    {
         let copies = topic.partitions.first().map_or(0, |partition| partition.replicas.len());
         let partitions = topic.partitions.len();
         change.detail = Some(format!("partitions {partitions}, replication factor {copies}"));
@@ -133,14 +137,9 @@ async fn alter(
         console.note(format_args!("  {change}"));
     }
     let mut change = Change::new(topic, "can be altered", consent.dry_run);
-    let values = changes.iter().map(|it| (it.name.clone(), it.value.clone())).collect();
-    change.plan = edit::advise(
-        client,
-        console,
-        bootstrap,
-        vec![Edit::TopicConfigs { topic: topic.into(), values }],
-    )
-    .await;
+    let values = changes.iter().map(|config| (config.name.clone(), config.value.clone())).collect();
+    let edit = Edit::TopicConfigs { topic: topic.into(), values };
+    change.plan = edit::advise(client, console, bootstrap, vec![edit]).await;
     if !consent.dry_run {
         confirm(console, consent.yes, format_args!("Alter topic {topic}?"))?;
         kafka.alter_topic(topic, changes, false).await?;
@@ -162,8 +161,8 @@ fn changes_text(configs: &[Config], changes: &[ConfigChange]) -> Result<Vec<Stri
             return Err(Failure::new(Exit::Usage, "nothing was changed", why)
                 .next("list all configs: walrusctl topic describe TOPIC --all-configs"));
         }
-        let value = old.and_then(|it| it.value.as_deref()).unwrap_or("not set");
-        let default = if old.is_none_or(|it| it.is_set) { "" } else { " (default)" };
+        let value = old.and_then(|old| old.value.as_deref()).unwrap_or("not set");
+        let default = if old.is_none_or(|old| old.is_set) { "" } else { " (default)" };
         let new = change.value.as_deref().unwrap_or("the default");
         Ok(format!("{}: {value}{default} -> {new}", change.name))
     };
@@ -253,7 +252,8 @@ async fn list(
                 .await
     {
         known.items.extend(page.items);
-        (known.next, is_counted) = (page.next, true);
+        known.next = page.next;
+        is_counted = true;
     }
     // Kafka's protocol leaves them out without a word. Who has no role cannot even count them.
     let hidden = known.items.len().saturating_sub(topics.len());

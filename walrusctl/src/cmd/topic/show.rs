@@ -70,8 +70,10 @@ pub(super) fn list(list: &TopicList) -> String {
             .chain(one.status.iter().flat_map(figures))
             .collect()
     };
-    let more = FIGURES.iter().filter(|_| list.items.iter().any(|one| one.status.is_some()));
-    let head: Vec<_> = head.iter().chain(more).copied().collect();
+    let mut head = head.to_vec();
+    if list.items.iter().any(|topic| topic.status.is_some()) {
+        head.extend(FIGURES);
+    }
     table(&head, &list.items.iter().map(row).collect::<Vec<_>>())
 }
 
@@ -204,23 +206,22 @@ pub(super) fn described(topic: &Described, all_configs: bool) -> String {
             let skew = status.skew(led).map_or_else(|| "-".to_owned(), |skew| format!("{skew:.1}"));
             let [size, taken, sent] =
                 [Size(led.bytes), usage::size(led.now.bytes_in), usage::size(led.now.bytes_out)]
-                    .map(|it| it.to_string());
+                    .map(|figure| figure.to_string());
             row.extend([size, skew, taken, sent]);
         }
         row
     };
-    let more = ["SIZE", "SKEW", "IN/s", "OUT/s"].map(|title| (title, Flush::Right));
-    let head: Vec<_> =
-        head.iter().chain(more.iter().filter(|_| topic.status.is_some())).copied().collect();
+    let mut head = head.to_vec();
+    if topic.status.is_some() {
+        head.extend(["SIZE", "SKEW", "IN/s", "OUT/s"].map(|title| (title, Flush::Right)));
+    }
     let mut text = table(&head, &topic.partitions.iter().map(row).collect::<Vec<_>>());
     if let Some(status) = &topic.status {
         text += "\n";
         text += &table(&FIGURES, &[figures(status).into()]);
-        text.extend(
-            status
-                .schema_lines()
-                .map(|(label, line)| format!("{label:8} {}\n", walrus_admin_api::printable(&line))),
-        );
+        for (label, line) in status.schema_lines() {
+            text += &format!("{label:8} {}\n", walrus_admin_api::printable(&line));
+        }
     }
     let configs = topic.configs.iter().filter(|config| all_configs || !config.default);
     let rows: Vec<Vec<String>> = configs
