@@ -305,7 +305,11 @@ fn flag(tree: &mut TreeReader<'_>, node: Option<&Node>) -> bool {
 
 /// A string that contains JSON. The result has no white space, as in the registry.
 fn json(tree: &mut TreeReader<'_>, node: Option<&Node>) -> Option<String> {
-    let json: serde_json::Value = tree.parsed(node, "JSON in quotes")?;
+    // `TreeReader::parsed` would turn the names and the strings in it into lower case.
+    let Ok(json) = tree.text(node)?.parse::<serde_json::Value>() else {
+        tree.reject(node?, "JSON in quotes");
+        return None;
+    };
     Some(json.to_string())
 }
 
@@ -339,6 +343,23 @@ mod tests {
         ] {
             assert_eq!(read(text.as_bytes()).as_ref(), Ok(&expected), "{text}");
         }
+    }
+
+    #[test]
+    fn the_metadata_and_the_rules_of_a_schema_keep_their_case() {
+        let text = r#"
+schemas:
+  orders-value:
+    versions:
+      - version: 1
+        schema: '"int"'
+        metadata: '{"properties": {"Owner": "Billing"}}'
+        rules: '{"domainRules": []}'
+"#;
+        let definition = read(text.as_bytes()).unwrap().definition;
+        let version = &definition.schemas["orders-value"].versions[0];
+        assert_eq!(version.metadata.as_deref(), Some(r#"{"properties":{"Owner":"Billing"}}"#));
+        assert_eq!(version.rules.as_deref(), Some(r#"{"domainRules":[]}"#));
     }
 
     #[test]
