@@ -23,8 +23,9 @@ pub(crate) async fn ask(
     let members = raft.quorum().members().into_iter().map(|member| member.peer).filter(which);
     let asked = members.map(|peer| timeout(HINTS_MAX, sent_away(peers, [peer].into_iter())));
     let mut refusals = join_all(asked).await.into_iter().flatten().flatten();
-    refusals
-        .find(|it| matches!(it, BootstrapError::SentAway { why: HelloRefusal::Removed { .. }, .. }))
+    refusals.find(|error| {
+        matches!(error, BootstrapError::SentAway { why: HelloRefusal::Removed { .. }, .. })
+    })
 }
 
 /// Asks the nodes that seem to be down, or all while there is no controller, until one says so.
@@ -38,7 +39,7 @@ pub(crate) async fn wait(
         let metadata = raft.state();
         let all = is_cut_off();
         let is_down =
-            |peer: &RaftPeer| metadata.node(peer.node).is_some_and(|it| !it.state.serves());
+            |peer: &RaftPeer| metadata.node(peer.node).is_some_and(|node| !node.state.serves());
         if let Some(why) = ask(raft, peers, |peer| all || is_down(peer)).await {
             return why;
         }

@@ -149,7 +149,7 @@ pub(super) async fn identify(
 ) -> Result<Who, ApiError> {
     let operator = sources.operator.get().and_then(Weak::upgrade);
     if let Some(identity) = &caller.certificate {
-        let role = match operator.as_ref().map(|it| &it.broker) {
+        let role = match operator.as_ref().map(|operator| &operator.broker) {
             Some(broker) => identity.role(&broker.config.security, broker.metadata().security()),
             None => identity.issued_role(),
         };

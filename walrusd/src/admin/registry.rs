@@ -87,12 +87,12 @@ impl Port {
             .map_err(|why| Code::NotLoggedIn.because(why))?;
         let bytes = u32::try_from(body.size_hint().upper().unwrap_or(BODY_BYTES_MAX.into()))
             .ok()
-            .filter(|it| *it <= BODY_BYTES_MAX);
+            .filter(|length| *length <= BODY_BYTES_MAX);
         let bytes = bytes.ok_or_else(|| {
             Code::TooLarge.because(format_args!("a request has {BODY_BYTES_MAX} bytes at most"))
         })?;
         let _memory = self.memory.acquire_many(bytes).await;
-        let target = head.uri.path_and_query().map_or("", |it| it.as_str());
+        let target = head.uri.path_and_query().map_or("", |target| target.as_str());
         let request =
             walrus_registry::Request::new(head.method.as_str(), target, read(body).await?);
         let response = registry::respond(
@@ -134,7 +134,7 @@ impl Port {
             );
         }
         let (scheme, secret) =
-            given.to_str().ok().and_then(|it| it.split_once(' ')).unwrap_or_default();
+            given.to_str().ok().and_then(|header| header.split_once(' ')).unwrap_or_default();
         let secret = secret.trim();
         let address = caller.address.ip();
         let user = match &*scheme.to_ascii_lowercase() {

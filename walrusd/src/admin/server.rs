@@ -142,11 +142,9 @@ impl AdminServer {
 /// The first address of the host name counts.
 fn bind(port: &'static str, at: HostPort) -> Result<(TcpListener, SocketAddr), AdminError> {
     let bound = at.resolve().and_then(|address| listener::listen(address, BACKLOG));
-    bound.and_then(|it| it.local_addr().map(|address| (it, address))).map_err(|error| AdminError {
-        port,
-        at,
-        error,
-    })
+    bound
+        .and_then(|listener| listener.local_addr().map(|address| (listener, address)))
+        .map_err(|error| AdminError { port, at, error })
 }
 
 #[cfg(test)]

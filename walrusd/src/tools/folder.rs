@@ -97,8 +97,8 @@ impl Folder {
         let mut disks = self.disks()?.into_iter();
         let (own, first) = open(disks.next().context("the node has no disk")?)?;
         let store = Stores::new(own, first);
-        let failed =
-            disks.filter_map(|one| open(one).and_then(|(own, it)| Ok(store.add(own, it)?)).err());
+        let failed = disks
+            .filter_map(|one| open(one).and_then(|(own, disk)| Ok(store.add(own, disk)?)).err());
         let missing = failed.map(|why| why.to_string()).collect();
         Ok(Opened { store, logs, missing, _drivers: drivers })
     }

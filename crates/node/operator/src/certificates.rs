@@ -178,7 +178,8 @@ impl Certificates {
             for flaw in one.flaws(hosts) {
                 warn!("others may refuse this node: {}", named(one, &flaw));
             }
-            for ends in one.path().iter().filter(|it| days_left(it) <= WARN_DAYS) {
+            for ends in one.path().iter().filter(|certificate| days_left(certificate) <= WARN_DAYS)
+            {
                 warn!(
                     days = days_left(ends), subject = ends.subject, chain_of = %one.files().certificate.display(),
                     "a certificate of this node expires soon; next: walrusctl tls rotate, or replace \

@@ -58,7 +58,7 @@ pub fn of(metadata: &Metadata) -> Definition {
             .links()
             .by_name
             .iter()
-            .map(|(name, it)| (name.clone(), it.settings.clone()))
+            .map(|(name, link)| (name.clone(), link.settings.clone()))
             .collect(),
         acls: metadata.security().rules().iter().map(access::shown_rule).collect(),
         quotas,
@@ -92,10 +92,10 @@ fn left_out(metadata: &Metadata) -> Vec<String> {
         .filter(|(key, _)| is_broker_config(key))
         .map(|(key, value)| format!("the broker config {key}={value}"))
         .collect();
-    for (id, node) in metadata.nodes().iter().filter(|(_, it)| it.state != NodeState::Removed) {
+    for (id, node) in metadata.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed) {
         let set = node.configs.iter().filter(|(key, _)| !OWN_CONFIGS.contains(&key.as_str()));
         all.extend(set.map(|(key, value)| format!("{key}={value}, which is set for {id} alone")));
-        let own = node.configs.get(SETTINGS_CONFIG).into_iter().flat_map(|it| it.split(' '));
+        let own = node.configs.get(SETTINGS_CONFIG).into_iter().flat_map(|pairs| pairs.split(' '));
         let own = own
             .filter(|pair| pair.split_once('=').is_some_and(|(key, _)| !cluster.contains_key(key)));
         all.extend(own.map(|pair| format!("{pair} in the file or variables of {id}")));
@@ -141,7 +141,9 @@ pub(crate) async fn settings_here(operator: &Operator) -> SettingList {
     let overrides = Overrides::of(&operator.broker.metadata(), me);
     let mut items = config.values(&overrides, next.as_ref().unwrap_or(config));
     let of_all = overrides.cluster.iter().filter(|(key, _)| !overrides.node.contains_key(*key));
-    let set = of_all.map(|it| (it, "cluster")).chain(overrides.node.iter().map(|it| (it, "node")));
+    let set = of_all
+        .map(|setting| (setting, "cluster"))
+        .chain(overrides.node.iter().map(|setting| (setting, "node")));
     items.extend(set.filter(|((key, _), _)| is_broker_config(key)).map(
         |((key, value), source)| SettingValue {
             key: key.clone(),

@@ -77,7 +77,7 @@ pub async fn change(
 ) -> Result<DiskChanged, ApiError> {
     let node = request.node;
     let metadata = operator.broker.metadata();
-    if metadata.node(node).is_none_or(|it| it.state == NodeState::Removed) {
+    if metadata.node(node).is_none_or(|known| known.state == NodeState::Removed) {
         return Err(ApiError::new(Code::NotFound, format!("{node} is not in the cluster"))
             .hint("walrusctl node list"));
     }

@@ -54,11 +54,11 @@ pub async fn of(
     let unready = stats
         .received
         .into_iter()
-        .filter_map(|it| it.status.filter(|it| it.state != "ready")?.identity);
+        .filter_map(|stats| stats.status.filter(|status| status.state != "ready")?.identity);
     let down = fenced
         .map(|(id, _)| *id)
-        .chain(unready.map(|it| it.node))
-        .chain(stats.missing.iter().map(|it| it.node))
+        .chain(unready.map(|identity| identity.node))
+        .chain(stats.missing.iter().map(|missing| missing.node))
         .collect();
     let voters = operator
         .broker
@@ -66,8 +66,8 @@ pub async fn of(
         .quorum()
         .members()
         .iter()
-        .filter(|it| it.votes)
-        .map(|it| it.peer.node)
+        .filter(|member| member.votes)
+        .map(|member| member.peer.node)
         .collect();
     let outage = Outage { gone, down, voters, accepts_unreplicated };
     let operator = Arc::clone(operator);
@@ -84,10 +84,12 @@ pub async fn is_needed(operator: &Arc<Operator>) -> bool {
         .metadata()
         .nodes()
         .iter()
-        .filter(|(_, it)| it.state != NodeState::Removed)
+        .filter(|(_, node)| node.state != NodeState::Removed)
         .count();
     members >= 3
-        && !of(operator, [operator.broker.identity.node].into(), true).await.is_ok_and(|it| it.safe)
+        && !of(operator, [operator.broker.identity.node].into(), true)
+            .await
+            .is_ok_and(|impact| impact.safe)
 }
 
 impl Outage {
@@ -98,7 +100,7 @@ impl Outage {
     fn judge(&self, metadata: &Metadata, min_insync: impl Fn(&Arc<Topic>) -> usize) -> NodeImpact {
         let mut impact =
             NodeImpact { nodes: self.gone.iter().copied().collect(), ..NodeImpact::default() };
-        let left = self.voters.iter().filter(|it| self.stays(**it)).count();
+        let left = self.voters.iter().filter(|voter| self.stays(**voter)).count();
         let voters = self.voters.len();
         if left <= voters / 2 {
             impact.stops.push(format!(
@@ -112,7 +114,7 @@ impl Outage {
         let active = metadata
             .nodes()
             .iter()
-            .filter(|(id, it)| it.state == NodeState::Active && self.stays(**id))
+            .filter(|(id, node)| node.state == NodeState::Active && self.stays(**id))
             .count();
         let mut found = BTreeMap::<Trouble, Vec<String>>::new();
         let mut moves = 0;
@@ -168,8 +170,9 @@ impl Outage {
 
     /// The worst that happens to a partition.
     fn trouble(&self, chain: &Chain, target: u8, lacks_nodes: bool) -> Option<Trouble> {
-        let left =
-            |replicas: &[ReplicaId]| replicas.iter().filter(|it| self.stays(it.node)).count();
+        let left = |replicas: &[ReplicaId]| {
+            replicas.iter().filter(|replica| self.stays(replica.node)).count()
+        };
         let open = chain.open();
         // Then the missing replicas may have committed records alone.
         if !self.stays(open.leader.node)
@@ -181,11 +184,14 @@ impl Outage {
             return Some(Trouble::TooFewNodes);
         }
         // What the bucket has is read from there.
-        let sealed =
-            chain.sealed().iter().filter(|(_, it)| it.folder == 0).map(|(_, it)| &it.replicas);
+        let sealed = chain
+            .sealed()
+            .iter()
+            .filter(|(_, sealed)| sealed.folder == 0)
+            .map(|(_, sealed)| &sealed.replicas);
         let hit = sealed
             .chain([&open.replicas])
-            .filter(|all| all.iter().any(|it| self.gone.contains(&it.node)));
+            .filter(|all| all.iter().any(|replica| self.gone.contains(&replica.node)));
         match hit.map(|replicas| left(replicas)).min()? {
             0 => Some(Trouble::Unreadable),
             1 if target >= 3 => Some(Trouble::OneReplica),

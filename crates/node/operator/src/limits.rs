@@ -27,7 +27,7 @@ fn uses(operator: &Operator) -> Vec<(Limit, u64, u64)> {
     let (connections_max, _) = broker.config.live.connections_max();
     let groups = frontend.groups.loaded().into_iter().map(|shard| shard.group_count());
     let coordinators = frontend.transactions.loaded().into_iter();
-    let ids = coordinators.filter_map(|shard| shard.look(|it| it.list().len()).ok());
+    let ids = coordinators.filter_map(|shard| shard.look(|groups| groups.list().len()).ok());
     let led = broker.partitions().all().into_iter();
     let producers = led.map(|one| one.with_leader(|leader| leader.producers().len()));
     let counts = [

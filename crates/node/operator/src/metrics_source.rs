@@ -80,7 +80,7 @@ fn read(operator: &Operator) -> NodeFacts {
         topic_flows: flows.take(TOPICS_MAX).collect(),
         topic_bytes: metadata
             .topics()
-            .filter_map(|it| Some((it.name.to_string(), topics::led_bytes(operator, it)?)))
+            .filter_map(|topic| Some((topic.name.to_string(), topics::led_bytes(operator, topic)?)))
             .take(TOPICS_MAX)
             .collect(),
         transactions: Some(held::view(operator)),

@@ -50,8 +50,11 @@ impl Obstacles {
         }
         let open = transactions::list(operator, false, None, TRANSACTIONS_PAGE_MAX);
         let open = tokio::time::timeout(ask::QUICK, open).await.unwrap_or_default();
-        let ids: BTreeMap<i64, String> =
-            open.items.into_iter().map(|it| (it.producer_id, it.id)).collect();
+        let ids: BTreeMap<i64, String> = open
+            .items
+            .into_iter()
+            .map(|transaction| (transaction.producer_id, transaction.id))
+            .collect();
         for hold in &mut self.holds {
             hold.id = ids.get(&hold.producer_id).cloned();
             hold.client = hold.id.as_ref().and_then(|id| self.clients.get(id)).cloned();

@@ -60,7 +60,7 @@ impl Reach {
             *count >= FAILURES_MIN
                 && metadata
                     .node(*id)
-                    .is_some_and(|it| it.state.serves() && it.broker_epoch == *epoch)
+                    .is_some_and(|known| known.state.serves() && known.broker_epoch == *epoch)
         });
         let lasting: Vec<_> = lasting.map(|((id, _), (_, why))| (*id, why.as_str())).collect();
         reported::peers_unreachable(broker.identity.node, &lasting)

@@ -46,7 +46,7 @@ pub async fn list(
 ) -> TopicList {
     let metadata = operator.broker.metadata();
     let mut topics: Vec<&Arc<Topic>> =
-        metadata.topics().filter(|it| Some(&*it.name) > after).collect();
+        metadata.topics().filter(|topic| Some(&*topic.name) > after).collect();
     topics.sort_by_key(|topic| &topic.name);
     let has_more = topics.len() > limit;
     topics.truncate(limit);
@@ -116,7 +116,7 @@ async fn refresh(operator: Arc<Operator>, ids: Vec<TopicId>) -> Option<Arc<Statu
             .topic
             .partitions()
             .iter()
-            .filter(|(_, it)| is_left(it))
+            .filter(|(_, chain)| is_left(chain))
             .map(|(index, _)| index.0)
             .collect();
         broker.load_partitions(&view, left.clone().into_iter()).await;
@@ -138,8 +138,8 @@ fn parts(
     let has_quorum = operator.silent_ms().is_none();
     let mut parts = BTreeMap::new();
     for topic in ids.iter().filter_map(|id| metadata.topic(*id)) {
-        let [now, minutes] =
-            [Window::Now, Window::Minutes].map(|it| operator.windows.lock().topic(it, topic.id));
+        let [now, minutes] = [Window::Now, Window::Minutes]
+            .map(|window| operator.windows.lock().topic(window, topic.id));
         let mut part =
             TopicStatus { topic: topic.name.to_string(), now, minutes, ..TopicStatus::default() };
         for (index, chain) in topic.partitions().iter().filter(|_| has_quorum) {
@@ -167,9 +167,10 @@ fn parts(
         }
     }
     for (group, lag) in
-        groups.iter().flat_map(|it| it.items.iter().map(|lag| (&it.group.group, lag)))
+        groups.iter().flat_map(|status| status.items.iter().map(|lag| (&status.group.group, lag)))
     {
-        let Some(part) = metadata.topic_named(&lag.topic).and_then(|it| parts.get_mut(&it.id))
+        let Some(part) =
+            metadata.topic_named(&lag.topic).and_then(|topic| parts.get_mut(&topic.id))
         else {
             continue;
         };
@@ -195,8 +196,9 @@ fn partition(operator: &Operator, id: TopicPartition, chain: &Chain) -> Option<P
     // A segment that its leader has not loaded yet is empty.
     let open = others::open_here(operator, id).filter(|open| open.epoch >= segment.key.epoch);
     let sealed: u64 = chain.sealed().iter().map(|(_, sealed)| sealed.bytes).sum();
-    let newest =
-        open.map(|it| it.max_timestamp).max(chain.sealed().last().map(|(_, it)| it.max_timestamp));
+    let newest = open
+        .map(|segment| segment.max_timestamp)
+        .max(chain.sealed().last().map(|(_, segment)| segment.max_timestamp));
     Some(PartitionStatus {
         partition: id.partition,
         leader: segment.leader.node,

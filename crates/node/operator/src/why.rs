@@ -28,7 +28,7 @@ use crate::{
 pub async fn explain(operator: &Arc<Operator>, object: &Object) -> Result<Why, ApiError> {
     let look = health::look(operator, PATIENCE).await?;
     if let Some((lost, rest)) =
-        look.health.findings.split_first().filter(|(it, _)| it.code == "quorum_lost")
+        look.health.findings.split_first().filter(|(first, _)| first.code == "quorum_lost")
     {
         return Ok(Why::new(lost.clone(), rest.iter().map(|one| one.message.clone()).collect()));
     }
@@ -75,20 +75,24 @@ async fn with_links(
     let is_group = *kind == ObjectKind::Group;
     let topic = name.split('/').next();
     for link in crate::links::status::list(operator).await?.items {
-        for group in
-            link.groups.iter().filter(|it| is_group && it.group == *name && it.works_at == "source")
+        for group in link
+            .groups
+            .iter()
+            .filter(|group| is_group && group.group == *name && group.works_at == "source")
         {
             why.evidence.insert(0, format!("{} has members at the source of link {}: none can join here until they have left", group.group, link.link));
         }
-        for one in link.topics.iter().filter(|it| !is_group && topic == Some(&it.sum.topic)) {
+        for one in link.topics.iter().filter(|mirror| !is_group && topic == Some(&mirror.sum.topic))
+        {
             let lag = one.sum.lag.map_or_else(|| "unknown".to_owned(), |lag| lag.to_string());
             why.evidence
                 .insert(0, format!("link {}: {}, lag {lag}", link.link, one.sum.state.word()));
-            let found = one.partitions.iter().filter_map(|it| {
-                walrus_diagnosis::health::links::of_partition(&link.link, &one.sum.topic, it)
+            let found = one.partitions.iter().filter_map(|partition| {
+                walrus_diagnosis::health::links::of_partition(&link.link, &one.sum.topic, partition)
             });
-            why.cause = found
-                .fold(why.cause, |cause, it| if it.severity > cause.severity { it } else { cause });
+            why.cause = found.fold(why.cause, |cause, finding| {
+                if finding.severity > cause.severity { finding } else { cause }
+            });
         }
     }
     Ok(why)
@@ -102,7 +106,7 @@ async fn client(operator: &Operator, look: &Look, name: &str) -> Result<Why, Api
     let (usage, missing) = usage::clients(operator, Some(name)).await;
     let mut missing = missing
         .into_iter()
-        .map(|it| format!("{} has not reported its clients: {}", it.node, it.why));
+        .map(|missing| format!("{} has not reported its clients: {}", missing.node, missing.why));
     if usage.is_empty() {
         let none =
             format!("no client with the id {name:?} has written or read in the last five minutes");
@@ -141,7 +145,7 @@ async fn node(operator: &Operator, look: &Look, name: &str) -> Option<Why> {
     let id: NodeId = name.parse().ok()?;
     let entry = look.nodes.iter().find(|entry| entry.node.node == id)?;
     let usage = if id == operator.broker.identity.node {
-        Some([Window::Now, Window::Minutes].map(|it| operator.windows.lock().node(it)))
+        Some([Window::Now, Window::Minutes].map(|window| operator.windows.lock().node(window)))
     } else if entry.node.state.serves() {
         ask::node(&operator.broker, id, GetUsage, ask::QUICK).await.ok()
     } else {

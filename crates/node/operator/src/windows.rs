@@ -126,9 +126,9 @@ impl Windows {
             sum.timing()
         };
         Latencies {
-            produce: sum(|it| &it.all.produce),
-            fetch: sum(|it| &it.all.fetch),
-            flush: sum(|it| &it.flushes),
+            produce: sum(|counts| &counts.all.produce),
+            fetch: sum(|counts| &counts.all.fetch),
+            flush: sum(|counts| &counts.flushes),
         }
     }
 
@@ -191,9 +191,9 @@ impl Windows {
     pub fn slow_flush_us(&self) -> Option<u64> {
         // A second of quick flushes has so many that it would hide nine slow ones.
         let each = self.seconds.iter().map(|slice| &slice.flushes.whole);
-        let slow = each.filter(|it| it.sum_us >= SLOW_FLUSH_US * it.count);
+        let slow = each.filter(|flushes| flushes.sum_us >= SLOW_FLUSH_US * flushes.count);
         let (count, sum_us) =
-            slow.fold((0, 0), |(count, us), it| (count + it.count, us + it.sum_us));
+            slow.fold((0, 0), |(count, us), flushes| (count + flushes.count, us + flushes.sum_us));
         sum_us.checked_div(count).filter(|_| sum_us >= SLOW_TOGETHER_US)
     }
 
@@ -202,7 +202,7 @@ impl Windows {
         let disk = self.disk.filter(|_| self.ms(Window::Minutes) >= NOW_MS)?;
         let time = |window| {
             let filled =
-                u64::try_from(self.slices(window).map(|it| it.filled).sum::<i64>()).ok()?;
+                u64::try_from(self.slices(window).map(|slice| slice.filled).sum::<i64>()).ok()?;
             // What other programs write comes and goes, and counts only on the last tenth.
             let own: u64 = self.slices(window).map(|slice| slice.written).sum();
             let filled =

@@ -26,7 +26,8 @@ use crate::{
 
 pub(super) async fn myself(Extract(sources): Extract<Sources>) -> Answer<SelfStatus> {
     let state = sources.state();
-    let own = live(&sources).map_or_else(|_| status::bare(&state), |it| status::of(&it, &state));
+    let own = live(&sources)
+        .map_or_else(|_| status::bare(&state), |operator| status::of(&operator, &state));
     Ok(Reply(SelfStatus { awaits_bootstrap: sources.bootstrap.is_awaited(), ..own }))
 }
 

@@ -48,6 +48,6 @@ pub(super) async fn impact(Live(operator): Live, uri: Uri) -> Answer<NodeImpact>
         .get("nodes")
         .ok_or_else(|| ApiError::new(Code::BadRequest, "name the nodes, as in ?nodes=1,2"))?;
     let nodes = nodes.split(',').map(node_id).collect::<Result<_, _>>()?;
-    let accepts = parameter::<u8>(&given, "accept_unreplicated")?.is_some_and(|it| it > 0);
+    let accepts = parameter::<u8>(&given, "accept_unreplicated")?.is_some_and(|flag| flag > 0);
     Ok(Reply(impact::of(&operator, nodes, accepts).await?))
 }

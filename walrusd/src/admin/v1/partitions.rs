@@ -193,7 +193,7 @@ pub(super) async fn chain(
 
 /// The newest entries before an epoch, oldest first.
 fn newest(chain: &walrus_metadata::Chain, before: Option<i32>, limit: usize) -> Vec<Segment<'_>> {
-    let is_wanted = |link: &Segment<'_>| before.is_none_or(|it| link.key().epoch < Epoch(it));
+    let is_wanted = |link: &Segment<'_>| before.is_none_or(|epoch| link.key().epoch < Epoch(epoch));
     let mut wanted: Vec<_> = chain.chain().filter(is_wanted).collect();
     wanted.split_off(wanted.len().saturating_sub(limit))
 }

@@ -69,8 +69,14 @@ impl Plan {
             let pairs = kept.iter().zip(&topic.partitions);
             let both: u64 =
                 pairs.map(|(a, b)| length(a.start.max(b.start), a.end.min(b.end))).sum();
-            let all: u64 = topic.partitions.iter().map(|it| length(it.start, it.end)).sum();
-            fewer += kept.iter().map(|it| length(it.start, it.end)).sum::<u64>() - both;
+            let all: u64 = topic
+                .partitions
+                .iter()
+                .map(|partition| length(partition.start, partition.end))
+                .sum();
+            fewer +=
+                kept.iter().map(|partition| length(partition.start, partition.end)).sum::<u64>()
+                    - both;
             more.extend((all > both).then_some((topic.name, all - both)));
         }
         for (topic, offsets) in &more {
@@ -124,9 +130,9 @@ impl fmt::Display for Plan {
         for (name, all) in &self.topics {
             let sum = |of: fn(&Kept) -> u64| all.iter().map(of).sum::<u64>();
             let count = all.len();
-            let kept = sum(|it| it.end.since(it.start));
-            let bucket = sum(|it| it.from_bucket);
-            let lost = sum(|it| it.lost);
+            let kept = sum(|partition| partition.end.since(partition.start));
+            let bucket = sum(|partition| partition.from_bucket);
+            let lost = sum(|partition| partition.lost);
             writeln!(f, "{name:width$}  {count:>10}  {kept:>12}  {bucket:>14}  {lost:>13}")?;
         }
         for sentence in cut::sentences(&self.cuts) {

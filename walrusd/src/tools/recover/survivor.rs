@@ -40,8 +40,11 @@ impl Survivor {
             progress.sometimes(format_args!("segment {} of {}", done + 1, ids.len()));
             let segment = store.segment(*id);
             match segment.end().and_then(|_| segment.load()) {
-                Ok(it) => {
-                    segments.push((*id, SealedAt::new(it.end, it.bytes, it.max_timestamp, now)));
+                Ok(scanned) => {
+                    segments.push((
+                        *id,
+                        SealedAt::new(scanned.end, scanned.bytes, scanned.max_timestamp, now),
+                    ));
                 }
                 Err(why) => damaged.push(why.to_string()),
             }

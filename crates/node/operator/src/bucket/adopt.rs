@@ -309,7 +309,9 @@ pub(super) async fn record_states(broker: &Broker, task: &Task, is_new: impl Fn(
     task.step("reading the state of producers", total);
     let read = for_all(cuts, |(id, end)| {
         let table = broker.replicas.fetch_producers(id, end).inspect(|_| task.advance());
-        table.map(move |table| Ok(table.ok().map(|it| (id, it.into_inherited().encode())))).boxed()
+        table
+            .map(move |table| Ok(table.ok().map(|table| (id, table.into_inherited().encode()))))
+            .boxed()
     });
     let states: Vec<_> = read.await.into_iter().flatten().flatten().collect();
     let read = states.len();

@@ -140,7 +140,7 @@ async fn try_store(
 ) -> Result<(), Failed> {
     let unfit = |why: &str| Failed::new(Code::Refused, why, "use another store");
     bucket.create(name, "first".into()).await?;
-    let listed = bucket.list(name.rsplit_once('/').map_or(name, |it| it.0)).await?;
+    let listed = bucket.list(name.rsplit_once('/').map_or(name, |(parent, _)| parent)).await?;
     let now = operator.broker.clock.now();
     let listed = listed.into_iter().find(|one| one.name == name);
     let listed =

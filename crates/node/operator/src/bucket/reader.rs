@@ -95,13 +95,14 @@ impl Reader {
         chain: &Chain,
     ) -> Result<Manifests, BucketFailure> {
         let mut unread: Vec<_> =
-            Object::all_in(metadata, id, chain).map(|(_, it)| it.name).collect();
+            Object::all_in(metadata, id, chain).map(|(_, object)| object.name).collect();
         unread.retain(ObjectName::is_manifest);
         let mut all = Manifests::default();
         while !unread.is_empty() {
             let read = for_all(std::mem::take(&mut unread), |name| {
                 let read = bucket::read_manifest(&self.bucket, name);
-                read.map(move |it| usable(&self.task, it.map(|listed| (name, listed)))).boxed()
+                read.map(move |result| usable(&self.task, result.map(|listed| (name, listed))))
+                    .boxed()
             });
             for (name, listed) in read.await?.into_iter().flatten() {
                 unread.extend(all.add(metadata, id, name, &listed));
@@ -168,7 +169,7 @@ impl Reader {
         chain: &Chain,
     ) -> Result<Vec<Object>, BucketFailure> {
         let manifests = self.manifests(metadata, id, chain).await?;
-        let remote = chain.sealed().iter().filter(|(_, it)| it.replicas.is_empty());
+        let remote = chain.sealed().iter().filter(|(_, sealed)| sealed.replicas.is_empty());
         let entries =
             remote.filter_map(|(key, sealed)| Object::in_chain(metadata, id, chain, *key, sealed));
         Ok(entries

@@ -56,7 +56,8 @@ pub(super) async fn run(
     }
     if discard {
         task.step("giving up records", 0);
-        for (id, chain) in metadata.partitions().filter(|(_, it)| it.local_start() > it.log_start())
+        for (id, chain) in
+            metadata.partitions().filter(|(_, chain)| chain.local_start() > chain.log_start())
         {
             skip::delete_before(broker, id, chain.local_start()).await?;
         }
@@ -65,7 +66,7 @@ pub(super) async fn run(
         let next = "the old bucket stays in use; to give up what is lost: walrusctl bucket skip, or --discard";
         Failed::new(Code::Refused, format!("an object cannot be copied: {why}"), next)
     })?;
-    let url = new.as_ref().map(|it| it.url().to_string());
+    let url = new.as_ref().map(|bucket| bucket.url().to_string());
     let what = format!(
         "an operator replaced the bucket {} by {}",
         known.url,
@@ -106,7 +107,7 @@ fn plan(operator: &Operator, task: &Task, url: Option<&Url>, discard: bool) -> R
         }
         task.note("The nodes upload their segments again. Until they have, a restore lacks these.");
     } else if let Some(topic) =
-        metadata.topics().find(|it| operator.broker.view(it).config.is_tiered)
+        metadata.topics().find(|topic| operator.broker.view(topic).config.is_tiered)
     {
         return refuse(
             format!("topic {} is tiered", topic.name),
@@ -126,8 +127,11 @@ fn plan(operator: &Operator, task: &Task, url: Option<&Url>, discard: bool) -> R
         if discard { "LOST" } else { "kept" }
     ));
     for topic in metadata.topics().filter(|_| discard) {
-        let lost: u64 =
-            topic.partitions().iter().map(|(_, it)| it.local_start().since(it.log_start())).sum();
+        let lost: u64 = topic
+            .partitions()
+            .iter()
+            .map(|(_, chain)| chain.local_start().since(chain.log_start()))
+            .sum();
         if lost > 0 {
             task.note(format!("{} loses its oldest {lost} offsets.", topic.name));
         }

@@ -108,7 +108,7 @@ pub(super) async fn run(
 /// Users and ACLs are in the bucket, but the flags that apply them are not.
 fn warn_if_open(operator: &Operator, task: &Task, source: &Security, only_plan: bool) {
     let config = &operator.broker.config;
-    let lacks = if source.users().values().any(|it| !it.credentials.is_empty())
+    let lacks = if source.users().values().any(|user| !user.credentials.is_empty())
         && !config.security.login.are_required()
     {
         "users, but this node needs no login"
@@ -172,7 +172,9 @@ fn check_empty(operator: &Operator) -> Result<(), BucketFailure> {
     if let Some(topic) = metadata.topics().next() {
         return Err(BucketRefusal::HasTopics { example: topic.name.to_string() }.into());
     }
-    metadata.bucket().map_or(Ok(()), |it| Err(BucketRefusal::HasOne { url: it.url.clone() }.into()))
+    metadata
+        .bucket()
+        .map_or(Ok(()), |bucket| Err(BucketRefusal::HasOne { url: bucket.url.clone() }.into()))
 }
 
 /// The cluster that was named, or the only one that no other has taken over.
@@ -250,7 +252,10 @@ async fn carry_out(
     let jumps = i32::try_from(restores).unwrap_or(i32::MAX);
     // The numbers of folders are used again after a bucket is removed.
     let is_used = |number: u8| {
-        snapshot.partitions().flat_map(|(_, it)| it.inherited()).any(|cut| cut.restore == number)
+        snapshot
+            .partitions()
+            .flat_map(|(_, chain)| chain.inherited())
+            .any(|cut| cut.restore == number)
     };
     let restore = (bucket.own_number()..=u8::MAX).find(|number| !is_used(*number));
     let restore =

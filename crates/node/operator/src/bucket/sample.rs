@@ -54,8 +54,8 @@ async fn sample(broker: &Broker) -> Option<()> {
     let bucket = broker.bucket.store().ok()?;
     let metadata = broker.metadata();
     let led = metadata.led_by(|leader| leader.node == broker.identity.node);
-    let uploaded =
-        led.filter(|(_, chain)| chain.sealed().first().is_some_and(|(_, it)| it.folder > 0));
+    let uploaded = led
+        .filter(|(_, chain)| chain.sealed().first().is_some_and(|(_, oldest)| oldest.folder > 0));
     let (id, _) = uploaded.choose(&mut rand::rng())?;
     let chain = metadata.partition(id)?;
     let start = chain.log_start();
@@ -94,7 +94,8 @@ async fn follow_up(
     let sealed = metadata.partition(*partition).and_then(|chain| chain.sealed().get(&id.into()));
     match outcome {
         Err(why)
-            if why.of_object().is_some() && sealed.is_some_and(|it| !it.replicas.is_empty()) =>
+            if why.of_object().is_some()
+                && sealed.is_some_and(|segment| !segment.replicas.is_empty()) =>
         {
             propose(broker, BucketChange::Lost(id)).await
         }

@@ -33,7 +33,7 @@ pub(super) async fn run(
     let broker = &operator.broker;
     let bucket = broker.bucket.store()?;
     let metadata = broker.metadata();
-    let id = metadata.topic_named(topic).map(|it| TopicPartition { topic: it.id, partition });
+    let id = metadata.topic_named(topic).map(|found| TopicPartition { topic: found.id, partition });
     let (id, chain) = id.and_then(|id| Some((id, metadata.partition(id)?))).ok_or_else(|| {
         Failed::new(
             Code::NotFound,

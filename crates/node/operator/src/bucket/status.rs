@@ -33,7 +33,7 @@ pub fn of(operator: &Operator) -> BucketStatus {
         }
     }
     let mut oldest = BTreeMap::<String, u64>::new();
-    for (node, _) in metadata.nodes().iter().filter(|(_, it)| it.state != NodeState::Removed) {
+    for (node, _) in metadata.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed) {
         let view = if *node == operator.broker.identity.node {
             operator.broker.bucket.view()
         } else {

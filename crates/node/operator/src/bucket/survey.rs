@@ -54,7 +54,9 @@ pub(super) async fn newest_snapshot(
     task.step("reading snapshots", all.len());
     for one in all.iter().rev() {
         let snapshot = usable(task, contents::snapshot(bucket, &one.name).await)?;
-        if let Some(snapshot) = snapshot.filter(|it| it.cluster() == Some(folder) && fits(it)) {
+        if let Some(snapshot) =
+            snapshot.filter(|snapshot| snapshot.cluster() == Some(folder) && fits(snapshot))
+        {
             return Ok(Some((Arc::new(snapshot), one.at)));
         }
         task.advance();

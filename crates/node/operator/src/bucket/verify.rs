@@ -44,9 +44,9 @@ pub(super) async fn run(broker: &Arc<Broker>, task: &Task, all: bool) -> Result<
         for_all(parts, |(id, chain, before)| check.partition(id, chain, first + before).boxed());
     let found = found.await?;
     let sum = |of: fn(&Found) -> u64| found.iter().map(of).sum::<u64>();
-    let read = sum(|it| it.read);
-    let bytes = Size(sum(|it| it.bytes));
-    let lost = sum(|it| it.lost);
+    let read = sum(|part| part.read);
+    let bytes = Size(sum(|part| part.bytes));
+    let lost = sum(|part| part.lost);
     task.note(format!("{read} of {total} objects were checked: {bytes}."));
     if lost == 0 {
         return Ok(());

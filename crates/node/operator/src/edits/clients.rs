@@ -57,13 +57,13 @@ pub(super) fn effects(
     if before.security().rules() != after.security().rules() {
         effects.push(denials(config, both, survey, &clients));
     }
-    let is_deleted = |it: &&Client<'_>| {
-        both.map(|of| of.security().users().contains_key(it.user())) == [true, false]
+    let is_deleted = |client: &&Client<'_>| {
+        both.map(|of| of.security().users().contains_key(client.user())) == [true, false]
     };
     let ended: Vec<String> = clients
         .keys()
         .filter(is_deleted)
-        .map(|it| format!("{} of {}", it.id, it.principal))
+        .map(|client| format!("{} of {}", client.id, client.principal))
         .collect();
     if !ended.is_empty() {
         effects.push(format!(
@@ -87,9 +87,9 @@ fn denials(
     if config.rules() != Rules::Applied {
         return "no client is denied, because this node applies no ACLs: see security.rules".into();
     }
-    let rights = both.map(|it| {
+    let rights = both.map(|metadata| {
         Rights::new(
-            it.security().rules(),
+            metadata.security().rules(),
             config.security.super_users.clone(),
             config.security.allow_unprotected,
         )
@@ -102,27 +102,30 @@ fn denials(
             needs
                 .entry(&usage.client)
                 .or_default()
-                .extend(topics.iter().map(|it| (operation, ResourceType::Topic, it)));
+                .extend(topics.iter().map(|topic| (operation, ResourceType::Topic, topic)));
         }
     }
     for status in &survey.groups {
-        let ids: BTreeSet<&String> = status.member_list.iter().map(|it| &it.client_id).collect();
+        let ids: BTreeSet<&String> =
+            status.member_list.iter().map(|member| &member.client_id).collect();
         let topics: BTreeSet<&String> =
-            status.items.iter().filter(|it| it.member.is_some()).map(|it| &it.topic).collect();
+            status.items.iter().filter(|lag| lag.member.is_some()).map(|lag| &lag.topic).collect();
         for id in ids {
             let needs = needs.entry(id).or_default();
             needs.insert((Operation::Read, ResourceType::Group, &status.group.group));
             needs.extend(topics.iter().map(|topic| (Operation::Read, ResourceType::Topic, *topic)));
         }
     }
-    let ruled =
-        clients.keys().filter(|it| !login::is_administrator(both[1].security(), it.principal));
+    let ruled = clients
+        .keys()
+        .filter(|client| !login::is_administrator(both[1].security(), client.principal));
     let denied: Vec<String> = ruled
         .filter_map(|&Client { id, principal, host }| {
             let (operation, resource, name) =
                 needs.get(id)?.iter().find(|(operation, resource, name)| {
-                    rights.each_ref().map(|it| {
-                        it.decide(Requester { principal, host }, *operation, (*resource, name))
+                    rights.each_ref().map(|rights| {
+                        rights
+                            .decide(Requester { principal, host }, *operation, (*resource, name))
                             .allowed
                     }) == [true, false]
                 })?;
@@ -149,7 +152,7 @@ fn throttles(both: [&Metadata; 2], usage: &[ClientUsage], clients: &Clients<'_>)
         let who =
             walrus_quotas::Client { user: client.user(), client_id: client.id, ip: client.host };
         for kind in Kind::ALL {
-            let [old, new] = both.map(|it| it.quotas().of(who, kind));
+            let [old, new] = both.map(|metadata| metadata.quotas().of(who, kind));
             if old == new {
                 continue;
             }
@@ -166,11 +169,11 @@ fn throttles(both: [&Metadata; 2], usage: &[ClientUsage], clients: &Clients<'_>)
     for ((entity, kind, node), (limit, ids)) in meters {
         let flows = usage
             .iter()
-            .filter(|it| it.node == node && ids.contains(it.client.as_str()))
-            .map(|it| it.now.flow);
+            .filter(|usage| usage.node == node && ids.contains(usage.client.as_str()))
+            .map(|usage| usage.now.flow);
         let (verb, rate): (_, f64) = match kind {
-            Kind::Produce => ("writes", flows.map(|it| it.bytes_in).sum()),
-            Kind::Fetch => ("reads", flows.map(|it| it.bytes_out).sum()),
+            Kind::Produce => ("writes", flows.map(|flow| flow.bytes_in).sum()),
+            Kind::Fetch => ("reads", flows.map(|flow| flow.bytes_out).sum()),
             Kind::Requests | Kind::Mutations | Kind::Connections => continue,
         };
         if rate > limit {

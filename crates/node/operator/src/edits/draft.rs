@@ -115,7 +115,7 @@ impl Draft {
             }
             Edit::TopicConfigs { topic, values } => {
                 for (name, value) in &mut *values {
-                    *value = value.as_ref().map(|it| topic::plain(name, it));
+                    *value = value.as_ref().map(|text| topic::plain(name, text));
                 }
                 self.configs(operator, &Resource::Topic(topic), values)
             }
@@ -134,8 +134,11 @@ impl Draft {
             Edit::DeleteTopic { topic, id } => self.delete(topic, id),
             Edit::DeleteRecords { topic, before } => {
                 self.topic(topic)?;
-                let line = |it: &LogStart| {
-                    format!("{topic}/{}: delete records before offset {}", it.partition, it.offset)
+                let line = |start: &LogStart| {
+                    format!(
+                        "{topic}/{}: delete records before offset {}",
+                        start.partition, start.offset
+                    )
                 };
                 Ok(before.iter().map(line).collect())
             }
@@ -240,18 +243,22 @@ impl Draft {
             .configs_command((&self.after, &self.settings), resource, values)
             .map_err(refused)?;
         match *resource {
-            Resource::Topic(name) => self.if_changed(&format!("topic {name}"), command, |it| {
-                Some(it.topic_named(name)?.configs().clone())
-            }),
-            Resource::Group(id) => self.if_changed(&format!("group {id}"), command, |it| {
-                it.group_configs().get(id).cloned()
+            Resource::Topic(name) => {
+                self.if_changed(&format!("topic {name}"), command, |metadata| {
+                    Some(metadata.topic_named(name)?.configs().clone())
+                })
+            }
+            Resource::Group(id) => self.if_changed(&format!("group {id}"), command, |metadata| {
+                metadata.group_configs().get(id).cloned()
             }),
             Resource::Node(Some(id)) | Resource::Loggers(id) => {
-                self.if_changed(&id.to_string(), command, |it| Some(it.node(id)?.configs.clone()))
+                self.if_changed(&id.to_string(), command, |metadata| {
+                    Some(metadata.node(id)?.configs.clone())
+                })
             }
-            Resource::Node(None) => {
-                self.if_changed("cluster", command, |it| Some(it.cluster_configs().clone()))
-            }
+            Resource::Node(None) => self.if_changed("cluster", command, |metadata| {
+                Some(metadata.cluster_configs().clone())
+            }),
         }
     }
 
@@ -274,15 +281,15 @@ impl Draft {
         self.if_changed(
             &format!("link {name}"),
             Command::Link(name.to_owned(), Box::new(change)),
-            |it| Some(it.link(name)?.settings.clone()),
+            |metadata| Some(metadata.link(name)?.settings.clone()),
         )
     }
 
     fn quotas(&mut self, entity: &QuotaEntity, values: &Values) -> Lines {
         let set = access::quotas(entity, values)?;
         let entity = set.entity.clone();
-        self.if_changed(&format!("quota of {entity}"), Command::SetQuotas(vec![set]), |it| {
-            let rates = it.quotas().get(&entity)?.iter();
+        self.if_changed(&format!("quota of {entity}"), Command::SetQuotas(vec![set]), |metadata| {
+            let rates = metadata.quotas().get(&entity)?.iter();
             Some(
                 rates
                     .map(|(kind, rate)| (kind.name().to_owned(), rate.get().to_string()))
@@ -333,7 +340,10 @@ impl Draft {
         if i16::from(topic.replicas_target) == to {
             return Ok(Vec::new());
         }
-        if self.before.topic(topic.id).is_some_and(|it| it.replicas_target != topic.replicas_target)
+        if self
+            .before
+            .topic(topic.id)
+            .is_some_and(|old| old.replicas_target != topic.replicas_target)
         {
             return Err(refusal("the request has two replication factors for it"));
         }
@@ -375,7 +385,7 @@ impl Draft {
         }
         if role != known.role {
             self.propose(Command::ChangeSecurity(users::role_changes(operator, name, role)?))?;
-            let [old, new] = [known.role, role].map(|role| role.map_or("none", |it| it.word()));
+            let [old, new] = [known.role, role].map(|role| role.map_or("none", |role| role.word()));
             lines.push(format!("user {name}: role: {old} -> {new}"));
         }
         Ok(lines)

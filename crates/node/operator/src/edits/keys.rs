@@ -39,7 +39,7 @@ pub(crate) async fn here(operator: &Operator, topic: TopicId) -> Result<Sample, 
         .topic
         .partitions()
         .iter()
-        .filter(|(_, it)| it.open().leader.node == broker.identity.node);
+        .filter(|(_, chain)| chain.open().leader.node == broker.identity.node);
     let led: Vec<i32> = led.map(|(index, _)| index.0).take(PARTITIONS_MAX).collect();
     for index in led {
         let partition = broker.leased(&view, index).await.map_err(Unavailable::because)?;

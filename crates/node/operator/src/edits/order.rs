@@ -78,10 +78,11 @@ fn lowers(config: &Config, overrides: &Overrides, name: &str, value: Option<&str
     };
     let mut after = overrides.clone();
     after.cluster.remove(key);
-    after
-        .cluster
-        .extend(value.and_then(|it| Some((key.to_owned(), dynamic::read(key, name, it).ok()?))));
-    let [old, new] = [overrides, &after].map(|it| magnitude(&config.under(it).config.text_of(key)));
+    after.cluster.extend(
+        value.and_then(|text| Some((key.to_owned(), dynamic::read(key, name, text).ok()?))),
+    );
+    let [old, new] =
+        [overrides, &after].map(|layer| magnitude(&config.under(layer).config.text_of(key)));
     new < old
 }
 

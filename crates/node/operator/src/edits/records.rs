@@ -53,7 +53,7 @@ pub(super) fn touched(
         } else if let Edit::DeleteRecords { topic, before } = edit {
             starts.insert(
                 topic.as_str(),
-                before.iter().map(|it| (it.partition, it.offset)).collect(),
+                before.iter().map(|start| (start.partition, start.offset)).collect(),
             );
         }
     }
@@ -68,12 +68,12 @@ pub(super) fn touched(
             starts: starts.remove(&*topic.name).unwrap_or_default(),
         }
     });
-    all.filter(|it| {
-        it.deletes()
-            || it.begins_compaction()
-            || it.partitions.is_some()
-            || it.reassigned().is_some()
-            || it.stops_producers()
+    all.filter(|topic| {
+        topic.deletes()
+            || topic.begins_compaction()
+            || topic.partitions.is_some()
+            || topic.reassigned().is_some()
+            || topic.stops_producers()
     })
     .collect()
 }
@@ -85,8 +85,9 @@ impl Touched {
 
     fn keeps_less(&self) -> bool {
         // -1 becomes the greatest number.
-        let limits = |it: &TopicConfig| {
-            [it.retention_ms, it.retention_bytes, it.retention_generations].map(i64::cast_unsigned)
+        let limits = |config: &TopicConfig| {
+            [config.retention_ms, config.retention_bytes, config.retention_generations]
+                .map(i64::cast_unsigned)
         };
         !INTERNAL_TOPICS.contains(&&*self.topic.name)
             && limits(&self.new).iter().zip(&limits(&self.old)).any(|(new, old)| new < old)
@@ -106,14 +107,15 @@ impl Touched {
                 self.topic
                     .partitions()
                     .iter()
-                    .map(|(_, it)| it.open().replicas.len())
+                    .map(|(_, chain)| chain.open().replicas.len())
                     .min()
                     .unwrap_or(0)
             },
             |then| then.replicas_target.into(),
         );
         let least = self.new.min_insync_replicas;
-        least > self.old.min_insync_replicas && usize::try_from(least).is_ok_and(|it| it > replicas)
+        least > self.old.min_insync_replicas
+            && usize::try_from(least).is_ok_and(|least| least > replicas)
     }
 
     /// Adds the effects on this topic to the plan.
@@ -126,7 +128,7 @@ impl Touched {
             .topic
             .partitions()
             .iter()
-            .filter(|(it, _)| status.partition(**it).is_none())
+            .filter(|(index, _)| status.partition(**index).is_none())
             .count();
         if unknown > 0 {
             plan.unknown.push(format!(
@@ -213,25 +215,28 @@ impl Touched {
 fn open_of(chain: &Chain, status: Option<&PartitionStatus>) -> Segment {
     let key = chain.open().key;
     let opened_at = chain.open().opened_at;
-    let sealed: u64 = chain.sealed().iter().map(|(_, it)| it.bytes).sum();
+    let sealed: u64 = chain.sealed().iter().map(|(_, segment)| segment.bytes).sum();
     Segment {
         epoch: key.epoch,
         base: key.base,
-        end: status.map_or(key.base, |it| it.end.max(key.base)),
-        bytes: status.map_or(0, |it| it.bytes.saturating_sub(sealed)),
+        end: status.map_or(key.base, |status| status.end.max(key.base)),
+        bytes: status.map_or(0, |status| status.bytes.saturating_sub(sealed)),
         max_timestamp: status
-            .and_then(|it| it.last_write_ms)
-            .map_or(opened_at, |it| believed(it, opened_at)),
+            .and_then(|status| status.last_write_ms)
+            .map_or(opened_at, |written_at| believed(written_at, opened_at)),
         written_at: None,
     }
 }
 
 /// A part of a segment counts by its share of the offsets.
 fn bytes_between(segments: &[Segment], from: Offset, to: Offset) -> u64 {
-    let parts = segments.iter().filter(|it| it.base.max(from) < it.end.min(to)).map(|it| {
-        let offsets = it.end.min(to).since(it.base.max(from));
-        u128::from(it.bytes) * u128::from(offsets) / u128::from(it.end.since(it.base))
-    });
+    let parts = segments.iter().filter(|segment| segment.base.max(from) < segment.end.min(to)).map(
+        |segment| {
+            let offsets = segment.end.min(to).since(segment.base.max(from));
+            u128::from(segment.bytes) * u128::from(offsets)
+                / u128::from(segment.end.since(segment.base))
+        },
+    );
     parts.sum::<u128>().try_into().unwrap_or(u64::MAX)
 }
 
@@ -255,24 +260,26 @@ fn loss_text(loss: &RecordLoss, unread_bytes: &BTreeMap<String, u64>, may_be_mor
 }
 
 fn keys_text(sample: Option<&Sample>, records: u64) -> String {
-    match sample.filter(|it| it.records > 0) {
+    match sample.filter(|sample| sample.records > 0) {
         None => "records without a key would be deleted; none were read to count them".into(),
-        Some(it) if it.records >= records => format!(
+        Some(sample) if sample.records >= records => format!(
             "{} of its {} have no key and would be deleted (all were read)",
-            it.without_key,
-            count(it.records, "record")
+            sample.without_key,
+            count(sample.records, "record")
         ),
-        Some(it) => format!(
+        Some(sample) => format!(
             "in a sample of the oldest {} of its {records} records, {} have no key and would be deleted",
-            it.records, it.without_key
+            sample.records, sample.without_key
         ),
     }
 }
 
 /// The share of hashes whose remainder differs for the two numbers of partitions.
 fn moved_percent(old: u64, new: u64) -> u64 {
-    let divisor =
-        (1..=old).rev().find(|it| old.is_multiple_of(*it) && new.is_multiple_of(*it)).unwrap_or(1);
+    let divisor = (1..=old)
+        .rev()
+        .find(|divisor| old.is_multiple_of(*divisor) && new.is_multiple_of(*divisor))
+        .unwrap_or(1);
     100 * (new - divisor) / new
 }
 
@@ -282,12 +289,13 @@ fn copies_text(then: &Topic, status: &TopicStatus) -> String {
     for (index, chain) in then.partitions() {
         let Some(assignment) = chain.assignment() else { continue };
         let mut add = |replicas: &[ReplicaId], bytes: u64| {
-            let stay = replicas.iter().filter(|it| assignment.to.contains(&it.node)).count();
+            let stay =
+                replicas.iter().filter(|replica| assignment.to.contains(&replica.node)).count();
             copied += bytes * (assignment.to.len() - stay) as u64;
             freed += bytes * (replicas.len() - stay) as u64;
         };
         add(&chain.open().replicas, open_of(chain, status.partition(*index)).bytes);
-        for (_, sealed) in chain.sealed().iter().filter(|(_, it)| !it.replicas.is_empty()) {
+        for (_, sealed) in chain.sealed().iter().filter(|(_, sealed)| !sealed.replicas.is_empty()) {
             add(&sealed.replicas, sealed.bytes);
         }
     }

@@ -20,8 +20,9 @@ pub(super) fn assignments(
             "the replication factor must not be below min.insync.replicas, which is {min_insync}"
         ));
     };
-    let ids =
-        |replicas: &[ReplicaId]| -> Vec<NodeId> { replicas.iter().map(|it| it.node).collect() };
+    let ids = |replicas: &[ReplicaId]| -> Vec<NodeId> {
+        replicas.iter().map(|replica| replica.node).collect()
+    };
     let each = topic.partitions().iter().map(|(index, chain)| {
         let open = chain.open();
         let previous = Previous { replicas: &open.replicas, leader: open.leader.node, short: &[] };

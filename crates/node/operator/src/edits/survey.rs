@@ -66,10 +66,9 @@ impl Survey {
             }
         }
         let metadata = operator.broker.metadata();
-        if metadata
-            .topic_named(GROUPS_TOPIC)
-            .is_some_and(|topic| topic.partitions().iter().any(|(_, it)| !metadata.is_led(it)))
-        {
+        if metadata.topic_named(GROUPS_TOPIC).is_some_and(|topic| {
+            topic.partitions().iter().any(|(_, chain)| !metadata.is_led(chain))
+        }) {
             survey.unknown.insert("some groups are missing: they have no coordinator now".into());
         }
         for status in &survey.groups {
@@ -87,9 +86,9 @@ impl Survey {
 
     fn lacks(&mut self, what: &str, missing: Vec<Missing>) {
         self.unknown.extend(
-            missing
-                .into_iter()
-                .map(|it| format!("{} did not report its {what}: {}", it.node, it.why)),
+            missing.into_iter().map(|missing| {
+                format!("{} did not report its {what}: {}", missing.node, missing.why)
+            }),
         );
     }
 
@@ -100,7 +99,7 @@ impl Survey {
         }
         self.usage = usage;
         let metadata = operator.broker.metadata();
-        let serving = metadata.nodes().iter().filter(|(_, it)| it.state.serves());
+        let serving = metadata.nodes().iter().filter(|(_, node)| node.state.serves());
         let asked: Vec<_> = serving.map(|(id, _)| connections(operator, *id)).collect();
         for found in join_all(asked).await {
             match found {

@@ -305,7 +305,7 @@ fn reads(
         for (key, place) in &group.places {
             let (Ok(id), Some(at)) = (id_of(&metadata, key), place.offset()) else { continue };
             // A queue goes on beyond a record that is held.
-            let at = group.queues.get(&id).map_or(at, |it| it.stored.saved.finished());
+            let at = group.queues.get(&id).map_or(at, |queue| queue.stored.saved.finished());
             if found.get(&id).is_some_and(|found| found.outlook.is_ok()) {
                 let rate = paces.read(&group.name, id, at, now);
                 rates.insert((Arc::clone(&group.name), id), rate);

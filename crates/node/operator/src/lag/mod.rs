@@ -167,10 +167,9 @@ pub async fn redeliver(
         ));
     }
     if !status.is_share_group()
-        || !status
-            .items
-            .iter()
-            .any(|it| (&it.topic, &it.partition) == (topic, partition) && it.committed.is_some())
+        || !status.items.iter().any(|lag| {
+            (&lag.topic, &lag.partition) == (topic, partition) && lag.committed.is_some()
+        })
     {
         return Err(ApiError::new(
             Code::NotFound,

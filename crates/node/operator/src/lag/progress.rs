@@ -65,7 +65,8 @@ impl Place {
         let Some(records) = lag.lag_records else { return };
         self.seen_at = now;
         // A queue goes on beyond a record that is held.
-        let finished = lag.queue.as_ref().map_or(0, |it| it.accepted + it.rejected + it.exhausted);
+        let finished =
+            lag.queue.as_ref().map_or(0, |queue| queue.accepted + queue.rejected + queue.exhausted);
         let committed = lag.committed.map(|at| Offset(at.0.saturating_add_unsigned(finished)));
         if self.committed != committed || records == 0 {
             self.usual_ms = self.waits_since.take().map_or(self.usual_ms, |since| now.since(since));

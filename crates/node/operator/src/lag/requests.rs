@@ -275,13 +275,13 @@ async fn spots_here(operator: &Arc<Operator>, at: Vec<RecordAt>) -> Vec<Result<S
             let timestamp = if appended { header.max_timestamp } else { header.base_timestamp };
             let after = |header: &BatchHeader| Some(stored.batch_at(header.end(), end).ok()??.1);
             let has_none = |header: &BatchHeader| header.is_control() || header.record_count == 0;
-            let empty = std::iter::successors(Some(header).filter(has_none), |it| {
-                after(it).filter(has_none)
+            let empty = std::iter::successors(Some(header).filter(has_none), |batch| {
+                after(batch).filter(has_none)
             });
             Ok(Spot {
                 position,
                 timestamp,
-                next: empty.take(MARKERS_MAX).last().map(|it| it.end()),
+                next: empty.take(MARKERS_MAX).last().map(|batch| batch.end()),
             })
         };
         at.into_iter().take(ITEMS_MAX).map(find).collect()

@@ -73,7 +73,8 @@ async fn add_queues(operator: &Operator, group: &GroupOffsets, status: &mut Grou
         Box::pin(share::statuses(&operator.frontend, &group.name, &group.queues)).await
     {
         let key = (&group.queues[&id].topic, id.partition);
-        let Ok(at) = status.items.binary_search_by_key(&key, |it| (&it.topic, it.partition)) else {
+        let Ok(at) = status.items.binary_search_by_key(&key, |lag| (&lag.topic, lag.partition))
+        else {
             continue;
         };
         let lag = &mut status.items[at];
@@ -89,7 +90,7 @@ async fn add_queues(operator: &Operator, group: &GroupOffsets, status: &mut Grou
             }
         }
     }
-    status.group.lag_records = status.items.iter().filter_map(|it| it.lag_records).sum();
+    status.group.lag_records = status.items.iter().filter_map(|lag| lag.lag_records).sum();
 }
 
 fn explain(operator: &Operator, status: &mut GroupStatus, obstacles: &Obstacles, now: TimestampMs) {
@@ -98,7 +99,7 @@ fn explain(operator: &Operator, status: &mut GroupStatus, obstacles: &Obstacles,
         lag.held_by = obstacles
             .holds
             .iter()
-            .find(|it| (Some(it.first_offset), it.partition, &it.topic) == at)
+            .find(|range| (Some(range.first_offset), range.partition, &range.topic) == at)
             .cloned();
     }
     for member in &mut status.member_list {
@@ -134,12 +135,12 @@ fn group_of(coordinator: &Coordinator, name: &str, room: &mut usize) -> Option<G
         (topic, partition, committed)
     });
     let all = || coordinator.queues(name).into_iter().flatten();
-    let queues = all().take(*room).map(|(id, it)| (*id, it.clone())).collect();
-    let starts = all().map(|(id, it)| {
+    let queues = all().take(*room).map(|(id, queue)| (*id, queue.clone())).collect();
+    let starts = all().map(|(id, queue)| {
         (
-            &*it.topic,
+            &*queue.topic,
             id.partition.0,
-            Committed { offset: it.stored.saved.start(), at: it.stored.saved.at },
+            Committed { offset: queue.stored.saved.start(), at: queue.stored.saved.at },
         )
     });
     let (places, left_out) = places_of(offsets.chain(starts), &described.members, room);

@@ -47,13 +47,9 @@ pub fn of(operator: &Operator, state: &State) -> SelfStatus {
             .filter(|_| !disk_full)
             .map(|why| troubles::no_history(me.node, why)),
     );
-    found.extend(
-        broker
-            .settings()
-            .disagreements
-            .iter()
-            .map(|it| troubles::settings_differ(it.key, &it.values, it.applies.as_deref())),
-    );
+    found.extend(broker.settings().disagreements.iter().map(|setting| {
+        troubles::settings_differ(setting.key, &setting.values, setting.applies.as_deref())
+    }));
     let hangs = Some(broker.flush_age()).filter(|age| *age >= HANGS);
     SelfStatus {
         identity: Some(Identity {

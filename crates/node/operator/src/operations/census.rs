@@ -150,8 +150,9 @@ fn take_with(
                 found.leaderless.note(*index, states.absent(&chain.open().replicas));
             }
             let sealed = tally.of(TopicPartition { topic: topic.id, partition: *index }).iter();
-            let sealed = sealed
-                .map(|it| (&it.replicas, Kind::Sealed { segments: it.segments, bytes: it.bytes }));
+            let sealed = sealed.map(|sum| {
+                (&sum.replicas, Kind::Sealed { segments: sum.segments, bytes: sum.bytes })
+            });
             for (members, kind) in sealed.chain([(&chain.open().replicas, Kind::Open)]) {
                 let needs = count(&mut census, &states, members, kind, target, least);
                 let is_crowded = chain.assignment().is_none() && racks.is_crowded(members);

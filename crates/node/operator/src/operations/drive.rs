@@ -101,9 +101,9 @@ async fn carry_on(
             seal_unsafe(operator, id, &look, partition, epoch, end).await
         }
         Next::SealAllUnsafe(seals) => {
-            let each = seals
-                .into_iter()
-                .map(|(it, end)| seal_unsafe(operator, id, &look, it.partition, it.epoch, end));
+            let each = seals.into_iter().map(|(target, end)| {
+                seal_unsafe(operator, id, &look, target.partition, target.epoch, end)
+            });
             join_all(each).await.into_iter().collect()
         }
         Next::MoveLeader(partition, to) => move_leader(operator, id, &look, partition, to).await,

@@ -117,16 +117,17 @@ fn drain(facts: Facts<'_>, id: NodeId, node: &Node, plan: &mut Plan) {
 /// A drain moves no sealed segments, and seals the open ones where they are.
 fn only_copies(metadata: &Metadata, id: NodeId) -> Option<String> {
     let is_only = |replicas: &[ReplicaId]| {
-        let is_other = |it: &ReplicaId| {
-            it.node != id && metadata.node(it.node).is_some_and(|node| node.state.serves())
+        let is_other = |replica: &ReplicaId| {
+            replica.node != id
+                && metadata.node(replica.node).is_some_and(|node| node.state.serves())
         };
-        replicas.iter().any(|it| it.node == id) && !replicas.iter().any(is_other)
+        replicas.iter().any(|replica| replica.node == id) && !replicas.iter().any(is_other)
     };
     let names = metadata.topics().flat_map(|topic| {
         let alone = topic
             .partitions()
             .iter()
-            .filter(|(_, chain)| chain.chain().any(|it| is_only(it.replicas())));
+            .filter(|(_, chain)| chain.chain().any(|segment| is_only(segment.replicas())));
         alone.map(|(index, _)| format!("{}/{index}", topic.name))
     });
     let names = listed(names, "");

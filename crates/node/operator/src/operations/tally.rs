@@ -38,7 +38,7 @@ impl Tally {
 fn sum_up(chain: &Chain) -> Box<[Alike]> {
     let mut all = BTreeMap::new();
     // Segments that only the bucket has need no replica.
-    for (_, sealed) in chain.sealed().iter().filter(|(_, it)| !it.replicas.is_empty()) {
+    for (_, sealed) in chain.sealed().iter().filter(|(_, sealed)| !sealed.replicas.is_empty()) {
         let none = || Alike { replicas: Arc::clone(&sealed.replicas), segments: 0, bytes: 0 };
         let alike = all.entry(&sealed.replicas).or_insert_with(none);
         alike.segments += 1;
@@ -66,7 +66,7 @@ mod tests {
         ] {
             fake::seal(&mut metadata, holders, &[1, 2, 3]);
             tally.update(&metadata);
-            let sums = tally.of(id).iter().map(|it| (it.replicas.len(), it.segments, it.bytes));
+            let sums = tally.of(id).iter().map(|sum| (sum.replicas.len(), sum.segments, sum.bytes));
             assert_eq!(sums.collect::<Vec<_>>(), expected);
         }
         fake::apply(&mut metadata, &Command::DeleteTopics(vec![id.topic]));

@@ -25,7 +25,7 @@ pub(crate) fn add(
         let id = SchemaId::new("", *id);
         let place = state
             .version_with(&usual, &id)
-            .map(|it| (usual.into(), it))
+            .map(|version| (usual.into(), version))
             .or_else(|| state.uses(&id).next().cloned());
         let name = place.map_or_else(
             || "deleted".to_owned(),
@@ -47,8 +47,8 @@ pub(crate) fn findings(operator: &Operator) -> Vec<Finding> {
     }
     let metadata = operator.broker.metadata();
     let clients = operator.windows.lock().clients(Window::Now);
-    let all = clients.0.iter().flat_map(|(client, it)| {
-        it.invalid.iter().map(move |(topic, (_, why))| (topic, (client, why)))
+    let all = clients.0.iter().flat_map(|(client, tally)| {
+        tally.invalid.iter().map(move |(topic, (_, why))| (topic, (client, why)))
     });
     let each = BTreeMap::from_iter(all).into_iter().filter_map(|(topic, (client, why))| {
         Some(reported::invalid_records(&metadata.topic(*topic)?.name, client, why))

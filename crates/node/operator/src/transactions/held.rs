@@ -40,7 +40,7 @@ pub struct Held(Mutex<BTreeMap<TopicPartition, Entry>>);
 pub fn look(operator: &Operator) {
     let all = operator.broker.partitions().all();
     // The transactions of a mirror belong to the coordinators of its source.
-    let open = all.iter().filter(|it| !it.is_mirror()).filter_map(|partition| {
+    let open = all.iter().filter(|partition| !partition.is_mirror()).filter_map(|partition| {
         partition.with_leader(|leader| {
             let transactions = leader.producers().transactions();
             let (id, open) = transactions.open().iter().min_by_key(|(_, open)| open.first)?;

@@ -138,8 +138,15 @@ pub(super) const GROUPS: &[Family] = &[
         "walrus_queue_held_seconds",
         "The longest time for which a member has held one of the oldest unfinished records",
         |node, out| {
-            places_in_seconds(node, out, |it| {
-                it.queue.as_ref()?.unfinished.ranges.iter().map(|it| it.held_ms).max().or(Some(0))
+            places_in_seconds(node, out, |lag| {
+                lag.queue
+                    .as_ref()?
+                    .unfinished
+                    .ranges
+                    .iter()
+                    .map(|range| range.held_ms)
+                    .max()
+                    .or(Some(0))
             });
         },
     )

@@ -22,7 +22,7 @@ pub(super) const HEALTH: &[Family] = &[
         "walrus_health_finding",
         "1 for each finding; caused_by is empty for a cause",
         |node, out| {
-            for one in node.facts.health.iter().flat_map(|it| &it.findings) {
+            for one in node.facts.health.iter().flat_map(|health| &health.findings) {
                 sample(out, one, one.caused_by.as_deref().or(Some("")));
             }
         },
@@ -32,7 +32,7 @@ pub(super) const HEALTH: &[Family] = &[
         "walrus_health_trouble",
         "1 for each trouble of a group, a client, a transaction or a disk",
         |node, out| {
-            for one in node.facts.health.iter().flat_map(|it| &it.troubles) {
+            for one in node.facts.health.iter().flat_map(|health| &health.troubles) {
                 sample(out, one, None);
             }
         },

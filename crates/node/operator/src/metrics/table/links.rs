@@ -13,7 +13,9 @@ pub(super) const LINKS: &[Family] = &[
         "walrus_link_lag_offsets",
         "Offsets that a link has not copied yet, in partitions that this node leads",
         |node, out| {
-            for (one, lag) in node.facts.links.iter().filter_map(|it| Some((it, it.lag?))) {
+            for (one, lag) in
+                node.facts.links.iter().filter_map(|mirror| Some((mirror, mirror.lag?)))
+            {
                 out.of(&[&one.link, &one.topic], lag);
             }
         },

@@ -106,7 +106,8 @@ pub(super) fn set_voters(facts: Facts<'_>, ids: &[NodeId]) -> Result<Judged, Api
     }
     let effect = "these nodes vote; another one stands in for one that is down for minutes";
     let mut judged = planned(work, 1, effect.to_owned());
-    let is_needed = |rack: &&&str| 2 * racks.iter().filter(|it| it == rack).count() >= ids.len();
+    let is_needed =
+        |rack: &&&str| 2 * racks.iter().filter(|other| other == rack).count() >= ids.len();
     let needed = racks.iter().find(is_needed);
     judged.warnings.extend(needed.map(|rack| format!("the loss of rack {rack} stops the cluster")));
     Ok(judged)

@@ -31,7 +31,7 @@ pub(super) fn progress(
             (has.saturating_sub(*bytes_left), what, Next::Relieve(*node))
         }
         Steer::MoveLeader { partition, to } => {
-            let Some(leader) = metadata.partition(*partition).map(|it| it.open().leader.node)
+            let Some(leader) = metadata.partition(*partition).map(|chain| chain.open().leader.node)
             else {
                 return failed(total, "the partition was deleted".to_owned());
             };
@@ -47,10 +47,10 @@ pub(super) fn progress(
         Steer::GiveUp(_) => (0, "the records are given up".to_owned(), Next::Wait),
         Steer::UnsafeSealWithout { seals, .. } => {
             let mut left = seals.clone();
-            left.retain(|(it, _)| {
+            left.retain(|(target, _)| {
                 metadata
-                    .partition(it.partition)
-                    .is_some_and(|chain| chain.open().key.epoch == it.epoch)
+                    .partition(target.partition)
+                    .is_some_and(|chain| chain.open().key.epoch == target.epoch)
             });
             let what = format!("{} left to seal", count(left.len(), "partition"));
             (left.len() as u64, what, Next::SealAllUnsafe(left))
