@@ -1,5 +1,5 @@
-//! `/v1`: the admin API. Each route is described in `openapi/routes.rs`, which becomes
-//! `GET /v1/openapi.json`.
+//! `/v1`: the admin API. Each route is one row at the end of this file, with its role, its handler
+//! and its description for `GET /v1/openapi.json`.
 //!
 //! | file | routes |
 //! |---|---|
@@ -58,9 +58,10 @@ pub(super) use self::answer::{Refused, Sent, live, refusal};
 use self::{playbooks::Playbooks, stream::Hub};
 use super::sources::Sources;
 
-/// Makes the router and the list of roles from the same rows, so that no route lacks its role.
+/// Makes the router, the list of roles and the descriptions from the same rows, so that no route
+/// lacks one of them. Only tests compile the descriptions: the program serves the checked-in file.
 macro_rules! routes {
-    ($($method:ident $path:literal $role:ident $handler:path,)+) => {
+    ($($method:ident $path:literal $role:ident $handler:path { $summary:literal $($details:tt)+ })+) => {
         /// Each route, as `GET /v1/self`, with the smallest role that may use it.
         pub(super) const ROUTES: &[(&str, Role)] =
             &[$((concat!(stringify!($method), " ", $path), Role::$role)),+];
@@ -71,79 +72,343 @@ macro_rules! routes {
                 .layer(Extension(Hub::default()))
                 .layer(Extension(Playbooks::default()))
         }
+
+        #[cfg(test)]
+        fn described_routes() -> Vec<openapi::describe::Route> {
+            use openapi::describe::{Route, VERSION, number, text};
+            use walrus_admin_api as api;
+
+            vec![$(Route::new(stringify!($method), $path, $summary) $($details)+),+]
+        }
     };
 }
 
 routes! {
-    GET "/v1/self" Viewer cluster::myself,
-    GET "/v1/self/vitals" Viewer snapshot::vitals,
-    GET "/v1/self/history" Viewer history::list,
-    GET "/v1/self/history/{part}" Viewer history::part,
-    GET "/v1/self/diagnostics" Operator history::diagnostics,
-    GET "/v1/snapshot" Viewer snapshot::snapshot,
-    GET "/v1/events" Viewer events::list,
-    GET "/v1/stream" Viewer stream::stream,
-    GET "/v1/openapi.json" Viewer openapi::description,
-    GET "/v1/cluster" Viewer cluster::status,
-    GET "/v1/cluster/health" Viewer cluster::health,
-    GET "/v1/cluster/features" Viewer cluster::features,
-    POST "/v1/cluster/upgrade/finish" Admin cluster::finish_upgrade,
-    POST "/v1/cluster/bootstrap" Admin cluster::bootstrap,
-    POST "/v1/cluster/join" Admin cluster::join,
-    GET "/v1/nodes" Viewer nodes::list,
-    GET "/v1/why/{kind}/{name}" Viewer cluster::why,
-    GET "/v1/topics" Viewer topics::list,
-    GET "/v1/topics/{topic}" Viewer topics::one,
-    GET "/v1/partitions" Viewer partitions::list,
-    GET "/v1/topics/{topic}/partitions/{partition}/segments" Viewer partitions::chain,
-    GET "/v1/groups" Viewer groups::list,
-    GET "/v1/groups/{group}" Viewer groups::one,
+    GET "/v1/self" Viewer cluster::myself {
+        "State of this node; available before it joins a cluster"
+        .returns::<api::cluster::SelfStatus>()
+    }
+    GET "/v1/self/vitals" Viewer snapshot::vitals {
+        "Stats that only this node has: disk, memory, write-ahead log, leases"
+        .returns::<api::snapshot::NodeStats>()
+    }
+    GET "/v1/self/history" Viewer history::list {
+        "The parts of the samples that this node has kept, up to this moment"
+        .returns::<api::history::History>()
+    }
+    GET "/v1/self/history/{part}" Viewer history::part {
+        "One part of this node's history"
+        .returns::<api::history::HistoryPart>()
+    }
+    GET "/v1/self/diagnostics" Operator history::diagnostics {
+        "Settings and last log lines of this node"
+        .returns::<api::history::Diagnostics>()
+    }
+    GET "/v1/snapshot" Viewer snapshot::snapshot {
+        "The whole cluster at one moment, for consoles"
+        .query(number("since", VERSION, "returns only changes since this metadata version, if the node still knows it"))
+        .returns::<api::snapshot::Snapshot>()
+    }
+    GET "/v1/events" Viewer events::list {
+        "Events, oldest first, in pages"
+        .query(number("routine", (0, 1), "0 leaves out rolls and deletions of segments"))
+        .query(number("after", VERSION, "only events after this metadata version; by default the newest events"))
+        .query(number("limit", (1, 1_000), "events in the page; it is longer if that completes a metadata version"))
+        .returns::<api::event::EventList>()
+    }
+    GET "/v1/stream" Viewer stream::stream {
+        "Snapshots, events and node stats as server-sent events, as they change"
+        .query(text("kinds", "comma-separated messages to send: snapshot, event, vitals, group, client; by default the first three"))
+        .query(number("every_ms", (250, 60_000), "milliseconds between two snapshots (up to three may follow each other after a pause) and between two messages with node stats; by default 1000"))
+        .query(number("after", VERSION, "continue after this metadata version; the header Last-Event-ID takes precedence"))
+        .query(text("topics", "only these topics, comma-separated"))
+        .query(text("partitions", "only these partitions, as TOPIC/PARTITION, comma-separated"))
+        .query(text("nodes", "only these nodes, comma-separated"))
+        .streams::<api::snapshot::Snapshot>("snapshot")
+        .streams::<api::event::EventList>("events")
+        .streams::<api::snapshot::NodeStatsList>("vitals")
+        .streams::<api::group::GroupList>("groups")
+        .streams::<api::connection::ClientList>("clients")
+    }
+    GET "/v1/openapi.json" Viewer openapi::description {
+        "This description"
+        .returns_itself()
+    }
+    GET "/v1/cluster" Viewer cluster::status {
+        "State of the cluster, from this node's metadata"
+        .returns::<api::cluster::ClusterStatus>()
+    }
+    GET "/v1/cluster/health" Viewer cluster::health {
+        "Health of the cluster: verdict, findings, and trouble of clients"
+        .returns::<api::health::ClusterHealth>()
+    }
+    GET "/v1/cluster/features" Viewer cluster::features {
+        "Progress of an upgrade: the feature level of the cluster and those that its nodes support"
+        .returns::<api::features::ClusterFeatures>()
+    }
+    POST "/v1/cluster/upgrade/finish" Admin cluster::finish_upgrade {
+        "Finishes an upgrade: raises the cluster to the newest feature level that all nodes support"
+        .takes::<api::features::FinishRequest>()
+        .returns::<api::features::ClusterFeatures>()
+    }
+    POST "/v1/cluster/bootstrap" Admin cluster::bootstrap {
+        "Creates a new cluster with a node that was started with --await-bootstrap"
+        .takes::<api::cluster::BootstrapRequest>()
+        .returns::<api::cluster::FormAnswer>()
+    }
+    POST "/v1/cluster/join" Admin cluster::join {
+        "Makes a node that was started with --await-bootstrap join a cluster"
+        .takes::<api::cluster::JoinRequest>()
+        .returns::<api::cluster::FormAnswer>()
+    }
+    GET "/v1/nodes" Viewer nodes::list {
+        "Nodes, with the replicas that each one has"
+        .returns::<api::node::NodeList>()
+    }
+    GET "/v1/why/{kind}/{name}" Viewer cluster::why {
+        "Why a group, client, topic, partition or node is as it is"
+        .returns::<api::why::Why>()
+    }
+    GET "/v1/topics" Viewer topics::list {
+        "Topics with sizes, rates, writers and readers"
+        .query(text("after", "the `next` of the previous page"))
+        .query(number("limit", (1, 10_000), "topics in the page, at most"))
+        .returns::<api::topic::TopicList>()
+    }
+    GET "/v1/topics/{topic}" Viewer topics::one {
+        "The same for one topic, with its partitions"
+        .returns::<api::topic::TopicStatus>()
+    }
+    GET "/v1/partitions" Viewer partitions::list {
+        "Partitions, in pages"
+        .query(text("topic", "only this topic"))
+        .query(text("leader", "only partitions that this node leads"))
+        .query(text("after", "the `next` of the previous page, as TOPIC/PARTITION"))
+        .query(number("limit", (1, 1_000), "partitions in the page"))
+        .returns::<api::partition::PartitionList>()
+    }
+    GET "/v1/topics/{topic}/partitions/{partition}/segments" Viewer partitions::chain {
+        "Segments of a partition, newest page first"
+        .query(number("before", (0, i32::MAX as u64), "only segments with a lower leader epoch"))
+        .query(number("limit", (1, 1_000), "segments in the page"))
+        .returns::<api::partition::Chain>()
+    }
+    GET "/v1/groups" Viewer groups::list {
+        "Consumer groups with their lag, in pages"
+        .query(text("after", "the `next` of the previous page: the name of a group"))
+        .query(number("limit", (1, 1_000), "groups in the page"))
+        .returns::<api::group::GroupList>()
+    }
+    GET "/v1/groups/{group}" Viewer groups::one {
+        "A consumer group with its members and its lag in each partition"
+        .returns::<api::group::GroupStatus>()
+    }
     // Records are processed again, as after a reset.
-    POST "/v1/groups/{group}/redeliver" Admin groups::redeliver,
-    GET "/v1/transactions" Viewer transactions::list,
-    GET "/v1/transactions/{id}" Viewer transactions::one,
-    POST "/v1/transactions/{id}/abort" Operator transactions::abort,
-    POST "/v1/topics/{topic}/partitions/{partition}/abort-hanging" Admin transactions::abort_hanging,
-    GET "/v1/clients" Viewer clients::list,
-    GET "/v1/disks" Viewer disks::list,
-    POST "/v1/disks" Admin disks::change,
-    GET "/v1/links" Viewer links::list,
+    POST "/v1/groups/{group}/redeliver" Admin groups::redeliver {
+        "Has a share group deliver records again: held, delayed or finished ones"
+        .takes::<api::queue::Redelivery>()
+        .returns::<api::queue::Redelivery>()
+    }
+    GET "/v1/transactions" Viewer transactions::list {
+        "Open transactions, in pages, and those that hang in a partition"
+        .query(number("all", (0, 1), "1: also transactional ids without an open transaction"))
+        .query(text("after", "the `next` of the previous page: a transactional id"))
+        .query(number("limit", (1, 1_000), "transactional ids in the page"))
+        .returns::<api::transaction::TransactionList>()
+    }
+    GET "/v1/transactions/{id}" Viewer transactions::one {
+        "A transactional id with all partitions of its open transaction"
+        .returns::<api::transaction::TransactionStatus>()
+    }
+    POST "/v1/transactions/{id}/abort" Operator transactions::abort {
+        "Aborts an open transaction, as its timeout would"
+        .takes::<api::transaction::AbortRequest>()
+        .returns::<api::transaction::TransactionStatus>()
+    }
+    POST "/v1/topics/{topic}/partitions/{partition}/abort-hanging" Admin transactions::abort_hanging {
+        "Aborts a hanging transaction in this partition"
+        .takes::<api::transaction::AbortHangingRequest>()
+        .returns::<api::transaction::HangingTransaction>()
+    }
+    GET "/v1/clients" Viewer clients::list {
+        "Client connections of all nodes, oldest first, in pages"
+        .query(text("node", "only connections to this node"))
+        .query(text("after", "the `next` of the previous page, as NODE/CONNECTION"))
+        .query(number("limit", (1, 1_000), "connections in the page"))
+        .returns::<api::connection::ClientList>()
+    }
+    GET "/v1/disks" Viewer disks::list {
+        "The disks of each node"
+        .returns::<api::disk::DiskList>()
+    }
+    POST "/v1/disks" Admin disks::change {
+        "Adds, drains or removes a disk of a node"
+        .takes::<api::disk::DiskRequest>()
+        .returns::<api::disk::DiskChanged>()
+    }
+    GET "/v1/links" Viewer links::list {
+        "Each link with its topics, groups and findings"
+        .returns::<api::link::LinkList>()
+    }
     // Even a plan connects to the address that it names.
-    POST "/v1/links" Admin links::change,
-    GET "/v1/schemas" Viewer schemas::read,
+    POST "/v1/links" Admin links::change {
+        "Plans or makes a change of a link or its topics"
+        .takes::<api::link::LinkRequest>()
+        .returns::<api::link::LinkPlan>()
+    }
+    GET "/v1/schemas" Viewer schemas::read {
+        "Reads from the schema registry"
+        .query(text("path", "a path of its REST API, with the query; default: /subjects"))
+        .returns::<api::schema::RegistryResponse>()
+    }
     // Changes need more: see `schemas.rs`.
-    POST "/v1/schemas" Viewer schemas::send,
-    GET "/v1/gc" Viewer gc::status,
+    POST "/v1/schemas" Viewer schemas::send {
+        "Sends any request to the schema registry; changes need the role admin"
+        .takes::<api::schema::RegistryRequest>()
+        .returns::<api::schema::RegistryResponse>()
+    }
+    GET "/v1/gc" Viewer gc::status {
+        "Segment deletion on every node: done, pending and blocked"
+        .returns::<api::gc::GcStatus>()
+    }
     // With a wrong clock it deletes records.
-    POST "/v1/gc/resume" Admin gc::resume,
-    GET "/v1/bucket" Viewer bucket::status,
-    POST "/v1/bucket/tasks" Admin bucket::start,
-    GET "/v1/bucket/tasks/{task}" Viewer bucket::task,
-    GET "/v1/raft" Viewer raft::status,
-    POST "/v1/plans" Viewer operations::plan,
-    GET "/v1/plans/{plan}" Viewer operations::planned,
+    POST "/v1/gc/resume" Admin gc::resume {
+        "Resumes retention.ms on this node after its clock jumped ahead: confirms that the clock is right"
+        .takes::<api::gc::ResumeRequest>()
+        .returns::<api::gc::Resumed>()
+    }
+    GET "/v1/bucket" Viewer bucket::status {
+        "What the bucket has, and what a loss of all nodes would cost"
+        .returns::<api::bucket::BucketStatus>()
+    }
+    POST "/v1/bucket/tasks" Admin bucket::start {
+        "Starts a task on this node: adds, checks, verifies, replaces or removes a bucket, restores, forks, purges or skips"
+        .takes::<api::bucket::TaskRequest>()
+        .returns::<api::bucket::BucketTask>()
+    }
+    GET "/v1/bucket/tasks/{task}" Viewer bucket::task {
+        "The progress or the result of a task of this node"
+        .returns::<api::bucket::BucketTask>()
+    }
+    GET "/v1/raft" Viewer raft::status {
+        "The metadata quorum as this node sees it"
+        .returns::<api::raft::RaftStatus>()
+    }
+    POST "/v1/plans" Viewer operations::plan {
+        "Plans a change: returns its effects and changes nothing"
+        .takes::<api::plan::Wanted>()
+        .returns::<api::plan::Plan>()
+    }
+    GET "/v1/plans/{plan}" Viewer operations::planned {
+        "A plan that can still be run"
+        .returns::<api::plan::Plan>()
+    }
     // Some plans need more: see `operations.rs`.
-    POST "/v1/plans/{plan}/run" Operator operations::run,
-    GET "/v1/definition" Viewer edits::definition,
-    GET "/v1/settings" Operator edits::settings,
-    POST "/v1/edits/plan" Viewer edits::plan,
-    POST "/v1/edits" Admin edits::carry_out,
-    GET "/v1/impact" Viewer edits::impact,
-    GET "/v1/operations" Viewer operations::list,
-    GET "/v1/operations/{operation}" Viewer operations::one,
-    POST "/v1/operations/{operation}/cancel" Operator operations::cancel,
-    GET "/v1/playbooks" Viewer playbooks::list,
-    PUT "/v1/playbooks/{run}" Operator playbooks::report,
-    POST "/v1/playbooks/{run}/stop" Operator playbooks::stop,
-    GET "/v1/users" Viewer users::list,
-    PUT "/v1/users/{user}" Admin users::set,
-    POST "/v1/users/{user}/delete" Admin users::delete,
-    GET "/v1/rules" Viewer rules::list,
-    POST "/v1/rules" Admin rules::alter,
-    POST "/v1/rules/test" Viewer rules::test,
-    GET "/v1/revocations" Viewer revocations::list,
-    POST "/v1/revocations" Admin revocations::alter,
-    GET "/v1/tokens" Viewer users::tokens,
-    PUT "/v1/tokens/{token}" Admin users::set_token,
-    POST "/v1/tokens/{token}/delete" Admin users::delete_token,
+    POST "/v1/plans/{plan}/run" Operator operations::run {
+        "Runs a plan: starts a long-running operation"
+        .takes::<api::plan::RunRequest>()
+        .returns::<api::operation::Operation>()
+    }
+    GET "/v1/definition" Viewer edits::definition {
+        "Settings, topics, group configs, users, ACLs and quotas, without secrets"
+        .returns::<api::definition::Definition>()
+    }
+    GET "/v1/settings" Operator edits::settings {
+        "The settings of all nodes, with their sources"
+        .returns::<api::definition::SettingList>()
+    }
+    POST "/v1/edits/plan" Viewer edits::plan {
+        "Says what edits of the definition would do to records and clients; changes nothing"
+        .takes::<api::edit::EditRequest>()
+        .returns::<api::edit::EditPlan>()
+    }
+    POST "/v1/edits" Admin edits::carry_out {
+        "Carries out edits of the definition; can be repeated"
+        .takes::<api::edit::EditRequest>()
+        .returns::<api::edit::Edited>()
+    }
+    GET "/v1/impact" Viewer edits::impact {
+        "What would stop or be at risk if some nodes were gone now"
+        .query(text("nodes", "the nodes, comma-separated"))
+        .query(number("accept_unreplicated", (0, 1), "1: topics with the replication factor 1 may stop"))
+        .returns::<api::impact::NodeImpact>()
+    }
+    GET "/v1/operations" Viewer operations::list {
+        "Running operations and the last finished ones"
+        .returns::<api::operation::OperationList>()
+    }
+    GET "/v1/operations/{operation}" Viewer operations::one {
+        "An operation"
+        .returns::<api::operation::Operation>()
+    }
+    POST "/v1/operations/{operation}/cancel" Operator operations::cancel {
+        "Cancels an operation; steps that were done are not undone"
+        .takes::<api::operation::CancelRequest>()
+        .returns::<api::operation::Operation>()
+    }
+    GET "/v1/playbooks" Viewer playbooks::list {
+        "Playbook runs that were reported to this node, newest first"
+        .returns::<api::playbook::PlaybookList>()
+    }
+    PUT "/v1/playbooks/{run}" Operator playbooks::report {
+        "Reports the state of a playbook run, once a second; the response says whether to stop"
+        .takes::<api::playbook::PlaybookRun>()
+        .returns::<api::playbook::PlaybookRun>()
+    }
+    POST "/v1/playbooks/{run}/stop" Operator playbooks::stop {
+        "Stops a playbook run: its runner ends the faults and writes the report"
+        .takes::<api::playbook::StopRequest>()
+        .returns::<api::playbook::PlaybookRun>()
+    }
+    GET "/v1/users" Viewer users::list {
+        "Users with a password or a role"
+        .returns::<api::security::UserList>()
+    }
+    PUT "/v1/users/{user}" Admin users::set {
+        "Creates a user, or changes password or role"
+        .takes::<api::security::UserRequest>()
+        .returns::<api::security::User>()
+    }
+    POST "/v1/users/{user}/delete" Admin users::delete {
+        "Deletes a user and ends its connections"
+        .takes::<api::security::DeleteRequest>()
+        .returns::<api::security::User>()
+    }
+    GET "/v1/rules" Viewer rules::list {
+        "Rules (ACLs): who may do what"
+        .returns::<api::security::RuleList>()
+    }
+    POST "/v1/rules" Admin rules::alter {
+        "Adds and removes rules"
+        .takes::<api::security::RuleRequest>()
+        .returns::<api::security::RulesChanged>()
+    }
+    POST "/v1/rules/test" Viewer rules::test {
+        "Tells whether a user may do something, and which rule decides; changes nothing"
+        .takes::<api::security::RuleQuestion>()
+        .returns::<api::security::RuleDecision>()
+    }
+    GET "/v1/revocations" Viewer revocations::list {
+        "Certificates that the cluster has revoked"
+        .returns::<api::security::RevocationList>()
+    }
+    POST "/v1/revocations" Admin revocations::alter {
+        "Revokes a certificate on every port and ends its connections, or takes that back"
+        .takes::<api::security::RevocationRequest>()
+        .returns::<api::security::RevocationList>()
+    }
+    GET "/v1/tokens" Viewer users::tokens {
+        "Tokens of the admin API, without their secrets"
+        .returns::<api::security::TokenList>()
+    }
+    PUT "/v1/tokens/{token}" Admin users::set_token {
+        "Creates a token, or replaces the one with this name; only this response has the secret"
+        .takes::<api::security::TokenRequest>()
+        .returns::<api::security::Token>()
+    }
+    POST "/v1/tokens/{token}/delete" Admin users::delete_token {
+        "Deletes a token"
+        .takes::<api::security::DeleteRequest>()
+        .returns::<api::security::Token>()
+    }
 }

@@ -10,8 +10,7 @@ use utoipa::{
 use walrus_admin_api::{API_VERSION, Code, ErrorDocument, Kind};
 use walrus_testing::docs;
 
-use super::routes::routes;
-use crate::admin::v1::ROUTES;
+use crate::admin::v1::described_routes;
 
 /// The command that writes the file.
 const RENEW: &str = "WALRUS_OPENAPI=write cargo test -p walrusd --lib openapi";
@@ -19,11 +18,26 @@ const RENEW: &str = "WALRUS_OPENAPI=write cargo test -p walrusd --lib openapi";
 type Schemas = BTreeMap<String, Value>;
 
 /// A query parameter.
-pub(super) struct Query {
-    pub(super) name: &'static str,
+pub(in crate::admin::v1) struct Query {
+    name: &'static str,
     /// The least and the greatest value; `None` for a string.
-    pub(super) bounds: Option<(u64, u64)>,
-    pub(super) what: &'static str,
+    bounds: Option<(u64, u64)>,
+    what: &'static str,
+}
+
+/// The bounds of a metadata version.
+pub(in crate::admin::v1) const VERSION: (u64, u64) = (0, u64::MAX);
+
+pub(in crate::admin::v1) const fn number(
+    name: &'static str,
+    bounds: (u64, u64),
+    what: &'static str,
+) -> Query {
+    Query { name, bounds: Some(bounds), what }
+}
+
+pub(in crate::admin::v1) const fn text(name: &'static str, what: &'static str) -> Query {
+    Query { name, bounds: None, what }
 }
 
 enum Returns {
@@ -34,7 +48,7 @@ enum Returns {
 }
 
 /// A route with its parameters, request body and response.
-pub(super) struct Route {
+pub(in crate::admin::v1) struct Route {
     method: &'static str,
     path: &'static str,
     summary: &'static str,
@@ -45,44 +59,40 @@ pub(super) struct Route {
 }
 
 impl Route {
-    pub(super) fn get(path: &'static str, summary: &'static str) -> Self {
-        Self::new("get", path, summary)
-    }
-
-    pub(super) fn post(path: &'static str, summary: &'static str) -> Self {
-        Self::new("post", path, summary)
-    }
-
-    pub(super) fn put(path: &'static str, summary: &'static str) -> Self {
-        Self::new("put", path, summary)
-    }
-
-    fn new(method: &'static str, path: &'static str, summary: &'static str) -> Self {
+    /// `method` is in upper case, as in the table of routes.
+    pub(in crate::admin::v1) fn new(
+        method: &str,
+        path: &'static str,
+        summary: &'static str,
+    ) -> Self {
+        let known =
+            ["get", "post", "put"].into_iter().find(|known| known.eq_ignore_ascii_case(method));
+        let method = known.expect("the table has only these methods");
         let query = Vec::new();
         let takes = None;
         let returns = Returns::Nothing;
         Self { method, path, summary, query, takes, returns, schemas: Schemas::new() }
     }
 
-    pub(super) fn query(mut self, query: Query) -> Self {
+    pub(in crate::admin::v1) fn query(mut self, query: Query) -> Self {
         self.query.push(query);
         self
     }
 
     /// Sets the request body.
-    pub(super) fn takes<T: ToSchema>(mut self) -> Self {
+    pub(in crate::admin::v1) fn takes<T: ToSchema>(mut self) -> Self {
         self.takes = Some(model::<T>(&mut self.schemas));
         self
     }
 
     /// Sets the document of the response.
-    pub(super) fn returns<T: ToSchema + Kind>(mut self) -> Self {
+    pub(in crate::admin::v1) fn returns<T: ToSchema + Kind>(mut self) -> Self {
         self.returns = Returns::Document(document::<T>(&mut self.schemas));
         self
     }
 
     /// Adds a message type of the response stream.
-    pub(super) fn streams<T: ToSchema + Kind>(mut self, name: &'static str) -> Self {
+    pub(in crate::admin::v1) fn streams<T: ToSchema + Kind>(mut self, name: &'static str) -> Self {
         let document = document::<T>(&mut self.schemas);
         match &mut self.returns {
             Returns::Stream(messages) => messages.push((name, document)),
@@ -91,7 +101,7 @@ impl Route {
         self
     }
 
-    pub(super) fn returns_itself(mut self) -> Self {
+    pub(in crate::admin::v1) fn returns_itself(mut self) -> Self {
         self.returns = Returns::Itself;
         self
     }
@@ -273,7 +283,7 @@ fn description() -> String {
     let mut schemas = Schemas::new();
     model::<ErrorDocument>(&mut schemas);
     let mut paths: BTreeMap<&str, Map<String, Value>> = BTreeMap::new();
-    for route in routes() {
+    for route in described_routes() {
         for (name, schema) in &route.schemas {
             let known = schemas.insert(name.clone(), schema.clone());
             assert!(
@@ -300,16 +310,10 @@ fn description() -> String {
 }
 
 #[test]
-fn every_route_is_described_and_nothing_else() {
-    let described = routes();
-    let described: BTreeSet<String> = described
-        .iter()
-        .map(|route| format!("{} {}", route.method.to_uppercase(), route.path))
-        .collect();
-    let there: BTreeSet<String> = ROUTES.iter().map(|(route, _)| (*route).to_owned()).collect();
-    assert_eq!(described, there, "see the head of openapi/mod.rs");
-    let names: BTreeSet<String> = routes().iter().map(Route::operation).collect();
-    assert_eq!(names.len(), there.len(), "two operations have one name: {names:?}");
+fn every_route_has_an_operation_id_of_its_own() {
+    let all = described_routes();
+    let names: BTreeSet<String> = all.iter().map(Route::operation).collect();
+    assert_eq!(names.len(), all.len(), "two operations have one name: {names:?}");
 }
 
 #[test]
@@ -329,7 +333,7 @@ fn what_is_served_is_what_the_models_say() {
 #[test]
 fn the_docs_have_every_route() {
     let mut table = "| Request | What it does | Parameters |\n|---|---|---|\n".to_owned();
-    for route in routes() {
+    for route in described_routes() {
         let method = route.method.to_uppercase();
         let path = route.path;
         let summary = route.summary;

@@ -1,13 +1,12 @@
 //! `GET /v1/openapi.json`: the OpenAPI description of `/v1`, for programs and client generators.
 //!
 //! The file `walrusd/openapi.json` is checked in, so that a change of the API shows in review. A
-//! test generates it from the models (`walrus-admin-api` with its feature `openapi`) and the table in
-//! `routes.rs`, and fails if the two differ or a route is missing in the table.
+//! test generates it from the models of `walrus-admin-api` and the table of routes in `v1/mod.rs`,
+//! and fails if the file differs.
 //!
-//! A new route needs one line in `routes.rs` (`Route::get(path,
-//! summary).query(…).returns::<Model>()`, or
-//! `Route::post(…).takes::<Request>().returns::<Response>()`). Its models derive `utoipa::ToSchema`
-//! as the others do; if two have the same name, one gets another by `schema(as = Name)`. Then
+//! The row of a route has a summary, followed by calls of the methods of `describe::Route`, such as
+//! `.takes::<Request>().returns::<Response>()`. Its models derive `utoipa::ToSchema` as the others
+//! do; if two have the same name, one gets another by `schema(as = Name)`. Then
 //!
 //! ```sh
 //! WALRUS_OPENAPI=write cargo test -p walrusd --lib openapi
@@ -16,9 +15,7 @@
 //! writes the file, and `tests/interop/openapi/run` validates it and generates a client from it.
 
 #[cfg(test)]
-mod describe;
-#[cfg(test)]
-mod routes;
+pub(super) mod describe;
 
 use axum::{
     http::header,
