@@ -10,9 +10,9 @@ use walrus_links::Links;
 use walrus_types::NodeId;
 
 use crate::{
-    bucket::tasks::BucketTasks, certificates::Certificates, events, history_files::HistoryFiles,
-    lag::Lags, node_stats::StatsCache, operations::Operations, state::State,
-    transactions::held::Held, windows::Windows,
+    bucket::tasks::BucketTasks, certificates::Certificates, events::Log,
+    history_files::HistoryFiles, lag::Lags, node_stats::StatsCache, operations::Operations,
+    state::State, transactions::held::Held, windows::Windows,
 };
 
 /// A node that serves clients and operators.
@@ -37,7 +37,7 @@ pub struct Operator {
     /// Checks, restores and forks.
     pub bucket_tasks: BucketTasks,
     /// Changes of the cluster.
-    pub events: events::Log,
+    pub events: Log,
     /// The tasks of the node, which end before it stops.
     pub tasks: Tasks,
     /// The port that the admin server listens on. The system may have chosen it.
@@ -68,7 +68,7 @@ impl Operator {
             node_stats: StatsCache::default(),
             operations: Operations::default(),
             bucket_tasks: BucketTasks::default(),
-            events: events::Log::default(),
+            events: Log::default(),
             tasks,
             admin_port,
             certificates,

@@ -1,16 +1,13 @@
 //! Converts operations of the metadata to documents, with their progress.
 
-use walrus_admin_api::{
-    health::count,
-    operation::{Operation, OperationState},
-    plan::Wanted,
-};
-use walrus_metadata::{Metadata, Operation as Known, Outcome, Steer, Work};
-use walrus_types::{OperationId, TimestampMs, TopicPartition};
+use walrus_admin_api::operation::{Operation, OperationState};
+use walrus_metadata::{Metadata, Operation as Known, Outcome, Work};
+use walrus_types::{OperationId, TimestampMs};
 
 use super::{
+    kinds::{progress, runner},
     node_change::Facts,
-    progress::{Progress, progress},
+    progress::Progress,
 };
 
 /// An operation as a document.
@@ -34,7 +31,8 @@ pub fn document(id: OperationId, known: &Known, facts: Facts<'_>, now: Timestamp
     };
     let Some(end) = &known.end else {
         let Progress { done, total, now: waits, blockers, .. } = progress(known, facts, now);
-        let left_ms = left_ms(known.began_at, now, done, total).filter(|_| blockers.is_empty());
+        let left_ms =
+            if blockers.is_empty() { left_ms(known.began_at, now, done, total) } else { None };
         return Operation { done, total, left_ms, now: waits, blockers, ..document };
     };
     let (state, came_of_it) = match &end.outcome {
@@ -57,41 +55,8 @@ pub fn all(facts: Facts<'_>, now: TimestampMs) -> Vec<Operation> {
 
 /// The verb and the subject of an operation.
 pub fn named(metadata: &Metadata, work: &Work) -> (&'static str, String) {
-    match work {
-        Work::Drain(node) => ("drain", node.to_string()),
-        Work::Undrain(node) => ("undrain", node.to_string()),
-        Work::Remove { node, .. } => ("remove", node.to_string()),
-        Work::TransferRaft { to } => ("transfer_raft", to.to_string()),
-        Work::UnsafeSeal { partition, .. } => ("unsafe_seal", place(metadata, *partition)),
-        Work::Steer(Steer::UnsafeSealWithout { node, .. }) => {
-            ("unsafe_seal_without", node.to_string())
-        }
-        Work::Steer(Steer::GiveUp(give_up)) => {
-            ("give_up_segments", place(metadata, give_up.partition))
-        }
-        Work::Steer(Steer::DrainLeaders(node)) => ("drain_leaders", node.to_string()),
-        Work::Steer(Steer::Relieve { node, .. }) => ("relieve", node.to_string()),
-        Work::Steer(Steer::MoveLeader { partition, .. }) => {
-            ("move_leader", place(metadata, *partition))
-        }
-        Work::Steer(Steer::SetVoters(nodes)) => {
-            ("set_voters", Wanted::SetVoters { nodes: nodes.clone() }.subject())
-        }
-        Work::Rollover(rollover) => {
-            let subject = match rollover.targets.as_slice() {
-                [only] => place(metadata, only.partition),
-                _ => count(usize::try_from(rollover.total).unwrap_or(usize::MAX), "partition"),
-            };
-            ("rollover", subject)
-        }
-    }
-}
-
-pub(super) fn place(metadata: &Metadata, of: TopicPartition) -> String {
-    match metadata.topic(of.topic) {
-        Some(topic) => format!("{}/{}", topic.name, of.partition),
-        None => of.to_string(),
-    }
+    let kind = runner(work);
+    (kind.verb(), kind.subject(metadata))
 }
 
 /// The remaining time at the present rate.

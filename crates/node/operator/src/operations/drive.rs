@@ -3,24 +3,18 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::future::join_all;
-use tokio::{task::spawn_blocking, time::sleep};
+use tokio::time::sleep;
 use tracing::{info, warn};
-use walrus_admin_api::{ApiError, Code};
-use walrus_broker::{
-    clock::Steady,
-    controller::{
-        broker_cluster,
-        messages::{Order, Orders},
-        repair,
-    },
-};
-use walrus_metadata::{Command, EndOperation, Operation, Outcome, Reason, Reply};
+use walrus_admin_api::ApiError;
+use walrus_broker::clock::Steady;
+use walrus_metadata::{Command, EndOperation, Operation, Outcome, Reply};
 use walrus_types::{Epoch, NodeId, Offset, OperationId, SegmentId, TopicPartition, UptimeMs};
 
 use super::{
-    Look, plan,
-    progress::{Next, progress},
-    refusal::{broken_off, membership_unchanged, not_begun, not_proposed, unexpected},
+    Look,
+    kinds::{progress, runner, transfer_raft::may_lead},
+    progress::Next,
+    refusal::{membership_unchanged, not_begun, not_proposed, unexpected},
     removal,
 };
 use crate::operator::Operator;
@@ -106,46 +100,15 @@ async fn carry_on(
             });
             join_all(each).await.into_iter().collect()
         }
-        Next::MoveLeader(partition, to) => move_leader(operator, id, &look, partition, to).await,
-        Next::Relieve(node) if movable_bytes(operator, &look, node, 1).await? > 0 => Ok(()),
-        Next::Relieve(node) => {
-            let why = format!("no node can take more segments of {node}: walrusctl cluster health");
-            end(operator, id, Outcome::Failed { why }).await
+        Next::OwnStep => {
+            let kind = runner(&operation.work);
+            let outcome = kind.step(operator, &look).await?;
+            match outcome {
+                Some(outcome) => end(operator, id, outcome).await,
+                None => Ok(()),
+            }
         }
     }
-}
-
-/// See [`repair::movable_bytes`].
-pub(super) async fn movable_bytes(
-    operator: &Operator,
-    look: &Look,
-    node: NodeId,
-    enough: u64,
-) -> Result<u64, ApiError> {
-    let metadata = Arc::clone(&look.metadata);
-    let nodes = operator.broker.nodes();
-    let counted = spawn_blocking(move || repair::movable_bytes(&metadata, &nodes, node, enough));
-    counted.await.map_err(|why| broken_off(&why))
-}
-
-async fn move_leader(
-    operator: &Operator,
-    id: OperationId,
-    look: &Look,
-    partition: TopicPartition,
-    to: NodeId,
-) -> Result<(), ApiError> {
-    let Some(open) = look.metadata.partition(partition).map(|chain| chain.open()) else {
-        return Ok(());
-    };
-    let placement = match operator.broker.place_led_by(partition, to) {
-        Ok(placement) => placement,
-        Err(why) => return end(operator, id, Outcome::Failed { why: why.to_string() }).await,
-    };
-    let order = Order { partition, epoch: open.key.epoch, reason: Reason::Operator, placement };
-    let given =
-        broker_cluster::order(&operator.broker, open.leader.node, Orders(vec![order])).await;
-    given.map_err(|why| ApiError::new(Code::Unavailable, why.to_string()))
 }
 
 async fn end(operator: &Operator, id: OperationId, outcome: Outcome) -> Result<(), ApiError> {
@@ -164,7 +127,7 @@ async fn end(operator: &Operator, id: OperationId, outcome: Outcome) -> Result<(
 }
 
 async fn hand_over(operator: &Operator, look: &Look, to: NodeId) -> Result<(), ApiError> {
-    let member = plan::may_lead(look.facts(), to)?;
+    let member = may_lead(look.facts(), to)?;
     info!(%to, "transferring the controller role");
     let transfer = operator.broker.raft.quorum().transfer(member.id).await;
     transfer.map_err(|why| membership_unchanged(&why))

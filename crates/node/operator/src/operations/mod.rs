@@ -9,13 +9,16 @@
 //!            (rolling)                                    (pure)          (drive)   or EndOperation
 //! ```
 //!
-//! [`plan`] and [`progress`] decide from the metadata, the [`census`] and the metadata quorum
-//! alone, so a new controller continues with the same step. [`node_change`] has the effects of
-//! drains, undrains and removals. The other modules carry the decisions out.
+//! Each kind of operation has one file in `kinds/`, behind the traits of `kind.rs`. Its plan and its
+//! progress are pure, and the progress follows from the metadata, the [`census`] and the metadata
+//! quorum alone, so a new controller continues with the same step. [`node_change`] has the effects
+//! of drains, undrains and removals. The other modules carry the decisions out.
 
 pub(crate) mod census;
 pub mod documents;
 pub(crate) mod drive;
+mod kind;
+mod kinds;
 pub(crate) mod node_change;
 pub(crate) mod plan;
 pub(crate) mod plans;

@@ -25,6 +25,13 @@ pub struct Facts<'a> {
     pub leader: Option<RaftId>,
 }
 
+impl Facts<'_> {
+    /// The number of voters of the metadata quorum.
+    pub(super) fn voters(self) -> usize {
+        self.members.iter().filter(|member| member.votes).count()
+    }
+}
+
 /// The effects of a change.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Plan {

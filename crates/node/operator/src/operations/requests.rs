@@ -14,17 +14,15 @@ use walrus_broker::{
     requests,
     rpc::RequestError,
 };
-use walrus_metadata::{
-    BeginOperation, Command, EndOperation, Feature, Metadata, Outcome, Reply, Work,
-};
-use walrus_types::{NodeId, OperationId, PlanId, TimestampMs, TopicPartition};
+use walrus_metadata::{BeginOperation, Command, EndOperation, Outcome, Reply, Work};
+use walrus_types::{NodeId, OperationId, PlanId, TimestampMs};
 
 use crate::{
     Operator,
-    cuts::{self, Sketch, lost::Lost},
+    cuts::{self, Sketch},
     node_stats::others,
     operations::{
-        Look, drive, plan,
+        Look, kinds,
         plan::{Judged, Known},
         plans::Kept,
         refusal::{not_begun, not_proposed, unexpected},
@@ -159,49 +157,17 @@ async fn judge(
     operator: &Arc<Operator>,
     wanted: &Wanted,
 ) -> Result<(Look, Judged, Vec<Sketch>), ApiError> {
-    let clients = match wanted {
-        Wanted::Drain { node }
-        | Wanted::Undrain { node }
-        | Wanted::Remove { node }
-        | Wanted::DrainLeaders { node } => clients_of(operator, *node).await,
-        _ => None,
+    let mut planner = kinds::planner(wanted);
+    let clients = match planner.clients_at() {
+        Some(node) => clients_of(operator, node).await,
+        None => None,
     };
     let look = Look::take(operator).await?;
-    let mut movable_bytes = 0;
-    let mut obstacle = None;
-    if let Wanted::Relieve { node, bytes } = wanted {
-        movable_bytes = drive::movable_bytes(operator, &look, *node, *bytes).await?;
-    }
-    if let Wanted::MoveLeader { topic, partition, to } = wanted {
-        let id = plan::partition_of(&look.metadata, topic, *partition)?;
-        obstacle = operator.broker.place_led_by(id, *to).err().map(|why| why.to_string());
-    }
+    let gaps = planner.inquire(operator, &look).await?;
     let blocked = &operator.broker.controller.unsafe_plans();
-    let obstacle = obstacle.as_deref();
-    let mut gaps = Vec::new();
-    let mut lost = None;
-    if let Wanted::GiveUpSegments { topic, partition } = wanted {
-        let id = plan::partition_of(&look.metadata, topic, *partition)?;
-        lost = Some(find_lost(operator, &look.metadata, id).await.map(|found| {
-            gaps = found.sketches;
-            found.give_up
-        }));
-    }
-    let lost = lost.as_ref();
-    let known = Known { facts: look.facts(), clients, blocked, movable_bytes, obstacle, lost };
-    let judged = plan::judge(known, wanted)?;
+    let known = Known { facts: look.facts(), clients, blocked };
+    let judged = kinds::judge(known, planner.as_ref())?;
     Ok((look, judged, gaps))
-}
-
-async fn find_lost(
-    operator: &Arc<Operator>,
-    metadata: &Metadata,
-    id: TopicPartition,
-) -> Result<Lost, ApiError> {
-    if !metadata.features().allows(Feature::Cuts) {
-        return Err(plan::not_finalised(Feature::Cuts));
-    }
-    cuts::lost::find(operator, metadata, id, |_any| true).await
 }
 
 async fn clients_of(operator: &Arc<Operator>, node: NodeId) -> Option<u64> {
@@ -210,8 +176,10 @@ async fn clients_of(operator: &Arc<Operator>, node: NodeId) -> Option<u64> {
     }
     others::gather(operator, others::PATIENCE).await;
     let cached = operator.node_stats.of(node);
-    let stats = cached.stats.filter(|_| cached.error.is_none());
-    stats.map(|(stats, _)| stats.traffic.connections)
+    if cached.error.is_some() {
+        return None;
+    }
+    cached.stats.map(|(stats, _)| stats.traffic.connections)
 }
 
 async fn make(operator: &Arc<Operator>, wanted: Wanted) -> Result<PlanResponse, ApiError> {
@@ -225,7 +193,7 @@ async fn make(operator: &Arc<Operator>, wanted: Wanted) -> Result<PlanResponse, 
     judged.effects.extend(walrus_admin_api::cut::sentences(&cuts));
     let id = PlanId::of(rand::random());
     let now = operator.broker.clock.now();
-    let Judged { changes, effects, warnings, refusals, impact, work, segments } = judged;
+    let Judged { changes, effects, warnings, refusals, impact, work, segments, .. } = judged;
     let plan = Plan {
         id,
         subject: wanted.subject(),

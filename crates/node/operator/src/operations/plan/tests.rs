@@ -1,8 +1,17 @@
-use walrus_controller::seal::Blocked;
-use walrus_metadata::{BeginOperation, Command, NodeChange};
-use walrus_types::{Offset, PlanId, TimestampMs};
+use walrus_admin_api::{
+    ApiError, Code,
+    plan::{Impact, TopicOrPartition, Wanted, Which},
+};
+use walrus_controller::seal::{Blocked, UnsafePlan};
+use walrus_metadata::{BeginOperation, Command, NodeChange, Work};
+use walrus_types::{NodeId, Offset, PartitionIndex, PlanId, TimestampMs};
 
-use super::{super::node_change::tests::World, *};
+use crate::operations::{
+    census,
+    kinds::{judge, planner, transfer_raft::LAG_MAX},
+    node_change::{Facts, tests::World},
+    plan::{Judged, Known},
+};
 
 fn judged(world: &World, wanted: &Wanted) -> Result<Judged, ApiError> {
     let census = census::take(&world.metadata, |_| 1);
@@ -12,17 +21,7 @@ fn judged(world: &World, wanted: &Wanted) -> Result<Judged, ApiError> {
         members: &world.members,
         leader: world.leader,
     };
-    judge(
-        Known {
-            facts,
-            clients: Some(7),
-            blocked: &[],
-            movable_bytes: 0,
-            obstacle: None,
-            lost: None,
-        },
-        wanted,
-    )
+    judge(Known { facts, clients: Some(7), blocked: &[] }, planner(wanted).as_ref())
 }
 
 fn place(topic: &str, partition: Option<i32>) -> TopicOrPartition {
@@ -114,9 +113,9 @@ fn partitions_are_rolled_over_by_name_by_leader_or_all_each_once() {
         (Which::These(vec![place("x", None)]), "no topic \"x\""),
         (Which::These(vec![place("t1", Some(1))]), "t1/1: the topic has no such partition"),
     ] {
-        let refused = topics(which).unwrap_err();
-        assert!(refused.message.contains(part), "{refused}");
-        assert_eq!(refused.code, Code::NotFound);
+        let rejected = topics(which).unwrap_err();
+        assert!(rejected.message.contains(part), "{rejected}");
+        assert_eq!(rejected.code, Code::NotFound);
     }
 }
 
@@ -141,11 +140,11 @@ fn who_may_lead_the_metadata_group() {
 fn what_is_given_up_is_told_before_a_segment_is_sealed_without_votes() {
     let wanted = Wanted::UnsafeSeal { topic: "t1".into(), partition: PartitionIndex(0) };
     let led = World::of(3).topic(3, &[1, 2, 3]);
-    let refused = judged(&led, &wanted).unwrap();
-    assert_eq!(refused.refusals.first().map(|why| why.code), Some(Code::NotBlocked));
+    let rejected = judged(&led, &wanted).unwrap();
+    assert_eq!(rejected.refusals.first().map(|why| why.code), Some(Code::NotBlocked));
     let lost = led.fence(1);
-    let refused = judged(&lost, &wanted).unwrap();
-    assert_eq!(refused.refusals.first().map(|why| why.code), Some(Code::NotBlocked));
+    let rejected = judged(&lost, &wanted).unwrap();
+    assert_eq!(rejected.refusals.first().map(|why| why.code), Some(Code::NotBlocked));
 
     let (id, chain) = lost.metadata.partitions().next().unwrap();
     let key = chain.open().key;
@@ -157,15 +156,8 @@ fn what_is_given_up_is_told_before_a_segment_is_sealed_without_votes() {
     let metadata = &lost.metadata;
     let members = &lost.members[..];
     let facts = Facts { metadata, census: &census, members, leader: lost.leader };
-    let known = Known {
-        facts,
-        clients: None,
-        blocked: std::slice::from_ref(&plan),
-        movable_bytes: 0,
-        obstacle: None,
-        lost: None,
-    };
-    let plan = judge(known, &wanted).unwrap();
+    let known = Known { facts, clients: None, blocked: std::slice::from_ref(&plan) };
+    let plan = judge(known, planner(&wanted).as_ref()).unwrap();
     assert!(plan.warnings[0].contains("7 records from offset 5 on are lost"), "{plan:?}");
     let work = Work::UnsafeSeal { partition: id, epoch: key.epoch, end: Offset(5) };
     assert_eq!(plan.work, Some(work));

@@ -1,12 +1,21 @@
-use walrus_metadata::{BeginOperation, Command, Fence, NodeChange, Reply};
-use walrus_types::{BrokerEpoch, PartitionIndex, PlanId, TopicId};
+use walrus_admin_api::Code;
+use walrus_metadata::{
+    BeginOperation, Command, Fence, NodeChange, Outcome, Reply, Rollover, Target, Work,
+};
+use walrus_raft::RaftId;
+use walrus_types::{
+    BrokerEpoch, Epoch, NodeId, Offset, PartitionIndex, PlanId, TimestampMs, TopicId,
+    TopicPartition,
+};
 
-use super::{
-    super::{
-        census,
-        node_change::tests::{World, storage},
+use crate::operations::{
+    census,
+    kinds::progress,
+    node_change::{
+        Facts,
+        tests::{World, storage},
     },
-    *,
+    progress::{Next, Progress},
 };
 
 fn begun(mut world: World, work: Work, segments: u64) -> World {

@@ -1,0 +1,181 @@
+//! Removes a node for good, after it is drained and no segment needs it.
+
+use walrus_admin_api::{
+    ApiError, Code,
+    node::{Change, Holding},
+    plan::Impact,
+};
+use walrus_metadata::{Metadata, NodeState, Operation, Outcome, Work};
+use walrus_raft::{QuorumMember, RaftId};
+use walrus_types::{NodeId, StorageId, TimestampMs};
+
+use crate::operations::{
+    census,
+    kind::{Planner, Runner},
+    node_change::{self, Facts},
+    plan::{Judged, Known},
+    progress::{Next, Progress, counted, failed, moving, over},
+};
+
+/// What an operator asks for.
+pub(super) struct Request {
+    pub node: NodeId,
+}
+
+impl Planner for Request {
+    fn clients_at(&self) -> Option<NodeId> {
+        Some(self.node)
+    }
+
+    fn voters_after(&self, facts: Facts<'_>) -> usize {
+        let leaving = facts.metadata.node(self.node).map(|node| RaftId::from(node.storage));
+        facts.members.iter().filter(|member| member.votes && Some(member.id) != leaving).count()
+    }
+
+    fn plan(&self, known: Known<'_>) -> Result<Judged, ApiError> {
+        let id = self.node;
+        let facts = known.facts;
+        let node = facts.metadata.node(id).ok_or_else(|| node_change::no_such_node(id))?;
+        let node_change::Plan { changes, effects, warnings, refusals } =
+            node_change::plan(facts, id, Change::Remove)?;
+        // The operation takes these steps itself, so they are no reasons against it.
+        let own_step = |refusal: &ApiError| {
+            matches!(refusal.code, Code::NotDrained | Code::Needed | Code::LeadsRaft)
+        };
+        let (steps, refusals): (Vec<ApiError>, Vec<ApiError>) =
+            refusals.into_iter().partition(own_step);
+        let Holding { leads, open, needed, .. } = facts.census.holding(id);
+        let bytes_copy = census::needed_bytes(facts.metadata, id);
+        let mut first = Vec::new();
+        if node.state == NodeState::Active {
+            first.extend(node_change::plan(facts, id, Change::Drain)?.effects);
+        }
+        if needed > 0 {
+            first.push(format!(
+                "{needed} sealed segments ({bytes_copy} bytes) are copied to other nodes first"
+            ));
+        }
+        if steps.iter().any(|step| step.code == Code::LeadsRaft) {
+            first.push("another voter becomes the active controller".to_owned());
+        }
+        let impact = Impact {
+            leases_move: leads,
+            segments_roll: open,
+            segments_copy: needed,
+            bytes_copy,
+            topics_short: node_change::topics_short_without(facts.metadata, id),
+            clients: known.clients,
+            ..Impact::default()
+        };
+        let storage = node.storage;
+        let work = (changes && refusals.is_empty()).then_some(Work::Remove { node: id, storage });
+        let effects = first.into_iter().chain(effects).collect();
+        let segments = open + needed;
+        Ok(Judged {
+            changes,
+            effects,
+            warnings,
+            refusals,
+            impact,
+            work,
+            segments,
+            ..Judged::default()
+        })
+    }
+}
+
+/// The operation, as the metadata records it.
+pub(super) struct Running {
+    pub node: NodeId,
+    pub storage: StorageId,
+}
+
+impl Runner for Running {
+    fn verb(&self) -> &'static str {
+        "remove"
+    }
+
+    fn subject(&self, _metadata: &Metadata) -> String {
+        self.node.to_string()
+    }
+
+    fn progress(&self, operation: &Operation, facts: Facts<'_>, _now: TimestampMs) -> Progress {
+        let id = self.node;
+        let storage = self.storage;
+        let total = operation.segments.max(1);
+        let node = facts.metadata.node(id).filter(|node| node.storage == storage);
+        let is_member = facts.members.iter().any(|member| member.id == RaftId::from(storage));
+        let is_out = node.is_none_or(|node| node.state == NodeState::Removed);
+        match (is_out, is_member) {
+            (true, false) => {
+                let now = format!("{id} is removed and can be switched off");
+                return over(total, now, Outcome::Done);
+            }
+            (true, true) => {
+                let now = format!("{id} is removed and leaves the metadata quorum");
+                return moving(total, 0, now, vec![], Next::Remove(id));
+            }
+            (false, _) => {}
+        }
+        if node.is_some_and(|node| !node.drains) {
+            return failed(
+                total,
+                format!("{id} is active again: an operator cancelled the removal"),
+            );
+        }
+        let Ok(plan) = node_change::plan(facts, id, Change::Remove) else {
+            return failed(total, format!("node {id} does not exist"));
+        };
+        let Holding { leads, open, sealed, needed, .. } = facts.census.holding(id);
+        let left = open + needed;
+        let own_step = |refusal: &&ApiError| matches!(refusal.code, Code::Needed | Code::LeadsRaft);
+        let blockers: Vec<ApiError> =
+            plan.refusals.iter().filter(|refusal| !own_step(refusal)).cloned().collect();
+        let is_needed = plan.refusals.iter().any(|refusal| refusal.code == Code::Needed);
+        let leads_raft = plan.refusals.iter().any(|refusal| refusal.code == Code::LeadsRaft);
+        if !blockers.is_empty() || is_needed {
+            let now = format!(
+                "{id} leads {} and has replicas of {open} open and {sealed} sealed segments; \
+                 {needed} of these have too few replicas on other nodes",
+                counted(leads, "partition")
+            );
+            return moving(total, left, now, blockers, Next::Wait);
+        }
+        if leads_raft {
+            let Some(to) = heir(facts, storage) else {
+                let what = format!("{id} is the active controller, and there is no other voter");
+                let error = ApiError::new(Code::LeadsRaft, what);
+                let blockers = vec![
+                    error.hint("wait until another node becomes a voter: walrusctl raft status"),
+                ];
+                let now = format!("{id} is the active controller");
+                return moving(total, left, now, blockers, Next::Wait);
+            };
+            let now = format!("transferring the controller role from {id} to {to}");
+            return moving(total, left, now, vec![], Next::HandOver(to));
+        }
+        moving(
+            total,
+            left,
+            format!("no data depends on {id} any more: removing it"),
+            vec![],
+            Next::Remove(id),
+        )
+    }
+}
+
+/// The next controller when a node leaves: the live voter that lacks the fewest entries.
+fn heir(facts: Facts<'_>, storage: StorageId) -> Option<NodeId> {
+    let serves = |member: &&QuorumMember| {
+        let known = facts.metadata.node(member.peer.node);
+        known.is_some_and(|node| node.state.serves() && RaftId::from(node.storage) == member.id)
+    };
+    let others = facts
+        .members
+        .iter()
+        .filter(|member| member.votes && member.id != RaftId::from(storage) && serves(member));
+    // A voter whose lag is unknown comes last.
+    others
+        .min_by_key(|member| member.lag_entries.unwrap_or(u64::MAX))
+        .map(|member| member.peer.node)
+}
