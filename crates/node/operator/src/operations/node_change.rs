@@ -1,6 +1,8 @@
 //! The effects of draining, undraining or removing a node, and the reasons against it. Pure, so
 //! that a dry run and the change agree.
 
+use std::collections::BTreeSet;
+
 use walrus_admin_api::{
     ApiError, Code,
     health::count,
@@ -9,7 +11,7 @@ use walrus_admin_api::{
 };
 use walrus_metadata::{Metadata, Node, NodeState, ReplicaId};
 use walrus_raft::{QuorumMember, RaftId};
-use walrus_types::NodeId;
+use walrus_types::{NodeId, TopicPartition};
 
 use super::census::Census;
 
@@ -39,6 +41,16 @@ pub(crate) struct Plan {
     pub effects: Vec<String>,
     pub warnings: Vec<String>,
     pub refusals: Vec<ApiError>,
+    pub only_copies: Option<OnlyCopies>,
+}
+
+/// The partitions that have records only on a node that is drained.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OnlyCopies {
+    /// All of them. The warning names only the first few.
+    pub partitions: BTreeSet<TopicPartition>,
+    /// The text among the warnings of the plan.
+    pub warning: String,
 }
 
 /// Plans a change.
@@ -110,7 +122,10 @@ fn drain(facts: Facts<'_>, id: NodeId, node: &Node, plan: &mut Plan) {
         partitions(leads),
         segments(open)
     ));
-    plan.warnings.extend(only_copies(facts.metadata, id));
+    if let Some(found) = only_copies(facts.metadata, id) {
+        plan.warnings.push(found.warning.clone());
+        plan.only_copies = Some(found);
+    }
     let short = topics_wanting_more(facts.metadata, others);
     if short > 0 {
         plan.warnings.push(format!(
@@ -122,7 +137,7 @@ fn drain(facts: Facts<'_>, id: NodeId, node: &Node, plan: &mut Plan) {
 }
 
 /// A drain moves no sealed segments, and seals the open ones where they are.
-fn only_copies(metadata: &Metadata, id: NodeId) -> Option<String> {
+fn only_copies(metadata: &Metadata, id: NodeId) -> Option<OnlyCopies> {
     let is_only = |replicas: &[ReplicaId]| {
         let is_other = |replica: &ReplicaId| {
             replica.node != id
@@ -130,15 +145,26 @@ fn only_copies(metadata: &Metadata, id: NodeId) -> Option<String> {
         };
         replicas.iter().any(|replica| replica.node == id) && !replicas.iter().any(is_other)
     };
-    let names = metadata.topics().flat_map(|topic| {
-        let alone = topic
-            .partitions()
-            .iter()
-            .filter(|(_, chain)| chain.chain().any(|segment| is_only(segment.replicas())));
-        alone.map(|(index, _)| format!("{}/{index}", topic.name))
-    });
-    let names = listed(names, "");
-    (!names.is_empty()).then(|| format!("the only copy of records of {names} is on {id}: do not stop it before walrusctl impact {} says that it is safe", id.0))
+    let mut partitions = BTreeSet::new();
+    let mut names = Vec::new();
+    for topic in metadata.topics() {
+        for (index, chain) in topic.partitions() {
+            if chain.chain().any(|segment| is_only(segment.replicas())) {
+                partitions.insert(TopicPartition { topic: topic.id, partition: *index });
+                names.push(format!("{}/{index}", topic.name));
+            }
+        }
+    }
+    if partitions.is_empty() {
+        return None;
+    }
+    let names = listed(names.into_iter(), "");
+    let warning = format!(
+        "the only copy of records of {names} is on {id}: do not stop it before walrusctl impact \
+         {} says that it is safe",
+        id.0
+    );
+    Some(OnlyCopies { partitions, warning })
 }
 
 fn undrain(id: NodeId, node: &Node, plan: &mut Plan) {

@@ -11,7 +11,7 @@ use walrus_metadata::{Feature, Metadata, Node, NodeState, OperationRefusal, Stee
 use walrus_types::{NodeId, PartitionIndex, TopicPartition};
 
 use crate::operations::{
-    node_change::{self, Facts, no_such_node},
+    node_change::{self, Facts, OnlyCopies, no_such_node},
     refusal,
 };
 
@@ -32,6 +32,8 @@ pub(crate) struct Judged {
     pub effects: Vec<String>,
     /// Effects that an operator may not want.
     pub warnings: Vec<String>,
+    /// What the warning about only copies stands for, if there is one.
+    pub only_copies: Option<OnlyCopies>,
     /// Reasons why the plan cannot run.
     pub refusals: Vec<ApiError>,
     /// The effects in numbers.
@@ -47,9 +49,23 @@ pub(crate) struct Judged {
 impl Judged {
     /// Whether an operator who agreed to `work` and its `warnings` has agreed to this too. A
     /// warning that has gone, as when a new node becomes a voter, needs no new agreement.
-    pub(crate) fn is_covered_by(&self, work: &Work, warnings: &[String]) -> bool {
-        let is_same = self.work_varies || self.work.as_ref() == Some(work);
-        is_same && self.warnings.iter().all(|warning| warnings.contains(warning))
+    /// Neither does a warning about only copies whose partitions are all among `only_copies`.
+    pub(crate) fn is_covered_by(
+        &self,
+        work: &Work,
+        warnings: &[String],
+        only_copies: Option<&OnlyCopies>,
+    ) -> bool {
+        if !self.work_varies && self.work.as_ref() != Some(work) {
+            return false;
+        }
+        self.warnings.iter().all(|warning| match &self.only_copies {
+            // The text names only a few partitions, so it cannot tell whether one is new.
+            Some(current) if current.warning == *warning => {
+                only_copies.is_some_and(|agreed| current.partitions.is_subset(&agreed.partitions))
+            }
+            _ => warnings.contains(warning),
+        })
     }
 }
 
@@ -77,9 +93,9 @@ pub(super) fn whole(number: usize) -> u64 {
 
 /// The plan of a change of a node, with `work` if it can run.
 pub(super) fn of_node(plan: node_change::Plan, work: Work) -> Judged {
-    let node_change::Plan { changes, effects, warnings, refusals } = plan;
+    let node_change::Plan { changes, effects, warnings, refusals, only_copies } = plan;
     let work = (changes && refusals.is_empty()).then_some(work);
-    Judged { changes, effects, warnings, refusals, work, ..Judged::default() }
+    Judged { changes, effects, warnings, only_copies, refusals, work, ..Judged::default() }
 }
 
 /// A plan that can run.

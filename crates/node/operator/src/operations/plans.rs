@@ -6,6 +6,8 @@ use walrus_admin_api::plan::Plan;
 use walrus_metadata::Work;
 use walrus_types::{PlanId, TimestampMs};
 
+use super::node_change::OnlyCopies;
+
 /// Kept plans, at most. The oldest one is dropped first. A plan with very many partitions needs a
 /// megabyte.
 const PLANS_MAX: usize = 64;
@@ -17,6 +19,8 @@ pub struct Kept {
     pub work: Option<Work>,
     /// Segments that are moved, rolled or copied.
     pub segments: u64,
+    /// What the warning about only copies stands for, if the plan has one.
+    pub only_copies: Option<OnlyCopies>,
 }
 
 /// Newest last.
@@ -64,7 +68,7 @@ mod tests {
             refusals: vec![],
             impact: Impact::default(),
         };
-        Kept { plan, work: None, segments: 0 }
+        Kept { plan, work: None, segments: 0, only_copies: None }
     }
 
     #[test]

@@ -193,7 +193,9 @@ async fn make(operator: &Arc<Operator>, wanted: Wanted) -> Result<PlanResponse, 
     judged.effects.extend(walrus_admin_api::cut::sentences(&cuts));
     let id = PlanId::of(rand::random());
     let now = operator.broker.clock.now();
-    let Judged { changes, effects, warnings, refusals, impact, work, segments, .. } = judged;
+    let Judged {
+        changes, effects, warnings, refusals, impact, work, segments, only_copies, ..
+    } = judged;
     let plan = Plan {
         id,
         subject: wanted.subject(),
@@ -211,7 +213,7 @@ async fn make(operator: &Arc<Operator>, wanted: Wanted) -> Result<PlanResponse, 
         impact,
         cuts,
     };
-    let kept = Kept { plan: plan.clone(), work, segments };
+    let kept = Kept { plan: plan.clone(), work, segments, only_copies };
     operator.operations.plans.lock().keep(kept, now);
     Ok(PlanResponse { plan: Box::new(plan) })
 }
@@ -263,7 +265,7 @@ fn confirmed(plan: &Plan, given: Option<&str>) -> Result<(), ApiError> {
 
 /// The work of a plan, if a plan made now would have the same work and no new warning.
 async fn still_so(operator: &Arc<Operator>, kept: Kept) -> Result<(Work, u64), ApiError> {
-    let Kept { plan, work, segments } = kept;
+    let Kept { plan, work, segments, only_copies } = kept;
     let (_look, judged, _gaps) = judge(operator, &plan.wanted).await?;
     if let Some(first) = judged.refusals.first() {
         return Err(first.clone());
@@ -273,7 +275,7 @@ async fn still_so(operator: &Arc<Operator>, kept: Kept) -> Result<(Work, u64), A
             plan.effects.into_iter().next().unwrap_or_else(|| "there is nothing to do".into());
         return Err(ApiError::new(Code::Changed, what).hint("the plan changes nothing"));
     };
-    if !judged.is_covered_by(&work, &plan.warnings) {
+    if !judged.is_covered_by(&work, &plan.warnings, only_copies.as_ref()) {
         let now: Vec<String> = judged.effects.into_iter().chain(judged.warnings).collect();
         let what = format!("the plan would have other effects now: {}", now.join("; "));
         return Err(ApiError::new(Code::Changed, what).hint("make a new plan with --dry-run"));

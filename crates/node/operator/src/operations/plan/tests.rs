@@ -78,7 +78,35 @@ fn a_plan_holds_when_a_warning_goes_and_not_when_one_comes_or_its_work_changes()
         (removal(4, 1), removal(4, 2), false),
     ] {
         let work = agreed.work.as_ref().unwrap();
-        assert_eq!(now.is_covered_by(work, &agreed.warnings), holds, "{agreed:?} {now:?}");
+        let is_covered = now.is_covered_by(work, &agreed.warnings, agreed.only_copies.as_ref());
+        assert_eq!(is_covered, holds, "{agreed:?} {now:?}");
+    }
+}
+
+#[test]
+fn a_drain_holds_with_fewer_only_copies_and_not_with_a_new_one() {
+    // Each number is the node that has the only replica of one topic.
+    let drain = |holders: &[i32]| {
+        let mut world = World::of(3);
+        for holder in holders {
+            world = world.topic(1, &[*holder]);
+        }
+        judged(&world, &Wanted::Drain { node: NodeId(2) }).unwrap()
+    };
+    for (agreed, now, holds) in [
+        (drain(&[2, 2]), drain(&[2, 2]), true),
+        (drain(&[2, 2]), drain(&[2, 1]), true),
+        (drain(&[2, 2]), drain(&[1, 1]), true),
+        (drain(&[2, 2, 2, 2, 2, 2]), drain(&[1, 2, 2, 2, 2, 2]), true),
+        (drain(&[1, 1]), drain(&[2, 1]), false),
+        (drain(&[2, 1]), drain(&[2, 2]), false),
+        (drain(&[2, 2, 1]), drain(&[1, 1, 2]), false),
+        // Both warnings end with "and 1 more".
+        (drain(&[2, 2, 2, 2, 2, 1]), drain(&[2, 2, 2, 2, 1, 2]), false),
+    ] {
+        let work = agreed.work.as_ref().unwrap();
+        let is_covered = now.is_covered_by(work, &agreed.warnings, agreed.only_copies.as_ref());
+        assert_eq!(is_covered, holds, "{agreed:?} {now:?}");
     }
 }
 
