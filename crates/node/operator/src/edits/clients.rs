@@ -38,102 +38,118 @@ impl<'a> Client<'a> {
 /// Each client with the nodes that it is connected to.
 type Clients<'a> = BTreeMap<Client<'a>, BTreeSet<NodeId>>;
 
+/// One sentence for each effect that the change from `before` to `after` has on connected clients.
 pub(super) fn effects(
     config: &Config,
     both @ [before, after]: [&Metadata; 2],
     survey: &Survey,
 ) -> Vec<String> {
-    let mut clients = Clients::new();
+    let clients = connected(survey);
     let mut effects = Vec::new();
-    for one in &survey.connections {
-        if let (Some(principal), Ok(address)) = (&one.user, one.address.parse::<SocketAddr>()) {
-            let id = one.client_id.as_deref().unwrap_or_default();
-            clients
-                .entry(Client { id, principal, host: address.ip() })
-                .or_default()
-                .insert(one.node);
-        }
-    }
     if before.security().rules() != after.security().rules() {
         effects.push(denials(config, both, survey, &clients));
     }
-    let is_deleted = |client: &&Client<'_>| {
-        both.map(|of| of.security().users().contains_key(client.user())) == [true, false]
-    };
-    let ended: Vec<String> = clients
-        .keys()
-        .filter(is_deleted)
-        .map(|client| format!("{} of {}", client.id, client.principal))
-        .collect();
-    if !ended.is_empty() {
-        effects.push(format!(
-            "deletes the user of {}: {}",
-            count(ended.len(), "connected client"),
-            listed(ended.into_iter(), "")
-        ));
-    }
+    effects.extend(deleted_users(both, &clients));
     if before.quotas() != after.quotas() {
         effects.extend(throttles(both, &survey.usage, &clients));
     }
     effects
 }
 
+/// Groups the connections that have a user.
+fn connected(survey: &Survey) -> Clients<'_> {
+    let mut clients = Clients::new();
+    for connection in &survey.connections {
+        let Some(principal) = &connection.user else { continue };
+        let Ok(address) = connection.address.parse::<SocketAddr>() else { continue };
+        let id = connection.client_id.as_deref().unwrap_or_default();
+        let client = Client { id, principal, host: address.ip() };
+        clients.entry(client).or_default().insert(connection.node);
+    }
+    clients
+}
+
+/// Names the clients whose user is deleted, if there are any.
+fn deleted_users([before, after]: [&Metadata; 2], clients: &Clients<'_>) -> Option<String> {
+    let mut names = Vec::new();
+    for client in clients.keys() {
+        let has_user =
+            |metadata: &Metadata| metadata.security().users().contains_key(client.user());
+        if has_user(before) && !has_user(after) {
+            names.push(format!("{} of {}", client.id, client.principal));
+        }
+    }
+    if names.is_empty() {
+        return None;
+    }
+    let number = count(names.len(), "connected client");
+    Some(format!("deletes the user of {number}: {}", listed(names.into_iter(), "")))
+}
+
+/// What a client does with a topic or a group, for which it needs a permission.
+type Access<'a> = (Operation, ResourceType, &'a String);
+
+/// What each client id has used lately.
+fn accesses(survey: &Survey) -> BTreeMap<&str, BTreeSet<Access<'_>>> {
+    let mut by_client = BTreeMap::<&str, BTreeSet<Access<'_>>>::new();
+    for usage in &survey.usage {
+        let used = by_client.entry(&usage.client).or_default();
+        used.extend(
+            usage.writes.iter().map(|topic| (Operation::Write, ResourceType::Topic, topic)),
+        );
+        used.extend(usage.reads.iter().map(|topic| (Operation::Read, ResourceType::Topic, topic)));
+    }
+    for status in &survey.groups {
+        let ids: BTreeSet<&String> =
+            status.member_list.iter().map(|member| &member.client_id).collect();
+        let assigned = status.items.iter().filter(|lag| lag.member.is_some());
+        let topics: BTreeSet<&String> = assigned.map(|lag| &lag.topic).collect();
+        for id in ids {
+            let used = by_client.entry(id).or_default();
+            used.insert((Operation::Read, ResourceType::Group, &status.group.group));
+            used.extend(topics.iter().map(|topic| (Operation::Read, ResourceType::Topic, *topic)));
+        }
+    }
+    by_client
+}
+
+/// Names the clients that lose a permission which they use.
 fn denials(
     config: &Config,
-    both: [&Metadata; 2],
+    both @ [_, after]: [&Metadata; 2],
     survey: &Survey,
     clients: &Clients<'_>,
 ) -> String {
     if config.rules() != Rules::Applied {
         return "no client is denied, because this node applies no ACLs: see security.rules".into();
     }
-    let rights = both.map(|metadata| {
+    let [old_rights, new_rights] = both.map(|metadata| {
         Rights::new(
             metadata.security().rules(),
             config.security.super_users.clone(),
             config.security.allow_unprotected,
         )
     });
-    let mut needs = BTreeMap::<&str, BTreeSet<_>>::new();
-    for usage in &survey.usage {
-        for (operation, topics) in
-            [(Operation::Write, &usage.writes), (Operation::Read, &usage.reads)]
-        {
-            needs
-                .entry(&usage.client)
-                .or_default()
-                .extend(topics.iter().map(|topic| (operation, ResourceType::Topic, topic)));
+    let accesses = accesses(survey);
+    let mut denied = Vec::new();
+    for &Client { id, principal, host } in clients.keys() {
+        if login::is_administrator(after.security(), principal) {
+            continue;
+        }
+        let Some(used) = accesses.get(id) else { continue };
+        for (operation, resource, name) in used {
+            let [was_allowed, is_allowed] = [&old_rights, &new_rights].map(|rights| {
+                rights.decide(Requester { principal, host }, *operation, (*resource, name)).allowed
+            });
+            if was_allowed && !is_allowed {
+                denied.push(format!(
+                    "{id} of {principal} at {host} may no longer {operation} {resource} {name}"
+                ));
+                // One example for each client is enough.
+                break;
+            }
         }
     }
-    for status in &survey.groups {
-        let ids: BTreeSet<&String> =
-            status.member_list.iter().map(|member| &member.client_id).collect();
-        let topics: BTreeSet<&String> =
-            status.items.iter().filter(|lag| lag.member.is_some()).map(|lag| &lag.topic).collect();
-        for id in ids {
-            let needs = needs.entry(id).or_default();
-            needs.insert((Operation::Read, ResourceType::Group, &status.group.group));
-            needs.extend(topics.iter().map(|topic| (Operation::Read, ResourceType::Topic, *topic)));
-        }
-    }
-    let ruled = clients
-        .keys()
-        .filter(|client| !login::is_administrator(both[1].security(), client.principal));
-    let denied: Vec<String> = ruled
-        .filter_map(|&Client { id, principal, host }| {
-            let (operation, resource, name) =
-                needs.get(id)?.iter().find(|(operation, resource, name)| {
-                    rights.each_ref().map(|rights| {
-                        rights
-                            .decide(Requester { principal, host }, *operation, (*resource, name))
-                            .allowed
-                    }) == [true, false]
-                })?;
-            Some(format!(
-                "{id} of {principal} at {host} may no longer {operation} {resource} {name}"
-            ))
-        })
-        .collect();
     if denied.is_empty() {
         return "no connected client loses a topic or group that it has used in the last five minutes".into();
     }
@@ -144,6 +160,7 @@ fn denials(
     )
 }
 
+/// Counts the clients whose quotas change, and names the quotas that are below the present rate.
 fn throttles(both: [&Metadata; 2], usage: &[ClientUsage], clients: &Clients<'_>) -> Vec<String> {
     // Each node measures by itself, and all client ids under one quota share it.
     let mut meters = BTreeMap::new();

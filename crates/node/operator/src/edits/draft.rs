@@ -43,16 +43,16 @@ pub(super) enum Action {
     Partitions(String, i32),
 }
 
-/// Edits that were checked.
+/// Edits that were checked, with the steps that carry them out.
 #[derive(Debug)]
 pub(super) struct Draft {
     pub before: Arc<Metadata>,
-    /// Without new topics and partitions, which are placed when they are created.
+    /// The metadata after the edits. It lacks new topics and partitions, which are placed when they are created.
     pub after: Metadata,
-    /// Under `after`.
+    /// The settings that apply after the edits.
     pub settings: Settings,
     pub actions: Vec<Action>,
-    /// Without what only the nodes know.
+    /// The plan so far. It lacks the effects that only the nodes know.
     pub plan: EditPlan,
 }
 
@@ -60,6 +60,7 @@ pub(super) struct Draft {
 type Lines = Result<Vec<String>, ApiError>;
 
 impl Draft {
+    /// Checks the edits in a safe order. A rejected edit is noted, and the others are still checked.
     pub(super) fn of(operator: &Operator, before: Arc<Metadata>, edits: Vec<Edit>) -> Self {
         let broker = &operator.broker;
         let edits =
@@ -76,8 +77,6 @@ impl Draft {
         let after = Metadata::clone(&before);
         let settings = broker.settings.under(&before);
         let mut draft = Self { before, after, settings, actions: Vec::new(), plan };
-        let about =
-            |subject: &str, why: ApiError| ApiError { message: format!("{subject}: {why}"), ..why };
         for mut edit in edits {
             match draft.add(operator, &mut edit) {
                 Ok(lines) if lines.is_empty() => {}
@@ -88,17 +87,24 @@ impl Draft {
                 Err(why) => draft.plan.refusals.push(about(&edit.subject(), why)),
             }
         }
-        for action in &draft.actions {
-            let Action::Create(topics) = action else { continue };
-            // Topics that are deleted still exist at that step.
-            let checked = manage::check_topics(&draft.before, &draft.settings, topics);
-            for ((name, _), result) in topics.iter().zip(checked) {
-                draft.plan.refusals.extend(result.err().map(|why| about(name, refused(why))));
-            }
-        }
+        draft.check_new_topics();
         draft
     }
 
+    /// Checks new topics against the old metadata, because deletions come after them.
+    fn check_new_topics(&mut self) {
+        for action in &self.actions {
+            let Action::Create(topics) = action else { continue };
+            let checked = manage::check_topics(&self.before, &self.settings, topics);
+            for ((name, _), result) in topics.iter().zip(checked) {
+                if let Err(why) = result {
+                    self.plan.refusals.push(about(name, refused(why)));
+                }
+            }
+        }
+    }
+
+    /// Adds one edit, and fills in the values that it leaves to defaults.
     fn add(&mut self, operator: &Operator, edit: &mut Edit) -> Lines {
         match edit {
             Edit::Settings { node, values } => {
@@ -119,29 +125,11 @@ impl Draft {
                 }
                 self.configs(operator, &Resource::Topic(topic), values)
             }
-            Edit::CreateTopic { topic, definition } => self.create(topic, definition),
-            Edit::Partitions { topic, to } => {
-                let known = self.topic(topic)?;
-                let has = known.partitions().len();
-                if usize::try_from(*to) == Ok(has) {
-                    return Ok(Vec::new());
-                }
-                manage::check_partitions(&self.after, &known, *to).map_err(refused)?;
-                self.actions.push(Action::Partitions(topic.clone(), *to));
-                Ok(vec![format!("topic {topic}: partitions: {has} -> {to}")])
-            }
+            Edit::CreateTopic { topic, definition } => self.create_topic(topic, definition),
+            Edit::Partitions { topic, to } => self.add_partitions(topic, *to),
             Edit::ReplicationFactor { topic, to } => self.replicas(operator, topic, *to),
-            Edit::DeleteTopic { topic, id } => self.delete(topic, id),
-            Edit::DeleteRecords { topic, before } => {
-                self.topic(topic)?;
-                let line = |start: &LogStart| {
-                    format!(
-                        "{topic}/{}: delete records before offset {}",
-                        start.partition, start.offset
-                    )
-                };
-                Ok(before.iter().map(line).collect())
-            }
+            Edit::DeleteTopic { topic, id } => self.delete_topic(topic, id),
+            Edit::DeleteRecords { topic, before } => self.delete_records(topic, before),
             Edit::Link { link, settings } => {
                 let settings = links::requests::checked(settings)?;
                 self.link(link, LinkChange::Set { settings, random: rand::random() })
@@ -156,18 +144,40 @@ impl Draft {
             Edit::RemoveAcl { rule } => self.acl(rule, false),
             Edit::Quotas { entity, values } => self.quotas(entity, values),
             Edit::User { user, definition } => self.user(operator, user, definition),
-            Edit::DeleteUser { user } if !self.after.security().users().contains_key(user) => {
-                Ok(Vec::new())
-            }
-            Edit::DeleteUser { user } => {
-                self.propose(Command::ChangeSecurity(vec![Change::DeleteUser {
-                    user: user.clone(),
-                }]))?;
-                Ok(vec![format!("delete user {user}")])
-            }
+            Edit::DeleteUser { user } => self.delete_user(user),
         }
     }
 
+    fn add_partitions(&mut self, name: &str, to: i32) -> Lines {
+        let topic = self.topic(name)?;
+        let has = topic.partitions().len();
+        if usize::try_from(to) == Ok(has) {
+            return Ok(Vec::new());
+        }
+        manage::check_partitions(&self.after, &topic, to).map_err(refused)?;
+        self.actions.push(Action::Partitions(name.to_owned(), to));
+        Ok(vec![format!("topic {name}: partitions: {has} -> {to}")])
+    }
+
+    /// Adds no step, because records are deleted on the client port.
+    fn delete_records(&self, topic: &str, starts: &[LogStart]) -> Lines {
+        self.topic(topic)?;
+        let line = |start: &LogStart| {
+            format!("{topic}/{}: delete records before offset {}", start.partition, start.offset)
+        };
+        Ok(starts.iter().map(line).collect())
+    }
+
+    fn delete_user(&mut self, name: &str) -> Lines {
+        if !self.after.security().users().contains_key(name) {
+            return Ok(Vec::new());
+        }
+        let change = Change::DeleteUser { user: name.to_owned() };
+        self.propose(Command::ChangeSecurity(vec![change]))?;
+        Ok(vec![format!("delete user {name}")])
+    }
+
+    /// A topic that exists and that users may edit.
     fn topic(&self, name: &str) -> Result<Arc<Topic>, ApiError> {
         if INTERNAL_TOPICS.contains(&name) {
             return Err(refusal("the cluster manages this topic itself"));
@@ -177,6 +187,7 @@ impl Draft {
         })
     }
 
+    /// Applies a command to the copy of the metadata.
     fn try_out(&mut self, command: &Command) -> Result<(), ApiError> {
         if command.needs() > self.after.features().level() {
             let what = format!("this needs feature level {}", command.needs());
@@ -186,12 +197,14 @@ impl Draft {
         manage::accepted(self.after.apply(self.after.applied() + 1, command)).map_err(refused)
     }
 
+    /// Tries a command out and adds it to the steps.
     fn propose(&mut self, command: Command) -> Result<(), ApiError> {
         self.try_out(&command)?;
         self.push(command);
         Ok(())
     }
 
+    /// Adds a command to the steps. It joins the last one if that is of its kind and has room.
     fn push(&mut self, command: Command) {
         use Command::{ChangeSecurity, DeleteTopics, SetConfigs, SetQuotas};
         let last = if let Some(Action::Propose(last)) = self.actions.last_mut() {
@@ -213,9 +226,9 @@ impl Draft {
             {
                 let parts = SchemaChange::in_commands([std::mem::take(all), more].concat());
                 self.actions.pop();
-                self.actions.extend(
-                    parts.into_iter().map(|it| Action::Propose(Command::Schemas(None, it))),
-                );
+                for part in parts {
+                    self.actions.push(Action::Propose(Command::Schemas(None, part)));
+                }
             }
             (_, command) => self.actions.push(Action::Propose(command)),
         }
@@ -266,7 +279,9 @@ impl Draft {
         let (changes, lines) =
             schemas::planned(self.after.schemas(), edit).map_err(|why| refusal(why.message))?;
         if !changes.is_empty() {
-            schemas::frozen(&self.after).map_or(Ok(()), |why| Err(refusal(why)))?;
+            if let Some(why) = schemas::frozen(&self.after) {
+                return Err(refusal(why));
+            }
             // Only a registration relies on what was compared.
             let is_checked = matches!(edit, Edit::Schema { version, .. } if version.id.is_none());
             self.propose(Command::Schemas(
@@ -298,7 +313,7 @@ impl Draft {
         })
     }
 
-    fn create(&mut self, name: &str, wanted: &mut TopicDefinition) -> Lines {
+    fn create_topic(&mut self, name: &str, wanted: &mut TopicDefinition) -> Lines {
         let defaults = &self.settings.config.topics;
         let partitions = *wanted.partitions.get_or_insert(defaults.partitions);
         let factor = *wanted.replication_factor.get_or_insert(defaults.replication_factor);
@@ -323,7 +338,8 @@ impl Draft {
         Ok(vec![line])
     }
 
-    fn delete(&mut self, topic: &str, id: &mut Option<String>) -> Lines {
+    /// Notes the id of the topic in `id`, so that a repeated edit spares a new topic of that name.
+    fn delete_topic(&mut self, topic: &str, id: &mut Option<String>) -> Lines {
         if id.is_some() && self.after.topic_named(topic).is_none() {
             return Ok(Vec::new());
         }
@@ -350,8 +366,8 @@ impl Draft {
         let least = self.settings.topics.with(topic.configs()).min_insync_replicas;
         let assigns =
             replicas::assignments(&operator.broker.nodes(), &topic, to, least).map_err(refusal)?;
-        for some in assigns.chunks(CHANGES_PER_COMMAND_MAX) {
-            self.propose(Command::Assign(some.to_vec()))?;
+        for chunk in assigns.chunks(CHANGES_PER_COMMAND_MAX) {
+            self.propose(Command::Assign(chunk.to_vec()))?;
         }
         Ok(vec![format!("topic {name}: replication factor: {} -> {to}", topic.replicas_target)])
     }
@@ -390,4 +406,9 @@ impl Draft {
         }
         Ok(lines)
     }
+}
+
+/// Puts the subject of an edit before the reason for its rejection.
+fn about(subject: &str, why: ApiError) -> ApiError {
+    ApiError { message: format!("{subject}: {why}"), ..why }
 }

@@ -40,6 +40,7 @@ const SAMPLED_MAX: usize = 8;
 /// Settings in one request: all are resolved again for each.
 const SETTINGS_MAX: usize = 200;
 
+/// Checks the edits against the current metadata, on a thread that may block.
 async fn draft(operator: &Arc<Operator>, edits: Vec<Edit>) -> Result<Draft, ApiError> {
     let settings = edits
         .iter()
@@ -71,10 +72,10 @@ pub async fn plan(operator: &Arc<Operator>, edits: Vec<Edit>) -> Result<EditPlan
     if touched.is_empty() && !needs_clients {
         return Ok(plan);
     }
-    let topics: Vec<_> = touched.iter().map(|one| &one.topic).collect();
+    let topics: Vec<_> = touched.iter().map(|touched| &touched.topic).collect();
     let mut survey = Survey::take(operator, &topics, needs_clients).await;
-    let compacted = touched.iter().filter(|one| one.begins_compaction()).take(SAMPLED_MAX);
-    survey.sample(operator, compacted.map(|one| one.topic.id).collect()).await;
+    let compacted = touched.iter().filter(|touched| touched.begins_compaction()).take(SAMPLED_MAX);
+    survey.sample(operator, compacted.map(|touched| touched.topic.id).collect()).await;
     let operator = Arc::clone(operator);
     let judged = spawn_blocking(move || {
         for topic in &touched {

@@ -7,28 +7,30 @@ use walrus_config::{
     dynamic::{self, Overrides, Reach, magnitude},
 };
 
+/// Edits are carried out in the order of these stages.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Stage {
     Settings,
-    /// Before a topic validates its records.
+    /// A schema has to exist before a topic validates its records with it.
     Schemas,
     Configs,
-    /// After topics have got longer retentions of their own.
+    /// A default is lowered only after topics have got longer retentions of their own.
     LowerLimits,
     AddDenial,
     AddPermission,
     RemovePermission,
     RemoveDenial,
-    /// Before partitions are added, which then need no copy.
+    /// The replication factor changes before partitions are added, which then need no copy.
     Replicas,
     Topics,
     Deletions,
-    /// After their mirrors are deleted.
+    /// A link can be deleted only after its mirrors are.
     Links,
-    /// Last, because the user who edits may lose the right to.
+    /// Users come last, because the user who edits may lose the permission to edit.
     Users,
 }
 
+/// Sorts edits by stage. Settings that lower a limit become an edit of their own.
 pub(super) fn ordered(config: &Config, overrides: &Overrides, edits: Vec<Edit>) -> Vec<Edit> {
     let mut staged = Vec::with_capacity(edits.len());
     for mut edit in edits {
@@ -70,6 +72,7 @@ pub(super) fn ordered(config: &Config, overrides: &Overrides, edits: Vec<Edit>) 
     staged.into_iter().map(|(_, edit)| edit).collect()
 }
 
+/// Whether the value lowers a limit beyond which data is deleted. `None` removes the setting.
 fn lowers(config: &Config, overrides: &Overrides, name: &str, value: Option<&str>) -> bool {
     let Some(key) =
         dynamic::key_of(name).ok().filter(|key| dynamic::reach(key) == Some(Reach::Greatest))
@@ -78,11 +81,13 @@ fn lowers(config: &Config, overrides: &Overrides, name: &str, value: Option<&str
     };
     let mut after = overrides.clone();
     after.cluster.remove(key);
-    after.cluster.extend(
-        value.and_then(|text| Some((key.to_owned(), dynamic::read(key, name, text).ok()?))),
-    );
-    let [old, new] =
-        [overrides, &after].map(|layer| magnitude(&config.under(layer).config.text_of(key)));
+    if let Some(text) = value
+        && let Ok(parsed) = dynamic::read(key, name, text)
+    {
+        after.cluster.insert(key.to_owned(), parsed);
+    }
+    let old = magnitude(&config.under(overrides).config.text_of(key));
+    let new = magnitude(&config.under(&after).config.text_of(key));
     new < old
 }
 

@@ -29,8 +29,8 @@ use crate::views::snapshot::keeps_of;
 #[derive(Debug)]
 pub(super) struct Touched {
     pub topic: Arc<Topic>,
-    /// `None` if it is deleted.
-    then: Option<Arc<Topic>>,
+    /// The topic after the edits; `None` if it is deleted.
+    after: Option<Arc<Topic>>,
     old: TopicConfig,
     new: TopicConfig,
     /// The new number of partitions.
@@ -39,7 +39,7 @@ pub(super) struct Touched {
     starts: BTreeMap<PartitionIndex, Offset>,
 }
 
-/// In the order of their names.
+/// The topics whose records or clients the edits affect, in the order of their names.
 pub(super) fn touched(
     [before, after]: [&Metadata; 2],
     defaults: [&TopicConfig; 2],
@@ -58,33 +58,35 @@ pub(super) fn touched(
         }
     }
     let all = before.topics().map(|topic| {
-        let then = after.topic(topic.id);
+        let edited = after.topic(topic.id);
         Touched {
             topic: Arc::clone(topic),
-            then: then.cloned(),
+            after: edited.cloned(),
             old: defaults[0].with(topic.configs()),
-            new: defaults[1].with(then.unwrap_or(topic).configs()),
+            new: defaults[1].with(edited.unwrap_or(topic).configs()),
             partitions: partitions.remove(&*topic.name),
             starts: starts.remove(&*topic.name).unwrap_or_default(),
         }
     });
-    all.filter(|topic| {
-        topic.deletes()
-            || topic.begins_compaction()
-            || topic.partitions.is_some()
-            || topic.reassigned().is_some()
-            || topic.stops_producers()
-    })
-    .collect()
+    all.filter(Touched::is_affected).collect()
 }
 
 impl Touched {
+    fn is_affected(&self) -> bool {
+        self.deletes()
+            || self.begins_compaction()
+            || self.partitions.is_some()
+            || self.reassigned().is_some()
+            || self.stops_producers()
+    }
+
     pub(super) const fn begins_compaction(&self) -> bool {
         self.new.cleanup.compact && !self.old.cleanup.compact
     }
 
+    /// Whether a limit of the retention is lowered.
     fn keeps_less(&self) -> bool {
-        // -1 becomes the greatest number.
+        // The cast turns -1, which means no limit, into the greatest number.
         let limits = |config: &TopicConfig| {
             [config.retention_ms, config.retention_bytes, config.retention_generations]
                 .map(i64::cast_unsigned)
@@ -94,25 +96,23 @@ impl Touched {
     }
 
     fn deletes(&self) -> bool {
-        self.then.is_none() || self.keeps_less() || !self.starts.is_empty()
+        self.after.is_none() || self.keeps_less() || !self.starts.is_empty()
     }
 
+    /// The topic after the edits, if its replication factor changes.
     fn reassigned(&self) -> Option<&Topic> {
-        self.then.as_deref().filter(|then| then.replicas_target != self.topic.replicas_target)
+        self.after.as_deref().filter(|after| after.replicas_target != self.topic.replicas_target)
     }
 
+    /// Whether `min.insync.replicas` is raised above the number of replicas.
     fn stops_producers(&self) -> bool {
-        let replicas = self.reassigned().map_or_else(
-            || {
-                self.topic
-                    .partitions()
-                    .iter()
-                    .map(|(_, chain)| chain.open().replicas.len())
-                    .min()
-                    .unwrap_or(0)
-            },
-            |then| then.replicas_target.into(),
-        );
+        let replicas = match self.reassigned() {
+            Some(after) => usize::from(after.replicas_target),
+            None => {
+                let partitions = self.topic.partitions().iter();
+                partitions.map(|(_, chain)| chain.open().replicas.len()).min().unwrap_or(0)
+            }
+        };
         let least = self.new.min_insync_replicas;
         least > self.old.min_insync_replicas
             && usize::try_from(least).is_ok_and(|least| least > replicas)
@@ -137,14 +137,16 @@ impl Touched {
             ));
         }
         let mut effects = Vec::new();
-        let mut is_severe = self.then.is_none();
+        let mut is_severe = self.after.is_none();
         if self.deletes() {
             let (loss, unread_bytes) = self.loss(status, groups, now);
             effects.push(loss_text(&loss, &unread_bytes, unknown > 0));
             is_severe |= loss.records > 0 || unknown > 0;
-            plan.losses.extend(is_severe.then(|| (name.to_owned(), loss)));
+            if is_severe {
+                plan.losses.insert(name.to_owned(), loss);
+            }
         }
-        if self.keeps_less() && self.then.is_some() {
+        if self.keeps_less() && self.after.is_some() {
             let keeps = TopicStatus { keeps: keeps_of(&keep(&self.new)), ..TopicStatus::default() };
             effects.push(format!(
                 "from then on, retention deletes what exceeds {}",
@@ -153,16 +155,17 @@ impl Touched {
         }
         if self.begins_compaction() {
             effects.push("compaction deletes all but the newest record of each key, and new records without a key are refused".into());
-            effects.extend(
-                (status.records > 0)
-                    .then(|| keys_text(survey.samples.get(&self.topic.id), status.records)),
-            );
+            if status.records > 0 {
+                effects.push(keys_text(survey.samples.get(&self.topic.id), status.records));
+            }
             is_severe |= status.records > 0 || unknown > 0;
         }
         if let Some(to) = self.partitions {
             effects.push(format!("new records of about {} % of the keys go to another partition than their old ones; this cannot be undone", moved_percent(status.partitions, to)));
         }
-        effects.extend(self.reassigned().map(|then| copies_text(then, status)));
+        if let Some(after) = self.reassigned() {
+            effects.push(copies_text(after, status));
+        }
         if self.stops_producers() {
             effects.push("it has fewer replicas than min.insync.replicas: producers with acks=all are refused".into());
         }
@@ -191,9 +194,14 @@ impl Touched {
             if self.keeps_less() {
                 let decision =
                     retention::judge(&segments, Some(&open), from, &keep(&self.new), now);
-                to = to.max(decision.roll_first.map_or(decision.log_start, |_| open.end));
+                let new_start =
+                    if decision.roll_first.is_some() { open.end } else { decision.log_start };
+                to = to.max(new_start);
             }
-            let to = if self.then.is_none() { open.end } else { to.min(open.end) }.max(from);
+            if self.after.is_none() {
+                to = open.end;
+            }
+            let to = to.min(open.end).max(from);
             segments.push(open);
             loss.records += to.since(from);
             loss.bytes += bytes_between(&segments, from, to);
@@ -228,18 +236,21 @@ fn open_of(chain: &Chain, status: Option<&PartitionStatus>) -> Segment {
     }
 }
 
-/// A part of a segment counts by its share of the offsets.
+/// The bytes of a range of offsets. A part of a segment counts by its share of the offsets.
 fn bytes_between(segments: &[Segment], from: Offset, to: Offset) -> u64 {
-    let parts = segments.iter().filter(|segment| segment.base.max(from) < segment.end.min(to)).map(
-        |segment| {
-            let offsets = segment.end.min(to).since(segment.base.max(from));
-            u128::from(segment.bytes) * u128::from(offsets)
-                / u128::from(segment.end.since(segment.base))
-        },
-    );
-    parts.sum::<u128>().try_into().unwrap_or(u64::MAX)
+    let mut bytes: u128 = 0;
+    for segment in segments {
+        let start = segment.base.max(from);
+        let end = segment.end.min(to);
+        if start < end {
+            let all_offsets = u128::from(segment.end.since(segment.base));
+            bytes += u128::from(segment.bytes) * u128::from(end.since(start)) / all_offsets;
+        }
+    }
+    u64::try_from(bytes).unwrap_or(u64::MAX)
 }
 
+/// Says what is deleted at once, and which groups have not read it.
 fn loss_text(loss: &RecordLoss, unread_bytes: &BTreeMap<String, u64>, may_be_more: bool) -> String {
     if loss.records == 0 && !may_be_more {
         return "deletes no records now".into();
@@ -259,6 +270,7 @@ fn loss_text(loss: &RecordLoss, unread_bytes: &BTreeMap<String, u64>, may_be_mor
     text
 }
 
+/// Says how many records compaction would delete because they have no key.
 fn keys_text(sample: Option<&Sample>, records: u64) -> String {
     match sample.filter(|sample| sample.records > 0) {
         None => "records without a key would be deleted; none were read to count them".into(),
@@ -283,10 +295,11 @@ fn moved_percent(old: u64, new: u64) -> u64 {
     100 * (new - divisor) / new
 }
 
-fn copies_text(then: &Topic, status: &TopicStatus) -> String {
+/// Says how many bytes a new replication factor copies and frees.
+fn copies_text(topic: &Topic, status: &TopicStatus) -> String {
     let mut copied = 0;
     let mut freed = 0;
-    for (index, chain) in then.partitions() {
+    for (index, chain) in topic.partitions() {
         let Some(assignment) = chain.assignment() else { continue };
         let mut add = |replicas: &[ReplicaId], bytes: u64| {
             let stay =
@@ -300,7 +313,7 @@ fn copies_text(then: &Topic, status: &TopicStatus) -> String {
         }
     }
     let alone =
-        if then.replicas_target == 1 { "; then the loss of one disk loses records" } else { "" };
+        if topic.replicas_target == 1 { "; then the loss of one disk loses records" } else { "" };
     format!(
         "copies {} between nodes and frees {}, in the background{alone}",
         Size(copied),
@@ -308,6 +321,7 @@ fn copies_text(then: &Topic, status: &TopicStatus) -> String {
     )
 }
 
+/// Names the producers, consumers and groups of a topic, if it has any.
 fn users_text(status: &TopicStatus, groups: &Positions) -> Option<String> {
     let kinds: [(&str, Vec<&String>); 3] = [
         ("producer", status.writers.iter().collect()),

@@ -14,12 +14,12 @@ pub(super) fn assignments(
     to: i16,
     min_insync: i64,
 ) -> Result<Vec<Assign>, String> {
-    let Some(target) = usize::try_from(to).ok().filter(|_| i64::from(to) >= min_insync.max(1))
-    else {
+    if i64::from(to) < min_insync.max(1) {
         return Err(format!(
             "the replication factor must not be below min.insync.replicas, which is {min_insync}"
         ));
-    };
+    }
+    let target = usize::from(to.unsigned_abs());
     let ids = |replicas: &[ReplicaId]| -> Vec<NodeId> {
         replicas.iter().map(|replica| replica.node).collect()
     };

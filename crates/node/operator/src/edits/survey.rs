@@ -36,6 +36,7 @@ const PATIENCE: Duration = Duration::from_secs(4);
 /// The next offsets of each group in one topic.
 pub(super) type Positions = BTreeMap<String, BTreeMap<PartitionIndex, Offset>>;
 
+/// What the nodes have reported for one plan.
 #[derive(Debug, Default)]
 pub(super) struct Survey {
     pub topics: TopicList,
@@ -45,10 +46,12 @@ pub(super) struct Survey {
     pub samples: BTreeMap<TopicId, Sample>,
     pub connections: Vec<Client>,
     pub usage: Vec<ClientUsage>,
+    /// One sentence for each thing that could not be found out.
     pub unknown: BTreeSet<String>,
 }
 
 impl Survey {
+    /// Asks the nodes about the topics, about all groups and, if needed, about connected clients.
     pub(super) async fn take(
         operator: &Arc<Operator>,
         topics: &[&Arc<Topic>],
@@ -57,12 +60,14 @@ impl Survey {
         let mut survey = Self::default();
         if !topics.is_empty() {
             survey.topics = topics::gather(operator, topics, Depth::Partitions).await;
-            survey.lacks("partitions and producers", survey.topics.missing.clone());
+            survey.note_missing("partitions and producers", survey.topics.missing.clone());
         }
         for groups in everywhere(operator, MeasureGroups, lag::measured_now(operator)).await {
             match groups {
                 Ok(groups) => survey.groups.extend(groups),
-                Err(why) => drop(survey.unknown.insert(format!("some groups are missing: {why}"))),
+                Err(why) => {
+                    survey.unknown.insert(format!("some groups are missing: {why}"));
+                }
             }
         }
         let metadata = operator.broker.metadata();
@@ -84,7 +89,7 @@ impl Survey {
         survey
     }
 
-    fn lacks(&mut self, what: &str, missing: Vec<Missing>) {
+    fn note_missing(&mut self, what: &str, missing: Vec<Missing>) {
         self.unknown.extend(
             missing.into_iter().map(|missing| {
                 format!("{} did not report its {what}: {}", missing.node, missing.why)
@@ -107,9 +112,10 @@ impl Survey {
                 Err(why) => missing.push(why),
             }
         }
-        self.lacks("clients", missing);
+        self.note_missing("clients", missing);
     }
 
+    /// Counts the records without a key among the oldest ones of these topics.
     pub(super) async fn sample(&mut self, operator: &Operator, topics: Vec<TopicId>) {
         let asked: Vec<_> = topics
             .iter()
