@@ -51,7 +51,7 @@ impl Systemd {
         let variable = |name| env::var(name).ok();
         let pid = std::process::id().to_string();
         let is_for_this = variable("WATCHDOG_PID").is_none_or(|other| other == pid);
-        let watchdog = variable("WATCHDOG_USEC").filter(|_| is_for_this);
+        let watchdog = if is_for_this { variable("WATCHDOG_USEC") } else { None };
         Self::connect(&socket, watchdog.as_deref()).unwrap_or_else(|why| {
             warn!(?socket, %why, "systemd cannot be notified: NOTIFY_SOCKET cannot be used");
             Self::default()

@@ -84,6 +84,7 @@ fn is_broker_config(key: &str) -> bool {
     !OWN_CONFIGS.contains(&key) && dynamic::reach(key).is_none()
 }
 
+/// Names what the cluster has and a definition cannot express.
 fn left_out(metadata: &Metadata) -> Vec<String> {
     let cluster = metadata.cluster_configs();
     let security = metadata.security();
@@ -100,10 +101,13 @@ fn left_out(metadata: &Metadata) -> Vec<String> {
             .filter(|pair| pair.split_once('=').is_some_and(|(key, _)| !cluster.contains_key(key)));
         all.extend(own.map(|pair| format!("{pair} in the file or variables of {id}")));
     }
-    let others = [(security.tokens().len(), "token"), (security.revoked().len(), "revocation")];
-    all.extend(
-        others.iter().filter(|(number, _)| *number > 0).map(|(number, noun)| count(number, noun)),
-    );
+    for (number, noun) in
+        [(security.tokens().len(), "token"), (security.revoked().len(), "revocation")]
+    {
+        if number > 0 {
+            all.push(count(number, noun));
+        }
+    }
     all
 }
 
@@ -129,6 +133,7 @@ pub async fn settings(operator: &Arc<Operator>) -> SettingList {
     SettingList { items: items.collect(), missing }
 }
 
+/// The settings of this node, each with its source.
 pub(crate) async fn settings_here(operator: &Operator) -> SettingList {
     let config = &operator.broker.config;
     let me = operator.broker.identity.node;
@@ -136,7 +141,7 @@ pub(crate) async fn settings_here(operator: &Operator) -> SettingList {
     let next = spawn_blocking(move || reading.read_again().ok()).await.ok().flatten();
     let why = "its settings file is invalid now, so it could not start again: run walrusd config print there";
     let missing = next.is_none().then(|| Missing { node: me, why: why.into() });
-    // For a value that was just set through another node. Without the quorum, the own copy applies.
+    // A value may just have been set through another node. Without a quorum, the local copy applies.
     drop(tokio::time::timeout(ask::QUICK, operator.current_metadata()).await);
     let overrides = Overrides::of(&operator.broker.metadata(), me);
     let mut items = config.values(&overrides, next.as_ref().unwrap_or(config));

@@ -43,9 +43,9 @@ impl Request for ChangeDisk {
     }
 }
 
-/// Asks every node now.
+/// Lists the disks of all nodes. Each node is asked, because the metadata does not know them.
 pub async fn list(operator: &Arc<Operator>) -> DiskList {
-    let of = |node| async move {
+    let disks_of = |node| async move {
         let broker = Arc::clone(&operator.broker);
         let disks = if node == broker.identity.node {
             spawn_blocking(move || broker.disks.view()).await.map_err(|why| why.to_string())
@@ -53,22 +53,23 @@ pub async fn list(operator: &Arc<Operator>) -> DiskList {
             let stats = ask::node(&broker, node, GetStats, PATIENCE);
             stats.await.map(|stats| stats.disks).map_err(|why| why.to_string())
         };
-        let too_old = disks
-            .as_ref()
-            .is_ok_and(Vec::is_empty)
-            .then(|| "its walrusd is too old to report them".to_owned());
-        NodeDisks {
-            node,
-            silent: disks.clone().err().or(too_old),
-            disks: disks.unwrap_or_default(),
+        match disks {
+            Ok(disks) if disks.is_empty() => {
+                let why = "its walrusd is too old to report them".to_owned();
+                NodeDisks { node, silent: Some(why), disks }
+            }
+            Ok(disks) => NodeDisks { node, silent: None, disks },
+            Err(why) => NodeDisks { node, silent: Some(why), disks: Vec::new() },
         }
     };
     let metadata = operator.broker.metadata();
     let nodes = metadata.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed);
     let nodes: Vec<_> = nodes.map(|(id, _)| *id).collect();
-    DiskList { items: join_all(nodes.into_iter().map(of)).await }
+    DiskList { items: join_all(nodes.into_iter().map(disks_of)).await }
 }
 
+/// Has the node that owns a disk add, drain or remove it.
+///
 /// # Errors
 /// The node refuses, or does not respond.
 pub async fn change(
@@ -105,10 +106,10 @@ async fn change_here(
     let broker = &operator.broker;
     let gives_up = request.change == DiskChange::Remove && request.accept_data_loss;
     let cuts = if gives_up { cuts::disks::planned(operator).await } else { Vec::new() };
-    let of = Arc::clone(broker);
+    let owner = Arc::clone(broker);
     let dry_run = request.dry_run;
     let changed =
-        spawn_blocking(move || of.disks.change(&request, &of.metadata(), of.replica_id()));
+        spawn_blocking(move || owner.disks.change(&request, &owner.metadata(), owner.replica_id()));
     let effect = changed.await.map_err(|why| broken_off(&why))??;
     if !dry_run {
         info!(effect, "an operator has changed a disk");

@@ -17,17 +17,18 @@ use crate::{
     operations::{min_insync, node_change::no_such_node, refusal::broken_off},
 };
 
-/// The nodes of a question.
+/// The outage that is asked about, and the state of the other nodes.
 #[derive(Debug, Default)]
 struct Outage {
     gone: BTreeSet<NodeId>,
-    /// Those that are fenced, are stopping, or do not respond now.
+    /// The nodes that are fenced, are stopping, or do not respond now.
     down: BTreeSet<NodeId>,
     voters: Vec<NodeId>,
     /// Topics with the replication factor 1 may stop.
     accepts_unreplicated: bool,
 }
 
+/// What an outage does to a partition, the worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Trouble {
     NoLeader,
@@ -37,6 +38,8 @@ enum Trouble {
     Accepted,
 }
 
+/// What would stop or be at risk without the nodes in `gone`.
+///
 /// # Errors
 /// A node is unknown, or there is no metadata quorum.
 pub async fn of(
@@ -51,24 +54,19 @@ pub async fn of(
         return Err(no_such_node(*unknown));
     }
     let fenced = metadata.nodes().iter().filter(|(_, node)| node.state == NodeState::Fenced);
-    let unready = stats
-        .received
-        .into_iter()
-        .filter_map(|stats| stats.status.filter(|status| status.state != "ready")?.identity);
-    let down = fenced
-        .map(|(id, _)| *id)
-        .chain(unready.map(|identity| identity.node))
-        .chain(stats.missing.iter().map(|missing| missing.node))
-        .collect();
-    let voters = operator
-        .broker
-        .raft
-        .quorum()
-        .members()
-        .iter()
-        .filter(|member| member.votes)
-        .map(|member| member.peer.node)
-        .collect();
+    let mut down: BTreeSet<NodeId> = fenced.map(|(id, _)| *id).collect();
+    down.extend(stats.missing.iter().map(|missing| missing.node));
+    for reported in stats.received {
+        if let Some(status) = reported.status
+            && status.state != "ready"
+            && let Some(identity) = status.identity
+        {
+            down.insert(identity.node);
+        }
+    }
+    let members = operator.broker.raft.quorum().members();
+    let voters =
+        members.iter().filter(|member| member.votes).map(|member| member.peer.node).collect();
     let outage = Outage { gone, down, voters, accepts_unreplicated };
     let operator = Arc::clone(operator);
     spawn_blocking(move || outage.judge(&metadata, |topic| min_insync(&operator, topic)))
@@ -86,10 +84,12 @@ pub async fn is_needed(operator: &Arc<Operator>) -> bool {
         .iter()
         .filter(|(_, node)| node.state != NodeState::Removed)
         .count();
-    members >= 3
-        && !of(operator, [operator.broker.identity.node].into(), true)
-            .await
-            .is_ok_and(|impact| impact.safe)
+    if members < 3 {
+        return false;
+    }
+    let this_node = BTreeSet::from([operator.broker.identity.node]);
+    let impact = of(operator, this_node, true).await;
+    !impact.is_ok_and(|impact| impact.safe)
 }
 
 impl Outage {
@@ -134,32 +134,8 @@ impl Outage {
                 found.entry(trouble).or_default().push(format!("{}/{index}", topic.name));
             }
         }
-        for (trouble, mut names) in found {
-            let (list, what) = match trouble {
-                Trouble::NoLeader => (
-                    &mut impact.stops,
-                    "could not be written or read, with too few replicas for a new leader",
-                ),
-                Trouble::TooFewNodes => (
-                    &mut impact.stops,
-                    "would refuse acks=all, with fewer active nodes than min.insync.replicas",
-                ),
-                Trouble::Unreadable => {
-                    (&mut impact.stops, "would lack the only copy of older records")
-                }
-                Trouble::OneReplica => {
-                    (&mut impact.risks, "would have records with only one replica of three or more")
-                }
-                Trouble::Accepted => {
-                    (&mut impact.notes, "with the replication factor 1 would stop")
-                }
-            };
-            names.sort_by_key(|name| name.starts_with("__"));
-            list.push(format!(
-                "{} {what}: {}",
-                count(names.len(), "partition"),
-                listed(names.into_iter(), "")
-            ));
+        for (trouble, names) in found {
+            report(&mut impact, trouble, names);
         }
         impact.safe = impact.stops.is_empty() && impact.risks.is_empty();
         if impact.safe {
@@ -174,7 +150,7 @@ impl Outage {
             replicas.iter().filter(|replica| self.stays(replica.node)).count()
         };
         let open = chain.open();
-        // Then the missing replicas may have committed records alone.
+        // Missing replicas that form a write quorum may have committed records alone.
         if !self.stays(open.leader.node)
             && open.replicas.len() - left(&open.replicas) >= open.write_quorum.into()
         {
@@ -183,19 +159,45 @@ impl Outage {
         if lacks_nodes {
             return Some(Trouble::TooFewNodes);
         }
-        // What the bucket has is read from there.
+        // Uploaded segments do not count, because they are read from the bucket.
         let sealed = chain
             .sealed()
             .iter()
             .filter(|(_, sealed)| sealed.folder == 0)
             .map(|(_, sealed)| &sealed.replicas);
-        let hit = sealed
+        let affected = sealed
             .chain([&open.replicas])
             .filter(|all| all.iter().any(|replica| self.gone.contains(&replica.node)));
-        match hit.map(|replicas| left(replicas)).min()? {
+        match affected.map(|replicas| left(replicas)).min()? {
             0 => Some(Trouble::Unreadable),
             1 if target >= 3 => Some(Trouble::OneReplica),
             _ => None,
         }
     }
+}
+
+/// Adds one sentence about the partitions that have this trouble.
+fn report(impact: &mut NodeImpact, trouble: Trouble, mut names: Vec<String>) {
+    let (list, what) = match trouble {
+        Trouble::NoLeader => (
+            &mut impact.stops,
+            "could not be written or read, with too few replicas for a new leader",
+        ),
+        Trouble::TooFewNodes => (
+            &mut impact.stops,
+            "would refuse acks=all, with fewer active nodes than min.insync.replicas",
+        ),
+        Trouble::Unreadable => (&mut impact.stops, "would lack the only copy of older records"),
+        Trouble::OneReplica => {
+            (&mut impact.risks, "would have records with only one replica of three or more")
+        }
+        Trouble::Accepted => (&mut impact.notes, "with the replication factor 1 would stop"),
+    };
+    // Internal topics come last, because only the first names are shown.
+    names.sort_by_key(|name| name.starts_with("__"));
+    list.push(format!(
+        "{} {what}: {}",
+        count(names.len(), "partition"),
+        listed(names.into_iter(), "")
+    ));
 }

@@ -94,7 +94,10 @@ impl Operator {
 
     /// The active controller. Raft remembers the last one for ever.
     pub fn controller(&self) -> Option<NodeId> {
-        self.broker.raft.quorum().leader_node().filter(|_| self.silent_ms().is_none())
+        if self.silent_ms().is_some() {
+            return None;
+        }
+        self.broker.raft.quorum().leader_node()
     }
 
     /// The state of a node that has started.

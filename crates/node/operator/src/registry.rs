@@ -16,13 +16,14 @@ const REQUEST_MAX: Duration = Duration::from_secs(20);
 
 pub type SharedRights = Arc<dyn Rights + Send + Sync>;
 
-/// The body of the response.
+/// Answers a request, and returns the body of the response.
 pub async fn respond(
     operator: &Operator,
     request: Request,
     rights: SharedRights,
 ) -> Result<String, Error> {
     let request = Arc::new(request);
+    // A schema that this node knows by its id needs no round trip to the metadata quorum.
     if request.is_by_id()
         && let Ok((Outcome::Json(known), _)) =
             decide(operator.broker.metadata(), &request, &rights).await
@@ -35,6 +36,7 @@ pub async fn respond(
     })?
 }
 
+/// Answers from the current metadata. A change is decided again if another one came first.
 async fn up_to_date(
     operator: &Operator,
     request: &Arc<Request>,
@@ -54,7 +56,9 @@ async fn up_to_date(
             Ok((Outcome::Json(json), _)) => return Ok(json.to_string()),
             Ok((Outcome::Text(text), _)) => return Ok(text),
             Ok((Outcome::Change(changes, response), seen)) => (changes, response, seen),
-            Err(why) if why.code == Code::NoSchema && std::mem::take(&mut may_ask_source) => {
+            Err(why) if why.code == Code::NoSchema && may_ask_source => {
+                // The source of a link may have the schema. It is asked only once.
+                may_ask_source = false;
                 walrus_links::schemas::fetch(&operator.links, request)
                     .await
                     .map_err(|why| Code::Unavailable.because(why))?;
@@ -62,14 +66,9 @@ async fn up_to_date(
             }
             Err(why) => return Err(why),
         };
-        match (
-            broker
-                .raft
-                .propose(&Command::Schemas(Some(seen), changes))
-                .await
-                .map_err(not_proposed)?,
-            response,
-        ) {
+        let command = Command::Schemas(Some(seen), changes);
+        let reply = broker.raft.propose(&command).await.map_err(not_proposed)?;
+        match (reply, response) {
             (Reply::SchemasChanged(Ok(())), Some(response)) => return Ok(response.to_string()),
             (Reply::SchemasChanged(Ok(()) | Err(SchemaRefusal::Stale)), _) => {}
             (Reply::SchemasChanged(Err(why)), _) => return Err(why.into()),
@@ -80,7 +79,7 @@ async fn up_to_date(
     }
 }
 
-/// With the revision that it has seen.
+/// Decides a request. Also returns the revision of the schemas that the decision is based on.
 async fn decide(
     metadata: Arc<Metadata>,
     request: &Arc<Request>,
@@ -99,7 +98,11 @@ async fn decide(
     }
     // The thread keeps the permit if the client goes away.
     let permit = DECISIONS.acquire().await;
-    spawn_blocking(move || (decide(), permit).0).await.map_err(|why| Code::Internal.because(why))?
+    let decided = spawn_blocking(move || {
+        let _permit = permit;
+        decide()
+    });
+    decided.await.map_err(|why| Code::Internal.because(why))?
 }
 
 fn not_proposed(why: ProposeError) -> Error {

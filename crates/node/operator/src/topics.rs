@@ -50,7 +50,7 @@ pub async fn list(
     topics.sort_by_key(|topic| &topic.name);
     let has_more = topics.len() > limit;
     topics.truncate(limit);
-    let next = topics.last().filter(|_| has_more).map(|last| last.name.to_string());
+    let next = if has_more { topics.last().map(|last| last.name.to_string()) } else { None };
     TopicList { next, ..gather(operator, &topics, depth).await }
 }
 
@@ -161,8 +161,9 @@ fn parts(
             for (names, bytes) in
                 [(&mut part.writers, flow.bytes_in), (&mut part.readers, flow.bytes_out)]
             {
-                names
-                    .extend((bytes > 0.0 && names.len() < CLIENTS_MAX).then(|| client.to_string()));
+                if bytes > 0.0 && names.len() < CLIENTS_MAX {
+                    names.insert(client.to_string());
+                }
             }
         }
     }

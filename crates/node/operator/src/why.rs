@@ -9,7 +9,7 @@ use walrus_admin_api::{
 };
 use walrus_broker::ask;
 use walrus_controller::retention::Keep;
-use walrus_diagnosis::why;
+use walrus_diagnosis::{health::links::of_partition, why};
 use walrus_types::NodeId;
 
 use crate::{
@@ -23,6 +23,8 @@ use crate::{
     windows::Window,
 };
 
+/// Explains the state of a group, client, topic, partition or node.
+///
 /// # Errors
 /// There is no such thing, or the node that knows it does not respond.
 pub async fn explain(operator: &Arc<Operator>, object: &Object) -> Result<Why, ApiError> {
@@ -30,7 +32,10 @@ pub async fn explain(operator: &Arc<Operator>, object: &Object) -> Result<Why, A
     if let Some((lost, rest)) =
         look.health.findings.split_first().filter(|(first, _)| first.code == "quorum_lost")
     {
-        return Ok(Why::new(lost.clone(), rest.iter().map(|one| one.message.clone()).collect()));
+        return Ok(Why::new(
+            lost.clone(),
+            rest.iter().map(|finding| finding.message.clone()).collect(),
+        ));
     }
     let Object { kind, name } = object;
     let found = match kind {
@@ -52,15 +57,12 @@ pub async fn explain(operator: &Arc<Operator>, object: &Object) -> Result<Why, A
         }
         ObjectKind::Node => node(operator, &look, name).await,
     };
-    let found = match found {
-        Some(why) => Some(with_links(operator, object, why).await?),
-        None => None,
+    let Some(found) = found else {
+        let listed = if *kind == ObjectKind::Partition { "topic" } else { kind.name() };
+        let what = format!("there is no {} {name:?}", kind.name());
+        return Err(ApiError::new(Code::NotFound, what).hint(format!("walrusctl {listed} list")));
     };
-    let listed = if *kind == ObjectKind::Partition { "topic" } else { kind.name() };
-    found.ok_or_else(|| {
-        ApiError::new(Code::NotFound, format!("there is no {} {name:?}", kind.name()))
-            .hint(format!("walrusctl {listed} list"))
-    })
+    with_links(operator, object, found).await
 }
 
 /// Adds what links do with a topic or a group. The most severe finding is the cause.
@@ -72,27 +74,32 @@ async fn with_links(
     if *kind == ObjectKind::Node || operator.broker.metadata().links().by_name.is_empty() {
         return Ok(why);
     }
-    let is_group = *kind == ObjectKind::Group;
     let topic = name.split('/').next();
     for link in crate::links::status::list(operator).await?.items {
-        for group in link
-            .groups
-            .iter()
-            .filter(|group| is_group && group.group == *name && group.works_at == "source")
-        {
-            why.evidence.insert(0, format!("{} has members at the source of link {}: none can join here until they have left", group.group, link.link));
+        if *kind == ObjectKind::Group {
+            for group in &link.groups {
+                if group.group == *name && group.works_at == "source" {
+                    let evidence = format!(
+                        "{name} has members at the source of link {}: none can join here until \
+                         they have left",
+                        link.link
+                    );
+                    why.evidence.insert(0, evidence);
+                }
+            }
+            continue;
         }
-        for one in link.topics.iter().filter(|mirror| !is_group && topic == Some(&mirror.sum.topic))
-        {
-            let lag = one.sum.lag.map_or_else(|| "unknown".to_owned(), |lag| lag.to_string());
-            why.evidence
-                .insert(0, format!("link {}: {}, lag {lag}", link.link, one.sum.state.word()));
-            let found = one.partitions.iter().filter_map(|partition| {
-                walrus_diagnosis::health::links::of_partition(&link.link, &one.sum.topic, partition)
-            });
-            why.cause = found.fold(why.cause, |cause, finding| {
-                if finding.severity > cause.severity { finding } else { cause }
-            });
+        for mirror in link.topics.iter().filter(|mirror| topic == Some(&mirror.sum.topic)) {
+            let lag = mirror.sum.lag.map_or_else(|| "unknown".to_owned(), |lag| lag.to_string());
+            let state = mirror.sum.state.word();
+            why.evidence.insert(0, format!("link {}: {state}, lag {lag}", link.link));
+            for partition in &mirror.partitions {
+                if let Some(finding) = of_partition(&link.link, &mirror.sum.topic, partition)
+                    && finding.severity > why.cause.severity
+                {
+                    why.cause = finding;
+                }
+            }
         }
     }
     Ok(why)
@@ -108,18 +115,20 @@ async fn client(operator: &Operator, look: &Look, name: &str) -> Result<Why, Api
         .into_iter()
         .map(|missing| format!("{} has not reported its clients: {}", missing.node, missing.why));
     if usage.is_empty() {
-        let none =
+        // A node that has not reported may know the client.
+        if let Some(why) = missing.next() {
+            return Err(unavailable(why));
+        }
+        let what =
             format!("no client with the id {name:?} has written or read in the last five minutes");
-        return Err(missing.next().map_or_else(
-            || ApiError::new(Code::NotFound, none).hint("walrusctl client list"),
-            unavailable,
-        ));
+        return Err(ApiError::new(Code::NotFound, what).hint("walrusctl client list"));
     }
     let mut why = why::client(name, &usage, &look.health);
     why.evidence.splice(..0, missing);
     Ok(why)
 }
 
+/// Explains a topic, or its partition `index`. `None` if there is no such one.
 async fn topic(
     operator: &Arc<Operator>,
     look: &Look,

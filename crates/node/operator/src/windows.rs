@@ -194,7 +194,10 @@ impl Windows {
         let slow = each.filter(|flushes| flushes.sum_us >= SLOW_FLUSH_US * flushes.count);
         let (count, sum_us) =
             slow.fold((0, 0), |(count, us), flushes| (count + flushes.count, us + flushes.sum_us));
-        sum_us.checked_div(count).filter(|_| sum_us >= SLOW_TOGETHER_US)
+        if sum_us < SLOW_TOGETHER_US {
+            return None;
+        }
+        sum_us.checked_div(count)
     }
 
     /// When the disk is full, at the lower of the rates of both windows.

@@ -101,7 +101,7 @@ fn joined(pages: Vec<(NodeId, Result<ClientPage, Unavailable>)>, limit: usize) -
             Err(why) => missing.push(Missing { node, why: why.into() }),
         }
     }
-    let last = items.last().filter(|_| more);
+    let last = if more { items.last() } else { None };
     let next = last.map(|last| format!("{}/{}", last.node, last.connection));
     (items, next, missing)
 }

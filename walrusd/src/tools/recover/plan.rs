@@ -77,16 +77,21 @@ impl Plan {
             fewer +=
                 kept.iter().map(|partition| length(partition.start, partition.end)).sum::<u64>()
                     - both;
-            more.extend((all > both).then_some((topic.name, all - both)));
+            if all > both {
+                more.insert(topic.name, all - both);
+            }
         }
         for (topic, offsets) in &more {
             self.warnings.push(format!(
                 "the bucket has {offsets} offsets of {topic} that this recovery loses"
             ));
         }
-        self.warnings.extend((!more.is_empty()).then(|| {
-            format!("walrusctl cluster restore {url} on empty nodes keeps those, and loses at least {fewer} others")
-        }));
+        if !more.is_empty() {
+            self.warnings.push(format!(
+                "walrusctl cluster restore {url} on empty nodes keeps those, and loses at least \
+                 {fewer} others"
+            ));
+        }
         self.only_by_restore = Some(more);
     }
 }
@@ -101,16 +106,18 @@ fn warnings(old: &Metadata, all: &[Survivor], recovery: &Recovery) -> Vec<String
         format!("changes of topics, users and ACLs after {} may be lost", Utc::from(at))
     }));
     let beyond_gap: u64 = recovery.partitions.values().map(|kept| kept.beyond_gap).sum();
-    warnings.extend((beyond_gap > 0).then(|| {
-        format!(
+    if beyond_gap > 0 {
+        warnings.push(format!(
             "{beyond_gap} of the lost offsets have survived, but lie beyond a gap, and the next \
              start deletes them: save them first with walrusd storage dump"
-        )
-    }));
+        ));
+    }
     let newest = FeatureLevel::NEWEST;
-    warnings.extend((old.features().level() < newest).then(|| {
-        format!("the upgrade to feature level {newest} is finished: all nodes need this walrusd")
-    }));
+    if old.features().level() < newest {
+        warnings.push(format!(
+            "the upgrade to feature level {newest} is finished: all nodes need this walrusd"
+        ));
+    }
     for one in all {
         let node = one.replica.node;
         warnings.extend(one.damaged.iter().map(|why| format!("not used on {node}: {why}")));

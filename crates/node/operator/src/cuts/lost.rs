@@ -13,7 +13,7 @@ use walrus_metadata::{
 use walrus_replication::DividedTransaction;
 use walrus_transactions::Verdict;
 use walrus_types::{
-    TopicPartition,
+    Offset, TopicPartition,
     marker::{Ending, Marker, Producer},
 };
 
@@ -39,6 +39,16 @@ struct Answer {
     leader: Leader,
     replica: ReplicaId,
     remains: Vec<Remains>,
+}
+
+/// The start of a segment that one node has. The order of the fields decides which one is kept.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Start {
+    end: Offset,
+    is_member: bool,
+    leads: bool,
+    replica: ReplicaId,
+    bytes: u64,
 }
 
 /// Looks at the sealed segments for which `may_be_lost` holds.
@@ -82,7 +92,8 @@ pub(crate) async fn find(
     Ok(lost)
 }
 
-/// Also nodes that are not members may have a start of a segment, from a copy that did not end.
+/// Asks all running nodes, because one that is no member may have the start of a segment, from
+/// a copy that did not end.
 async fn ask_all(
     operator: &Arc<Operator>,
     metadata: &Metadata,
@@ -134,7 +145,13 @@ fn longest_start(
             }
             Some(Remains::Start { end, bytes }) => {
                 let leads = node == chain.open().leader.node;
-                starts.push((*end, is_member, leads, answer.replica, *bytes));
+                starts.push(Start {
+                    end: *end,
+                    is_member,
+                    leads,
+                    replica: answer.replica,
+                    bytes: *bytes,
+                });
             }
             Some(Remains::OnFailedDisk) => {
                 let what =
@@ -152,9 +169,9 @@ fn longest_start(
     if let Some(obstacle) = obstacle {
         return Err(obstacle);
     }
-    let Some((from, _, _, keeper, kept_bytes)) = starts.into_iter().max() else { return Ok(None) };
-    let gap = Gap { from, to: sealed.end, markers: Vec::new() };
-    Ok(Some(LostSegment { key, keeper, kept_bytes, gap }))
+    let Some(best) = starts.into_iter().max() else { return Ok(None) };
+    let gap = Gap { from: best.end, to: sealed.end, markers: Vec::new() };
+    Ok(Some(LostSegment { key, keeper: best.replica, kept_bytes: best.bytes, gap }))
 }
 
 /// The markers for a gap with this many offsets. An ongoing transaction gets none: its coordinator

@@ -144,7 +144,10 @@ fn leads(operator: &Operator, term: u64, view: &Metadata) -> Option<NodeId> {
     let of_term = &applied["leader_id"];
     let of_term = of_term.as_u64().or_else(|| of_term["term"].as_u64());
     let is_there = of_term? >= term && view.applied() >= applied["index"].as_u64()?;
+    if !is_there {
+        return None;
+    }
     let group = operator.broker.raft.quorum();
-    let leader = group.leader().filter(|_| is_there)?;
+    let leader = group.leader()?;
     group.members().into_iter().find(|one| one.id == leader).map(|one| one.peer.node)
 }

@@ -86,7 +86,7 @@ impl Ring {
         }
         let is_more = end < self.events.len();
         let events: Vec<Arc<Event>> = self.events.range(from..end).cloned().collect();
-        let last = events.last().filter(|_| is_more).map(|last| last.version);
+        let last = if is_more { events.last().map(|last| last.version) } else { None };
         Page {
             events,
             truncated: after < self.since,

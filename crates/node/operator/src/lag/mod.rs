@@ -100,7 +100,7 @@ pub async fn list(operator: &Arc<Operator>, after: Option<&str>, limit: usize) -
     }
     more |= groups.len() > limit;
     let items: Vec<GroupSummary> = groups.into_values().take(limit).collect();
-    let next = items.last().filter(|_| more).map(|last| last.group.clone());
+    let next = if more { items.last().map(|last| last.group.clone()) } else { None };
     GroupList { items, next, missing }
 }
 

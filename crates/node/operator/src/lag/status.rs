@@ -197,7 +197,7 @@ pub(super) async fn list_here(
         behind.take(limit.saturating_add(1)).map(|one| one.group.clone()).collect();
     let more = items.len() > limit;
     items.truncate(limit);
-    let next = items.last().filter(|_| more).map(|last| last.group.clone());
+    let next = if more { items.last().map(|last| last.group.clone()) } else { None };
     Ok(GroupList { items, next, missing: Vec::new() })
 }
 

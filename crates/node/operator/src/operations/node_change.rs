@@ -93,8 +93,10 @@ pub(crate) fn topics_short_without(metadata: &Metadata, id: NodeId) -> u64 {
 /// Of the partitions that a node leads, how many another replica may lead, and how many none.
 pub(super) fn leaders_of(metadata: &Metadata, id: NodeId) -> (usize, usize) {
     let may_lead = |other: NodeId| {
-        let node = metadata.node(other).filter(|_| other != id);
-        node.is_some_and(|node| node.state == NodeState::Active && !node.has_leaders_drained())
+        other != id
+            && metadata
+                .node(other)
+                .is_some_and(|node| node.state == NodeState::Active && !node.has_leaders_drained())
     };
     let led = || metadata.led_by(|leader| leader.node == id).map(|(_, chain)| chain.open());
     let free = led().filter(|open| open.replicas.iter().any(|one| may_lead(one.node))).count();

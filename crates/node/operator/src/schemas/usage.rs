@@ -12,7 +12,7 @@ use crate::{Operator, windows::Window};
 
 const FINDINGS_MAX: usize = 10;
 
-/// Adds what one client has sent.
+/// Adds the schemas and the invalid records that one client has sent to the status of its topics.
 pub(crate) fn add(
     topics: &mut BTreeMap<TopicId, TopicStatus>,
     state: &Schemas,
@@ -23,11 +23,12 @@ pub(crate) fn add(
         let Some(status) = topics.get_mut(topic) else { continue };
         let usual = format!("{}-{}", status.topic, part.name());
         let id = SchemaId::new("", *id);
-        let place = state
+        // Several subjects may have the schema. The one that is named after the topic is preferred.
+        let registered = state
             .version_with(&usual, &id)
             .map(|version| (usual.into(), version))
             .or_else(|| state.uses(&id).next().cloned());
-        let name = place.map_or_else(
+        let name = registered.map_or_else(
             || "deleted".to_owned(),
             |(subject, version)| format!("{subject}@{version}"),
         );
@@ -41,16 +42,20 @@ pub(crate) fn add(
     }
 }
 
+/// One finding for each topic whose records have failed the validation lately.
 pub(crate) fn findings(operator: &Operator) -> Vec<Finding> {
     if operator.frontend.validator.invalid() == 0 {
         return Vec::new();
     }
     let metadata = operator.broker.metadata();
     let clients = operator.windows.lock().clients(Window::Now);
-    let all = clients.0.iter().flat_map(|(client, tally)| {
-        tally.invalid.iter().map(move |(topic, (_, why))| (topic, (client, why)))
-    });
-    let each = BTreeMap::from_iter(all).into_iter().filter_map(|(topic, (client, why))| {
+    let mut examples = BTreeMap::new();
+    for (client, tally) in &clients.0 {
+        for (topic, (_, why)) in &tally.invalid {
+            examples.insert(topic, (client, why));
+        }
+    }
+    let each = examples.into_iter().filter_map(|(topic, (client, why))| {
         Some(reported::invalid_records(&metadata.topic(*topic)?.name, client, why))
     });
     each.take(FINDINGS_MAX).collect()

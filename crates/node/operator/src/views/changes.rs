@@ -30,7 +30,9 @@ pub(super) fn since(now: &Metadata, old: &Metadata) -> Option<Changed> {
     let mut nodes: BTreeSet<NodeId> = BTreeSet::new();
     for difference in now.diff(old) {
         match difference {
-            Difference::Node(id) => drop(nodes.insert(id)),
+            Difference::Node(id) => {
+                nodes.insert(id);
+            }
             // The cluster's retention settings apply to every topic.
             Difference::ClusterConfigs => {
                 for topic in now.topics() {
@@ -47,7 +49,9 @@ pub(super) fn since(now: &Metadata, old: &Metadata) -> Option<Changed> {
             Difference::TopicConfigs(id) => {
                 changed.topics.entry(id).or_default();
             }
-            Difference::TopicRemoved(topic) => drop(changed.gone.insert(topic.name.to_string())),
+            Difference::TopicRemoved(topic) => {
+                changed.gone.insert(topic.name.to_string());
+            }
             Difference::Partition(place) => changed.partition(place),
         }
     }

@@ -14,7 +14,7 @@ pub fn all(operator: &Operator, metadata: &Metadata, census: &Census) -> Vec<Nod
     let stale_ms = operator.silent_ms();
     let group = operator.broker.raft.quorum();
     let members = group.members();
-    let leader = group.leader().filter(|_| stale_ms.is_none());
+    let leader = if stale_ms.is_none() { group.leader() } else { None };
     let of = |(id, node): (&NodeId, &Arc<walrus_metadata::Node>)| {
         let member = members.iter().find(|member| member.id == RaftId::from(node.storage));
         Node {

@@ -216,7 +216,7 @@ impl Watcher {
             }
             Due::Heartbeat => {
                 self.pace.sent(due, now);
-                let id = Some(self.events_after).filter(|_| events && !snapshots);
+                let id = (events && !snapshots).then_some(self.events_after);
                 return Ok(Some(heartbeat(id)));
             }
             Due::Nothing(ms) => {
