@@ -47,7 +47,8 @@ pub(super) enum Action {
 #[derive(Debug)]
 pub(super) struct Draft {
     pub before: Arc<Metadata>,
-    /// The metadata after the edits. It lacks new topics and partitions, which are placed when they are created.
+    /// The metadata after the edits. It lacks new topics and partitions, which are placed when
+    /// they are created.
     pub after: Metadata,
     /// The settings that apply after the edits.
     pub settings: Settings,
@@ -60,7 +61,7 @@ pub(super) struct Draft {
 type Lines = Result<Vec<String>, ApiError>;
 
 impl Draft {
-    /// Checks the edits in a safe order. A rejected edit is noted, and the others are still checked.
+    /// Checks the edits in a safe order. The others are still checked after one is rejected.
     pub(super) fn of(operator: &Operator, before: Arc<Metadata>, edits: Vec<Edit>) -> Self {
         let broker = &operator.broker;
         let edits =
