@@ -1,4 +1,4 @@
-//! The limit of open files is one for the whole process, so this program has one test.
+//! The limit of open files applies to the whole process, so this test has a program of its own.
 
 use std::{io, thread, time::Duration};
 

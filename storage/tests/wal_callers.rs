@@ -1,4 +1,5 @@
-//! Who writes a log. One test, because one caller of a process writes at a time.
+//! Which thread writes a log. Only one caller in a process writes at a time, so this test has a
+//! program of its own.
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 

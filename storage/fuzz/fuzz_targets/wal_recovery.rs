@@ -5,9 +5,9 @@
 
 #![no_main]
 
-#[path = "../../tests/wal_image/mod.rs"]
+#[path = "../../tests/it/wal_image.rs"]
 mod wal_image;
-#[path = "../../tests/wal_mend/mod.rs"]
+#[path = "../../tests/it/wal_mend.rs"]
 mod wal_mend;
 
 use std::sync::OnceLock;

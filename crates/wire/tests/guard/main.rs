@@ -3,6 +3,8 @@
 //! The shape table is generated from Kafka's definitions, the decoder by others from the same:
 //! random requests written by the one must be taken by the other, to the byte. Damaged and
 //! hostile ones must neither make the decoder panic nor allocate more than is stated.
+//!
+//! These tests are a program of their own, because they measure the allocator of the whole process.
 
 mod decoders;
 #[path = "../../src/guard/responses.rs"]

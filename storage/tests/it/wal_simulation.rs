@@ -7,21 +7,17 @@
 //! `WALRUS_SIM_SECONDS` (6) sets how long to run, `WALRUS_SIM_SEED` runs one seed and prints its
 //! steps.
 
-#![expect(clippy::unwrap_used, reason = "a test may panic")]
-#![expect(clippy::print_stdout, reason = "prints the steps of one seed")]
-
-mod wal_model;
-
 use std::{path::Path, sync::Arc};
 
 use bytes::Bytes;
-use wal_model::{Allowed, Model, body_of, head_of};
 use walrus_storage::{
     disk::{Disk as _, SimDisk, SimFaults},
     wal::{AppendRefused, Entry, Wal, WalConfig, WalDriver, WalOpenError, WalStep},
 };
 use walrus_testing::seeds;
 use walrus_types::chance::Chance;
+
+use crate::wal_model::{Allowed, Model, Seen, body_of, head_of};
 
 const DIR: &str = "/node/wal";
 
@@ -276,7 +272,7 @@ impl Life {
         self.wal = None;
         let mut replayed = Vec::new();
         let mut replay = |entry: walrus_storage::wal::Replayed<'_>| {
-            replayed.push(wal_model::Seen::from(entry));
+            replayed.push(Seen::from(entry));
             Ok(())
         };
         match Wal::open_inline(self.disk(), Path::new(DIR), self.config, &mut replay) {

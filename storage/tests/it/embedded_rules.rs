@@ -1,7 +1,5 @@
 //! What the embedded log promises, one promise in each test.
 
-#![expect(clippy::unwrap_used, reason = "what fails in a test's helper fails the test")]
-
 use std::path::Path;
 
 use walrus_storage::{
@@ -160,10 +158,10 @@ fn a_log_that_is_open_cannot_be_opened_again_until_it_ends() {
 
 #[test]
 fn the_readme_shows_the_first_example_as_it_is() {
-    let readme = include_str!("../README.md");
+    let readme = include_str!("../../README.md");
     let (_, code) = readme.split_once("```rust,no_run\n").unwrap();
     let (code, _) = code.split_once("```").unwrap();
-    assert!(include_str!("../examples/first_entry.rs").ends_with(code));
+    assert!(include_str!("../../examples/first_entry.rs").ends_with(code));
 }
 
 #[test]

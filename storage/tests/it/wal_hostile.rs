@@ -2,15 +2,15 @@
 //!
 //! `fuzz/` does the same with a fuzzer; this runs for two seconds with every test run.
 
-mod wal_image;
-mod wal_mend;
-
 use std::time::{Duration, Instant};
 
-use wal_image::{open, valid};
-use wal_mend::mend_checksums;
 use walrus_storage::wal::WalOpenError;
 use walrus_types::chance::Chance;
+
+use crate::{
+    wal_image::{open, valid},
+    wal_mend::mend_checksums,
+};
 
 /// Overwrites some bytes of some files, mostly in headers.
 fn spoil(files: &mut [Vec<u8>], random: &mut Chance) {

@@ -1,12 +1,9 @@
 //! How opening a WAL reports files that are truncated, foreign, newer or damaged.
 
-#![expect(clippy::unwrap_used, reason = "a test may panic")]
-
-mod wal_image;
-
 use crc_fast::crc32_iscsi;
-use wal_image::{open, valid};
 use walrus_storage::wal::{Lsn, WalOpened};
+
+use crate::wal_image::{open, valid};
 
 /// Changes the files of a valid WAL, and compares the error of opening it.
 #[track_caller]

@@ -10,7 +10,7 @@ use walrus_storage::{
 use walrus_types::SegmentId;
 
 use super::{DIR, World, log_path};
-use crate::model::header;
+use crate::store_simulation::model::header;
 
 impl World {
     /// Flips a byte of a segment's log. Every later read must be right or fail.

@@ -12,10 +12,8 @@ use walrus_storage::{
 };
 use walrus_types::Offset;
 
-use crate::{
-    failing::{Counter, Failing},
-    store_support::*,
-};
+use super::failing::{Counter, Failing};
+use crate::store_support::*;
 
 #[test]
 fn large_batches_are_written_once_and_all_are_acknowledged_in_order() {

@@ -1,11 +1,6 @@
 //! The status of deletions names the users of a pruned segment, and lists failed deletions.
 //! Deleted batches leave the write-ahead log too.
 
-#![expect(clippy::unwrap_used, reason = "what fails in a test's helper fails the test")]
-
-#[expect(dead_code, reason = "other tests use the rest")]
-mod store_support;
-
 use std::{
     fs,
     path::{Path, PathBuf},
@@ -13,9 +8,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use store_support::{
-    append, batch_of, config, fill, id, log_path, open, open_with, partition, read_all,
-};
 use walrus_storage::{
     segment::{HOLDERS_MAX, HeldFor, Purpose, Segment},
     store::{DeletionStats, PrunedHeld, Removal, Store, StoreConfig},
@@ -24,6 +16,10 @@ use walrus_storage::{
 use walrus_types::{
     Offset,
     batch::{self, BatchHeader},
+};
+
+use crate::store_support::{
+    append, batch_of, config, fill, id, log_path, open, open_with, partition, read_all,
 };
 
 /// Seals the segment, waits until all of it is in its file, and returns its length.

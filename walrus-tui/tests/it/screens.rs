@@ -1,6 +1,6 @@
-//! Every screen at three sizes on a made-up cluster, against pictures that are kept beside this
-//! file. `WALRUS_PICTURES=tests/pictures` writes them to that folder instead: look at the difference
-//! before it is kept.
+//! Every screen at three sizes on a made-up cluster, against the pictures in `tests/pictures`.
+//! `WALRUS_PICTURES=tests/pictures` writes them to that directory instead: look at the difference
+//! before you commit it.
 
 use std::{
     path::PathBuf,

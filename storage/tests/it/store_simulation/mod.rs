@@ -7,8 +7,6 @@
 //! `WALRUS_SIM_SECONDS` adds random seeds, `WALRUS_SIM_SEED` runs one seed,
 //! `WALRUS_SIM_TRACE` prints every step.
 
-#![expect(clippy::print_stdout, reason = "prints the failing seed")]
-
 mod model;
 mod world;
 

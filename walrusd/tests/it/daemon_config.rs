@@ -1,8 +1,6 @@
 //! Settings of the real binary: help, man page, `config print`, and every kind of error. No test
 //! starts a broker.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
-
 use std::{
     fs,
     path::Path,

@@ -1,7 +1,5 @@
 //! When a file of the WAL may be overwritten, step by step on a simulated disk.
 
-#![expect(clippy::unwrap_used, reason = "a test may panic")]
-
 use std::{path::Path, sync::Arc};
 
 use bytes::Bytes;

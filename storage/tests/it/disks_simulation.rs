@@ -2,17 +2,11 @@
 //! fences, drains, disks that are missing for a while, and power cuts. With odd seeds the
 //! write-ahead logs are apart from the segments.
 
-#![expect(clippy::unwrap_used, reason = "what fails here fails the test")]
-
-#[expect(dead_code, reason = "shared with the tests on real files")]
-mod store_support;
-
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng, seq::IteratorRandom as _};
-use store_support::{batch_of, config, id, read_all};
 use walrus_storage::{
     disk::{Disk as _, SimDisk},
     store::{DirectWrites, Move, MoveError, Moved, Store, StoreConfig, StoreDriver, Stores},
@@ -20,6 +14,8 @@ use walrus_storage::{
 };
 use walrus_testing::seeds;
 use walrus_types::{Offset, SegmentId};
+
+use crate::store_support::{batch_of, config, id, read_all};
 
 const DISKS: usize = 3;
 const STEPS: u32 = 800;

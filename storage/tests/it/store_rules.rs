@@ -1,21 +1,18 @@
 //! The rules of segments and of the store, one in each test, in a real folder.
 
-#![expect(clippy::unwrap_used, reason = "what fails in a test's helper fails the test")]
-
-mod store_support;
-
 use std::{
     fs,
     sync::{Arc, mpsc},
 };
 
 use bytes::Bytes;
-use store_support::*;
 use walrus_storage::{
     segment::{AppendError, CutError, ReadError},
     store::Store,
 };
 use walrus_types::{Offset, TimestampMs};
+
+use crate::store_support::*;
 
 const ALL: Offset = Offset(i64::MAX);
 

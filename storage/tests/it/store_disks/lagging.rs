@@ -13,10 +13,8 @@ use walrus_storage::{
 };
 use walrus_types::{Offset, SegmentId};
 
-use crate::{
-    failing::{Counter, Failing},
-    store_support::*,
-};
+use super::failing::{Counter, Failing};
+use crate::store_support::*;
 
 const DIR: &str = "/store";
 const BATCHES: i64 = 20;

@@ -1,8 +1,5 @@
 //! One seeded run: operations, faults, crashes, and the comparison with the model.
 
-#![expect(clippy::unwrap_used, reason = "what fails here fails the test")]
-#![expect(clippy::print_stdout, reason = "the trace of a failing seed")]
-
 mod config;
 mod damage;
 mod direct;
@@ -26,7 +23,7 @@ use walrus_types::{
     Epoch, Offset, PartitionIndex, SegmentId, TimestampMs, TopicId, TopicPartition, batch,
 };
 
-use crate::model::{Model, Op, header};
+use super::model::{Model, Op, header};
 
 const DIR: &str = "/data";
 const PARTITIONS: u128 = 4;

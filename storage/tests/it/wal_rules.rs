@@ -1,7 +1,5 @@
 //! The WAL's promises on the real file system, with its threads.
 
-#![expect(clippy::unwrap_used, reason = "a test may panic")]
-
 use std::{
     io,
     path::Path,

@@ -1,8 +1,6 @@
 //! Starts and stops the real binary: its output, health checks, the lock of the data directory,
 //! signals.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
-
 use std::{
     fs,
     io::{BufRead as _, BufReader, Read as _, Write as _},

@@ -1,7 +1,5 @@
 //! Shared by the store's tests: batches, ids, and a store in a real folder.
 
-#![expect(clippy::unwrap_used, reason = "what fails here fails the test")]
-
 use std::{
     path::Path,
     sync::{Arc, mpsc},

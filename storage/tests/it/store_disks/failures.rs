@@ -18,10 +18,8 @@ use walrus_storage::{
 };
 use walrus_types::{Offset, SegmentId};
 
-use crate::{
-    failing::{Counter, Failing},
-    store_support::{self, batch_of, id, read_all},
-};
+use super::failing::{Counter, Failing};
+use crate::store_support::{self, batch_of, id, read_all};
 
 const ERRORS: [i32; 2] = [libc::EIO, libc::ENOSPC];
 

@@ -1,0 +1,7 @@
+//! The store and its disk: direct writes, failing operations, damage.
+
+mod direct;
+mod failing;
+mod failures;
+mod healing;
+mod lagging;

@@ -1,0 +1,18 @@
+//! The console without a terminal and without a cluster: its keys, screens and recordings.
+
+#[cfg(test)]
+mod acting;
+#[cfg(test)]
+mod anything;
+#[cfg(test)]
+mod latest;
+#[cfg(test)]
+mod recording;
+#[cfg(test)]
+mod records;
+#[cfg(test)]
+mod screens;
+#[cfg(test)]
+mod travel;
+#[cfg(test)]
+mod update;
