@@ -5,4 +5,5 @@
 pub mod cluster;
 pub mod docs;
 pub mod metadata;
+pub mod planted;
 pub mod seeds;

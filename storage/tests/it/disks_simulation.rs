@@ -12,7 +12,7 @@ use walrus_storage::{
     store::{DirectWrites, Move, MoveError, Moved, Store, StoreConfig, StoreDriver, Stores},
     wal::{Done, WalConfig},
 };
-use walrus_testing::seeds;
+use walrus_testing::{planted_bugs, seeds};
 use walrus_types::{Offset, SegmentId};
 
 use crate::store_support::{batch_of, config, id, read_all};
@@ -232,27 +232,15 @@ fn what_was_confirmed_is_on_exactly_one_disk_after_a_power_cut() {
     assert!(moves > 0, "no segment was moved");
 }
 
-#[cfg(feature = "planted")]
-#[test]
-fn every_planted_bug_is_caught() {
-    let planted = [
-        "fence-on-first-disk",
-        "moved-before-flush",
-        "first-copy-kept",
-        "copies-not-read",
-        "ack-before-flush",
-        "released-before-flush",
-    ];
-    walrus_types::planted::assert_each_is_caught(
-        &planted.map(|bug| (bug, 300)),
-        "one_planted_bug_is_caught",
-    );
-}
-
-#[cfg(feature = "planted")]
-#[test]
-#[ignore = "run by every_planted_bug_is_caught, with a bug"]
-fn one_planted_bug_is_caught() {
-    // With the logs apart.
-    seeds::catch(walrus_types::planted::bug_and_seeds(), |seed| run(2 * seed + 1));
-}
+// Odd seeds keep the write-ahead logs apart from their disks.
+planted_bugs!(
+    |seed| run(2 * seed + 1),
+    [
+        ("fence-on-first-disk", 300),
+        ("moved-before-flush", 300),
+        ("first-copy-kept", 300),
+        ("copies-not-read", 300),
+        ("ack-before-flush", 300),
+        ("released-before-flush", 300)
+    ]
+);

@@ -14,7 +14,7 @@ use walrus_storage::{
     disk::{Disk as _, SimDisk, SimFaults},
     wal::{AppendRefused, Entry, Wal, WalConfig, WalDriver, WalOpenError, WalStep},
 };
-use walrus_testing::seeds;
+use walrus_testing::{planted_bugs, seeds};
 use walrus_types::chance::Chance;
 
 use crate::wal_model::{Allowed, Model, Seen, body_of, head_of};
@@ -294,31 +294,19 @@ fn a_log_keeps_its_promises_on_a_disk_that_fails() {
     });
 }
 
-/// Planted bugs, and the number of seeds within which each must be caught.
-#[cfg(feature = "planted")]
-const PLANTED: &[(&str, u64)] = &[
-    ("flush-skipped", 100),
-    ("ack-before-flush", 100),
-    ("tail-not-cut", 5000),
-    ("cut-at-later-group", 1000),
-    ("unsure-trusted", 5000),
-    ("unreleased-erased", 1000),
-    ("first-header-erased", 5000),
-];
-
-/// Each bug runs in its own process, with the test below.
-#[cfg(feature = "planted")]
-#[test]
-fn every_planted_bug_is_caught() {
-    walrus_types::planted::assert_each_is_caught(PLANTED, "one_planted_bug_is_caught");
-}
-
-#[cfg(feature = "planted")]
-#[test]
-#[ignore = "run by every_planted_bug_is_caught, with a bug"]
-fn one_planted_bug_is_caught() {
-    seeds::catch(walrus_types::planted::bug_and_seeds(), |seed| Life::new(seed).run());
-}
+// Planted bugs, and the number of seeds within which each must be caught.
+planted_bugs!(
+    |seed| Life::new(seed).run(),
+    [
+        ("flush-skipped", 100),
+        ("ack-before-flush", 100),
+        ("tail-not-cut", 5000),
+        ("cut-at-later-group", 1000),
+        ("unsure-trusted", 5000),
+        ("unreleased-erased", 1000),
+        ("first-header-erased", 5000),
+    ]
+);
 
 /// Seeds that have found a bug.
 #[test]

@@ -10,7 +10,8 @@
 mod model;
 mod world;
 
-use walrus_testing::seeds;
+use walrus_testing::{planted_bugs, seeds};
+
 use world::World;
 
 /// The number of steps of one seed.
@@ -34,31 +35,19 @@ fn seeds_that_have_found_a_bug_pass() {
     }
 }
 
-/// Planted bugs, and the number of seeds within which each must be caught.
-#[cfg(feature = "planted")]
-const PLANTED: &[(&str, u64)] = &[
-    ("control-record-lost", 100),
-    ("released-before-flush", 300),
-    ("direct-unannounced", 1000),
-    ("direct-unflushed", 1000),
-    ("direct-name-unflushed", 1000),
-    ("announcement-released", 5000),
-    ("direct-after-truncation", 1000),
-];
-
-/// Each bug runs in its own process, with the test below.
-#[cfg(feature = "planted")]
-#[test]
-fn every_planted_bug_is_caught() {
-    walrus_types::planted::assert_each_is_caught(PLANTED, "one_planted_bug_is_caught");
-}
-
-#[cfg(feature = "planted")]
-#[test]
-#[ignore = "run by every_planted_bug_is_caught, with a bug"]
-fn one_planted_bug_is_caught() {
-    seeds::catch(walrus_types::planted::bug_and_seeds(), run);
-}
+// Planted bugs, and the number of seeds within which each must be caught.
+planted_bugs!(
+    run,
+    [
+        ("control-record-lost", 100),
+        ("released-before-flush", 300),
+        ("direct-unannounced", 1000),
+        ("direct-unflushed", 1000),
+        ("direct-name-unflushed", 1000),
+        ("announcement-released", 5000),
+        ("direct-after-truncation", 1000),
+    ]
+);
 
 /// Returns the number of restarts.
 fn run(seed: u64) -> u64 {

@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, path::Path, time::Duration};
 
 use walrus_playbook::{parse, spec::Playbook};
 use walrus_sim::playbook::{Parameters, Plan, SimulationResult, play};
+use walrus_testing::planted_bugs;
 
 /// Faults of most kinds, in three minutes.
 const MIXED: &str = "
@@ -160,44 +161,33 @@ fn an_unsupported_playbook_step_is_refused_by_name() {
     }
 }
 
-/// Planted bugs, and the number of seeds within which a playbook must find each: with the invariants of
-/// the cluster, and then only by what clients see.
-#[cfg(feature = "planted")]
-const PLANTED: &[(&str, u64)] = &[
-    ("ack-before-flush", 40),
-    ("fence-one-too-few", 40),
-    ("table-forgotten", 40),
-    ("uncommitted-served", 40),
-    ("old-offset-committed", 40),
-    ("flush-skipped", 40),
-    ("released-before-flush", 40),
-    ("control-record-lost", 40),
-];
+// Planted bugs, and the number of seeds within which a playbook must find each: with the invariants of
+// the cluster, and then only by what clients see.
+planted_bugs!(
+    search = catch,
+    [
+        ("ack-before-flush", 40),
+        ("fence-one-too-few", 40),
+        ("table-forgotten", 40),
+        ("uncommitted-served", 40),
+        ("old-offset-committed", 40),
+        ("flush-skipped", 40),
+        ("released-before-flush", 40),
+        ("control-record-lost", 40),
+    ]
+);
 
 #[cfg(feature = "planted")]
-#[test]
-fn every_planted_bug_is_caught() {
-    walrus_types::planted::assert_each_is_caught(PLANTED, "one_planted_bug_is_caught");
-}
-
-#[cfg(feature = "planted")]
-#[test]
-#[ignore = "run by every_planted_bug_is_caught, with a bug"]
-fn one_planted_bug_is_caught() {
-    let (bug, seeds_max) = walrus_types::planted::bug_and_seeds();
+fn catch(bug: String, seeds_max: u64) {
     let plan = mixed();
-    let caught = |as_clients| {
-        let takes =
-            (1..=seeds_max).map(|seed| Parameters { seed, as_clients, ..Parameters::default() });
-        takes.into_iter().find_map(|parameters| {
+    let first_failure = |as_clients| {
+        (1..=seeds_max).find_map(|seed| {
+            let parameters = Parameters { seed, as_clients, ..Parameters::default() };
             let broken = play(&plan, &parameters, false).broken?;
-            Some((parameters.seed, broken))
+            Some(format!("seed {seed}: {}", broken.to_string().trim()))
         })
     };
-    let told = [false, true].map(|as_clients| match caught(as_clients) {
-        Some((seed, broken)) => format!("seed {seed}: {}", broken.to_string().trim()),
-        None => "no seed".to_owned(),
-    });
-    println!("{bug} caught by {}; by clients alone: {}", told[0], told[1]);
-    assert_ne!(told[0], "no seed");
+    let by_invariants = first_failure(false).expect("no seed has caught the bug");
+    let by_clients = first_failure(true).unwrap_or_else(|| "no seed".to_owned());
+    println!("{bug} caught by {by_invariants}; by clients alone: {by_clients}");
 }

@@ -3,7 +3,7 @@
 //! `WALRUS_SIM_SECONDS` is how long to continue with other seeds.
 
 use walrus_sim::{Counts, run};
-use walrus_testing::seeds;
+use walrus_testing::{planted_bugs, seeds};
 
 /// The same worlds each time, and a check that every kind of event happened in them.
 #[test]
@@ -37,40 +37,32 @@ fn a_seed_replays_identically() {
     assert_eq!(once(7), once(7));
 }
 
-/// Planted bugs, and the number of worlds within which each must be found.
-#[cfg(feature = "planted")]
-const PLANTED: &[(&str, u64)] = &[
-    ("fence-one-too-few", 100),
-    ("first-end", 100),
-    ("shortest-end", 100),
-    ("seal-without-copies", 100),
-    ("append-after-proposal", 100),
-    ("lost-disk-votes", 200),
-    ("answer-before-flush", 100),
-    ("ack-before-flush", 100),
-    ("table-forgotten", 100),
-    ("tail-sequences-kept", 100),
-    ("lease-after-proposal", 100),
-    ("late-roll-accepted", 100),
-    ("gap-accepted", 100),
-    ("uncommitted-served", 100),
-    ("unknown-called-not-stored", 400),
-    ("gap-judged", 400),
-    ("failed-log-goes-on", 400),
-];
-
-/// Each bug runs in a process of its own, with the test below.
-#[cfg(feature = "planted")]
-#[test]
-fn every_planted_bug_is_caught() {
-    walrus_types::planted::assert_each_is_caught(PLANTED, "one_planted_bug_is_caught");
-}
+// Planted bugs, and the number of worlds within which each must be found.
+planted_bugs!(
+    search = catch,
+    [
+        ("fence-one-too-few", 100),
+        ("first-end", 100),
+        ("shortest-end", 100),
+        ("seal-without-copies", 100),
+        ("append-after-proposal", 100),
+        ("lost-disk-votes", 200),
+        ("answer-before-flush", 100),
+        ("ack-before-flush", 100),
+        ("table-forgotten", 100),
+        ("tail-sequences-kept", 100),
+        ("lease-after-proposal", 100),
+        ("late-roll-accepted", 100),
+        ("gap-accepted", 100),
+        ("uncommitted-served", 100),
+        ("unknown-called-not-stored", 400),
+        ("gap-judged", 400),
+        ("failed-log-goes-on", 400),
+    ]
+);
 
 #[cfg(feature = "planted")]
-#[test]
-#[ignore = "run by every_planted_bug_is_caught, with a bug"]
-fn one_planted_bug_is_caught() {
-    let (bug, seeds_max) = walrus_types::planted::bug_and_seeds();
+fn catch(bug: String, seeds_max: u64) {
     let failure = (1..=seeds_max).find_map(|seed| run(seed, false).err()).expect("caught");
     let what = failure.what.lines().nth(1).unwrap_or(&failure.what);
     println!("{bug} caught by seed {}: {what}", failure.seed);
