@@ -5,7 +5,6 @@ use std::{
     fs,
     path::{Path, PathBuf},
     sync::Arc,
-    time::{Duration, Instant},
 };
 
 use walrus_storage::{
@@ -13,6 +12,7 @@ use walrus_storage::{
     store::{DeletionStats, PrunedHeld, Removal, Store, StoreConfig},
     wal::WalConfig,
 };
+use walrus_testing::wait::until;
 use walrus_types::{
     Offset,
     batch::{self, BatchHeader},
@@ -180,10 +180,9 @@ fn deleted_batches_leave_the_write_ahead_log_and_the_others_survive_a_crash() {
             store = open_with(dir.path(), config).0;
             store.erase_wal();
         }
-        let began = Instant::now();
-        while let [file, ..] = &files_with(dir.path(), SECRET)[..] {
-            assert!(began.elapsed().as_secs() < 60, "{batches} batches: {}", file.display());
-            std::thread::sleep(Duration::from_millis(100));
+        let is_erased = || files_with(dir.path(), SECRET).is_empty();
+        if until("the erasure", is_erased).is_err() {
+            panic!("{batches} batches: {:?}", files_with(dir.path(), SECRET));
         }
         kept.extend(fill(&store.segment(stays), 2));
         drop(store);

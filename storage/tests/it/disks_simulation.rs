@@ -111,12 +111,17 @@ impl World {
             .lock()
             .iter()
             .filter(|(id, _)| which(id))
-            .map(|(id, it)| (*id, it.bytes.len()))
+            .map(|(id, written)| (*id, written.bytes.len()))
             .collect();
         let model = Arc::clone(&self.model);
         Box::new(move |result| {
-            for (id, length) in lengths.into_iter().filter(|_| result.is_ok()) {
-                model.lock().entry(id).and_modify(|it| it.confirmed = it.confirmed.max(length));
+            if result.is_err() {
+                return;
+            }
+            for (id, length) in lengths {
+                if let Some(written) = model.lock().get_mut(&id) {
+                    written.confirmed = written.confirmed.max(length);
+                }
             }
         })
     }
@@ -142,7 +147,9 @@ impl World {
             40..44 => driver.begin_checkpoint().unwrap(),
             44..48 => driver.finish_checkpoint().unwrap(),
             48..50 => driver.sweep().unwrap(),
-            _ => drop(driver.step_wal()),
+            _ => {
+                driver.step_wal();
+            }
         }
     }
 
@@ -172,8 +179,8 @@ impl World {
         (0..DISKS).for_each(|at| node.stores.set_drains(&path(at), path(at) == drains.path));
         // The broker moves only what the metadata has sealed, which is committed.
         let is_committed = |id: &SegmentId| {
-            !self.away.contains(id)
-                && self.model.lock().get(id).is_some_and(|it| it.confirmed == it.bytes.len())
+            let is_confirmed = |written: &Written| written.confirmed == written.bytes.len();
+            !self.away.contains(id) && self.model.lock().get(id).is_some_and(is_confirmed)
         };
         let Some(id) =
             drains.store.segments().into_iter().filter(is_committed).choose(&mut self.random)
@@ -241,6 +248,6 @@ planted_bugs!(
         ("first-copy-kept", 300),
         ("copies-not-read", 300),
         ("ack-before-flush", 300),
-        ("released-before-flush", 300)
+        ("released-before-flush", 300),
     ]
 );

@@ -4,7 +4,7 @@ use std::{
     io,
     path::Path,
     sync::{Arc, mpsc},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use bytes::Bytes;
@@ -15,6 +15,7 @@ use walrus_storage::{
         WalOpenError, WalOpened, WalStep,
     },
 };
+use walrus_testing::wait::{PATIENCE, until};
 
 const BACKENDS: [Backend; 2] = [Backend::Auto, Backend::Blocking];
 
@@ -72,16 +73,6 @@ fn append(wal: &Wal, names: std::ops::Range<u32>, body_bytes: usize) -> Vec<Lsn>
     done.into_iter().map(|(_, lsn)| lsn).collect()
 }
 
-/// Waits until `is_so`, for something that another thread does.
-#[track_caller]
-fn wait_for(is_so: impl Fn() -> bool) {
-    let begun = Instant::now();
-    while !is_so() {
-        assert!(begun.elapsed() < Duration::from_secs(10), "it never came true");
-        std::thread::sleep(Duration::from_millis(1));
-    }
-}
-
 #[test]
 fn what_was_appended_is_replayed_in_order() {
     for backend in BACKENDS {
@@ -119,7 +110,7 @@ fn released_files_are_overwritten_and_only_the_rest_is_replayed() {
         let dir = tempfile::tempdir().unwrap();
         let (wal, ..) = open(dir.path(), backend);
         wal.make_all_files();
-        wait_for(|| wal.stats().files_ready == 4);
+        until("all files", || wal.stats().files_ready == 4).unwrap();
         let mut last = Lsn::ZERO;
         for round in 1..200 {
             last = *append(&wal, round * 10..round * 10 + 10, 1000).last().unwrap();
@@ -142,7 +133,7 @@ fn a_full_log_refuses_appends_until_groups_are_released() {
     let (sender, done) = mpsc::channel();
     let mut name = 0;
     wal.make_all_files();
-    wait_for(|| wal.stats().files_ready == 4);
+    until("all files", || wal.stats().files_ready == 4).unwrap();
     let mut full = 0;
     while full < 100 {
         let sender = sender.clone();
@@ -161,7 +152,7 @@ fn a_full_log_refuses_appends_until_groups_are_released() {
     assert!(wal.stats().ring_full && wal.stats().queued_bytes > 0);
     wal.release(wal.stats().durable);
     for _ in 0..name {
-        done.recv_timeout(Duration::from_secs(10)).expect("nothing is held up").unwrap();
+        done.recv_timeout(PATIENCE).expect("nothing is held up").unwrap();
     }
     assert!(wal.stats().refused_full > 0 && !wal.stats().ring_full);
 }
@@ -185,7 +176,7 @@ fn an_idle_log_ends_with_a_group_that_records_the_last_one_as_durable() {
         let dir = tempfile::tempdir().unwrap();
         let (wal, ..) = open(dir.path(), backend);
         let lsn = append(&wal, 0..1, 10)[0];
-        wait_for(|| wal.stats().durable == lsn.next());
+        until("the mark", || wal.stats().durable == lsn.next()).unwrap();
         std::thread::sleep(Duration::from_millis(10));
         assert_eq!(wal.stats().next.0, lsn.0 + 2, "one mark is enough");
     }
@@ -198,7 +189,7 @@ fn a_log_that_is_used_creates_all_its_files() {
     append(&wal, 0..1, 10);
     assert_eq!(wal.stats().files_ready, 1);
     append(&wal, 1..10, 4000);
-    wait_for(|| wal.stats().files_ready == 4);
+    until("all files", || wal.stats().files_ready == 4).unwrap();
 }
 
 #[test]

@@ -106,7 +106,9 @@ fn odd((nodes, partitions, seed, name): (usize, usize, u64, String)) -> Event {
             vitals.uptime_ms = seed;
             vitals.wal.used_bytes = u64::MAX;
             vitals.wal.flush_counts = vec![u64::MAX; 40];
-            vitals.disk = vitals.disk.filter(|_| seed.is_multiple_of(2));
+            if !seed.is_multiple_of(2) {
+                vitals.disk = None;
+            }
             if let Some(disk) = &mut vitals.disk {
                 disk.free_bytes = u64::MAX;
             }

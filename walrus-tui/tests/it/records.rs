@@ -53,7 +53,9 @@ fn happen(snapshot: &mut Snapshot, simulated: &mut Simulated, what: Happens) {
             simulated.step();
             *snapshot = simulated.snapshot();
         }
-        Happens::Gone(topic) if topics > 0 => drop(snapshot.topics.remove(at(topic))),
+        Happens::Gone(topic) if topics > 0 => {
+            snapshot.topics.remove(at(topic));
+        }
         Happens::Made(name) if topics > 0 => {
             let mut made = snapshot.topics[0].clone();
             Arc::make_mut(&mut made).topic = name;
@@ -64,7 +66,8 @@ fn happen(snapshot: &mut Snapshot, simulated: &mut Simulated, what: Happens) {
         Happens::Moved(topic, base) if topics > 0 => {
             let partitions = &mut Arc::make_mut(&mut snapshot.topics[at(topic)]).partitions;
             for (at, one) in (0..).zip(partitions.iter_mut().step_by(2)) {
-                (one.base, one.leader_serves) = (Offset(base), base % 2 == 0);
+                one.base = Offset(base);
+                one.leader_serves = base % 2 == 0;
                 one.segments = base.unsigned_abs() % 9 + at;
                 one.leader = NodeId(i32::try_from(base % 4).unwrap_or(0));
                 one.members.truncate(usize::from(base % 3 == 0));
@@ -144,7 +147,7 @@ proptest! {
             let mut anew_lists = Lists::default();
             for (lists, model) in [(&mut lists, &model), (&mut anew_lists, &anew)] {
                 let listed = lists.of_mut(Listing::Partitions);
-                (listed.order, listed.reversed) = (order % 4, reversed);
+                listed.order = order % 4; listed.reversed = reversed;
                 listed.filter = filter.to_owned();
                 lists.refresh(Listing::Partitions, model);
             }
@@ -267,7 +270,8 @@ fn what_nodes_say_of_their_files_stays_until_they_say_something_else() {
     let mut anew = short.clone();
     for entry in &mut anew.nodes {
         let vitals = entry.vitals.as_mut().unwrap();
-        (vitals.uptime_ms, vitals.gc) = (0, None);
+        vitals.uptime_ms = 0;
+        vitals.gc = None;
     }
     let anew = walrus_recording::between(&short, &anew).unwrap().onto(&short).unwrap();
     assert!(gc(&anew).iter().all(Option::is_none));

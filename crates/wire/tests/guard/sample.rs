@@ -47,8 +47,8 @@ impl Writer<'_> {
         let mut tags: Vec<(u32, Vec<u8>)> = Vec::new();
         if self.style == Style::Plain {
             for Field(_, versions, null, tag, kind) in fields {
-                let Some(tag) = tag.filter(|_| versions.holds(self.version)) else { continue };
-                if self.rng.random() {
+                let Some(tag) = *tag else { continue };
+                if versions.holds(self.version) && self.rng.random() {
                     let outer = std::mem::take(&mut self.out);
                     self.value(kind, null.holds(self.version));
                     tags.push((tag, std::mem::replace(&mut self.out, outer)));

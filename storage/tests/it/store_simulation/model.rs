@@ -66,8 +66,12 @@ impl Model {
                 self.segment(*id).sealed = true;
             }
             Op::State(id, bytes) => self.segment(*id).state = Some(bytes.clone()),
-            Op::Prune(id) => drop(self.segments.remove(id)),
-            Op::Control(key, value) => drop(self.controls.insert(*key, value.clone())),
+            Op::Prune(id) => {
+                self.segments.remove(id);
+            }
+            Op::Control(key, value) => {
+                self.controls.insert(*key, value.clone());
+            }
         }
     }
 

@@ -95,7 +95,11 @@ impl World {
             0..280 => self.append(),
             280..330 => self.hurry(),
             330..520 => self.wal_step(),
-            520..600 => drop(self.driver().step_direct() || self.driver().erase_wal()),
+            520..600 => {
+                if !self.driver().step_direct() {
+                    self.driver().erase_wal();
+                }
+            }
             600..680 => self.driven(|driver| driver.flush().is_ok()),
             680..720 => self.driven(|driver| driver.begin_checkpoint().is_ok()),
             720..780 => self.driven(|driver| driver.finish_checkpoint().is_ok()),
