@@ -1,13 +1,10 @@
 //! Settings of the real binary: help, man page, `config print`, and every kind of error. No test
 //! starts a broker.
 
-use std::{
-    fs,
-    path::Path,
-    process::{Command, Output},
-};
+use std::{fs, path::Path, process::Command};
 
 use serde_json::Value;
+use walrus_testing::process::{self, Outcome};
 
 /// A run of the binary in an empty folder, with its own environment.
 struct Run<'a> {
@@ -19,23 +16,19 @@ struct Run<'a> {
 
 impl Run<'_> {
     #[track_caller]
-    fn go(&self) -> (i32, String, String) {
+    fn go(&self) -> Outcome {
         let folder = tempfile::tempdir().unwrap();
         if let Some(saved) = self.file {
             fs::write(folder.path().join("w.yaml"), saved).unwrap();
         }
-        let Output { status, stdout, stderr } = Command::new(env!("CARGO_BIN_EXE_walrusd"))
-            .args(self.args)
-            .current_dir(folder.path())
-            .env_clear()
-            .envs(self.env.iter().copied())
-            .output()
-            .unwrap();
-        let text = |bytes| String::from_utf8(bytes).unwrap();
+        let mut command = Command::new(env!("CARGO_BIN_EXE_walrusd"));
+        command.args(self.args).current_dir(folder.path());
+        command.env_clear().envs(self.env.iter().copied());
+        let outcome = process::run(&mut command).unwrap();
         let left: Vec<_> =
-            fs::read_dir(folder.path()).unwrap().map(|e| e.unwrap().file_name()).collect();
+            fs::read_dir(folder.path()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
         assert!(left.iter().all(|name| Path::new(name) == Path::new("w.yaml")), "left {left:?}");
-        (status.code().unwrap(), text(stdout), text(stderr))
+        outcome
     }
 }
 
@@ -48,8 +41,8 @@ fn print(args: &[&str], env: &[(&str, &str)], file: Option<&str>) -> Vec<Value> 
 fn print_saved(args: &[&str], env: &[(&str, &str)], file: Option<&[u8]>) -> Vec<Value> {
     let args: Vec<&str> =
         ["config", "print", "-o", "json"].into_iter().chain(args.iter().copied()).collect();
-    let (code, out, err) = Run { args: &args, env, file }.go();
-    assert_eq!(code, 0, "{err}");
+    let Outcome { status, out, err, .. } = Run { args: &args, env, file }.go();
+    assert_eq!(status, 0, "{err}");
     let document: Value = serde_json::from_str(&out).unwrap();
     document["items"].as_array().unwrap().clone()
 }
@@ -67,8 +60,8 @@ fn one(items: &[Value], key: &str) -> String {
 #[test]
 fn help_shows_examples_variables_and_exit_codes() {
     for flag in ["-h", "--help"] {
-        let (code, out, _) = Run { args: &[flag], env: &[], file: None }.go();
-        assert_eq!(code, 0);
+        let Outcome { status, out, .. } = Run { args: &[flag], env: &[], file: None }.go();
+        assert_eq!(status, 0);
         for part in [
             "Examples:\n  walrusd\n",
             "kcat -P -b 127.0.0.1:9091",
@@ -80,14 +73,14 @@ fn help_shows_examples_variables_and_exit_codes() {
             assert!(out.contains(part), "{flag} shows no {part:?}:\n{out}");
         }
     }
-    let (code, out, _) = Run { args: &["--version"], env: &[], file: None }.go();
-    assert_eq!((code, out), (0, format!("walrusd {}\n", env!("CARGO_PKG_VERSION"))));
+    let Outcome { status, out, .. } = Run { args: &["--version"], env: &[], file: None }.go();
+    assert_eq!((status, out), (0, format!("walrusd {}\n", env!("CARGO_PKG_VERSION"))));
 }
 
 #[test]
 fn every_setting_is_in_the_man_page_and_in_the_keys() {
-    let (_, man, _) = Run { args: &["man"], env: &[], file: None }.go();
-    let (_, keys, _) = Run { args: &["config", "keys"], env: &[], file: None }.go();
+    let Outcome { out: man, .. } = Run { args: &["man"], env: &[], file: None }.go();
+    let Outcome { out: keys, .. } = Run { args: &["config", "keys"], env: &[], file: None }.go();
     assert!(man.starts_with(".ie"), "{man}");
     for item in print(&[], &[], None) {
         let key = item["key"].as_str().unwrap();
@@ -121,7 +114,7 @@ fn what_is_printed_as_yaml_is_read_back_as_the_same() {
     let env = [("RUST_LOG", "info,walrusd=trace"), ("WALRUS_RETENTION_BYTES", "1GiB")];
     let print_args: Vec<&str> =
         ["config", "print", "-o", "yaml"].into_iter().chain(args.iter().copied()).collect();
-    let (_, yaml, _) = Run { args: &print_args, env: &env, file: None }.go();
+    let Outcome { out: yaml, .. } = Run { args: &print_args, env: &env, file: None }.go();
     let first = print(args, &env, None);
     let again = print(&["--config", "w.yaml"], &[], Some(&yaml));
     for (one, other) in first.iter().zip(&again) {
@@ -164,9 +157,9 @@ fn a_file_that_cannot_be_read_is_refused_with_the_cause_and_the_line() {
         (b"node:\n  rack: M\xfcnchen\n", "line 2 is not UTF-8: save the file as UTF-8"),
         (b"n\0o\0d\0e\0:\0", "or UTF-16 without a byte-order mark"),
     ] {
-        let (code, _, err) =
+        let Outcome { status, err, .. } =
             Run { args: &["--config", "w.yaml"], env: &[], file: Some(saved) }.go();
-        assert_eq!(code, 2, "{err}");
+        assert_eq!(status, 2, "{err}");
         assert!(err.contains(expected), "{expected}: {err}");
     }
 }
@@ -381,8 +374,9 @@ fn every_bad_value_is_refused_with_its_name_and_place_before_anything_is_touched
         if !file.is_empty() {
             args.extend(["--config", "w.yaml"]);
         }
-        let (code, out, err) = Run { args: &args, env, file: Some(file.as_bytes()) }.go();
-        assert_eq!((code, out.as_str()), (2, ""), "{args:?} {env:?} {file:?}: {err}");
+        let Outcome { status, out, err, .. } =
+            Run { args: &args, env, file: Some(file.as_bytes()) }.go();
+        assert_eq!((status, out.as_str()), (2, ""), "{args:?} {env:?} {file:?}: {err}");
         for line in *expected {
             assert!(err.contains(line), "{args:?} {env:?} {file:?} wants {line:?}:\n{err}");
         }
@@ -412,25 +406,27 @@ fn a_cluster_is_joined_or_formed_by_any_kind_of_setting() {
             assert!(found.starts_with(&format!("{expected} ")), "{found}");
         }
     }
-    let (_, help, _) = Run { args: &["--help"], env: &[], file: None }.go();
+    let Outcome { out: help, .. } = Run { args: &["--help"], env: &[], file: None }.go();
     assert!(help.contains("--join node1:6001") && help.contains("--peers 10.0.0.1"), "{help}");
 }
 
 #[test]
 fn a_file_that_is_not_there_and_a_flag_that_is_unknown_are_refused() {
-    let (code, _, err) = Run { args: &["--config", "none.yaml"], env: &[], file: None }.go();
-    assert_eq!(code, 2);
+    let Outcome { status, err, .. } =
+        Run { args: &["--config", "none.yaml"], env: &[], file: None }.go();
+    assert_eq!(status, 2);
     assert!(err.contains("\"none.yaml\" (from --config) cannot be read"), "{err}");
-    let (code, _, err) = Run { args: &["--prot", "1"], env: &[], file: None }.go();
-    assert_eq!(code, 2);
+    let Outcome { status, err, .. } = Run { args: &["--prot", "1"], env: &[], file: None }.go();
+    assert_eq!(status, 2);
     assert!(err.contains("--port"), "a similar flag is named: {err}");
 }
 
 #[test]
 fn a_variable_that_nobody_reads_is_told() {
     let env = [("WALRUS_RETENTION_BYTE", "1")];
-    let (code, _, err) = Run { args: &["config", "print"], env: &env, file: None }.go();
-    assert_eq!(code, 0);
+    let Outcome { status, err, .. } =
+        Run { args: &["config", "print"], env: &env, file: None }.go();
+    assert_eq!(status, 0);
     assert!(err.contains("WALRUS_RETENTION_BYTE is set and has no effect"), "{err}");
 }
 
@@ -446,9 +442,10 @@ fn a_variable_that_somebody_else_reads_causes_no_warning() {
         ("WALRUS_PORT", "tcp://10.0.0.1:9091"),
         ("WALRUS_PORT_9091_TCP_ADDR", "10.0.0.1"),
     ];
-    let (code, _, err) = Run { args: &["config", "print"], env: &env, file: None }.go();
-    assert_eq!((code, err.as_str()), (0, ""));
-    let (_, _, err) =
+    let Outcome { status, err, .. } =
+        Run { args: &["config", "print"], env: &env, file: None }.go();
+    assert_eq!((status, err.as_str()), (0, ""));
+    let Outcome { err, .. } =
         Run { args: &["config", "print"], env: &[("WALRUS_PORT", "1")], file: None }.go();
     assert!(err.contains("WALRUS_PORT is set and has no effect"), "{err}");
 }

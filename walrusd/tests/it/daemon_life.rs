@@ -6,41 +6,61 @@ use std::{
     io::{BufRead as _, BufReader, Read as _, Write as _},
     net::{SocketAddr, TcpStream},
     path::Path,
-    process::{Child, Command, Stdio},
+    process::{Child, Command},
     sync::mpsc,
     thread,
-    time::Duration,
 };
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
+use walrus_testing::{
+    http::{AdminPort, Response},
+    process,
+    wait::PATIENCE,
+};
 
-/// Much longer than any step takes. A test that waits longer hangs.
-const PATIENCE: Duration = Duration::from_secs(60);
+const SMALL_LOG: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/small.yaml");
 
 /// A running node; killed when the test ends before it does.
 struct Node {
     child: Child,
-    admin: SocketAddr,
+    admin: AdminPort,
     banner: String,
 }
 
-fn command(root: &Path, args: &[&str]) -> Command {
+/// A node on free ports, without a settings file.
+fn plain_command(root: &Path) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_walrusd"));
     command
         .args(["--client-port", "0", "--raft-port", "0", "--admin-port", "0", "--data-dir"])
-        .arg(root)
-        .args(args)
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped());
+        .arg(root);
     command
+}
+
+fn command(root: &Path, args: &[&str]) -> Command {
+    let mut command = plain_command(root);
+    command.args(["--config", SMALL_LOG]).args(args);
+    command
+}
+
+/// What a node prints that must end with status 1 instead of starting.
+#[track_caller]
+fn refusal(command: &mut Command) -> String {
+    let outcome = process::run(command).unwrap();
+    assert_eq!(outcome.status, 1, "{outcome:?}");
+    outcome.err
 }
 
 impl Node {
     /// Starts the node and waits until it is ready.
     #[track_caller]
     fn start(root: &Path, args: &[&str]) -> Self {
-        let mut child = command(root, args).spawn().unwrap();
+        Self::start_as(&mut command(root, args))
+    }
+
+    #[track_caller]
+    fn start_as(command: &mut Command) -> Self {
+        let mut child = process::begin(command).unwrap();
         let (tell, told) = mpsc::channel();
         let mut out = BufReader::new(child.stdout.take().unwrap());
         thread::spawn(move || {
@@ -57,41 +77,22 @@ impl Node {
             child.stderr.take().unwrap().read_to_string(&mut err).unwrap();
             panic!("it did not start: {banner}{err}");
         };
-        let admin = admin.split(' ').next().unwrap().parse().unwrap();
+        let admin = AdminPort(admin.split(' ').next().unwrap().parse().unwrap());
         Self { child, admin, banner }
     }
 
-    /// Status line, headers and body of an answer.
-    fn ask(&self, method: &str, path: &str) -> (u16, String, String) {
-        self.ask_for(method, path, "*/*")
-    }
-
-    fn ask_for(&self, method: &str, path: &str, accept: &str) -> (u16, String, String) {
-        self.send(method, path, &format!("Accept: {accept}"), "")
+    fn ask(&self, method: &str, path: &str) -> Response {
+        self.admin.send(method, path, &["Accept: */*"], "").unwrap()
     }
 
     fn post_json(&self, path: &str, body: &Value) -> (u16, Value) {
-        let body = body.to_string();
-        let head = format!("Content-Type: application/json\r\nContent-Length: {}", body.len());
-        let (code, _, body) = self.send("POST", path, &head, &body);
-        (code, serde_json::from_str(&body).unwrap())
-    }
-
-    fn send(&self, method: &str, path: &str, head: &str, body: &str) -> (u16, String, String) {
-        let mut stream = TcpStream::connect(self.admin).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
-        let head = format!("Host: localhost\r\n{head}\r\nConnection: close");
-        write!(stream, "{method} {path} HTTP/1.1\r\n{head}\r\n\r\n{body}").unwrap();
-        let mut text = String::new();
-        stream.read_to_string(&mut text).unwrap();
-        let (head, body) = text.split_once("\r\n\r\n").unwrap();
-        let code = head.split(' ').nth(1).unwrap().parse().unwrap();
-        (code, head.to_lowercase(), body.into())
+        let response = self.admin.post(path, &body.to_string()).unwrap();
+        (response.status, response.json().unwrap())
     }
 
     fn get_json(&self, path: &str) -> (u16, Value) {
-        let (code, _, body) = self.ask("GET", path);
-        (code, serde_json::from_str(&body).unwrap())
+        let response = self.ask("GET", path);
+        (response.status, response.json().unwrap())
     }
 
     fn signal(&self, signal: Signal) {
@@ -103,12 +104,8 @@ impl Node {
     fn end(mut self) -> (i32, String) {
         let stderr = self.child.stderr.take().unwrap();
         let err = thread::spawn(move || std::io::read_to_string(stderr).unwrap());
-        let begun = std::time::Instant::now();
-        while self.child.try_wait().unwrap().is_none() {
-            if begun.elapsed() > PATIENCE {
-                self.child.kill().unwrap();
-            }
-            thread::sleep(Duration::from_millis(5));
+        if process::ended(&mut self.child).is_err() {
+            self.child.kill().unwrap();
         }
         let code = self.child.wait().unwrap().code();
         let err = err.join().unwrap();
@@ -128,7 +125,7 @@ impl Drop for Node {
 fn a_node_without_settings_says_what_it_is_and_stops_when_asked() {
     let root = tempfile::tempdir().unwrap();
     for (signal, start) in [(Signal::TERM, 1), (Signal::INT, 2)] {
-        let node = Node::start(root.path(), &[]);
+        let node = Node::start_as(&mut plain_command(root.path()));
         for part in [
             concat!("walrusd ", env!("CARGO_PKG_VERSION"), ": "),
             "node n1 of ",
@@ -155,14 +152,15 @@ fn a_node_tells_how_it_stands() {
         let (code, body) = node.get_json(path);
         assert_eq!((code, &body["state"]), (200, &Value::from("ready")), "{path}");
     }
-    let (code, head, body) = node.ask("GET", "/metrics");
-    assert_eq!(code, 200);
+    let Response { status, head, body } = node.ask("GET", "/metrics");
+    assert_eq!(status, 200);
     assert!(head.contains("content-type: text/plain; version=0.0.4"), "{head}");
     for line in ["walrus_state{state=\"ready\"} 1", "walrus_connections 0"] {
         assert!(body.lines().any(|one| one == line), "no {line} in {body}");
     }
     let openmetrics = "application/openmetrics-text; version=1.0.0";
-    let (_, head, body) = node.ask_for("GET", "/metrics", openmetrics);
+    let accept = format!("Accept: {openmetrics}");
+    let Response { head, body, .. } = node.admin.send("GET", "/metrics", &[&accept], "").unwrap();
     assert!(head.contains(&format!("content-type: {openmetrics}")), "{head}");
     assert!(body.ends_with("\n# EOF\n"), "{body}");
     for name in ["process_resident_memory_bytes", "process_cpu_seconds_total", "process_open_fds"] {
@@ -171,8 +169,8 @@ fn a_node_tells_how_it_stands() {
     let (code, body) = node.get_json("/v1/nothing");
     assert_eq!((code, &body["error"]["code"]), (404, &Value::from("not_found")));
     assert!(body["routes"].as_array().unwrap().contains(&"GET /metrics".into()), "{body}");
-    assert_eq!(node.ask("POST", "/metrics").0, 405);
-    assert_eq!(node.ask("POST", "/test/fail").0, 404, "hooks are closed unless asked for");
+    assert_eq!(node.ask("POST", "/metrics").status, 405);
+    assert_eq!(node.ask("POST", "/test/fail").status, 404, "hooks are closed unless asked for");
     node.signal(Signal::TERM);
     let (code, err) = node.end();
     assert_eq!(code, 0);
@@ -186,9 +184,7 @@ fn a_node_tells_how_it_stands() {
 fn a_second_process_on_the_folder_is_refused_with_the_pid_of_the_first() {
     let root = tempfile::tempdir().unwrap();
     let first = Node::start(root.path(), &[]);
-    let second = command(root.path(), &[]).output().unwrap();
-    let err = String::from_utf8(second.stderr).unwrap();
-    assert_eq!(second.status.code(), Some(1), "{err}");
+    let err = refusal(&mut command(root.path(), &[]));
     assert!(err.contains(&format!("(pid {})", first.child.id())), "{err}");
     assert!(err.contains("\n  next: stop that process"), "{err}");
     assert_eq!(first.get_json("/readyz").0, 200, "the first goes on");
@@ -212,9 +208,7 @@ fn a_folder_that_is_not_this_node_s_is_refused() {
         ("not-a-folder", &[], "cannot make the folder"),
     ] {
         let root = root.path().join(below);
-        let refused = command(&root, args).output().unwrap();
-        let err = String::from_utf8(refused.stderr).unwrap();
-        assert_eq!(refused.status.code(), Some(1), "{err}");
+        let err = refusal(&mut command(&root, args));
         assert!(err.contains(expected) && err.contains("\n  next: "), "{expected}: {err}");
     }
 }
@@ -226,9 +220,7 @@ fn a_node_that_lost_its_metadata_log_founds_no_second_one_under_the_same_name() 
     node.signal(Signal::TERM);
     assert_eq!(node.end().0, 0);
     fs::remove_dir_all(root.path().join("node_1/raft_meta")).unwrap();
-    let refused = command(root.path(), &[]).output().unwrap();
-    let err = String::from_utf8(refused.stderr).unwrap();
-    assert_eq!(refused.status.code(), Some(1), "{err}");
+    let err = refusal(&mut command(root.path(), &[]));
     assert!(err.contains("has no metadata log") && err.contains("\n  next: "), "{err}");
 }
 
@@ -237,13 +229,9 @@ fn a_port_that_is_taken_is_named() {
     let root = tempfile::tempdir().unwrap();
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port().to_string();
-    let refused = Command::new(env!("CARGO_BIN_EXE_walrusd"))
-        .args(["--admin-port", &port, "--client-port", "0", "--raft-port", "0", "--data-dir"])
-        .arg(root.path())
-        .output()
-        .unwrap();
-    let err = String::from_utf8(refused.stderr).unwrap();
-    assert_eq!(refused.status.code(), Some(1), "{err}");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_walrusd"));
+    command.args(["--admin-port", &port, "--client-port", "0", "--raft-port", "0", "--data-dir"]);
+    let err = refusal(command.arg(root.path()));
     assert!(err.contains(&format!("cannot open the admin port on 127.0.0.1:{port}")), "{err}");
 }
 
@@ -258,10 +246,8 @@ fn a_log_file_is_appended_to_and_one_that_cannot_be_opened_is_named() {
     let text = fs::read_to_string(&log).unwrap();
     assert!(text.starts_with("before\n") && text.contains("stopped"), "{text}");
 
-    let refused = command(root.path(), &["--log-file", "/nowhere/w.log"]).output().unwrap();
-    let err = String::from_utf8(refused.stderr).unwrap();
+    let err = refusal(&mut command(root.path(), &["--log-file", "/nowhere/w.log"]));
     assert!(err.contains("cannot open the log file \"/nowhere/w.log\""), "{err}");
-    assert_eq!(refused.status.code(), Some(1));
 }
 
 #[test]
@@ -271,7 +257,7 @@ fn a_node_that_failed_says_why_and_ends_with_1() {
         [("/test/fail", "a test asked for it"), ("/test/panic", "\"test-panic\" panicked")]
     {
         let node = Node::start(root.path(), &["--enable-test-hooks"]);
-        assert_eq!(node.ask("POST", hook).0, 202);
+        assert_eq!(node.ask("POST", hook).status, 202);
         let (code, err) = node.end();
         assert_eq!(code, 1, "{err}");
         assert!(err.contains(why), "{why}: {err}");
@@ -284,14 +270,11 @@ fn a_node_that_failed_says_why_and_ends_with_1() {
 fn a_second_signal_ends_a_node_that_still_drains() {
     let root = tempfile::tempdir().unwrap();
     let node = Node::start(root.path(), &["--enable-test-hooks"]);
-    assert_eq!(node.ask("POST", "/test/hang").0, 202);
+    assert_eq!(node.ask("POST", "/test/hang").status, 202);
     node.signal(Signal::TERM);
-    let begun = std::time::Instant::now();
-    while node.get_json("/readyz").1["state"] != "draining" {
-        assert!(begun.elapsed() < PATIENCE, "it never drains");
-        thread::yield_now();
-    }
+    node.admin.until_contains("/readyz", "draining").unwrap();
     let (code, body) = node.get_json("/readyz");
+    assert_eq!(body["state"], "draining");
     assert_eq!((code, &body["reason"]), (503, &Value::from("draining: the node is stopping")));
     assert_eq!(node.get_json("/healthz").0, 200, "a node that drains is healthy");
     node.signal(Signal::TERM);
@@ -308,11 +291,7 @@ fn a_test_makes_the_disk_full_and_its_next_flush_fail() {
     let sent = json!({"disk": {"full": true}, "clock": {"ahead_s": 7}, "expires_ms": 60_000});
     let (code, body) = node.post_json("/test/fault", &sent);
     assert_eq!((code, &body["disk"]["full"]), (200, &Value::from(true)), "{body}");
-    let begun = std::time::Instant::now();
-    while !node.ask("GET", "/metrics").2.contains("\nwalrus_disk_full 1\n") {
-        assert!(begun.elapsed() < PATIENCE, "the disk is never full");
-        thread::sleep(Duration::from_millis(50));
-    }
+    node.admin.until_contains("/metrics", "\nwalrus_disk_full 1\n").unwrap();
     assert_eq!(node.get_json("/test/fault").1["clock"]["ahead_s"], 7);
     let (_, body) = node.post_json("/test/fault", &json!({"disk": {"fail_next_flush": true}}));
     assert_eq!(body["disk"]["full"], false, "each request replaces all faults: {body}");
