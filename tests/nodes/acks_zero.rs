@@ -4,7 +4,8 @@ use std::{sync::mpsc, thread, time::Duration};
 
 use anyhow::{Result, ensure};
 use walrus_load::topic::{self, Topics};
-use walrus_tests::{Node, NodeSettings, load::until, raw::RawClient};
+use walrus_testing::wait::{eventually, until};
+use walrus_tests::{Node, NodeSettings, raw::RawClient};
 use walrus_types::TimestampMs;
 use walrus_wire::{
     kafka_protocol::{
@@ -68,8 +69,11 @@ fn all_arrive(records: i64, send: fn(&mut RawClient) -> Result<()>) -> Result<()
     let _closed = has_closed.recv_timeout(Duration::from_secs(5));
     node.thaw()?;
     sending.join().expect("the client does not panic")?;
-    until("all records", || end(&node) == Some(records))?;
-    Ok(())
+    eventually("all records", || {
+        let end = end(&node);
+        ensure!(end == Some(records), "the partition ends at {end:?}");
+        Ok(())
+    })
 }
 
 #[test]

@@ -16,11 +16,13 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 use rand::RngExt as _;
 use serde_json::Value;
 use walrus_load::topic::{self, Topics};
+use walrus_testing::wait::{eventually, until};
 use walrus_tests::{
     Addresses, Cluster, Node, NodeSettings,
-    fault::seeded,
+    fault::{Victim, seeded},
     files::the_same_on_all,
-    load::{self, Load, PARTITIONS, read, until},
+    folder,
+    load::{self, Load, PARTITIONS, read},
     raw::RawClient,
 };
 use walrus_wire::kafka_protocol::{
@@ -35,26 +37,19 @@ use walrus_wire::kafka_protocol::{
 
 const NODES: usize = 3;
 
-/// Where a cluster's data lies. It stays there after the test when `WALRUS_KEEP_DATA` is set.
-fn folder() -> Result<tempfile::TempDir> {
-    let keeps = std::env::var_os("WALRUS_KEEP_DATA").is_some();
-    let folder = tempfile::Builder::new().disable_cleanup(keeps).tempdir()?;
-    if keeps {
-        println!("data in {}", folder.path().display());
-    }
-    Ok(folder)
-}
-
 fn three(folder: &tempfile::TempDir) -> Result<Cluster> {
     Cluster::start(folder.path(), NODES, &NodeSettings::default())
 }
 
 /// Three that roll their segments often: what happens falls into rolls, too.
 fn rolling(folder: &tempfile::TempDir) -> Result<Cluster> {
-    let settings = NodeSettings::default()
+    Cluster::start(folder.path(), NODES, &small_segments())
+}
+
+fn small_segments() -> NodeSettings {
+    NodeSettings::default()
         .env("WALRUS_MAX_SEGMENT_BYTES", 128 << 10)
-        .env("WALRUS_MONITOR_CHECK_MS", 50);
-    Cluster::start(folder.path(), NODES, &settings)
+        .env("WALRUS_MONITOR_CHECK_MS", 50)
 }
 
 /// Load on a topic of three copies.
@@ -95,12 +90,7 @@ fn nodes_that_are_told_of_each_other_form_one_cluster_and_find_it_again() -> Res
         ensure!(cluster.node_mut(id).terminate()?.success());
     }
     // In another order than they were started in, and none of them founds anything.
-    for id in [3, 1, 2] {
-        cluster.node_mut(id).spawn()?;
-    }
-    for id in cluster.ids() {
-        cluster.node_mut(id).wait_ready()?;
-    }
+    cluster.restart([3, 1, 2])?;
     cluster.wait_until_all_are_shown()?;
     ensure!(cluster.shown_by(3)?.id == first.id, "the cluster is another one");
     Ok(())
@@ -217,32 +207,6 @@ fn what_was_acked_is_read_back_from_three_nodes() -> Result<()> {
     verify(load, &cluster)
 }
 
-/// Whom a fault hits.
-#[derive(Debug, Clone, Copy)]
-enum Victim {
-    /// Who leads partition 0, and is not the controller if that can be.
-    Leader,
-    /// Who leads the metadata.
-    Controller,
-    /// A node that does not lead partition 0.
-    Follower,
-}
-
-fn choose(cluster: &Cluster, topic: &str, victim: Victim) -> Result<i32> {
-    let mut chosen = None;
-    until("a leader and a controller", || {
-        chosen = cluster.leader(1, topic, 0).ok().zip(cluster.controller().ok());
-        chosen.is_some()
-    })?;
-    let (leader, controller) = chosen.context("just seen")?;
-    let others = || cluster.ids().into_iter().filter(|id| *id != leader);
-    Ok(match victim {
-        Victim::Leader => leader,
-        Victim::Controller => controller,
-        Victim::Follower => others().find(|id| *id != controller).context("three nodes")?,
-    })
-}
-
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
 fn producers_go_on_when_any_node_is_killed_and_nothing_acked_is_lost() -> Result<()> {
@@ -251,7 +215,7 @@ fn producers_go_on_when_any_node_is_killed_and_nothing_acked_is_lost() -> Result
     let load = load(&cluster, "kills")?;
     load.goes_on("at first")?;
     for victim in [Victim::Follower, Victim::Leader, Victim::Controller] {
-        let id = choose(&cluster, "kills", victim)?;
+        let id = victim.choose(&cluster, "kills")?;
         cluster.node_mut(id).kill()?;
         let first = load.goes_on(&format!("after the {victim:?} was killed"))?;
         println!("{victim:?} {id} killed: nothing waits after {first:?}");
@@ -321,14 +285,11 @@ fn no_topic_is_refused_because_a_node_dies_while_it_is_made_or_grows() -> Result
 /// Kills a node and waits until another says that it is fenced.
 fn kill_and_see(cluster: &mut Cluster, victim: i32, asked: i32) -> Result<()> {
     cluster.node_mut(victim).kill()?;
-    until("a fence", || {
-        let nodes = cluster.node(asked).admin_get("/v1/nodes").ok();
-        let nodes: Option<Value> = nodes.and_then(|(_, body)| serde_json::from_str(&body).ok());
-        let nodes = nodes.as_ref().and_then(|nodes| nodes["items"].as_array());
-        let fenced = |node: &Value| node["node"] == victim && node["state"] == "fenced";
-        nodes.is_some_and(|nodes| nodes.iter().any(fenced))
-    })
-    .map(drop)
+    let is_fenced = |node: &Value| node["node"] == victim && node["state"] == "fenced";
+    cluster.node(asked).admin().until_document("/v1/nodes", |list| {
+        list["items"].as_array().is_some_and(|nodes| nodes.iter().any(is_fenced))
+    })?;
+    Ok(())
 }
 
 /// The number of rounds; a long run sets more.
@@ -383,11 +344,11 @@ fn a_node_that_was_away_catches_up_and_then_stands_in_for_the_others() -> Result
 #[ignore = "takes seconds: .ci/run runs it"]
 fn a_frozen_node_is_replaced_and_finds_itself_fenced_when_it_goes_on() -> Result<()> {
     let folder = folder()?;
-    let mut cluster = rolling(&folder)?;
+    let mut cluster = Cluster::start(folder.path(), NODES, &small_segments().real_lease())?;
     let load = load(&cluster, "frozen")?;
     load.goes_on("at first")?;
     for victim in [Victim::Leader, Victim::Controller] {
-        let id = choose(&cluster, "frozen", victim)?;
+        let id = victim.choose(&cluster, "frozen")?;
         cluster.node(id).freeze()?;
         let others = cluster.ids().into_iter().find(|other| *other != id).context("three")?;
         let led_elsewhere = until("another leader of each partition", || {
@@ -431,15 +392,8 @@ fn a_whole_cluster_that_was_killed_has_everything_when_it_is_back() -> Result<()
     let load = load(&cluster, "all")?;
     load.goes_on("at first")?;
     load.until_more(2_000)?;
-    for id in cluster.ids() {
-        cluster.node_mut(id).kill()?;
-    }
-    for id in cluster.ids() {
-        cluster.node_mut(id).spawn()?;
-    }
-    for id in cluster.ids() {
-        cluster.node_mut(id).wait_ready()?;
-    }
+    cluster.kill(cluster.ids())?;
+    cluster.restart(cluster.ids())?;
     load.goes_on("after all were killed")?;
     verify(load, &cluster)
 }
@@ -471,12 +425,14 @@ fn a_node_that_waits_for_others_says_for_whom_and_stops_when_it_is_asked() -> Re
         let settings = NodeSettings::default().flag(flag, peers);
         let mut node = Node::new(1, &folder.path().join(name), own, settings);
         node.spawn()?;
-        let waits = |answer: Result<(u16, String)>| {
-            answer.is_ok_and(|(status, body)| {
-                status == 503 && body.contains(&absent.peer.to_string())
-            })
-        };
-        until("whom it waits for", || waits(node.admin_get("/readyz")))?;
+        eventually("whom it waits for", || {
+            let probe = node.admin().get("/readyz")?;
+            ensure!(
+                probe.status == 503 && probe.body.contains(&absent.peer.to_string()),
+                "{probe:?}"
+            );
+            Ok(())
+        })?;
         ensure!(RawClient::connect(own.client).is_err(), "clients would wait with it");
         let ended = node.terminate()?;
         ensure!(ended.success(), "{ended}:\n{}", node.log());

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use anyhow::{Result, ensure};
 use rdkafka::producer::{BaseRecord, DefaultProducerContext, Producer as _, ThreadedProducer};
 use walrus_load::{client, topic};
+use walrus_testing::wait::{PATIENCE, eventually, until};
 use walrus_tests::{
-    Cluster, Node, configured, folder,
-    load::{PATIENCE, Topics, until},
+    Cluster, Node, NodeSettings, folder,
+    load::Topics,
     reading::{self, Read},
     transactions::RawProducer,
 };
@@ -66,14 +67,17 @@ fn read_until(
     expected: &Table,
     is_done: impl Fn(&[Read]) -> bool,
 ) -> Result<()> {
-    let mut last = Ok(Vec::new());
-    let waited = until("the compaction", || {
-        last = reading::committed(client, TOPIC, 1);
-        !last.as_ref().is_ok_and(|read| table_of(read) == *expected && !is_done(read))
-    });
-    let last = last?;
+    // A failed read or a wrong table ends the wait at once.
+    let last = eventually("the compaction", || {
+        let read = reading::committed(client, TOPIC, 1);
+        if let Ok(read) = &read
+            && table_of(read) == *expected
+        {
+            ensure!(is_done(read), "{} records are left for {} keys", read.len(), expected.len());
+        }
+        Ok(read)
+    })??;
     ensure!(table_of(&last) == *expected, "read {last:?}, written {expected:?}");
-    ensure!(waited.is_ok(), "{} records are left for {} keys", last.len(), expected.len());
     ensure!(last.is_sorted_by(|one, next| one.offset < next.offset));
     Ok(())
 }
@@ -82,7 +86,7 @@ fn read_until(
 #[ignore = "takes seconds: .ci/run runs it"]
 fn the_newest_value_of_every_key_stays_and_nothing_else_while_nodes_are_killed() -> Result<()> {
     let folder = folder()?;
-    let mut cluster = Cluster::start(folder.path(), 3, &configured(folder.path(), SETTINGS)?)?;
+    let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::with(SETTINGS))?;
     let client = cluster.client();
     create(&client, 3, 50)?;
     let mut table = Table::new();
@@ -97,20 +101,9 @@ fn the_newest_value_of_every_key_stays_and_nothing_else_while_nodes_are_killed()
     read_until(&client, &table, |read| read.len() == table.len())?;
 
     // A node that was away has older revisions, and has to get the newest ones.
-    let is_whole = || {
-        let health = cluster.node(1).admin_get("/v1/cluster/health");
-        health.is_ok_and(|(_, health)| health.contains(r#""findings":[]"#))
-    };
-    until("all replicas", is_whole)?;
-    for id in cluster.ids() {
-        cluster.node_mut(id).kill()?;
-    }
-    for id in [2, 3] {
-        cluster.node_mut(id).spawn()?;
-    }
-    for id in [2, 3] {
-        cluster.node_mut(id).wait_ready()?;
-    }
+    cluster.node(1).admin().until_contains("/v1/cluster/health", r#""findings":[]"#)?;
+    cluster.kill(cluster.ids())?;
+    cluster.restart([2, 3])?;
     read_until(&client, &table, |read| read.len() == table.len())
 }
 
@@ -118,7 +111,7 @@ fn the_newest_value_of_every_key_stays_and_nothing_else_while_nodes_are_killed()
 #[ignore = "takes seconds: .ci/run runs it"]
 fn an_open_or_aborted_transaction_replaces_no_value() -> Result<()> {
     let folder = folder()?;
-    let mut node = Node::start(folder.path(), configured(folder.path(), SETTINGS)?)?;
+    let mut node = Node::start(&folder.path().join("data"), NodeSettings::with(SETTINGS))?;
     let client = node.cluster();
     create(&client, 1, 1)?;
     let mut one = RawProducer::init(node.client_address(), "one", TOPIC, true, 600_000)?;
@@ -128,11 +121,7 @@ fn an_open_or_aborted_transaction_replaces_no_value() -> Result<()> {
     until("the commit", || {
         reading::committed(&client, TOPIC, 1).is_ok_and(|read| !read.is_empty())
     })?;
-    let waits = || {
-        node.admin_get("/v1/gc")
-            .is_ok_and(|(_, gc)| gc.contains("a transaction is open since offset 3"))
-    };
-    until("the compaction waits for the transaction", waits)?;
+    node.admin().until_contains("/v1/gc", "a transaction is open since offset 3")?;
     read_until(&client, &table, |_| true)?;
 
     ensure!(one.end(false)? == 0);

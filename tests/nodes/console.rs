@@ -1,14 +1,12 @@
 //! The console in a terminal: on three nodes under load, and how it leaves the terminal behind.
 
-use std::{
-    path::PathBuf,
-    time::{Duration, Instant},
-};
+use std::{path::PathBuf, time::Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
+use walrus_testing::{process, wait::eventually};
 use walrus_tests::{
-    Addresses, Cluster, NodeSettings, folder,
+    Addresses, Cluster, NodeSettings, command, folder,
     load::{Load, PARTITIONS},
     program,
     terminal::{Left, Terminal},
@@ -33,11 +31,7 @@ fn snapshot(cluster: &Cluster) -> Result<Value> {
 }
 
 fn document(cluster: &Cluster, path: &str) -> Result<Value> {
-    let running = cluster.ids().into_iter().find(|id| cluster.node(*id).is_running());
-    let node = cluster.node(running.context("no node runs")?);
-    let (status, body) = node.admin_get(path)?;
-    ensure!(status == 200, "{path}: {status} {body}");
-    Ok(serde_json::from_str(&body)?)
+    cluster.running_node()?.admin().document(path)
 }
 
 /// The words of the row of a table that begins with one.
@@ -54,16 +48,12 @@ fn until_same(
     cluster: &Cluster,
     is_same: impl Fn(&str, &Value) -> bool,
 ) -> Result<()> {
-    let began = Instant::now();
-    loop {
+    eventually(what, || {
         let told = snapshot(cluster)?;
         let shows = terminal.shows();
-        if is_same(&shows, &told) {
-            return Ok(());
-        }
-        let waited = began.elapsed();
-        ensure!(waited < Duration::from_secs(10), "{what} is not as told:\n{shows}\n{told:#}");
-    }
+        ensure!(is_same(&shows, &told), "the screen differs from the snapshot:\n{shows}\n{told:#}");
+        Ok(())
+    })
 }
 
 /// Each node: its state, its part in the metadata group, its leases, its address.
@@ -380,9 +370,8 @@ fn what_was_recorded_is_played_stepped_through_and_left() -> Result<()> {
 
     let arguments =
         ["replay", path, "--once", "--at", "12:40:04", "--screen", "nodes", "-o", "json"];
-    let once = std::process::Command::new(console()?).args(arguments).output()?;
-    let told: Value = serde_json::from_slice(&once.stdout)?;
-    assert_eq!(told["cluster"], "demo", "{}", String::from_utf8_lossy(&once.stderr));
+    let once = process::run(command("walrus-tui")?.args(arguments))?.json()?;
+    assert_eq!(once["cluster"], "demo");
     Ok(())
 }
 
@@ -392,10 +381,9 @@ fn keys_that_do_two_things_end_it_before_it_begins() -> Result<()> {
     let file = folder.path().join("config.toml");
     std::fs::write(&file, "[keys]\nsort = \"q\"\n")?;
     let path = file.to_str().context("a path of text")?;
-    let asked =
-        std::process::Command::new(console()?).args(["--demo", "--config", path]).output()?;
-    assert_eq!(asked.status.code(), Some(2));
-    let said = String::from_utf8(asked.stderr)?;
+    let asked = process::run(command("walrus-tui")?.args(["--demo", "--config", path]))?;
+    assert_eq!(asked.status, 2);
+    let said = asked.err;
     ensure!(said.contains("q is assigned to both back and sort"), "{said}");
     Ok(())
 }
@@ -412,9 +400,9 @@ fn it_ends_with_its_terminal() -> Result<()> {
 
 #[test]
 fn without_a_terminal_it_says_what_to_do_instead() -> Result<()> {
-    let asked = std::process::Command::new(console()?).arg("--demo").output()?;
-    assert_eq!(asked.status.code(), Some(2));
-    let said = String::from_utf8(asked.stderr)?;
+    let asked = process::run(command("walrus-tui")?.arg("--demo"))?;
+    assert_eq!(asked.status, 2);
+    let said = asked.err;
     ensure!(said.contains("--once"), "{said}");
     Ok(())
 }

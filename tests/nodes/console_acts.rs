@@ -1,11 +1,14 @@
 //! The console changes a cluster: three nodes under load, plans that are agreed to on the screen,
 //! operations that are followed, and the recording of it all.
 
-use std::{path::PathBuf, process::Command};
+use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
-use walrus_tests::{Cluster, NodeSettings, folder, load::Load, program, terminal::Terminal};
+use walrus_testing::{process, wait::eventually};
+use walrus_tests::{
+    Cluster, NodeSettings, command, folder, load::Load, program, terminal::Terminal,
+};
 
 const TOPIC: &str = "orders";
 /// Every column has room here.
@@ -18,9 +21,7 @@ fn console() -> Result<PathBuf> {
 }
 
 fn document(cluster: &Cluster, path: &str) -> Result<Value> {
-    let (status, body) = cluster.node(1).admin_get(path)?;
-    ensure!(status == 200, "{path}: {status} {body}");
-    Ok(serde_json::from_str(&body)?)
+    cluster.node(1).admin().document(path)
 }
 
 /// The row of an operation.
@@ -65,12 +66,11 @@ fn roll_over(terminal: &mut Terminal, cluster: &Cluster) -> Result<()> {
     terminal.types(&format!(":rollover {TOPIC}/0\r"))?;
     terminal.until("the plan again", |shows| shows.contains("[ cancel ]"))?;
     terminal.types(&format!("{RIGHT}\r"))?;
-    let (_, one) = loop {
-        let (number, one) = told(cluster, "rollover")?;
-        if number > 0 {
-            break (number, one);
-        }
-    };
+    let one = eventually("the operation", || {
+        let (count, newest) = told(cluster, "rollover")?;
+        ensure!(count > 0, "there is no rollover");
+        Ok(newest)
+    })?;
     let subject = one["subject"].as_str().context("a subject")?.to_owned();
     terminal.until("the rollover on its screen", |shows| {
         shows.lines().any(|line| line.contains(" rollover ") && line.contains("done"))
@@ -122,9 +122,7 @@ fn a_console_rolls_over_and_drains_by_plans_and_its_recording_shows_it() -> Resu
     // One screen for scripts says the same as the nodes.
     let once = |screen: &str| -> Result<Value> {
         let words = ["--endpoint", &endpoint, "--once", "--screen", screen, "-o", "json"];
-        let asked = Command::new(console()?).args(words).output()?;
-        let said = String::from_utf8_lossy(&asked.stderr);
-        serde_json::from_slice(&asked.stdout).with_context(|| format!("{screen}: {said}"))
+        process::run(command("walrus-tui")?.args(words))?.json().context(screen.to_owned())
     };
     assert_eq!(once("operations")?, document(&cluster, "/v1/operations")?["items"]);
     assert_eq!(once("playbooks")?, serde_json::json!([]));
@@ -136,8 +134,7 @@ fn a_console_rolls_over_and_drains_by_plans_and_its_recording_shows_it() -> Resu
     ensure!(is_told("drain") && is_told("undrain"), "{events:#}");
 
     let replay = ["replay", file, "--once", "--screen", "operations", "--size", "200x60"];
-    let shown = Command::new(console()?).args(replay).output()?;
-    let shown = String::from_utf8(shown.stdout)?;
+    let shown = process::run(command("walrus-tui")?.args(replay))?.out;
     for verb in ["drain", "undrain"] {
         let row = operation(&shown, verb, "n2");
         ensure!(row.is_some_and(|row| row.contains("done")), "{verb} in the recording:\n{shown}");

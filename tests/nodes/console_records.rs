@@ -1,7 +1,5 @@
 //! The console reads records of a real node, and says why where there are none.
 
-use std::process::Command;
-
 use anyhow::{Context as _, Result, ensure};
 use walrus_tests::{
     Addresses, Node, NodeSettings, folder, program, terminal::Terminal, text::TextClient,
@@ -11,14 +9,6 @@ use walrus_tests::{
 /// Every column has room here.
 const LARGE: (u16, u16) = (200, 60);
 const RECORDS: usize = 250;
-
-fn walrusctl(node: &Node, arguments: &[&str]) -> Result<()> {
-    let admin = node.admin_address().to_string();
-    let mut command = Command::new(program("walrusctl")?);
-    let output = command.args(["--endpoint", &admin]).args(arguments).output()?;
-    ensure!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
-    Ok(())
-}
 
 fn console(node: &Node, more: &[&str]) -> Result<Terminal> {
     let admin = node.admin_address().to_string();
@@ -38,10 +28,10 @@ fn the_latest_records_of_a_partition_are_read_in_three_formats_and_never_recorde
     std::fs::write(&lines, (0..RECORDS).map(line).collect::<String>())?;
     let lines = lines.to_str().context("a path of text")?;
     for topic in ["notes", "quiet"] {
-        walrusctl(&node, &["topic", "create", topic, "--partitions", "1"])?;
+        node.ctl(&["topic", "create", topic, "--partitions", "1"])?.text()?;
     }
     let file = ["produce", "notes", "--file", lines, "--key-separator", ":"];
-    walrusctl(&node, &[&file[..], &["--header", "pen=blue", "--compression", "lz4"]].concat())?;
+    node.ctl(&[&file[..], &["--header", "pen=blue", "--compression", "lz4"]].concat())?.text()?;
 
     let recording = folder.path().join("notes.rec");
     let recording = recording.to_str().context("a path of text")?;
@@ -71,7 +61,7 @@ fn the_latest_records_of_a_partition_are_read_in_three_formats_and_never_recorde
     terminal.until("its chain", |shows| shows.contains("quiet/0  leader"))?;
     terminal.types("R")?;
     terminal.until("that it is empty", |shows| shows.contains("This partition has no records"))?;
-    walrusctl(&node, &["topic", "delete", "quiet", "--yes"])?;
+    node.ctl(&["topic", "delete", "quiet", "--yes"])?.text()?;
     terminal.types("r")?;
     terminal
         .until("that it is gone", |shows| shows.contains("Partition quiet/0 does not exist"))?;
@@ -115,7 +105,7 @@ fn a_client_port_that_cannot_be_reached_is_named_with_what_to_do() -> Result<()>
 fn records_of_aborted_and_open_transactions_are_marked() -> Result<()> {
     let folder = folder()?;
     let node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
-    walrusctl(&node, &["topic", "create", "paid", "--partitions", "1"])?;
+    node.ctl(&["topic", "create", "paid", "--partitions", "1"])?.text()?;
     let mut one = RawProducer::init(node.client_address(), "one", "paid", true, 600_000)?;
     ensure!([one.send("k", "pay-1")?, one.end(false)?, one.send("k", "pay-2")?] == [0; 3]);
     ensure!([one.end(true)?, one.send("k", "pay-3")?] == [0; 2]);

@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use walrus_tests::{
-    Cluster, configured, folder, load::until, program, terminal::Terminal,
-    transactions::RawProducer,
+    Cluster, NodeSettings, folder, program, terminal::Terminal, transactions::RawProducer,
 };
 
 /// The keys that confirm a harmless plan.
@@ -15,7 +14,7 @@ const CHOOSE: &str = "\x1b[C\r";
 #[ignore = "takes seconds: .ci/run runs it"]
 fn each_command_shows_its_plan_and_acts_only_when_it_is_confirmed() -> Result<()> {
     let folder = folder()?;
-    let cluster = Cluster::start(folder.path(), 1, &configured(folder.path(), "")?)?;
+    let cluster = Cluster::start(folder.path(), 1, &NodeSettings::default())?;
     let node = cluster.node(1);
     cluster.ctl(&["topic", "create", "a"])?;
     cluster.ctl(&["group", "reset", "g", "--topic", "a", "--to", "0", "--yes"])?;
@@ -38,15 +37,14 @@ fn each_command_shows_its_plan_and_acts_only_when_it_is_confirmed() -> Result<()
         ("txn abort tx", "its records in 1 partition", "tx\r", "transactions/tx", "CompleteAbort"),
         ("topic delete b", "deletes 1 record", "b\r", "topics/b", "not_found"),
     ] {
-        let is_done =
-            || node.admin_get(&format!("/v1/{path}")).is_ok_and(|it| it.1.contains(after));
+        let path = format!("/v1/{path}");
         terminal.types(&format!(":{command}\r"))?;
         terminal.until(plan, |shows| shows.contains(plan) && shows.contains("walrusctl"))?;
         // No key confirms a plan that nobody can have read.
         std::thread::sleep(Duration::from_millis(600));
-        ensure!(!is_done(), "{command}");
+        ensure!(!node.admin().get(&path)?.body.contains(after), "{command}");
         terminal.types(keys)?;
-        until(command, is_done)?;
+        node.admin().until_contains(&path, after).context(command)?;
         terminal.until("its end", |shows| !shows.contains("Plan:") && !shows.contains("Sent"))?;
     }
     Ok(())

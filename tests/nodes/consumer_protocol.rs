@@ -5,10 +5,8 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use rdkafka::consumer::{BaseConsumer, Consumer as _};
 use walrus_load::{client, topic};
-use walrus_tests::{
-    Node, configured, folder,
-    load::{Topics, until},
-};
+use walrus_testing::wait::eventually;
+use walrus_tests::{Node, NodeSettings, folder, load::Topics};
 
 const SETTINGS: &str =
     "groups: { offsets-partitions: 2, consumer-heartbeat-ms: 100, initial-delay-ms: 0 }";
@@ -30,13 +28,12 @@ fn member(client: &client::Cluster, protocol: &str, subscription: &str) -> Resul
 /// Polls until the members have these numbers of partitions. No partition may have two owners
 /// meanwhile.
 fn settle(members: &[&BaseConsumer], shares: &[usize]) -> Result<()> {
-    let mut owned: Vec<Vec<(String, i32)>> = Vec::new();
     let has_twice = |owned: &[Vec<(String, i32)>]| {
         let mut all = owned.concat();
         all.sort();
         all.windows(2).any(|pair| pair[0] == pair[1])
     };
-    let waited = until("the assignment", || {
+    let owned = eventually("the assignment", || {
         for member in members {
             drop(member.poll(Duration::from_millis(10)));
         }
@@ -44,10 +41,12 @@ fn settle(members: &[&BaseConsumer], shares: &[usize]) -> Result<()> {
             let list = member.assignment().unwrap_or_default();
             list.elements().iter().map(|one| (one.topic().to_owned(), one.partition())).collect()
         };
-        owned = members.iter().map(of).collect();
-        has_twice(&owned) || owned.iter().map(Vec::len).eq(shares.iter().copied())
-    });
-    ensure!(waited.is_ok() && !has_twice(&owned), "expected {shares:?}, assigned {owned:?}");
+        let owned: Vec<Vec<(String, i32)>> = members.iter().map(of).collect();
+        let is_settled = owned.iter().map(Vec::len).eq(shares.iter().copied());
+        ensure!(is_settled || has_twice(&owned), "expected {shares:?}, assigned {owned:?}");
+        Ok(owned)
+    })?;
+    ensure!(!has_twice(&owned), "a partition has two owners: {owned:?}");
     Ok(())
 }
 
@@ -55,7 +54,7 @@ fn settle(members: &[&BaseConsumer], shares: &[usize]) -> Result<()> {
 #[ignore = "takes seconds: .ci/run runs it"]
 fn members_share_the_topics_of_an_expression_also_after_a_restart() -> Result<()> {
     let folder = folder()?;
-    let mut node = Node::start(folder.path(), configured(folder.path(), SETTINGS)?)?;
+    let mut node = Node::start(&folder.path().join("data"), NodeSettings::with(SETTINGS))?;
     let client = node.cluster();
     for name in ["orders-a", "other"] {
         topic::create(&client, &Topics::one(name, 4), 1, &[])?;
@@ -75,7 +74,7 @@ fn members_share_the_topics_of_an_expression_also_after_a_restart() -> Result<()
 #[test]
 fn a_running_group_changes_its_protocol_in_both_directions() -> Result<()> {
     let folder = folder()?;
-    let node = Node::start(folder.path(), configured(folder.path(), SETTINGS)?)?;
+    let node = Node::start(&folder.path().join("data"), NodeSettings::with(SETTINGS))?;
     let client = node.cluster();
     topic::create(&client, &Topics::one("t", 6), 1, &[])?;
     let old = member(&client, "classic", "t")?;
@@ -91,7 +90,7 @@ fn a_running_group_changes_its_protocol_in_both_directions() -> Result<()> {
 #[test]
 fn an_expression_gets_what_it_quotes_and_the_internal_topics_that_it_names() -> Result<()> {
     let folder = folder()?;
-    let node = Node::start(folder.path(), configured(folder.path(), SETTINGS)?)?;
+    let node = Node::start(&folder.path().join("data"), NodeSettings::with(SETTINGS))?;
     let client = node.cluster();
     for (name, partitions) in [("shop.orders", 3), ("shop-orders", 4)] {
         topic::create(&client, &Topics::one(name, partitions), 1, &[])?;

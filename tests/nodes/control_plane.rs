@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Result, ensure};
-use walrus_tests::{Node, NodeSettings, load::until, raw::RawClient};
+use walrus_testing::wait::until;
+use walrus_tests::{Node, NodeSettings, raw::RawClient};
 use walrus_types::TimestampMs;
 use walrus_wire::{
     Api,
@@ -41,7 +42,7 @@ struct Broker {
 impl Broker {
     fn start() -> Result<Self> {
         let folder = tempfile::tempdir()?;
-        let node = Node::start(folder.path(), NodeSettings::default())?;
+        let node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
         let client = RawClient::connect(node.client_address())?;
         Ok(Self { _folder: folder, node, client })
     }

@@ -1,9 +1,6 @@
 //! kill -9 under load: what was acked is there, once, at its offset, with no gap.
 
-use std::{
-    thread,
-    time::{Duration, Instant},
-};
+use std::{thread, time::Duration};
 
 use anyhow::{Context as _, Result};
 use rand::RngExt as _;
@@ -11,24 +8,15 @@ use walrus_load::{
     topic::{self, Topics},
     verify::{History, VerifyProducer, VerifySettings, read_back},
 };
+use walrus_testing::wait::{PATIENCE, until};
 use walrus_tests::{Node, NodeSettings, fault::seeded};
 
-/// The issue's number of rounds; the long run sets more.
+/// The number of rounds; a long run sets more.
 fn rounds() -> Result<u32> {
     match std::env::var("WALRUS_CRASH_ROUNDS") {
         Ok(rounds) => rounds.parse().context("WALRUS_CRASH_ROUNDS must be a number"),
         Err(_) => Ok(20),
     }
-}
-
-/// Waits for what must come; the limit is only there so that a broken broker ends the test.
-fn until(what: &str, mut is_there: impl FnMut() -> bool) -> Result<()> {
-    let began = Instant::now();
-    while !is_there() {
-        anyhow::ensure!(began.elapsed() < Duration::from_secs(60), "{what} did not come");
-        thread::sleep(Duration::from_millis(1));
-    }
-    Ok(())
 }
 
 #[test]
@@ -89,9 +77,9 @@ fn what_was_acked_survives_kill_9_at_any_point() -> Result<()> {
     until("an ack after the last restart", || producer.acked() > before)?;
     let history = producer.stop()?;
     let large = large.stop()?;
-    let large = read_back(&node.cluster(), &large_topics, &large, Duration::from_secs(60))?;
+    let large = read_back(&node.cluster(), &large_topics, &large, PATIENCE)?;
     assert!(large.is_clean() && direct_bytes > 0, "{direct_bytes} direct, {large:#?}");
-    let verdict = read_back(&node.cluster(), &topics, &history, Duration::from_secs(60))?;
+    let verdict = read_back(&node.cluster(), &topics, &history, PATIENCE)?;
     println!(
         "{killed} kills, {counted} counted, at least {in_flight_least} requests in flight; {} acked, \
          {} unknown, {} read",

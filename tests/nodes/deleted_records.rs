@@ -4,17 +4,19 @@
 use std::{
     fs,
     path::{Path, PathBuf},
-    process::{Command, Output},
+    process::Command,
 };
 
 use anyhow::{Context as _, Result, ensure};
 use walrus_load::topic::{self, Topics};
+use walrus_testing::{
+    process,
+    wait::{eventually, until},
+};
 use walrus_tests::{
-    Node,
+    Node, NodeSettings,
     batches::{request, store},
-    configured, folder,
-    load::until,
-    program,
+    folder,
     raw::RawClient,
     reading,
     transactions::RawProducer,
@@ -25,7 +27,7 @@ const SETTINGS: &str = "segments: { check-ms: 100 }\ntransactions: { partitions:
                         node: { test-hooks: true }";
 
 fn start(folder: &Path, configs: &[(&str, &str)]) -> Result<(Node, RawClient)> {
-    let node = Node::start(&folder.join("n"), configured(folder, SETTINGS)?)?;
+    let node = Node::start(&folder.join("n"), NodeSettings::with(SETTINGS))?;
     let configs: Vec<_> =
         configs.iter().map(|(name, value)| ((*name).into(), (*value).into())).collect();
     topic::create(&node.cluster(), &Topics::one(TOPIC, 1), 1, &configs)?;
@@ -33,27 +35,18 @@ fn start(folder: &Path, configs: &[(&str, &str)]) -> Result<(Node, RawClient)> {
     Ok((node, client))
 }
 
-fn walrusctl(node: &Node, arguments: &[&str]) -> Result<Output> {
-    let mut command = Command::new(program("walrusctl")?);
-    Ok(command.args(["--endpoint", &node.admin_address().to_string()]).args(arguments).output()?)
-}
-
 fn alter(node: &Node, config: &str) -> Result<()> {
-    let output = walrusctl(node, &["topic", "alter", TOPIC, "--set", config, "--yes"])?;
-    ensure!(output.status.success(), "{output:?}");
-    Ok(())
+    node.ctl(&["topic", "alter", TOPIC, "--set", config, "--yes"])?.text().map(drop)
 }
 
 /// Waits until a `read_committed` consumer gets exactly these keys.
 fn until_keys(node: &Node, expected: &[&str]) -> Result<()> {
-    let mut keys = Vec::new();
-    let waited = until("the keys", || {
-        let Ok(read) = reading::committed(&node.cluster(), TOPIC, 1) else { return false };
-        keys = read.into_iter().map(|one| one.key).collect();
-        keys == expected
-    });
-    ensure!(waited.is_ok(), "read {keys:?}, expected {expected:?}");
-    Ok(())
+    eventually(&format!("the keys {expected:?}"), || {
+        let read = reading::committed(&node.cluster(), TOPIC, 1)?;
+        let keys: Vec<String> = read.into_iter().map(|record| record.key).collect();
+        ensure!(keys == expected, "read {keys:?}");
+        Ok(())
+    })
 }
 
 fn fill_disk(node: &Node) -> Result<()> {
@@ -64,19 +57,19 @@ fn fill_disk(node: &Node) -> Result<()> {
             .try_exists()
             .is_ok_and(|is_there| is_there)
     })?;
-    ensure!(node.admin_post("/test/fault", r#"{"disk": {"full": true}}"#)?.0 == 200);
+    ensure!(node.admin().post("/test/fault", r#"{"disk": {"full": true}}"#)?.status == 200);
     until("a full disk", || node.metric("walrus_disk_full").is_ok_and(|full| full == 1)).map(drop)
 }
 
 fn files_with(dir: &Path, value: &str) -> Result<Vec<PathBuf>> {
     let mut grep = Command::new("grep");
-    let found = grep.args(["-rlaF", value]).arg(dir).env("LC_ALL", "C").output()?;
+    let found = process::run(grep.args(["-rlaF", value]).arg(dir).env("LC_ALL", "C"))?;
     // The node renames and deletes files meanwhile. Then the search has not seen them all.
-    if String::from_utf8_lossy(&found.stderr).contains("No such file") && dir.is_dir() {
+    if found.err.contains("No such file") && dir.is_dir() {
         return files_with(dir, value);
     }
-    ensure!(found.stderr.is_empty(), "{found:?}");
-    Ok(String::from_utf8(found.stdout)?.lines().map(PathBuf::from).collect())
+    ensure!(found.err.is_empty(), "{found:?}");
+    Ok(found.out.lines().map(PathBuf::from).collect())
 }
 
 #[test]
@@ -114,25 +107,22 @@ fn a_value_that_compaction_has_removed_leaves_every_file() -> Result<()> {
             node.kill()?;
             node.restart()?;
         }
-        let is_gone = || files_with(node.data_dir(), secret).is_ok_and(|files| files.is_empty());
-        ensure!(until("the erasure", is_gone).is_ok(), "{:?}", files_with(node.data_dir(), secret));
+        eventually("the erasure", || {
+            let files = files_with(node.data_dir(), secret)?;
+            ensure!(files.is_empty(), "it is still in {files:?}");
+            Ok(())
+        })?;
     }
     node.kill()?;
     node.restart()?;
     until_keys(&node, &["k"])
 }
 
-fn health(node: &Node) -> String {
-    node.admin_get("/v1/cluster/health").map_or_else(|why| why.to_string(), |(_, body)| body)
-}
-
 /// Health gets the finding, and is OK again after `mend`.
 fn is_reported(node: &Node, code: &str, mend: impl FnOnce() -> std::io::Result<()>) -> Result<()> {
-    ensure!(until(code, || health(node).contains(code)).is_ok(), "{}", health(node));
+    node.admin().until_contains("/v1/cluster/health", code)?;
     mend()?;
-    let is_ok = || health(node).contains(r#""verdict":"ok""#);
-    ensure!(until("the verdict OK", is_ok).is_ok(), "{}", health(node));
-    Ok(())
+    node.admin().until_contains("/v1/cluster/health", r#""verdict":"ok""#)
 }
 
 #[test]
@@ -157,7 +147,7 @@ fn health_says_when_compaction_keeps_failing() -> Result<()> {
     for value in ["born-in-Springfield", "erased"] {
         store(&mut client, &request(TOPIC, "k", Some(value.as_bytes()), 0))?;
     }
-    ensure!(walrusctl(&node, &["rollover", TOPIC, "--yes", "--wait"])?.status.success());
+    node.ctl(&["rollover", TOPIC, "--yes", "--wait"])?.text()?;
     ensure!(node.terminate()?.success());
     let files = files_with(node.data_dir(), "born-in-Springfield")?;
     let is_segment = |file: &&PathBuf| file.extension().is_some_and(|kind| kind == "log");
@@ -198,14 +188,13 @@ fn a_transaction_ends_on_a_full_disk_and_an_abort_succeeds_only_with_its_markers
 
     // The marker needs a replica that does not exist.
     alter(&node, "min.insync.replicas=2")?;
-    let output = walrusctl(&node, &["txn", "abort", "job", "--yes"])?;
-    let says_why = String::from_utf8_lossy(&output.stderr).contains("markers");
-    ensure!(!output.status.success() && says_why, "{output:?}");
+    let refused = node.ctl(&["txn", "abort", "job", "--yes"])?;
+    ensure!(refused.status != 0 && refused.err.contains("markers"), "{refused:?}");
     until_keys(&node, &[])?;
 
     alter(&node, "min.insync.replicas=1")?;
     until_keys(&node, &["backlog"])?;
     ensure!(node.metric("walrus_disk_full")? == 1, "the fault has ended before");
-    ensure!(walrusctl(&node, &["txn", "abort", "job", "--yes"])?.status.success());
+    node.ctl(&["txn", "abort", "job", "--yes"])?.text()?;
     Ok(())
 }

@@ -54,15 +54,8 @@ impl Row {
                 cluster.node_mut(id).restart()?;
             }
             Self::KillAll => {
-                for id in cluster.ids() {
-                    cluster.node_mut(id).kill()?;
-                }
-                for id in cluster.ids() {
-                    cluster.node_mut(id).spawn()?;
-                }
-                for id in cluster.ids() {
-                    cluster.node_mut(id).wait_ready()?;
-                }
+                cluster.kill(cluster.ids())?;
+                cluster.restart(cluster.ids())?;
             }
             Self::Freeze(victim) => {
                 let id = victim.choose(cluster, TOPIC)?;
@@ -100,6 +93,7 @@ fn nothing_that_happens_to_processes_costs_a_record() -> Result<()> {
     let folder = folder()?;
     // Segments are rolled often: what happens falls into rolls, too.
     let settings = NodeSettings::default()
+        .real_lease()
         .env("WALRUS_MAX_SEGMENT_BYTES", 128 << 10)
         .env("WALRUS_MONITOR_CHECK_MS", 50);
     let mut cluster = Cluster::start(folder.path(), COPIES, &settings)?;

@@ -5,11 +5,10 @@ use std::{
     os::unix::fs::FileExt as _,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
-    thread,
-    time::{Duration, Instant},
 };
 
 use anyhow::{Context as _, Result, ensure};
+use walrus_testing::wait::until;
 use walrus_tests::{Node, NodeSettings, left_out, load::Load, raw::RawClient, text::TextClient};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
@@ -143,11 +142,7 @@ fn fail_flushes(pid: u32) -> Result<Option<Child>> {
         .stderr(Stdio::null())
         .spawn();
     let Ok(tracing) = tracing else { return Ok(None) };
-    let began = Instant::now();
-    while !is_traced(pid)? {
-        ensure!(began.elapsed() < Duration::from_secs(20), "strace did not attach");
-        thread::sleep(Duration::from_millis(5));
-    }
+    until("strace in every thread", || is_traced(pid).unwrap_or(false))?;
     Ok(Some(tracing))
 }
 

@@ -8,11 +8,8 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, ensure};
-use walrus_tests::{
-    Cluster, Node, NodeSettings, folder,
-    load::{PATIENCE, until},
-    raw::RawClient,
-};
+use walrus_testing::wait::{PATIENCE, eventually, until};
+use walrus_tests::{Cluster, Node, NodeSettings, folder, raw::RawClient};
 use walrus_wire::kafka_protocol::messages::DescribeClusterRequest;
 
 /// The number of write-ahead logs that the process has open. Each has a thread.
@@ -39,7 +36,7 @@ fn begin_request(node: &Node) -> Result<TcpStream> {
 #[ignore = "takes seconds: .ci/run runs it"]
 fn a_fenced_node_closes_its_metadata_log_although_a_request_is_in_progress() -> Result<()> {
     let folder = folder()?;
-    let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
+    let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default().real_lease())?;
     let controller = cluster.controller()?;
     let victim = cluster.ids().into_iter().find(|id| *id != controller).context("three nodes")?;
     let node = cluster.node(victim);
@@ -71,9 +68,13 @@ fn describe_cluster_lists_a_fenced_node_only_on_request() -> Result<()> {
         let brokers = RawClient::connect(address)?.ask(2, &request)?.brokers;
         Ok(brokers.iter().map(|one| (one.broker_id.0, one.is_fenced)).collect())
     };
-    until("the fence", || {
-        listed(true).is_ok_and(|all| all == [(1, false), (2, false), (3, true)])
-    })?;
-    until("the others", || listed(false).is_ok_and(|all| all == [(1, false), (2, false)]))?;
+    let with_fenced: &[_] = &[(1, false), (2, false), (3, true)];
+    for (asks_for_fenced, expected) in [(true, with_fenced), (false, &with_fenced[..2])] {
+        eventually("the fence", || {
+            let all = listed(asks_for_fenced)?;
+            ensure!(all == expected, "with fenced nodes {asks_for_fenced}: {all:?}");
+            Ok(())
+        })?;
+    }
     Ok(())
 }

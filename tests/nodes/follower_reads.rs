@@ -1,18 +1,16 @@
 //! A consumer reads from the follower in its rack (KIP-392), and from the leader when that is lost.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use rdkafka::{
     Message as _, Offset, TopicPartitionList,
     consumer::{BaseConsumer, Consumer as _},
     producer::{BaseRecord, DefaultProducerContext, Producer as _, ThreadedProducer},
 };
 use walrus_load::topic;
-use walrus_tests::{
-    Cluster, NodeSettings, folder,
-    load::{PATIENCE, Topics, until},
-};
+use walrus_testing::wait::{PATIENCE, eventually};
+use walrus_tests::{Cluster, NodeSettings, folder, load::Topics};
 
 const FETCHED: &str = "walrus_fetched_bytes_total";
 
@@ -39,22 +37,19 @@ fn a_consumer_gets_every_record_once_from_its_rack_and_then_from_the_leader() ->
         let value = next.to_string();
         producer.send(BaseRecord::<(), _>::to("t").payload(&value)).map_err(|(why, _)| why)?;
         producer.flush(PATIENCE)?;
-        let mut read = None;
-        until("the record", || {
-            let polled = consumer.poll(Duration::from_millis(50)).and_then(Result::ok);
-            read = polled.map(|one| (one.offset(), one.payload().map(<[u8]>::to_vec)));
-            read.is_some()
+        let read = eventually("the record", || {
+            let record = consumer.poll(Duration::from_millis(50)).context("nothing has come")??;
+            Ok((record.offset(), record.payload().map(<[u8]>::to_vec)))
         })?;
-        ensure!(read == Some((next, Some(value.into_bytes()))), "read {read:?} as record {next}");
+        ensure!(read == (next, Some(value.into_bytes())), "read {read:?} as record {next}");
         next += 1;
         Ok(())
     };
-    let mut passed = Ok(());
-    until("records from the follower", || {
-        passed = pass_one();
-        passed.is_err() || cluster.node(near).metric(FETCHED).is_ok_and(|bytes| bytes > 1_000)
-    })?;
-    passed?;
+    let began = Instant::now();
+    while !cluster.node(near).metric(FETCHED).is_ok_and(|bytes| bytes > 1_000) {
+        ensure!(began.elapsed() < PATIENCE, "no records come from the follower");
+        pass_one()?;
+    }
     cluster.node_mut(near).kill()?;
     (0..5).try_for_each(|_| pass_one())
 }

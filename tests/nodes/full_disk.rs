@@ -24,10 +24,11 @@ use rdkafka::{
 };
 use rustix::fs::statvfs;
 use walrus_load::topic::{self, Topics};
+use walrus_testing::wait::until;
 use walrus_tests::{
     Cluster, Node, NodeSettings, folder,
     lab::{self, Lab},
-    load::{Load, PARTITIONS, until},
+    load::{Load, PARTITIONS},
     offsets::committed,
     raw::RawClient,
     text::TextClient,
@@ -39,8 +40,7 @@ const MIB: u64 = 1 << 20;
 const FULL: i32 = 3;
 /// Of the nodes' settings below.
 const RESERVE: u64 = 64 * MIB;
-const SETTINGS: &str = "storage:\n  wal-ring-bytes: 64MiB\n  hot-tail-bytes: 16MiB\n  \
-                        disk-reserve-bytes: 64MiB\n";
+const SETTINGS: &str = "storage: { hot-tail-bytes: 16MiB, disk-reserve-bytes: 64MiB }";
 /// Coordinators of so many groups are on all nodes.
 const GROUPS: usize = 9;
 
@@ -112,9 +112,7 @@ fn run() -> Result<()> {
     let dir = folder.path().join(format!("n{FULL}"));
     fs::create_dir(&dir)?;
     lab::mount_small(&dir, 400 * MIB)?;
-    let config = folder.path().join("nodes.yaml");
-    fs::write(&config, SETTINGS)?;
-    let settings = NodeSettings::default().flag("--config", config.display());
+    let settings = NodeSettings::with(SETTINGS);
     let cluster = Cluster::across(&lab, folder.path(), &settings)?;
     let load = Load::start(&cluster, TOPIC, 3)?;
     let stop = Arc::new(AtomicBool::new(false));
@@ -164,16 +162,14 @@ fn run() -> Result<()> {
 #[ignore = "takes seconds: .ci/run runs it"]
 fn a_group_reads_and_commits_from_a_full_disk() -> Result<()> {
     let folder = folder()?;
-    let config = folder.path().join("node.yaml");
-    fs::write(&config, SETTINGS)?;
-    let settings = NodeSettings::default().flag("--config", config.display());
+    let settings = NodeSettings::with(SETTINGS);
     let mut node = Node::start(&folder.path().join("n"), settings)?;
     let mut text = TextClient::connect(node.client_address())?;
     ensure!(text.ask(format!("REGISTER {TOPIC}").as_bytes())? == b"OK");
     ensure!(text.ask(format!("PUT {TOPIC} record").as_bytes())? == b"OK");
     ensure!(node.terminate()?.success());
     // No disk has so much free.
-    fs::write(&config, SETTINGS.replace("reserve-bytes: 64MiB", "reserve-bytes: 1024GiB"))?;
+    node.edit_settings("storage: { disk-reserve-bytes: 1024GiB }")?;
     node.restart()?;
     ensure!(node.log().contains("the disk is full up to its reserve"), "{}", node.log());
     ensure!(node.metric("walrus_disk_full")? == 1, "health goes by this");

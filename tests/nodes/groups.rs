@@ -5,7 +5,6 @@
 
 use std::{
     collections::BTreeSet,
-    process::Command,
     sync::atomic::{AtomicUsize, Ordering},
     time::{Duration, Instant},
 };
@@ -21,19 +20,16 @@ use walrus_load::{
     retry::retried,
     topic::{self, Topics},
 };
+use walrus_testing::wait::{PATIENCE, eventually};
 use walrus_tests::{
     Cluster, NodeSettings,
-    load::until,
     offsets::{VERSION, commit_request, committed as committed_alone},
-    program,
     raw::RawClient,
 };
 use walrus_wire::kafka_protocol::{messages::FindCoordinatorRequest, protocol::StrBytes};
 
 const TOPIC: &str = "work";
 const PARTITIONS: usize = 6;
-/// Something is broken when a group needs so long.
-const PATIENCE: Duration = Duration::from_secs(40);
 
 /// Counts what librdkafka tells of rebalances.
 #[derive(Default)]
@@ -112,10 +108,10 @@ fn poll(
     members: &[&Member],
     mut done: impl FnMut(&BTreeSet<usize>) -> Result<bool>,
 ) -> Result<BTreeSet<usize>> {
-    let until = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + PATIENCE;
     let mut came = BTreeSet::new();
     while !done(&came)? {
-        ensure!(Instant::now() < until, "{:?} and {} records", shares(members)?, came.len());
+        ensure!(Instant::now() < deadline, "{:?} and {} records", shares(members)?, came.len());
         for member in members {
             match member.poll(Duration::from_millis(20)) {
                 None => {}
@@ -141,14 +137,9 @@ fn until_shared(members: &[&Member]) -> Result<()> {
 fn committed(member: &Member) -> Result<Vec<i64>> {
     let mut wanted = TopicPartitionList::new();
     wanted.add_partition_range(TOPIC, 0, i32::try_from(PARTITIONS)? - 1);
-    let until = Instant::now() + PATIENCE;
-    let found = loop {
-        // While a partition changes hands nobody coordinates its groups.
-        match member.committed_offsets(wanted.clone(), PATIENCE) {
-            Ok(found) => break found,
-            Err(why) => ensure!(Instant::now() < until, "not told: {why}"),
-        }
-    };
+    // While a partition changes hands nobody coordinates its groups.
+    let found =
+        eventually("the offsets", || Ok(member.committed_offsets(wanted.clone(), PATIENCE)?))?;
     let offset = |index| match found.find_partition(TOPIC, index).map(|one| one.offset()) {
         Some(Offset::Offset(offset)) => offset,
         _ => -1,
@@ -163,23 +154,13 @@ fn commit(member: &Member, offset: i64) -> Result<Duration> {
     for one in member.assignment()?.elements() {
         places.add_partition_offset(TOPIC, one.partition(), Offset::Offset(offset))?;
     }
-    loop {
-        match member.commit(&places, CommitMode::Sync) {
-            Ok(()) => return Ok(began.elapsed()),
-            Err(why) => ensure!(began.elapsed() < PATIENCE, "not committed: {why}"),
-        }
-    }
+    eventually("a commit", || Ok(member.commit(&places, CommitMode::Sync)?))?;
+    Ok(began.elapsed())
 }
 
 fn coordinator(cluster: &Cluster, through: i32, group: &str) -> Result<i32> {
     let mut client = RawClient::connect(cluster.node(through).client_address())?;
-    let until = Instant::now() + PATIENCE;
-    loop {
-        if let Some(node) = told_coordinator(&mut client, group)? {
-            return Ok(node);
-        }
-        ensure!(Instant::now() < until, "{group} has no coordinator");
-    }
+    eventually(group, || told_coordinator(&mut client, group)?.context("it has no coordinator"))
 }
 
 /// Whom one answer names; `None` when there is no coordinator.
@@ -202,12 +183,10 @@ fn a_consumer_that_asks_the_former_coordinator_for_its_offsets_still_reads() -> 
     let consumer: Member = config.create_with_context(Seen::default())?;
     committed(&consumer)?;
     let former = coordinator(&cluster, 1, "readers")?;
-    until("a drain that moves the coordinator", || {
-        let admin = cluster.node(1).admin_address();
-        let words = format!("--endpoint {admin} node drain {former} --yes");
-        let drain =
-            program("walrusctl").map(|ctl| Command::new(ctl).args(words.split(' ')).output());
-        drain.is_ok() && coordinator(&cluster, former, "readers").is_ok_and(|now| now != former)
+    eventually("a drain that moves the coordinator", || {
+        let drain = cluster.node(1).ctl(&["node", "drain", &former.to_string(), "--yes"])?;
+        ensure!(coordinator(&cluster, former, "readers")? != former, "{drain:?}");
+        Ok(())
     })?;
     let mut all = TopicPartitionList::new();
     all.add_partition_range(TOPIC, 0, i32::try_from(PARTITIONS)? - 1);
@@ -327,11 +306,7 @@ fn nobody_is_sent_back_to_a_coordinator_that_is_known_to_be_gone() -> Result<()>
 #[ignore = "takes seconds: .ci/run runs it"]
 fn a_log_of_commits_is_written_anew_and_the_next_coordinator_reads_that() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let config = folder.path().join("walrus.yaml");
-    let small = "storage:\n  wal-ring-bytes: 128MiB\n  hot-tail-bytes: 32MiB\n";
-    let groups = "groups:\n  offsets-partitions: 1\n  spent-records-max: 100\n";
-    std::fs::write(&config, format!("{small}{groups}"))?;
-    let settings = NodeSettings::default().flag("--config", config.display());
+    let settings = NodeSettings::with("groups: { offsets-partitions: 1, spent-records-max: 100 }");
     let mut cluster = Cluster::start(folder.path(), 3, &settings)?;
     make(&cluster)?;
     let member = join(&cluster, "readers", &[])?;
@@ -339,7 +314,7 @@ fn a_log_of_commits_is_written_anew_and_the_next_coordinator_reads_that() -> Res
     let before = rebalances(&member);
     let bounds =
         || retried(PATIENCE, |limit| member.fetch_watermarks("__consumer_offsets", 0, limit));
-    let until = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + PATIENCE;
     let mut offset = 0;
     // Twice, so that a log which began with a state is written anew as well.
     for _ in 0..2 {
@@ -347,7 +322,7 @@ fn a_log_of_commits_is_written_anew_and_the_next_coordinator_reads_that() -> Res
         while bounds()?.0 == start {
             offset += 1;
             commit(&member, offset)?;
-            ensure!(Instant::now() < until, "after {offset} commits all of the log is there");
+            ensure!(Instant::now() < deadline, "after {offset} commits all of the log is there");
         }
     }
     let (start, end) = bounds()?;
@@ -371,15 +346,8 @@ fn commits_outlive_the_death_of_all_nodes() -> Result<()> {
     let member = join(&cluster, "readers", &[])?;
     until_shared(&[&member])?;
     commit(&member, 42)?;
-    for id in cluster.ids() {
-        cluster.node_mut(id).kill()?;
-    }
-    for id in cluster.ids() {
-        cluster.node_mut(id).spawn()?;
-    }
-    for id in cluster.ids() {
-        cluster.node_mut(id).wait_ready()?;
-    }
+    cluster.kill(cluster.ids())?;
+    cluster.restart(cluster.ids())?;
     ensure!(committed(&member)? == [42; PARTITIONS], "{:?}", committed(&member)?);
     Ok(())
 }
@@ -438,28 +406,22 @@ fn a_topic_that_is_deleted_while_nobody_coordinates_takes_its_offsets_along() ->
 /// Commits 42 by hand.
 fn until_committed(cluster: &Cluster, group: &str, topic: &str, leader_epoch: i32) -> Result<()> {
     let mut client = RawClient::connect(cluster.node(1).client_address())?;
-    let until = Instant::now() + PATIENCE;
-    loop {
+    eventually("a commit", || {
         let answer = client.ask(VERSION, &commit_request(group, topic, 42, leader_epoch))?;
-        if answer.topics[0].partitions[0].error_code == 0 {
-            return Ok(());
-        }
-        ensure!(Instant::now() < until, "not committed: {answer:?}");
-    }
+        ensure!(answer.topics[0].partitions[0].error_code == 0, "{answer:?}");
+        Ok(())
+    })
 }
 
 /// Waits until `expected` is told: the group's state has to be read first, and what is forgotten
 /// shows until that is durable.
 fn until_told(cluster: &Cluster, group: &str, topic: &str, expected: i64) -> Result<()> {
     let mut client = RawClient::connect(cluster.node(1).client_address())?;
-    let until = Instant::now() + PATIENCE;
-    loop {
+    eventually(&format!("offset {expected} of {group} in {topic}"), || {
         let told = committed_alone(&mut client, group, topic, false)?;
-        if told == (0, expected) {
-            return Ok(());
-        }
-        ensure!(Instant::now() < until, "{group} has {told:?} of {topic}, not {expected}");
-    }
+        ensure!(told == (0, expected), "code and offset are {told:?}");
+        Ok(())
+    })
 }
 
 #[test]

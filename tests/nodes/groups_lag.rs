@@ -11,13 +11,15 @@ use rdkafka::{
 };
 use serde_json::Value;
 use walrus_load::topic::{self, Topics};
+use walrus_testing::{
+    http::Response,
+    wait::{PATIENCE, eventually},
+};
 use walrus_tests::{Cluster, NodeSettings, text::TextClient};
 
 const TOPIC: &str = "work";
 const GROUP: &str = "slow/readers";
 const ESCAPED: &str = "slow%2Freaders";
-/// Something is broken when a figure needs so long to be true.
-const PATIENCE: Duration = Duration::from_secs(60);
 /// How long ago the records say that they were made.
 const AGE_MS: i64 = 50_000;
 
@@ -53,17 +55,7 @@ fn commit(cluster: &Cluster, places: &[(i32, i64)]) -> Result<()> {
     for (partition, offset) in places {
         list.add_partition_offset(TOPIC, *partition, Offset::Offset(*offset))?;
     }
-    let until = Instant::now() + PATIENCE;
-    while let Err(why) = consumer.commit(&list, CommitMode::Sync) {
-        ensure!(Instant::now() < until, "not committed: {why}");
-    }
-    Ok(())
-}
-
-fn get(cluster: &Cluster, id: i32, path: &str) -> Result<Value> {
-    let (status, body) = cluster.node(id).admin_get(path)?;
-    ensure!(status == 200, "{path} of node {id}: {status} {body}");
-    Ok(serde_json::from_str(&body)?)
+    eventually("a commit", || Ok(consumer.commit(&list, CommitMode::Sync)?))
 }
 
 /// A group's partition, as a node tells it.
@@ -71,23 +63,6 @@ fn place(group: &Value, partition: i32) -> Result<&Value> {
     let items = group["items"].as_array().context("no partitions")?;
     let found = items.iter().find(|item| item["partition"] == partition);
     found.with_context(|| format!("no partition {partition} in {group}"))
-}
-
-/// Asks until `is_so`; answers what came then.
-fn until(cluster: &Cluster, id: i32, path: &str, is_so: impl Fn(&Value) -> bool) -> Result<Value> {
-    let began = Instant::now();
-    let mut last = None;
-    while began.elapsed() < PATIENCE {
-        let told = get(cluster, id, path);
-        if let Ok(told) = &told
-            && is_so(told)
-        {
-            return Ok(told.clone());
-        }
-        last = Some(told);
-        std::thread::sleep(Duration::from_millis(200));
-    }
-    anyhow::bail!("{path} of node {id} never told it: {last:?}")
 }
 
 #[test]
@@ -106,7 +81,7 @@ fn every_node_tells_what_a_group_that_stopped_has_to_read_and_when_it_will_be_go
 
     let one = format!("/v1/groups/{ESCAPED}");
     for id in cluster.ids() {
-        let group = until(&cluster, id, &one, |group| group["unknown"] == 0)?;
+        let group = cluster.node(id).admin().until_document(&one, |group| group["unknown"] == 0)?;
         let behind = place(&group, 0)?;
         for (name, expected) in
             [("committed", 10), ("end", 20), ("log_start", 0), ("lag_records", 10)]
@@ -115,11 +90,11 @@ fn every_node_tells_what_a_group_that_stopped_has_to_read_and_when_it_will_be_go
         }
         ensure!(behind["state"] == "behind", "{behind}");
         // Each batch is alike: half of the partition's bytes are left.
-        let chain = get(
-            &cluster,
-            i32::try_from(behind["leader"].as_i64().context("a leader")?)?,
-            &format!("/v1/topics/{TOPIC}/partitions/0/segments"),
-        )?;
+        let leader = i32::try_from(behind["leader"].as_i64().context("a leader")?)?;
+        let chain = cluster
+            .node(leader)
+            .admin()
+            .document(&format!("/v1/topics/{TOPIC}/partitions/0/segments"))?;
         let bytes = chain["items"][0]["bytes"].as_u64().context("bytes")?;
         ensure!(behind["lag_bytes"] == bytes / 2, "{behind} of {bytes} bytes");
         let age_ms = behind["lag_ms"].as_i64().context("an age")?;
@@ -139,7 +114,7 @@ fn every_node_tells_what_a_group_that_stopped_has_to_read_and_when_it_will_be_go
         ensure!((expected_ms - in_ms).abs() < 2_000, "in {in_ms} ms, not {expected_ms}");
         ensure!(group["risk"]["partition"] == 0, "{group}");
 
-        let list = get(&cluster, id, "/v1/groups")?;
+        let list = cluster.node(id).admin().document("/v1/groups")?;
         let listed = &list["items"][0];
         ensure!(listed["group"] == GROUP && listed["lag_records"] == 10, "{list}");
         ensure!(listed["coordinator"] == group["coordinator"], "{list}");
@@ -150,10 +125,10 @@ fn every_node_tells_what_a_group_that_stopped_has_to_read_and_when_it_will_be_go
 
 /// The coordinator tells Prometheus the same, and nobody else does.
 fn is_scraped(cluster: &Cluster) -> Result<()> {
-    let group = get(cluster, 1, &format!("/v1/groups/{ESCAPED}"))?;
+    let group = cluster.node(1).admin().document(&format!("/v1/groups/{ESCAPED}"))?;
     let coordinator = i32::try_from(group["coordinator"].as_i64().context("a node")?)?;
     for id in cluster.ids() {
-        let (_, page) = cluster.node(id).admin_get("/metrics")?;
+        let page = cluster.node(id).admin().get("/metrics")?.body;
         let labels = |partition| {
             format!("{{group=\"{GROUP}\",topic=\"{TOPIC}\",partition=\"{partition}\"}} ")
         };
@@ -191,10 +166,11 @@ fn what_retention_took_unread_is_lost_and_said_to_be() -> Result<()> {
     commit(&cluster, &[(0, 5)])?;
     let one = format!("/v1/groups/{ESCAPED}");
     let told = Instant::now();
-    let at_risk = until(&cluster, 2, &one, |group| group["risk"]["in_ms"].is_u64())?;
+    let at_risk =
+        cluster.node(2).admin().until_document(&one, |group| group["risk"]["in_ms"].is_u64())?;
     let in_ms = at_risk["risk"]["in_ms"].as_u64().context("a forecast")?;
     ensure!(at_risk["risk"]["from"] == 5, "{at_risk}");
-    let lost = until(&cluster, 3, &one, |group| group["lost_records"] == 15)?;
+    let lost = cluster.node(3).admin().until_document(&one, |group| group["lost_records"] == 15)?;
     let took = told.elapsed();
     println!("said {in_ms} ms ahead, lost after {took:?}: {lost}");
     let early = Duration::from_millis(in_ms).saturating_sub(took);
@@ -209,7 +185,7 @@ fn what_retention_took_unread_is_lost_and_said_to_be() -> Result<()> {
 fn the_queue_of_a_topic_is_a_group_too_and_one_that_nobody_knows_is_not_found() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
-    let (status, body) = cluster.node(1).admin_get("/v1/groups/nobody")?;
+    let Response { status, body, .. } = cluster.node(1).admin().get("/v1/groups/nobody")?;
     ensure!(status == 404, "{status} {body}");
     let mut text = TextClient::connect(cluster.node(1).client_address())?;
     ensure!(text.ask(b"REGISTER queue")? == b"OK");
@@ -218,13 +194,13 @@ fn the_queue_of_a_topic_is_a_group_too_and_one_that_nobody_knows_is_not_found() 
     }
     ensure!(text.ask(b"GET queue")? == b"OK entry");
     let path = "/v1/groups/walrus.get.queue";
-    let group = until(&cluster, 3, path, |group| group["lag_records"] == 2)?;
+    let group = cluster.node(3).admin().until_document(path, |group| group["lag_records"] == 2)?;
     ensure!(place(&group, 0)?["committed"] == 1, "{group}");
-    let (status, body) = cluster.node(2).admin_get("/v1/groups/nobody")?;
+    let Response { status, body, .. } = cluster.node(2).admin().get("/v1/groups/nobody")?;
     ensure!(status == 404 && body.contains("not_found"), "{status} {body}");
-    let page = get(&cluster, 2, "/v1/groups?limit=1&after=walrus%2Eget")?;
+    let page = cluster.node(2).admin().document("/v1/groups?limit=1&after=walrus%2Eget")?;
     ensure!(page["items"][0]["group"] == "walrus.get.queue", "{page}");
-    let (status, body) = cluster.node(2).admin_get("/v1/groups?after=%2")?;
+    let Response { status, body, .. } = cluster.node(2).admin().get("/v1/groups?after=%2")?;
     ensure!(status == 400, "{status} {body}");
     Ok(())
 }

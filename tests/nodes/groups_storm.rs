@@ -5,14 +5,14 @@ use std::{
     collections::BTreeMap,
     sync::atomic::{AtomicBool, Ordering},
     thread,
-    time::{Duration, Instant},
+    time::Instant,
 };
 
 use anyhow::{Result, ensure};
 use bytes::Bytes;
+use walrus_testing::wait::{PATIENCE, eventually};
 use walrus_tests::{
     Cluster, NodeSettings,
-    load::PATIENCE,
     offsets::{VERSION, commit_request, committed},
     raw::RawClient,
     reach::{Reach, load_on, verify},
@@ -43,15 +43,12 @@ fn group(name: &str) -> GroupId {
 /// A connection to whoever coordinates the group.
 fn to_coordinator(cluster: &Cluster, name: &str) -> Result<(i32, RawClient)> {
     let mut client = RawClient::connect(cluster.node(1).client_address())?;
-    let until = Instant::now() + PATIENCE;
-    loop {
+    let id = eventually("a coordinator", || {
         let answer = client.ask(2, &FindCoordinatorRequest::default().with_key(text(name)))?;
-        if answer.error_code == 0 {
-            let id = answer.node_id.0;
-            return Ok((id, RawClient::connect(cluster.node(id).client_address())?));
-        }
-        ensure!(Instant::now() < until, "no coordinator: {answer:?}");
-    }
+        ensure!(answer.error_code == 0, "{answer:?}");
+        Ok(answer.node_id.0)
+    })?;
+    Ok((id, RawClient::connect(cluster.node(id).client_address())?))
 }
 
 fn join_request(name: &str, member: &StrBytes) -> JoinGroupRequest {
@@ -79,13 +76,13 @@ fn join(
         ResponseError::CoordinatorNotAvailable,
         ResponseError::CoordinatorLoadInProgress,
     ];
-    let until = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + PATIENCE;
     loop {
         let joined = client.ask(7, &join_request(name, member))?;
         if !elsewhere.map(|error| error.code()).contains(&joined.error_code) {
             return Ok(joined);
         }
-        ensure!(Instant::now() < until, "nobody coordinates: {joined:?}");
+        ensure!(Instant::now() < deadline, "nobody coordinates: {joined:?}");
         (_, *client) = to_coordinator(cluster, name)?;
     }
 }
@@ -152,19 +149,15 @@ fn flood(cluster: &Cluster, name: &str, stop: &AtomicBool) -> Result<(i64, usize
     Ok((acked, refused))
 }
 
-fn start(folder: &std::path::Path) -> Result<Cluster> {
-    let config = folder.join("walrus.yaml");
-    let small = "storage:\n  wal-ring-bytes: 128MiB\n  hot-tail-bytes: 32MiB\n";
-    let groups = format!("groups:\n  offsets-partitions: 1\n  members-max: {MEMBERS_MAX}\n");
-    std::fs::write(&config, format!("{small}{groups}"))?;
-    Cluster::start(folder, 3, &NodeSettings::default().flag("--config", config.display()))
+fn settings() -> NodeSettings {
+    NodeSettings::with(&format!("groups: {{ offsets-partitions: 1, members-max: {MEMBERS_MAX} }}"))
 }
 
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
 fn a_storm_of_joins_and_a_flood_of_commits_cost_a_producer_nothing() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let cluster = start(folder.path())?;
+    let cluster = Cluster::start(folder.path(), 3, &settings())?;
     let load = load_on(&cluster, TOPIC, &[])?;
     load.until_more(2_000)?;
     let since = Reach::of(&cluster, TOPIC)?;
@@ -203,17 +196,13 @@ fn a_storm_of_joins_and_a_flood_of_commits_cost_a_producer_nothing() -> Result<(
     }
     // Those that joined and said no more are out when their time is over: there is room again.
     let (_, mut client) = to_coordinator(&cluster, "storm")?;
-    let until = Instant::now() + PATIENCE;
-    loop {
+    let joined = eventually("room in the group", || {
         let given = join(&cluster, &mut client, "storm", &StrBytes::default())?;
         let joined = join(&cluster, &mut client, "storm", &given.member_id)?;
-        if joined.error_code == 0 {
-            break;
-        }
-        let is_full = joined.error_code == full && Instant::now() < until;
-        ensure!(is_full, "nobody may join: {joined:?}");
-        thread::sleep(Duration::from_millis(100));
-    }
+        ensure!(joined.error_code != full, "it is still full");
+        Ok(joined)
+    })?;
+    ensure!(joined.error_code == 0, "nobody may join: {joined:?}");
     verify(load, &cluster, since)?;
     Ok(())
 }
@@ -221,17 +210,17 @@ fn a_storm_of_joins_and_a_flood_of_commits_cost_a_producer_nothing() -> Result<(
 #[test]
 fn offsets_that_must_be_stable_are_told_by_a_quorum_only() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let cluster = start(folder.path())?;
+    let cluster = Cluster::start(folder.path(), 3, &settings().real_lease())?;
     walrus_load::topic::create(
         &cluster.client(),
         &walrus_load::topic::Topics::one(TOPIC, 1),
         3,
         &[],
     )?;
-    let until = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + PATIENCE;
     // The lease of the partition may move while the cluster is young: then it is tried again.
     while !is_told_by_a_quorum_only(&cluster)? {
-        ensure!(Instant::now() < until, "nobody coordinates for long enough");
+        ensure!(Instant::now() < deadline, "nobody coordinates for long enough");
     }
     Ok(())
 }

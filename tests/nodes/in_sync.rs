@@ -3,19 +3,18 @@
 #![expect(clippy::print_stdout, reason = "a run tells how long it took")]
 
 use anyhow::{Result, ensure};
-use walrus_tests::{
-    Cluster, NodeSettings, fault::Victim, load::until, store_with, text::TextClient,
-};
+use walrus_testing::wait::until;
+use walrus_tests::{Cluster, NodeSettings, fault::Victim, text::TextClient};
 
 const TOPIC: &str = "in-sync";
 
 /// Three nodes, and a topic with one partition on all of them.
 struct World {
-    folder: tempfile::TempDir,
     cluster: Cluster,
     leader: i32,
     /// A member that leads nothing.
     victim: i32,
+    _folder: tempfile::TempDir,
 }
 
 impl World {
@@ -26,10 +25,17 @@ impl World {
         ensure!(text.ask(format!("REGISTER {TOPIC}").as_bytes())? == b"OK");
         let victim = Victim::Follower.choose(&cluster, TOPIC)?;
         let leader = cluster.leader(1, TOPIC, 0)?;
-        let world = Self { folder, cluster, leader, victim };
+        let world = Self { cluster, leader, victim, _folder: folder };
         world.put()?;
         world.all_are_in_sync()?;
         Ok(world)
+    }
+
+    fn restart_victim_with_reserve(&mut self, reserve: &str) -> Result<()> {
+        let victim = self.cluster.node_mut(self.victim);
+        victim.kill()?;
+        victim.edit_settings(&format!("storage: {{ disk-reserve-bytes: {reserve} }}"))?;
+        victim.restart()
     }
 
     /// A record is committed.
@@ -98,16 +104,12 @@ fn the_metric_of_members_in_sync_follows_one_that_is_killed_and_comes_back() -> 
 fn a_member_that_lives_and_stores_nothing_is_in_sync_by_no_node_until_it_caught_up() -> Result<()> {
     let mut world = World::new()?;
     // Less than that is free on every disk: it is full from its next start on.
-    store_with(world.folder.path(), &["disk-reserve-bytes: 1024GiB"])?;
-    world.cluster.node_mut(world.victim).kill()?;
-    world.cluster.node_mut(world.victim).restart()?;
+    world.restart_victim_with_reserve("1024GiB")?;
     // An idle log is nothing to be behind.
     world.all_are_in_sync()?;
     world.put()?;
     let others: Vec<i32> = (1..=3).filter(|id| *id != world.victim).collect();
     world.in_sync(&others)?;
-    store_with(world.folder.path(), &[])?;
-    world.cluster.node_mut(world.victim).kill()?;
-    world.cluster.node_mut(world.victim).restart()?;
+    world.restart_victim_with_reserve("256MiB")?;
     world.all_are_in_sync()
 }

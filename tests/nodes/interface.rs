@@ -1,103 +1,131 @@
 //! What programs and scripts rely on is still there: flags, settings, variables, routes and their
 //! fields, metrics, Kafka keys and versions, the JSON of `walrusctl`. Names are only ever added.
 //!
-//! `tests/released/*/interface.json` has what the released version offered.
+//! `tests/released/*/interface.json` has what each released version offered.
 
-use std::{collections::BTreeSet, process::Command};
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
+use walrus_testing::{process, wait::eventually};
 use walrus_tests::{
-    Node, NodeSettings, folder, program, raw::RawClient, released, text::TextClient,
+    Node, NodeSettings, command, folder, raw::RawClient, released, text::TextClient,
 };
 use walrus_wire::kafka_protocol::messages::ApiVersionsRequest;
 
+type Names = BTreeSet<String>;
+
 /// Runs a program of this checkout; what it wrote to standard output.
 fn run(name: &str, args: &[&str]) -> Result<String> {
-    let output = Command::new(program(name)?).args(args).output()?;
-    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+    Ok(process::run(command(name)?.args(args))?.out)
 }
 
 /// The words of a text, as names of flags, settings and variables are written.
-fn words(text: &str) -> BTreeSet<&str> {
-    text.split(|c: char| !(c.is_ascii_alphanumeric() || "-_.".contains(c))).collect()
+fn words(text: &str) -> Names {
+    let is_between_words = |c: char| !(c.is_ascii_alphanumeric() || "-_.".contains(c));
+    text.split(is_between_words).map(str::to_owned).collect()
 }
 
-fn names(of: &Value) -> Result<Vec<&str>> {
-    let names = of.as_array().context("a list of names")?;
-    names.iter().map(|name| name.as_str().context("a name")).collect()
+/// The names that any released version has in one part of its interface.
+fn released_names(part: &str) -> Result<Names> {
+    let mut all = Names::new();
+    for release in released::ALL {
+        all.extend(names(&release.interface()?[part])?);
+    }
+    Ok(all)
 }
 
-/// Those of `before` that are not in `now`.
-fn gone<'a>(what: &str, before: &[&'a str], now: impl Fn(&'a str) -> bool) -> Vec<String> {
-    let gone = before.iter().filter(|name| !now(name));
-    gone.map(|name| format!("{what}: {name}")).collect()
+/// As [`released_names`], for a part that has names for each command or route.
+fn released_names_by_owner(part: &str) -> Result<BTreeMap<String, Names>> {
+    let mut all: BTreeMap<String, Names> = BTreeMap::new();
+    for release in released::ALL {
+        for (owner, list) in release.interface()?[part].as_object().context("an object")? {
+            all.entry(owner.clone()).or_default().extend(names(list)?);
+        }
+    }
+    Ok(all)
+}
+
+fn names(list: &Value) -> Result<Names> {
+    Ok(serde_json::from_value(list.clone())?)
+}
+
+/// The names of `before` that `now` lacks, each with its owner.
+fn gone(owner: &str, before: &Names, now: &Names) -> Vec<String> {
+    before.difference(now).map(|name| format!("{owner}: {name}")).collect()
 }
 
 #[test]
-fn every_flag_setting_and_variable_of_the_released_version_is_there() -> Result<()> {
-    let released = released::interface()?;
+#[ignore = "takes seconds: .ci/run runs it"]
+fn every_flag_setting_and_variable_of_the_released_versions_is_there() -> Result<()> {
     let mut lost = Vec::new();
-    for (command, flags) in released["commands"].as_object().context("commands")? {
-        let mut path: Vec<&str> = command.split(' ').collect();
+    for (line, flags) in released_names_by_owner("commands")? {
+        let mut path: Vec<&str> = line.split(' ').collect();
         let name = path.remove(0);
         path.push("--help");
-        let help = run(name, &path)?;
-        let there = words(&help);
-        lost.extend(gone(command, &names(flags)?, |flag| there.contains(flag)));
+        lost.extend(gone(&line, &flags, &words(&run(name, &path)?)));
     }
-    let print = run("walrusd", &["config", "print"])?;
-    let keys = run("walrusd", &["config", "keys"])?;
-    for (what, text) in [("settings", print), ("variables", keys)] {
-        let there = words(&text);
-        lost.extend(gone(what, &names(&released[what])?, |name| there.contains(name)));
+    for (part, subcommand) in [("settings", "print"), ("variables", "keys")] {
+        let now = words(&run("walrusd", &["config", subcommand])?);
+        lost.extend(gone(part, &released_names(part)?, &now));
     }
     ensure!(lost.is_empty(), "programs relied on these: {lost:#?}");
     Ok(())
 }
 
 #[test]
-fn every_route_field_metric_and_kafka_key_of_the_released_version_is_there() -> Result<()> {
-    let released = released::interface()?;
+fn every_route_field_metric_and_kafka_key_of_the_released_versions_is_there() -> Result<()> {
     let folder = folder()?;
     let node = Node::start(&folder.path().join("n1"), NodeSettings::default())?;
     let mut text = TextClient::connect(node.client_address())?;
-    for command in ["REGISTER jobs", "PUT jobs x"] {
-        ensure!(text.ask(command.as_bytes())? == b"OK", "{command}");
-    }
-    // Stays connected, so that it is in the list of clients.
+    ensure!(text.ask(b"REGISTER jobs")? == b"OK");
+    // It stays connected, so that it is in the list of clients.
     let mut client = RawClient::connect(node.client_address())?;
-    let mut lost = kafka_keys(&mut client, &released["kafka"])?;
-
-    let (_, page) = node.admin_get("/metrics")?;
-    let there: BTreeSet<String> = page.lines().filter_map(metric).collect();
-    lost.extend(gone("metrics", &names(&released["metrics"])?, |name| there.contains(name)));
-
-    let (_, description) = node.admin_get("/v1/openapi.json")?;
-    let description: Value = serde_json::from_str(&description)?;
-    for (route, fields) in released["routes"].as_object().context("routes")? {
-        let (method, path) = route.split_once(' ').context("a method and a path")?;
-        let answer = &description["paths"][path][method]["responses"]["200"]["content"];
-        let mut there = BTreeSet::new();
-        for content in answer.as_object().into_iter().flat_map(|all| all.values()) {
-            of_schema(&content["schema"], &description, "", &mut Vec::new(), &mut there);
-        }
-        ensure!(answer.is_object(), "{route} is gone");
-        lost.extend(gone(route, &names(fields)?, |field| there.contains(field)));
-    }
-
-    let endpoint = node.admin_address().to_string();
-    for (command, fields) in released["json"].as_object().context("commands")? {
-        let mut args = vec!["--endpoint", &endpoint, "-o", "json"];
-        args.extend(command.split(' '));
-        let told: Value =
-            serde_json::from_str(&run("walrusctl", &args)?).context(command.clone())?;
-        let mut there = BTreeSet::new();
-        of_document(&told, "", &mut there);
-        lost.extend(gone(command, &names(fields)?, |field| there.contains(field)));
+    let mut lost = lost_route_fields(&node)?;
+    for release in released::ALL {
+        lost.extend(kafka_keys(&mut client, &release.interface()?["kafka"])?);
     }
     ensure!(lost.is_empty(), "programs relied on these: {lost:#?}");
-    Ok(())
+
+    // Some metrics and fields appear only when the node has measured a client for a second.
+    eventually("all metrics and fields", || {
+        ensure!(text.ask(b"PUT jobs x")? == b"OK");
+        let metrics = node.admin().get("/metrics")?.body.lines().filter_map(metric).collect();
+        let mut lost = gone("metrics", &released_names("metrics")?, &metrics);
+        lost.extend(lost_document_fields(&node)?);
+        ensure!(lost.is_empty(), "programs relied on these: {lost:#?}");
+        Ok(())
+    })
+}
+
+/// The fields of responses that the OpenAPI description lacks.
+fn lost_route_fields(node: &Node) -> Result<Vec<String>> {
+    let description = node.admin().document("/v1/openapi.json")?;
+    let mut lost = Vec::new();
+    for (route, fields) in released_names_by_owner("routes")? {
+        let (method, path) = route.split_once(' ').context("a method and a path")?;
+        let contents =
+            description["paths"][path][method]["responses"]["200"]["content"].as_object();
+        let mut now = Names::new();
+        for content in contents.with_context(|| format!("{route} is gone"))?.values() {
+            of_schema(&content["schema"], &description, "", &mut Vec::new(), &mut now);
+        }
+        lost.extend(gone(&route, &fields, &now));
+    }
+    Ok(lost)
+}
+
+/// The fields that the JSON of `walrusctl` lacks.
+fn lost_document_fields(node: &Node) -> Result<Vec<String>> {
+    let mut lost = Vec::new();
+    for (line, fields) in released_names_by_owner("json")? {
+        let args: Vec<&str> = ["-o", "json"].into_iter().chain(line.split(' ')).collect();
+        let document: Value = serde_json::from_str(&node.ctl(&args)?.out).context(line.clone())?;
+        let mut now = Names::new();
+        of_document(&document, "", &mut now);
+        lost.extend(gone(&line, &fields, &now));
+    }
+    Ok(lost)
 }
 
 /// Keys and versions that are no longer advertised.

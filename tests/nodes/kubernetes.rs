@@ -3,27 +3,23 @@
 
 use std::{
     fs::{self, File},
-    io::{Read as _, Write as _},
-    net::{SocketAddr, TcpStream},
+    io::Write as _,
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
+    process::{Child, Stdio},
     time::{Duration, Instant},
 };
 
 use anyhow::{Context as _, Result, ensure};
 use serde_yaml::Value;
+use walrus_testing::{http::AdminPort, process, wait::eventually};
 use walrus_tests::{
-    folder,
+    NodeSettings, command, folder,
     lab::{self, Host, Lab},
-    load::until,
     program,
-    raw::RawClient,
+    raw::brokers,
 };
-use walrus_wire::kafka_protocol::messages::MetadataRequest;
 
 const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../packages/kubernetes.yaml");
-/// A test needs no large files.
-const SMALL: &str = "storage:\n  wal-ring-bytes: 64MiB\n  hot-tail-bytes: 32MiB\n";
 /// Puts a folder in the place of /etc and another one in the place of the volume.
 const MOUNT: &str = "mount --bind \"$1\" /etc && mount -t tmpfs tmpfs /var/lib && \
                      mkdir /var/lib/walrus && mount --bind \"$2\" /var/lib/walrus && \
@@ -122,29 +118,25 @@ impl<'a> Pod<'a> {
         Ok(Self { manifest, host, log, walrusd: command.spawn()? })
     }
 
-    fn is_ready(&self) -> Result<bool> {
-        let (path, port) = self.manifest.probe()?;
-        let Ok(mut probe) = TcpStream::connect((self.host.ip(), port)) else { return Ok(false) };
-        write!(probe, "GET {path} HTTP/1.1\r\nHost: pod\r\nConnection: close\r\n\r\n")?;
-        let mut answer = String::new();
-        probe.read_to_string(&mut answer)?;
-        Ok(answer.starts_with("HTTP/1.1 200 "))
-    }
-
     fn wait_until_ready(&self) -> Result<()> {
-        let ready = until("a pod that is ready", || self.is_ready().is_ok_and(|ready| ready));
-        ready.map(drop).with_context(|| fs::read_to_string(&self.log).unwrap_or_default())
+        let (path, port) = self.manifest.probe()?;
+        let ready = eventually("a pod that is ready", || {
+            let probe = AdminPort((self.host.ip(), port).into()).send("GET", path, &[], "")?;
+            ensure!(probe.status == 200, "{probe:?}");
+            Ok(())
+        });
+        ready.with_context(|| fs::read_to_string(&self.log).unwrap_or_default())
     }
 
     /// The exit status of its stop hook, with a shorter wait.
-    fn gate(&self, timeout: &str) -> Result<Option<i32>> {
+    fn gate(&self, timeout: &str) -> Result<i32> {
         let words = self.manifest.container()["lifecycle"]["preStop"]["exec"]["command"]
             .as_sequence()
             .context("a hook")?;
         let mut words =
-            words.iter().filter_map(Value::as_str).filter(|it| !it.starts_with("--timeout="));
+            words.iter().filter_map(Value::as_str).filter(|word| !word.starts_with("--timeout="));
         let mut command = self.host.command(program(words.next().context("a program")?)?);
-        Ok(command.args(words).args(["--timeout", timeout]).output()?.status.code())
+        Ok(process::run(command.args(words).args(["--timeout", timeout]))?.status)
     }
 
     /// Stops it as Kubernetes does.
@@ -153,9 +145,8 @@ impl<'a> Pod<'a> {
             self.manifest.container()["livenessProbe"]["terminationGracePeriodSeconds"].as_u64();
         let grace = Duration::from_secs(grace.context("a grace period")?);
         let began = Instant::now();
-        let pid = self.walrusd.id().to_string();
-        ensure!(Command::new("kill").args(["-TERM", &pid]).status()?.success());
-        let status = self.walrusd.wait()?;
+        process::signal(self.walrusd.id(), "TERM")?;
+        let status = process::ended(&mut self.walrusd)?;
         ensure!(status.success(), "{}: {status}", self.host.name());
         ensure!(began.elapsed() < grace, "{} took {:?}", self.host.name(), began.elapsed());
         Ok(())
@@ -168,16 +159,6 @@ impl Drop for Pod<'_> {
         drop(self.walrusd.kill());
         drop(self.walrusd.wait());
     }
-}
-
-/// The nodes' addresses, as Metadata gives them to clients.
-fn brokers(at: SocketAddr) -> Result<Vec<String>> {
-    let request = MetadataRequest::default().with_topics(Some(Vec::new()));
-    let found = RawClient::connect(at)?.ask(12, &request)?.brokers;
-    let mut found: Vec<String> =
-        found.iter().map(|broker| format!("{}:{}", &*broker.host, broker.port)).collect();
-    found.sort();
-    Ok(found)
 }
 
 #[test]
@@ -200,7 +181,7 @@ fn the_pods_of_the_manifest_found_a_cluster_and_a_further_one_joins_it() -> Resu
         let etc = folder.path().join("etc");
         fs::create_dir_all(etc.join("walrus"))?;
         fs::write(etc.join("hosts"), fs::read("/etc/hosts")?)?;
-        fs::write(etc.join("walrus/walrusd.yaml"), format!("{}\n{SMALL}", manifest.settings))?;
+        fs::write(etc.join("walrus/walrusd.yaml"), NodeSettings::with(&manifest.settings).file()?)?;
 
         let start = |index| Pod::start(&manifest, &lab, index, folder.path());
         let mut pods: Vec<Pod<'_>> = (0..3).map(start).collect::<Result<_>>()?;
@@ -209,18 +190,17 @@ fn the_pods_of_the_manifest_found_a_cluster_and_a_further_one_joins_it() -> Resu
         }
         pods.push(start(3)?);
         pods[3].wait_until_ready()?;
-        let health = Command::new(program("walrusctl")?)
-            .args(["--endpoint", "walrus-2.walrus-nodes:7071", "cluster", "health", "--wait"])
-            .output()?;
-        ensure!(health.status.success(), "{}", String::from_utf8_lossy(&health.stdout));
+        let health = ["--endpoint", "walrus-2.walrus-nodes:7071", "cluster", "health", "--wait"];
+        process::run(command("walrusctl")?.args(health))?.text()?;
         let expected: Vec<String> =
             (0..4).map(|node| format!("walrus-{node}.walrus-nodes.default.svc:9091")).collect();
-        let found = brokers(lab.hosts()[1].addresses().client)?;
+        let found: Vec<String> =
+            brokers(lab.hosts()[1].addresses().client)?.into_values().collect();
         ensure!(found == expected, "{found:?}");
         pods.remove(3).stop()?;
-        ensure!(pods[0].gate("2s")? == Some(8), "a pod may stop while another one is down");
+        ensure!(pods[0].gate("2s")? == 8, "a pod may stop while another one is down");
         pods.push(start(3)?);
-        ensure!(pods[0].gate("1m")? == Some(0));
+        ensure!(pods[0].gate("1m")? == 0);
         pods.into_iter().try_for_each(Pod::stop)
     })
 }

@@ -1,11 +1,13 @@
 //! Several ports for clients: whoever comes by one of them finds all nodes by the addresses of that
 //! name, in Metadata, FindCoordinator, DescribeCluster and the leader hints of Produce and Fetch.
 
-use std::{collections::BTreeMap, net::SocketAddr, process::Command};
+use std::{collections::BTreeMap, net::SocketAddr};
 
 use anyhow::{Context as _, Result, ensure};
+use walrus_testing::wait::until;
 use walrus_tests::{
-    Addresses, Cluster, NodeSettings, folder, load::until, program, raw::RawClient,
+    Addresses, Cluster, NodeSettings, folder,
+    raw::{RawClient, brokers},
     text::TextClient,
 };
 use walrus_wire::kafka_protocol::{
@@ -56,16 +58,6 @@ fn name(topic: &str) -> TopicName {
     TopicName(StrBytes::from_string(topic.to_owned()))
 }
 
-/// All nodes by id.
-fn brokers(at: SocketAddr) -> Result<BTreeMap<i32, String>> {
-    let request = MetadataRequest::default().with_topics(Some(Vec::new()));
-    let found = RawClient::connect(at)?.ask(12, &request)?.brokers;
-    Ok(found
-        .iter()
-        .map(|broker| (broker.node_id.0, format!("{}:{}", &*broker.host, broker.port)))
-        .collect())
-}
-
 fn inside(ids: &[i32]) -> BTreeMap<i32, String> {
     ids.iter().map(|id| (*id, format!("inside{id}:1909{id}"))).collect()
 }
@@ -101,9 +93,7 @@ fn a_client_finds_every_node_by_the_listener_through_which_it_came() -> Result<(
     let clients = net.cluster.ids().into_iter().map(|id| (id, net.client(id).to_string()));
     ensure!(by_client == clients.collect(), "{by_client:?}");
 
-    let mut list = Command::new(program("walrusctl")?);
-    list.arg("--endpoint").arg(net.cluster.node(1).admin_address().to_string());
-    let listed = String::from_utf8(list.args(["node", "list"]).output()?.stdout)?;
+    let listed = net.cluster.node(1).ctl(&["node", "list"])?.text()?;
     ensure!(listed.contains(&format!("{} inside=inside2:19092 ", net.client(2))), "{listed}");
 
     let mut client = net.by_inside()?;

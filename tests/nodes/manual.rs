@@ -24,7 +24,8 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, ensure};
-use walrus_tests::{Addresses, Node, NodeSettings, folder, left_out, load::until, program};
+use walrus_testing::{process, wait::eventually};
+use walrus_tests::{Addresses, Node, NodeSettings, folder, left_out, program};
 
 /// Why a block is not run.
 const NOT_RUN: [(&str, &str); 11] = [
@@ -122,22 +123,17 @@ fn run(script: &str, admin: SocketAddr) -> Result<String> {
     let programs = walrusctl.parent().context("a program is in a folder")?;
     let path = std::env::var("PATH").unwrap_or_default();
     let folder = folder()?;
-    let output = Command::new("sh")
-        .current_dir(folder.path())
-        .args(["-e", "-c", script])
-        .env("PATH", format!("{}:{path}", programs.display()))
-        .env("WALRUS_ENDPOINTS", admin.to_string())
-        .stdin(Stdio::null())
-        .output()?;
-    let printed = String::from_utf8_lossy(&output.stdout).into_owned();
-    let errors = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{script}\n-- printed:\n{printed}\n-- errors:\n{errors}");
-    Ok(printed)
+    let mut shell = Command::new("sh");
+    shell.current_dir(folder.path()).args(["-e", "-c", script]);
+    shell.env("PATH", format!("{}:{path}", programs.display()));
+    let outcome = process::run(shell.env("WALRUS_ENDPOINTS", admin.to_string()))?;
+    ensure!(outcome.status == 0, "{script}\n{outcome:?}");
+    Ok(outcome.out)
 }
 
 /// A program that a script needs and this machine lacks.
 fn missing(script: &str) -> Option<&'static str> {
-    let is_there = |tool: &str| Command::new(tool).arg("-h").output().is_ok();
+    let is_there = |tool: &str| process::run(Command::new(tool).arg("-h")).is_ok();
     ["kcat", "curl", "jq"].into_iter().find(|tool| script.contains(tool) && !is_there(tool))
 }
 
@@ -179,7 +175,7 @@ fn the_tour_of_each_page_works_as_it_is_written() -> Result<()> {
             continue;
         }
         let folder = folder()?;
-        let node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
+        let node = Node::start(&folder.path().join("data"), NodeSettings::default().real_lease())?;
         let admin = node.admin_address();
         let ports = BTreeMap::from([("9091", node.client_address()), ("7071", admin)]);
         run(GIVEN, admin).with_context(|| format!("before {page}"))?;
@@ -254,9 +250,10 @@ fn three_nodes_start_and_one_is_drained_as_the_readme_says() -> Result<()> {
     }
     ensure!(nodes.0.len() == 3, "{} nodes", nodes.0.len());
     let admin = free[0].admin;
-    until("three nodes vote", || {
-        let status = run("walrusctl raft status -o json", admin);
-        status.is_ok_and(|status| status.contains("\"voters\": 3"))
+    eventually("three voters", || {
+        let status = run("walrusctl raft status -o json", admin)?;
+        ensure!(status.contains("\"voters\": 3"), "{status}");
+        Ok(())
     })?;
     let given = "walrusctl cluster health --wait --timeout 1m
 walrusctl topic create greetings

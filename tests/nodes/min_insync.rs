@@ -1,13 +1,9 @@
 //! `min.insync.replicas` as large as the cluster: what a producer with `acks=all` is told when a
 //! member goes, before and after the append.
 
-use std::{
-    thread,
-    time::{Duration, Instant},
-};
-
 use anyhow::{Context as _, Result, ensure};
 use walrus_load::topic::{self, Topics};
+use walrus_testing::wait::eventually;
 use walrus_tests::{Cluster, NodeSettings, raw::RawClient};
 use walrus_types::TimestampMs;
 use walrus_wire::{
@@ -26,8 +22,6 @@ use walrus_wire::{
 const TOPIC: &str = "strict";
 /// Their rolls are applied side by side.
 const PARTITIONS: usize = 24;
-/// Something is broken when it takes so long.
-const PATIENCE: Duration = Duration::from_secs(30);
 
 fn name() -> TopicName {
     TopicName(StrBytes::from_static_str(TOPIC))
@@ -91,7 +85,7 @@ fn values(client: &mut RawClient, index: i32) -> Result<Vec<String>> {
 fn a_batch_that_is_stored_on_too_few_copies_is_told_apart_from_one_that_is_not_stored() -> Result<()>
 {
     let folder = tempfile::tempdir()?;
-    let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
+    let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default().real_lease())?;
     let topics = Topics::one(TOPIC, PARTITIONS);
     let strict = [("min.insync.replicas".to_owned(), "3".to_owned())];
     topic::create(&cluster.client(), &topics, 3, &strict)?;
@@ -120,14 +114,13 @@ fn a_batch_that_is_stored_on_too_few_copies_is_told_apart_from_one_that_is_not_s
 
     cluster.node(victim).thaw()?;
     for index in &led {
-        let until = Instant::now() + PATIENCE;
-        loop {
+        let mut client = eventually("a write with three replicas", || {
             let leader = cluster.leader(controller, TOPIC, *index)?;
-            client = RawClient::connect(cluster.node(leader).client_address())?;
-            let [Some(why)] = produce(&mut client, &[*index], "on three again")?[..] else { break };
-            ensure!(Instant::now() < until, "still {why:?} when all are back");
-            thread::sleep(Duration::from_millis(50));
-        }
+            let mut client = RawClient::connect(cluster.node(leader).client_address())?;
+            let told = produce(&mut client, &[*index], "on three again")?;
+            ensure!(told == [None], "it is answered {told:?}");
+            Ok(client)
+        })?;
         let seen = values(&mut client, *index)?;
         let expected =
             &["on three", "on two", "on three again"][usize::from(!written.contains(index))..];

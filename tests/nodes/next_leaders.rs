@@ -7,7 +7,8 @@ use std::{
 };
 
 use anyhow::{Result, ensure};
-use walrus_tests::{Cluster, NodeSettings, folder, load::until, raw::RawClient, text::TextClient};
+use walrus_testing::wait::{PATIENCE, until};
+use walrus_tests::{Cluster, NodeSettings, folder, raw::RawClient, text::TextClient};
 use walrus_wire::kafka_protocol::{
     messages::{
         ApiVersionsRequest, FindCoordinatorRequest, MetadataRequest, TopicName,
@@ -22,8 +23,6 @@ const CLUSTERS: usize = 2;
 const HELD: Duration = Duration::from_millis(90);
 /// For so long after a kill answers are held.
 const LATELY: Duration = Duration::from_millis(500);
-/// The limit is only there so that a cluster without leaders ends the test.
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Who leads each topic, as a connection is answered.
 fn leaders(client: &mut RawClient) -> Result<BTreeMap<String, i32>> {

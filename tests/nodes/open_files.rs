@@ -5,7 +5,8 @@ use std::net::TcpStream;
 use anyhow::{Result, ensure};
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
 use walrus_load::topic::{self, Topics};
-use walrus_tests::{Node, NodeSettings, load::until, raw::RawClient};
+use walrus_testing::wait::until;
+use walrus_tests::{Node, NodeSettings, raw::RawClient};
 use walrus_types::TimestampMs;
 use walrus_wire::{
     kafka_protocol::{
@@ -67,12 +68,7 @@ fn write_without_descriptors(node: &Node, client: &mut RawClient, connections: u
 fn neither_many_partitions_nor_many_connections_stop_a_node() -> Result<()> {
     for connections in [0, FILES_MAX] {
         let folder = tempfile::tempdir()?;
-        let file = folder.path().join("walrus.yaml");
-        std::fs::write(
-            &file,
-            "storage: { wal-ring-bytes: 128MiB, hot-tail-bytes: 32MiB, open-files-max: 16 }",
-        )?;
-        let settings = NodeSettings::default().flag("--config", file.display());
+        let settings = NodeSettings::with("storage: { open-files-max: 16 }");
         let mut node = Node::start(&folder.path().join("data"), settings)?;
         set_limit(&node, FILES_MAX)?;
         topic::create(&node.cluster(), &Topics::one("many", PARTITIONS.try_into()?), 1, &[])?;

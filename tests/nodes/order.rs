@@ -1,15 +1,15 @@
 //! Batches of a producer without idempotence keep their order: a healthy node refuses none, and a
 //! node that has refused one also refuses those behind it.
 
-use std::{fs, thread, time::Duration};
+use std::{thread, time::Duration};
 
 use anyhow::{Result, ensure};
 use walrus_load::topic::{self, Topics};
+use walrus_testing::wait::PATIENCE;
 use walrus_tests::{
     Node, NodeSettings,
     batches::{VERSION, outcome, request, store},
-    configured, folder,
-    load::PATIENCE,
+    folder,
     raw::RawClient,
 };
 use walrus_wire::kafka_protocol::{
@@ -49,14 +49,14 @@ fn a_slow_disk_slows_producers_and_refuses_nothing() -> Result<()> {
     // In the second case the batches wait for a roll, and reach the log all at once.
     for (topic, entries) in [("plain", "1000"), ("rolling", "2")] {
         let folder = folder()?;
-        let config = folder.path().join("node.yaml");
-        fs::write(&config, "node: { test-hooks: true }\nstorage: { wal-ring-bytes: 128MiB }")?;
-        let settings = NodeSettings::default().flag("--config", config.display());
+        // The bursts below are sized for this log.
+        let log = "storage: { wal-ring-bytes: 128MiB, hot-tail-bytes: 64MiB }";
+        let settings = NodeSettings::with("node: { test-hooks: true }").yaml(log);
         let node = Node::start(&folder.path().join("n"), settings)?;
         create(&node, topic, "walrus.segment.entries", entries)?;
         store(&mut RawClient::connect(node.client_address())?, &request(topic, "k", None, 0))?;
         let slow = r#"{"disk": {"flush_delay_ms": 3000}, "expires_ms": 3000}"#;
-        ensure!(node.admin_post("/test/fault", slow)?.0 == 200);
+        ensure!(node.admin().post("/test/fault", slow)?.status == 200);
         thread::scope(|scope| {
             // Together they send more than the queue of the write-ahead log holds.
             let producers = [(); 3].map(|()| scope.spawn(|| burst(&node, topic)));
@@ -69,7 +69,7 @@ fn a_slow_disk_slows_producers_and_refuses_nothing() -> Result<()> {
 #[test]
 fn batches_that_were_sent_behind_a_refused_one_are_refused_too() -> Result<()> {
     let folder = folder()?;
-    let node = Node::start(folder.path(), configured(folder.path(), "")?)?;
+    let node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
     create(&node, "strict", "min.insync.replicas", "2")?;
     create(&node, "other", "min.insync.replicas", "1")?;
     let mut client = RawClient::connect(node.client_address())?;

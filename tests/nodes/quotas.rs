@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use walrus_load::topic::{self, Topics};
 use walrus_tests::{
-    Node,
+    Node, NodeSettings,
     batches::{VERSION, outcome, request, store},
-    configured, folder,
+    folder,
     raw::RawClient,
 };
 use walrus_wire::kafka_protocol::{
@@ -37,7 +37,7 @@ pub(crate) fn set_quota(node: &Node, rate: Option<f64>) -> Result<()> {
 #[test]
 fn a_pause_lasts_fifteen_seconds_at_most_and_ends_when_the_quota_changes() -> Result<()> {
     let folder = folder()?;
-    let node = Node::start(folder.path(), configured(folder.path(), "")?)?;
+    let node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
     topic::create(&node.cluster(), &Topics::one(TOPIC, 1), 1, &[])?;
     let mut client = RawClient::connect(node.client_address())?;
     let large = request(TOPIC, "k", Some(&vec![7; 500_000]), 0);

@@ -5,11 +5,9 @@ use std::{fs, path::Path, time::Instant};
 use anyhow::{Context as _, Result, ensure};
 use rdkafka::producer::{BaseRecord, DefaultProducerContext, Producer as _, ThreadedProducer};
 use walrus_load::topic;
+use walrus_testing::wait::{PATIENCE, eventually, until};
 use walrus_tests::{
-    Cluster, configured, files, folder,
-    load::{PATIENCE, Topics, until},
-    raw::RawClient,
-    reading,
+    Cluster, NodeSettings, files, folder, load::Topics, raw::RawClient, reading,
     transactions::fetch,
 };
 use walrus_types::batch::{self, crc32c};
@@ -27,7 +25,7 @@ const TOPIC: &str = "t";
 /// A cluster whose partition has a sealed segment with an aborted and a committed record, and an
 /// empty open segment.
 fn after_two_transactions(folder: &Path, nodes: usize) -> Result<Cluster> {
-    let settings = configured(folder, "transactions: { partitions: 1 }")?;
+    let settings = NodeSettings::with("transactions: { partitions: 1 }");
     let cluster = Cluster::start(folder, nodes, &settings)?;
     topic::create(&cluster.client(), &Topics::one(TOPIC, 1), i32::try_from(nodes)?, &[])?;
     let producer: ThreadedProducer<DefaultProducerContext> =
@@ -43,7 +41,7 @@ fn after_two_transactions(folder: &Path, nodes: usize) -> Result<Cluster> {
         }
     }
     // A read in the sealed segment would keep its transactions in memory.
-    until("the last marker", || has_only_the_committed_record(&cluster).is_ok())?;
+    eventually("the last marker", || has_only_the_committed_record(&cluster))?;
     cluster.ctl(&["rollover", TOPIC, "--yes", "--wait"])?;
     Ok(cluster)
 }
@@ -104,7 +102,7 @@ fn a_stored_state_without_its_aborted_transactions_is_made_again() -> Result<()>
 #[ignore = "takes seconds: .ci/run runs it"]
 fn a_partition_that_cannot_be_read_says_so_to_client_log_metric_and_health() -> Result<()> {
     let folder = folder()?;
-    let mut cluster = Cluster::start(folder.path(), 3, &configured(folder.path(), "")?)?;
+    let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
     topic::create(&cluster.client(), &Topics::one(TOPIC, 1), 1, &[])?;
     let producer: ThreadedProducer<DefaultProducerContext> = cluster.client().admin()?.create()?;
     producer.send(BaseRecord::<(), _>::to(TOPIC).payload("v")).map_err(|(why, _)| why)?;
@@ -122,7 +120,7 @@ fn a_partition_that_cannot_be_read_says_so_to_client_log_metric_and_health() -> 
 
     let node = cluster.node(leader);
     let code = || fetch(node.client_address(), TOPIC, 0, false).map(|answer| answer.error_code);
-    let health = || node.admin_get("/v1/cluster/health").map(|(_, body)| body);
+    let health = || node.admin().get("/v1/cluster/health").map(|response| response.body);
     let is_reported = || health().is_ok_and(|body| body.contains("partition_failing"));
     until("the finding", || code().is_ok() && is_reported())?;
     ensure!(code()? == ResponseError::CorruptMessage.code(), "{:?}", code());
@@ -167,7 +165,7 @@ fn a_fetch_does_not_wait_for_min_bytes_while_the_partition_has_more() -> Result<
 #[test]
 fn a_waiting_fetch_does_not_hold_back_the_search_for_a_coordinator() -> Result<()> {
     let folder = folder()?;
-    let cluster = Cluster::start(folder.path(), 1, &configured(folder.path(), "")?)?;
+    let cluster = Cluster::start(folder.path(), 1, &NodeSettings::default())?;
     topic::create(&cluster.client(), &Topics::one(TOPIC, 1), 1, &[])?;
     let topic = FetchTopic::default()
         .with_topic(TopicName(StrBytes::from_static_str(TOPIC)))

@@ -1,13 +1,15 @@
 //! `walrusd recover`: a cluster goes on after the loss of most voters, with what its plan has shown.
 
-use std::process::{Command, Stdio};
-
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
+use walrus_testing::{
+    process,
+    wait::{eventually, until},
+};
 use walrus_tests::{
-    Cluster, Node, NodeSettings, folder,
-    load::{self, Load, PARTITIONS, until},
-    offsets, program,
+    Cluster, Node, NodeSettings, command, folder,
+    load::{self, Load, PARTITIONS},
+    offsets,
     raw::RawClient,
     reading,
     transactions::RawProducer,
@@ -15,11 +17,10 @@ use walrus_tests::{
 
 /// Its plan, if it succeeds.
 fn recover(node: &Node, flags: &[&str]) -> Result<Value> {
-    let mut command = Command::new(program("walrusd")?);
+    let mut command = command("walrusd")?;
     command.args(["recover", "-o", "json", "--data-dir"]).arg(node.data_dir());
-    let ran = command.args(flags).stdin(Stdio::null()).output()?;
-    ensure!(ran.status.success(), "{}", String::from_utf8_lossy(&ran.stderr));
-    Ok(serde_json::from_slice(&ran.stdout).unwrap_or_default())
+    let plan = process::run(command.args(flags))?.text()?;
+    Ok(serde_json::from_str(&plan).unwrap_or_default())
 }
 
 fn refused(node: &Node, flags: &[&str], because: &str) -> Result<()> {
@@ -63,7 +64,7 @@ fn one_of_three_goes_on_as_planned_and_the_others_return_only_empty() -> Result<
     // The survivor lacks these records, and their segments.
     load.until_more(1_000)?;
     load.stop()?;
-    [1, 2].into_iter().try_for_each(|id| cluster.node_mut(id).kill())?;
+    cluster.kill([1, 2])?;
 
     let plan = recover(cluster.node(3), &["--dry-run"])?;
     refused(cluster.node(3), &[], "not confirmed")?;
@@ -72,12 +73,17 @@ fn one_of_three_goes_on_as_planned_and_the_others_return_only_empty() -> Result<
     refused(cluster.node(3), &["--confirm=3"], "recovered already")?;
 
     // The old majority runs when the survivor starts, and then starts beside it.
-    [1, 2].into_iter().try_for_each(|id| cluster.node_mut(id).spawn())?;
-    [1, 2].into_iter().try_for_each(|id| cluster.node_mut(id).wait_ready())?;
+    cluster.restart([1, 2])?;
     cluster.node_mut(3).restart()?;
-    [1, 2].into_iter().try_for_each(|id| is_locked_out(cluster.node_mut(id)))?;
-    [1, 2].into_iter().try_for_each(|id| cluster.node_mut(id).spawn())?;
-    [1, 2].into_iter().try_for_each(|id| is_locked_out(cluster.node_mut(id)))?;
+    for id in [1, 2] {
+        is_locked_out(cluster.node_mut(id))?;
+    }
+    for id in [1, 2] {
+        cluster.node_mut(id).spawn()?;
+    }
+    for id in [1, 2] {
+        is_locked_out(cluster.node_mut(id))?;
+    }
     check_plan(cluster.node(3), &plan, "t")?;
 
     for id in [1, 2] {
@@ -114,14 +120,16 @@ fn the_replicas_of_all_survivors_count_and_the_newest_metadata_is_used() -> Resu
     cluster.node_mut(5).kill()?;
     cluster.ctl(&["topic", "create", "later"])?;
     until("the topic on n4", || cluster.leader(4, "later", 0).is_ok())?;
-    (1..=4).try_for_each(|id| cluster.node_mut(id).kill())?;
+    cluster.kill(1..=4)?;
 
     let [four, five] = [4, 5].map(|id| format!("{}/n{id}.json", folder.path().display()));
     recover(cluster.node(4), &["--export", &four])?;
     recover(cluster.node(5), &["--export", &five])?;
     refused(cluster.node(5), &["--with", &four, "--confirm=5"], "n4 has the newest metadata")?;
     let plan = recover(cluster.node(4), &["--with", &five, "--confirm=4"])?;
-    [4, 5].into_iter().try_for_each(|id| cluster.node_mut(id).restart())?;
+    for id in [4, 5] {
+        cluster.node_mut(id).restart()?;
+    }
     check_plan(cluster.node(5), &plan, "t")?;
     load::read(&cluster.node(5).cluster(), &topics, &history).map(drop)
 }
@@ -145,26 +153,30 @@ fn at_the_cut_groups_skip_nothing_and_open_transactions_are_aborted() -> Result<
     cluster.ctl(&["consume", "t", "--group", "creates-the-offsets-topic"])?;
     let mut client = RawClient::connect(address)?;
     let ahead = offsets::commit_request("g", "t", 50, -1);
-    until("a commit", || {
-        client
-            .ask(offsets::VERSION, &ahead)
-            .is_ok_and(|it| it.topics[0].partitions[0].error_code == 0)
+    eventually("a commit", || {
+        let answer = client.ask(offsets::VERSION, &ahead)?;
+        ensure!(answer.topics[0].partitions[0].error_code == 0, "{answer:?}");
+        Ok(())
     })?;
     cluster.join(folder.path(), 1, &settings)?;
-    [2, 1].into_iter().try_for_each(|id| cluster.node_mut(id).kill())?;
+    cluster.kill([2, 1])?;
 
     recover(cluster.node(1), &["--confirm=1"])?;
     cluster.node_mut(1).restart()?;
     // The partition refuses records until the open transaction has its marker.
-    until("a write", || write("after", true).is_ok())?;
-    until("the two committed records", || {
-        let read = reading::committed(&cluster.node(1).cluster(), "t", 1).unwrap_or_default();
-        read.iter().filter_map(|one| one.value.as_deref()).eq(["before", "after"])
+    eventually("a write", || write("after", true))?;
+    eventually("the two committed records", || {
+        let read = reading::committed(&cluster.node(1).cluster(), "t", 1)?;
+        let values = read.iter().filter_map(|record| record.value.as_deref());
+        ensure!(values.eq(["before", "after"]), "{read:?}");
+        Ok(())
     })?;
     let mut client = RawClient::connect(address)?;
-    let is_lowered =
-        || offsets::committed(&mut client, "g", "t", false).is_ok_and(|it| it == (0, 3));
-    until("the commit at the cut", is_lowered).map(drop)
+    eventually("the commit at the cut", || {
+        let committed = offsets::committed(&mut client, "g", "t", false)?;
+        ensure!(committed == (0, 3), "code and offset are {committed:?}");
+        Ok(())
+    })
 }
 
 #[test]
@@ -179,14 +191,15 @@ fn the_plan_says_what_only_a_restore_would_keep_or_that_it_does_not_know() -> Re
     load.until_more(1_000)?;
     cluster.node_mut(3).kill()?;
     // The plan is printed although the others run.
-    until("later uploads", || {
-        let mut command = Command::new(program("walrusd").expect("it runs already"));
-        let ran =
-            command.args(["recover", "-n", "--data-dir"]).arg(cluster.node(3).data_dir()).output();
-        ran.is_ok_and(|ran| String::from_utf8_lossy(&ran.stdout).contains("offsets of t that this"))
+    eventually("later uploads", || {
+        let mut command = command("walrusd")?;
+        command.args(["recover", "-n", "--data-dir"]).arg(cluster.node(3).data_dir());
+        let outcome = process::run(&mut command)?;
+        ensure!(outcome.out.contains("offsets of t that this"), "{outcome:?}");
+        Ok(())
     })?;
     load.stop()?;
-    [1, 2].into_iter().try_for_each(|id| cluster.node_mut(id).kill())?;
+    cluster.kill([1, 2])?;
     let plan = recover(cluster.node(3), &["--dry-run"])?;
     ensure!(plan["only_by_restore"]["t"].as_u64() > Some(0), "{plan}");
 

@@ -5,12 +5,13 @@
 
 use std::collections::BTreeMap;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use walrus_load::client;
+use walrus_testing::wait::{eventually, until};
 use walrus_tests::{
     Cluster, Node, NodeSettings,
     files::{Segment, content, files, sealed},
-    load::{Load, PARTITIONS, read, until, whole},
+    load::{Load, PARTITIONS, read, whole},
     text::TextClient,
 };
 
@@ -38,28 +39,16 @@ fn at(cluster: &Cluster, ids: &[i32]) -> client::Cluster {
     client::Cluster::at(all.join(","))
 }
 
-/// Waits until no segment has fewer copies than there could be, internal topics' ones included.
-fn nothing_is_short(cluster: &Cluster, through: i32) -> Result<()> {
-    let took = until("enough copies of everything", || {
-        let answer = cluster.node(through).admin_get("/v1/cluster");
-        answer.is_ok_and(|(status, body)| status == 200 && body.contains("\"repairable\":0"))
-    })?;
-    println!("nothing is short of copies after {took:?}");
-    Ok(())
-}
-
 /// Takes the next entries of a topic, which must be these. Asks again when it is refused: the
 /// partitions behind it may be on their way to another leader.
 fn take(cluster: &Cluster, through: i32, entries: std::ops::Range<u32>) -> Result<()> {
     let mut client = TextClient::connect(cluster.node(through).client_address())?;
     for entry in entries {
-        let mut answer = String::new();
-        until(&format!("entry {entry} through node {through}"), || {
-            let answered = client.ask(b"GET inbox").unwrap_or_default();
-            answer = String::from_utf8_lossy(&answered).into_owned();
-            answer.starts_with("OK ")
-        })
-        .with_context(|| answer.clone())?;
+        let answer = eventually(&format!("entry {entry} through node {through}"), || {
+            let answer = String::from_utf8(client.ask(b"GET inbox")?)?;
+            ensure!(answer.starts_with("OK "), "{answer}");
+            Ok(answer)
+        })?;
         ensure!(answer == format!("OK {entry}"), "{answer} in the place of {entry}");
     }
     Ok(())
@@ -95,7 +84,8 @@ fn what_one_node_had_alone_is_copied_to_those_that_join_and_outlives_its_disk() 
             ensure!(first == content(&cluster, id, segment)?, "{segment:?} differs on node {id}");
         }
     }
-    nothing_is_short(&cluster, 2)?;
+    // No segment has fewer copies than it could have, not even one of an internal topic.
+    cluster.node(2).admin().until_contains("/v1/cluster", "\"repairable\":0")?;
     cluster.node_mut(1).kill()?;
     std::fs::remove_dir_all(cluster.node(1).data_dir())?;
     load.goes_on("after the first node was lost with its disk")?;

@@ -51,9 +51,7 @@ fn a_restarted_leader_answers_its_first_request() -> Result<()> {
     for id in cluster.ids() {
         cluster.node(id).freeze()?;
     }
-    for id in cluster.ids() {
-        cluster.node_mut(id).kill()?;
-    }
+    cluster.kill(cluster.ids())?;
     for id in cluster.ids() {
         cluster.node_mut(id).spawn()?;
     }

@@ -8,7 +8,8 @@ use rdkafka::{
     consumer::{BaseConsumer, Consumer as _},
 };
 use walrus_load::topic::{self, Topics};
-use walrus_tests::{Cluster, Node, NodeSettings, load::until, raw::RawClient};
+use walrus_testing::wait::{PATIENCE, eventually, until};
+use walrus_tests::{Cluster, Node, NodeSettings, raw::RawClient};
 use walrus_types::{TimestampMs, batch::batches};
 use walrus_wire::{
     kafka_protocol::{
@@ -160,12 +161,7 @@ fn a_client_is_fenced_when_another_node_leads() -> Result<()> {
     let mut cluster = Cluster::start(folder.path(), 3, &settings())?;
     topic::create(&cluster.client(), &Topics::one(TOPIC, 1), 3, &[])?;
     // The balance may move the partition once after it is made.
-    let mut written = None;
-    until("a leader that stays", || {
-        written = write_to_leader(&cluster).inspect_err(|why| println!("{why}")).ok();
-        written.is_some()
-    })?;
-    let (old, known, end) = written.context("it was just there")?;
+    let (old, known, end) = eventually("a leader that stays", || write_to_leader(&cluster))?;
     cluster.node_mut(old).kill()?;
     let other = cluster.ids().into_iter().find(|id| *id != old).context("three nodes")?;
     let leads = |cluster: &Cluster| cluster.leader(other, TOPIC, 0).is_ok_and(|id| id != old);
@@ -193,7 +189,7 @@ fn read(at: &str, records: u64, mut watched: impl FnMut(u64) -> Result<()>) -> R
     all.add_partition_offset(TOPIC, 0, Offset::Beginning)?;
     consumer.assign(&all)?;
     for read in 1..=records {
-        consumer.poll(Duration::from_secs(60)).context("no record comes")??;
+        consumer.poll(PATIENCE).context("no record comes")??;
         watched(read)?;
     }
     Ok(())
@@ -229,7 +225,7 @@ fn librdkafka_reads_over_rolls_without_an_error_or_a_look_at_the_metadata() -> R
     ensure!(rolls >= 15, "{rolls} rolls");
     // It looks now and then by itself.
     ensure!(more <= 1, "{more} looks at the metadata in {rolls} rolls");
-    let (_, page) = node.admin_get("/metrics")?;
+    let page = node.admin().get("/metrics")?.body;
     let refused = page.lines().find(|line| line.starts_with("walrus_request_errors_total"));
     ensure!(refused.is_none(), "{refused:?}");
     Ok(())

@@ -1,15 +1,18 @@
 //! Damage in sealed segments: the scrubber of a running node, and the tools for a stopped one.
 
-use std::{fs, os::unix::fs::FileExt as _, path::Path, process::Command};
+use std::{fs, os::unix::fs::FileExt as _, path::Path};
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
+use walrus_testing::{
+    process::{self, Outcome},
+    wait::until,
+};
 use walrus_tests::{
-    Cluster, configured,
+    Cluster, NodeSettings, command,
     files::{self, Segment},
     folder,
-    load::{self, Load, until},
-    program,
+    load::{self, Load},
 };
 use walrus_types::batch::{self, BatchHeader};
 
@@ -25,18 +28,17 @@ fn flip(cluster: &Cluster, id: i32, segment: &Segment) -> Result<()> {
     Ok(())
 }
 
-/// The exit code and the output of `walrusd storage`.
-fn storage(data_dir: &Path, arguments: &[&str]) -> Result<(i32, String)> {
-    let mut command = Command::new(program("walrusd")?);
-    let output = command.arg("storage").args(arguments).arg("--data-dir").arg(data_dir).output()?;
-    let text = String::from_utf8([output.stdout, output.stderr].concat())?;
-    Ok((output.status.code().context("a signal ended it")?, text))
+/// Runs `walrusd storage`.
+fn storage(data_dir: &Path, arguments: &[&str]) -> Result<Outcome> {
+    process::run(command("walrusd")?.arg("storage").args(arguments).arg("--data-dir").arg(data_dir))
 }
 
-fn expect(found: (i32, String), code: i32, texts: &[&str]) -> Result<String> {
-    let has_all = texts.iter().all(|text| found.1.contains(text));
-    ensure!(found.0 == code && has_all, "expected {code} and {texts:?}: {found:?}");
-    Ok(found.1)
+/// Checks the exit status and parts of what was printed, and returns all of that.
+fn expect(outcome: Outcome, status: i32, parts: &[&str]) -> Result<String> {
+    let printed = outcome.printed();
+    let has_all = parts.iter().all(|part| printed.contains(part));
+    ensure!(outcome.status == status && has_all, "expected {status} and {parts:?}: {outcome:?}");
+    Ok(printed)
 }
 
 #[test]
@@ -44,15 +46,13 @@ fn expect(found: (i32, String), code: i32, texts: &[&str]) -> Result<String> {
 fn a_flipped_byte_is_found_and_healed_as_soon_as_another_replica_answers() -> Result<()> {
     let folder = folder()?;
     let scrubs = format!("{SMALL_SEGMENTS}\nscrub: {{ period-ms: 1000 }}");
-    let mut cluster = Cluster::start(folder.path(), 3, &configured(folder.path(), &scrubs)?)?;
+    let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::with(&scrubs))?;
     let writing = Load::start(&cluster, "orders", 3)?;
     until("sealed segments", || files::sealed(&cluster, 2).len() >= 2)?;
     let (history, topics) = writing.stop()?;
     files::the_same_on_all(&cluster)?;
     let sealed: Vec<_> = files::sealed(&cluster, 2).into_keys().collect();
-    let says = |cluster: &Cluster, path: &str, text: &str| {
-        cluster.node(2).admin_get(path).is_ok_and(|(_, body)| body.contains(text))
-    };
+    let admin = cluster.node(2).admin();
 
     // Nobody reads the segment.
     let intact = files::content(&cluster, 2, &sealed[0])?;
@@ -61,19 +61,23 @@ fn a_flipped_byte_is_found_and_healed_as_soon_as_another_replica_answers() -> Re
         cluster.node(2).metric("walrus_scrub_healed_total").is_ok_and(|n| n == 1)
     })?;
     ensure!(files::content(&cluster, 2, &sealed[0])? == intact);
-    until("an event", || says(&cluster, "/v1/events", "were healed from n"))?;
+    admin.until_contains("/v1/events", "were healed from n")?;
 
     // The other replicas are down.
     let intact = files::content(&cluster, 2, &sealed[1])?;
-    [1, 3].into_iter().try_for_each(|id| cluster.node_mut(id).kill())?;
+    cluster.kill([1, 3])?;
     flip(&cluster, 2, &sealed[1])?;
-    until("a finding", || says(&cluster, "/v1/cluster/health", "segment_damaged"))?;
-    [1, 3].into_iter().try_for_each(|id| cluster.node_mut(id).spawn())?;
+    admin.until_contains("/v1/cluster/health", "segment_damaged")?;
+    for id in [1, 3] {
+        cluster.node_mut(id).spawn()?;
+    }
     until("the healing", || {
         files::content(&cluster, 2, &sealed[1]).is_ok_and(|now| now == intact)
     })?;
-    [1, 3].into_iter().try_for_each(|id| cluster.node_mut(id).wait_ready())?;
-    until("the end of the finding", || !says(&cluster, "/v1/self", "damaged"))?;
+    for id in [1, 3] {
+        cluster.node_mut(id).wait_ready()?;
+    }
+    admin.until_document("/v1/self", |status| !status.to_string().contains("damaged"))?;
 
     // A stopped node names the command that heals it.
     cluster.node_mut(2).terminate()?;
@@ -82,7 +86,7 @@ fn a_flipped_byte_is_found_and_healed_as_soon_as_another_replica_answers() -> Re
     let verify = || storage(&data_dir, &["verify", "--node-id", "2"]);
     expect(verify()?, 3, &["DAMAGED: orders/", "walrusd --scrub"])?;
     let at_start = format!("{SMALL_SEGMENTS}\nscrub: {{ period-ms: 0, at-start: true }}");
-    cluster.node_mut(2).configure(configured(folder.path(), &at_start)?);
+    cluster.node_mut(2).configure(NodeSettings::with(&at_start));
     cluster.node_mut(2).restart()?;
     until("the healing", || {
         cluster.node(2).metric("walrus_scrub_healed_total").is_ok_and(|n| n == 1)
@@ -97,7 +101,7 @@ fn a_flipped_byte_is_found_and_healed_as_soon_as_another_replica_answers() -> Re
 fn batches_with_valid_checksums_are_replaced_only_by_a_copy_that_has_the_digest() -> Result<()> {
     let folder = folder()?;
     let scrubs = format!("{SMALL_SEGMENTS}\nscrub: {{ period-ms: 1000 }}");
-    let mut cluster = Cluster::start(folder.path(), 2, &configured(folder.path(), &scrubs)?)?;
+    let mut cluster = Cluster::start(folder.path(), 2, &NodeSettings::with(&scrubs))?;
     let writing = Load::start(&cluster, "orders", 2)?;
     until("sealed segments", || !files::sealed(&cluster, 2).is_empty())?;
     writing.stop()?;
@@ -105,7 +109,9 @@ fn batches_with_valid_checksums_are_replaced_only_by_a_copy_that_has_the_digest(
     let (segment, _) = files::sealed(&cluster, 2).pop_first().context("it had one")?;
     let intact = files::content(&cluster, 2, &segment)?;
     // A running node would serve the intact batches from its memory.
-    [1, 2].into_iter().try_for_each(|id| cluster.node_mut(id).terminate().map(drop))?;
+    for id in [1, 2] {
+        cluster.node_mut(id).terminate()?;
+    }
     let forge = |id: i32, bit: u8| -> Result<Vec<u8>> {
         let mut content = intact.clone();
         let length = BatchHeader::parse(&content)?.batch_bytes;
@@ -117,11 +123,11 @@ fn batches_with_valid_checksums_are_replaced_only_by_a_copy_that_has_the_digest(
         Ok(content)
     };
     let forged = [forge(1, 1)?, forge(2, 2)?];
-    [1, 2].into_iter().try_for_each(|id| cluster.node_mut(id).spawn())?;
     for id in [1, 2] {
-        let says =
-            |text| cluster.node(id).admin_get("/v1/self").is_ok_and(|it| it.1.contains(text));
-        until("a finding", || says("another digest"))?;
+        cluster.node_mut(id).spawn()?;
+    }
+    for id in [1, 2] {
+        cluster.node(id).admin().until_contains("/v1/self", "another digest")?;
     }
     ensure!(forged == [1, 2].map(|id| files::content(&cluster, id, &segment).unwrap_or_default()));
     fs::write(files::path(&cluster, 1, &segment), &intact)?;
@@ -133,8 +139,7 @@ fn batches_with_valid_checksums_are_replaced_only_by_a_copy_that_has_the_digest(
 #[ignore = "has faults: .ci/run runs it"]
 fn the_tools_show_a_killed_node_as_its_next_start_will() -> Result<()> {
     let folder = folder()?;
-    let mut cluster =
-        Cluster::start(folder.path(), 1, &configured(folder.path(), SMALL_SEGMENTS)?)?;
+    let mut cluster = Cluster::start(folder.path(), 1, &NodeSettings::with(SMALL_SEGMENTS))?;
     let data_dir = cluster.node(1).data_dir().to_owned();
     let storage = |arguments: &[&str]| storage(&data_dir, arguments);
     let writing = Load::start(&cluster, "orders", 1)?;
@@ -168,9 +173,8 @@ fn the_tools_show_a_killed_node_as_its_next_start_will() -> Result<()> {
 #[test]
 fn the_selftest_reports_each_measurement_and_leaves_no_file() -> Result<()> {
     let folder = folder()?;
-    let (code, text) =
-        storage(folder.path(), &["selftest", "--seconds", "1", "--mib", "16", "-o", "json"])?;
-    ensure!(code == 0 && text.contains("6 of 6"), "{text}");
+    let selftest = ["selftest", "--seconds", "1", "--mib", "16", "-o", "json"];
+    let text = expect(storage(folder.path(), &selftest)?, 0, &["6 of 6"])?;
     let report: Value = serde_json::from_str(text.lines().next().unwrap_or_default())?;
     for row in ["/appends/0", "/appends/1", "/appends/2", "/cold_read", "/bare_loop"] {
         ensure!(

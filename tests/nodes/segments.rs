@@ -2,8 +2,7 @@
 
 use std::{
     path::{Path, PathBuf},
-    thread,
-    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
+    time::{SystemTime, UNIX_EPOCH},
 };
 
 use anyhow::{Context as _, Result, ensure};
@@ -15,6 +14,7 @@ use walrus_load::{
     topic::{self, Topics},
     verify::{History, VerifyProducer, VerifySettings, read_back},
 };
+use walrus_testing::wait::{PATIENCE, eventually, until};
 use walrus_tests::{Node, NodeSettings, raw::RawClient, text::TextClient};
 use walrus_wire::kafka_protocol::{
     messages::{
@@ -23,17 +23,6 @@ use walrus_wire::kafka_protocol::{
     },
     protocol::StrBytes,
 };
-
-const PATIENCE: Duration = Duration::from_secs(60);
-
-fn until(what: &str, mut is_there: impl FnMut() -> bool) -> Result<()> {
-    let began = Instant::now();
-    while !is_there() {
-        ensure!(began.elapsed() < PATIENCE, "{what} did not come");
-        thread::sleep(Duration::from_millis(5));
-    }
-    Ok(())
-}
 
 /// Every segment file below a node's data.
 fn segment_files(node: &Node) -> Vec<PathBuf> {
@@ -79,13 +68,13 @@ fn idempotent_producers_go_through_rolls_without_an_error_or_a_duplicate() -> Re
     };
     let producer = VerifyProducer::start(&node.cluster(), producing, History::default())?;
     let mut client = TextClient::connect(node.client_address())?;
-    let mut segment = 0;
-    until("the twentieth segment", || {
-        segment = current_segment(&mut client, "rolls").unwrap_or_default();
-        segment >= 20
+    let segment = eventually("the twentieth segment", || {
+        let segment = current_segment(&mut client, "rolls")?;
+        ensure!(segment >= 20, "it is in segment {segment}");
+        Ok(segment)
     })?;
     let history = producer.stop()?;
-    let verdict = read_back(&node.cluster(), &topics, &history, Duration::from_secs(60))?;
+    let verdict = read_back(&node.cluster(), &topics, &history, PATIENCE)?;
     println!("{segment} segments, {} acked, {} read", verdict.acked, verdict.records_read);
     assert!(verdict.is_clean(), "{verdict:#?}");
     assert_eq!((verdict.refused, verdict.unknown), (0, 0), "a roll costs no producer an error");
@@ -197,9 +186,7 @@ fn a_full_disk_refuses_producers_and_nobody_else() -> Result<()> {
     assert!(node.terminate()?.success());
     drop(node);
     // The largest reserve there may be: unless a disk has more room, it counts as full.
-    let file = folder.path().join("walrusd.yaml");
-    std::fs::write(&file, "storage:\n  disk-reserve-bytes: 1TiB\n")?;
-    let settings = NodeSettings::default().flag("--config", file.display());
+    let settings = NodeSettings::with("storage: { disk-reserve-bytes: 1TiB }");
     let node = Node::start(&data, settings)?;
     let mut client = TextClient::connect(node.client_address())?;
     let answer = String::from_utf8(client.ask(b"PUT t after")?)?;
@@ -226,9 +213,9 @@ fn partitions_that_a_crash_left_open_are_sealed_by_a_few_commands() -> Result<()
     node.kill()?;
     node.restart()?;
     // What is put off until somebody asks for it is no outage.
-    let (_, health) = node.admin_get("/v1/cluster/health")?;
+    let health = node.admin().get("/v1/cluster/health")?.body;
     ensure!(health.contains("\"verdict\":\"ok\""), "{health}");
-    let before = applied(&node)?;
+    let before = node.metric("raft_applied_index")?;
     let partitions = (0..i32::from(PARTITIONS))
         .map(|index| ListOffsetsPartition::default().with_partition_index(index).with_timestamp(-1))
         .collect();
@@ -241,9 +228,9 @@ fn partitions_that_a_crash_left_open_are_sealed_by_a_few_commands() -> Result<()
     for partition in &answer.topics[0].partitions {
         assert_eq!((partition.error_code, partition.offset), (0, 1), "{partition:?}");
     }
-    let commands = applied(&node)? - before;
+    let commands = node.metric("raft_applied_index")? - before;
     println!("{PARTITIONS} partitions by {commands} commands");
-    assert!((1..=i64::from(PARTITIONS) / 4).contains(&commands), "{commands} commands");
+    assert!((1..=u64::from(PARTITIONS) / 4).contains(&commands), "{commands} commands");
     Ok(())
 }
 
@@ -257,13 +244,6 @@ fn log_start(client: &mut RawClient, topic: &'static str) -> Result<i64> {
         ListOffsetsRequest::default().with_replica_id(BrokerId(-1)).with_topics(vec![topic]);
     let answer = client.ask(5, &request)?;
     Ok(answer.topics.first().and_then(|topic| topic.partitions.first()).context("none")?.offset)
-}
-
-/// How many metadata commands a node has applied.
-fn applied(node: &Node) -> Result<i64> {
-    let (_, metrics) = node.admin_get("/metrics")?;
-    let line = metrics.lines().find_map(|line| line.strip_prefix("raft_applied_index "));
-    Ok(line.context("no raft_applied_index")?.parse()?)
 }
 
 /// Many programs give their client seconds where it counts milliseconds: Kafka's retention takes such

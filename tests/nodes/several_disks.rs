@@ -5,42 +5,43 @@ use std::{fs, path::Path};
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 use walrus_admin_api::disk::{DiskList, DiskState, NodeDisk};
+use walrus_testing::{
+    http::Response,
+    process,
+    wait::{eventually, until},
+};
 use walrus_tests::{
-    Cluster, Node, NodeSettings, folder,
-    load::{self, Load, until},
+    Cluster, Node, NodeSettings, command, folder,
+    load::{self, Load},
 };
 
-fn settings(folder: &Path, more: &str) -> Result<NodeSettings> {
+/// A node with a second disk. `more` are further settings of the section `storage`.
+fn settings(folder: &Path, more: &str) -> NodeSettings {
     let second = folder.join("second");
-    let file = folder.join("disks.yaml");
-    let small = "wal-ring-bytes: 64MiB, hot-tail-bytes: 16MiB";
-    fs::write(&file, format!("storage: {{{small}, more-data-dirs: [{second:?}], {more}}}"))?;
-    Ok(NodeSettings::default().flag("--config", file.display()))
+    NodeSettings::with(&format!(
+        "storage: {{hot-tail-bytes: 16MiB, more-data-dirs: [{second:?}], {more}}}"
+    ))
 }
 
-fn disks(node: &Node) -> Vec<NodeDisk> {
-    let body = node.admin_get("/v1/disks").map(|(_, body)| body).unwrap_or_default();
-    let all = serde_json::from_str::<DiskList>(&body).map(|list| list.items).unwrap_or_default();
-    all.into_iter().filter(|one| one.node.0 == node.id()).flat_map(|one| one.disks).collect()
+fn disks(node: &Node) -> Result<Vec<NodeDisk>> {
+    let list: DiskList = serde_json::from_value(node.admin().document("/v1/disks")?)?;
+    let own = list.items.into_iter().filter(|of_node| of_node.node.0 == node.id());
+    Ok(own.flat_map(|of_node| of_node.disks).collect())
 }
 
 fn until_states(node: &Node, states: &[DiskState]) -> Result<()> {
     // A failed disk has a count until the node has restarted without it.
-    let state = |disk: &NodeDisk| {
-        Some(disk.state).filter(|it| *it != DiskState::Failed || disk.segments.is_none())
-    };
-    let came = until(&format!("{states:?}"), || {
-        disks(node).iter().filter_map(state).eq(states.iter().copied())
-    });
-    came.map(drop).with_context(|| format!("{:?}\n{}", disks(node), node.last_words()))
-}
-
-fn health(node: &Node) -> String {
-    node.admin_get("/v1/cluster/health").map(|(_, body)| body).unwrap_or_default()
+    let is_settled = |disk: &&NodeDisk| disk.state != DiskState::Failed || disk.segments.is_none();
+    eventually(&format!("{states:?}"), || {
+        let disks = disks(node)?;
+        let found = disks.iter().filter(is_settled).map(|disk| disk.state);
+        ensure!(found.eq(states.iter().copied()), "{disks:?}");
+        Ok(())
+    })
 }
 
 fn until_health(node: &Node, has: &str) -> Result<()> {
-    until(has, || health(node).contains(has)).map(drop).with_context(|| health(node))
+    node.admin().until_contains("/v1/cluster/health", has)
 }
 
 fn change(cluster: &Cluster, line: &str, path: &Path) -> Result<()> {
@@ -57,22 +58,22 @@ fn refused(cluster: &Cluster, line: &str, path: &Path, because: &str) -> Result<
 }
 
 fn fault(node: &Node, name: &str) -> Result<()> {
-    let (status, body) = node
-        .admin_post("/test/fault", &json!({ "disk": { "number": 1, name: true } }).to_string())?;
+    let Response { status, body, .. } = node
+        .admin()
+        .post("/test/fault", &json!({ "disk": { "number": 1, name: true } }).to_string())?;
     ensure!(status == 200, "{body}");
     Ok(())
-}
-
-fn with_hooks(mut settings: NodeSettings) -> NodeSettings {
-    settings.flags.push("--enable-test-hooks".into());
-    settings
 }
 
 #[test]
 #[ignore = "has faults: .ci/run runs it"]
 fn a_failed_disk_takes_only_its_replicas_and_repair_makes_them_again() -> Result<()> {
     let folder = folder()?;
-    let mut cluster = Cluster::start(folder.path(), 3, &with_hooks(settings(folder.path(), "")?))?;
+    let mut cluster = Cluster::start(
+        folder.path(),
+        3,
+        &settings(folder.path(), "").switch("--enable-test-hooks"),
+    )?;
     cluster.wait_until_all_vote()?;
     let second = folder.path().join("second");
     // With two replicas the lost one is part of each write quorum.
@@ -101,12 +102,11 @@ fn a_failed_disk_takes_only_its_replicas_and_repair_makes_them_again() -> Result
     fault(cluster.node(3), "full")?;
     until_health(cluster.node(1), "one_disk_full")?;
     for load in &loads {
-        ensure!(
-            load.goes_on("beside a full disk").is_ok()
-                && health(cluster.node(1)).contains("one_disk_full")
-        );
+        load.goes_on("beside a full disk")?;
+        let health = cluster.node(1).admin().get("/v1/cluster/health")?.body;
+        ensure!(health.contains("one_disk_full"), "{health}");
     }
-    cluster.node(3).admin_post("/test/fault", "{}")?;
+    cluster.node(3).admin().post("/test/fault", "{}")?;
     until_health(cluster.node(1), r#""findings":[]"#)?;
     // Also the segments that were open at the failure.
     for id in [2, 3] {
@@ -121,10 +121,9 @@ fn a_failed_disk_takes_only_its_replicas_and_repair_makes_them_again() -> Result
 #[ignore = "has faults: .ci/run runs it"]
 fn a_replica_on_a_missing_disk_does_not_vote_that_its_segment_is_empty() -> Result<()> {
     let folder = folder()?;
-    let settings = settings(folder.path(), "")?;
-    let file = folder.path().join("disks.yaml");
+
     // If the third node were fenced in a pause, the missing disk would have last replicas (M4).
-    fs::write(&file, fs::read_to_string(&file)? + "\nfailover: {lease-ms: 8000}")?;
+    let settings = settings(folder.path(), "").yaml("failover: {lease-ms: 8000}");
     let mut cluster = Cluster::start(folder.path(), 3, &settings)?;
     cluster.wait_until_all_vote()?;
     change(&cluster, "drain --wait 2", cluster.node(2).data_dir())?;
@@ -136,7 +135,7 @@ fn a_replica_on_a_missing_disk_does_not_vote_that_its_segment_is_empty() -> Resu
         (0..6).any(|index| {
             cluster
                 .partition_shown_by(2, "t", index)
-                .is_ok_and(|it| it.replica_nodes.iter().all(|one| [2, *other].contains(&one.0)))
+                .is_ok_and(|shown| shown.replica_nodes.iter().all(|id| [2, *other].contains(&id.0)))
         })
     };
     let other = [1, 3].into_iter().find(shares_with).context("n2 has no replica")?;
@@ -159,7 +158,7 @@ fn only_replicas_wait_for_their_disk_until_an_operator_gives_them_up() -> Result
     let aside = folder.path().join("aside");
     let mut cluster = Cluster::of(Node::start(
         &folder.path().join("data"),
-        with_hooks(settings(folder.path(), "")?),
+        settings(folder.path(), "").switch("--enable-test-hooks"),
     )?);
     let load = Load::with_rate(&cluster.client(), "t", 1, 300)?;
     load.until_more(200)?;
@@ -188,7 +187,7 @@ fn only_replicas_wait_for_their_disk_until_an_operator_gives_them_up() -> Result
 fn disks_are_added_drained_and_removed_and_logs_move_while_no_record_is_lost() -> Result<()> {
     let folder = folder()?;
     let [data, second, third, logs] =
-        ["data", "second", "third", "logs"].map(|it| folder.path().join(it));
+        ["data", "second", "third", "logs"].map(|name| folder.path().join(name));
     let rolling = |settings: NodeSettings| settings.env("WALRUS_MAX_SEGMENT_ENTRIES", 100);
     let mut cluster = Cluster::of(Node::start(&data, rolling(NodeSettings::default()))?);
     let load = Load::with_rate(&cluster.client(), "t", 1, 600)?;
@@ -218,7 +217,7 @@ fn disks_are_added_drained_and_removed_and_logs_move_while_no_record_is_lost() -
             ensure!(cluster.node_mut(1).restart().is_err(), "the node starts without its log");
             fs::rename(folder.path().join("aside"), &logs)?;
         }
-        cluster.node_mut(1).configure(rolling(settings(folder.path(), &more)?));
+        cluster.node_mut(1).configure(rolling(settings(folder.path(), &more)));
         cluster.node_mut(1).restart()?;
         until_states(cluster.node(1), &[DiskState::Drained, DiskState::Online, DiskState::Online])?;
         assert_eq!(fs::read_dir(logs.join("node_1"))?.count(), apart);
@@ -230,17 +229,10 @@ fn disks_are_added_drained_and_removed_and_logs_move_while_no_record_is_lost() -
     ensure!(fs::read_dir(&third)?.count() == 0);
     load.verify(&cluster.client())?;
     cluster.node_mut(1).kill()?;
-    let verify = || {
-        std::process::Command::new(walrus_tests::program("walrusd").ok()?)
-            .args(["storage", "verify", "--data-dir"])
-            .arg(&data)
-            .output()
-            .ok()?
-            .status
-            .code()
-    };
-    assert_eq!(verify(), Some(0));
+    let verify =
+        || process::run(command("walrusd")?.args(["storage", "verify", "--data-dir"]).arg(&data));
+    assert_eq!(verify()?.status, 0);
     fs::remove_dir_all(&second)?;
-    assert_eq!(verify(), Some(3));
+    assert_eq!(verify()?.status, 3);
     Ok(())
 }

@@ -3,14 +3,13 @@
 
 use std::{
     fs,
-    path::PathBuf,
     time::{Duration, Instant},
 };
 
 use anyhow::{Result, ensure};
+use walrus_testing::{http::Response, wait::until};
 use walrus_tests::{
-    Addresses, Cluster, Node, NodeSettings, folder, load::until, program, terminal::Terminal,
-    text::TextClient,
+    Addresses, Cluster, Node, NodeSettings, folder, program, terminal::Terminal, text::TextClient,
 };
 
 /// What Docker waits between SIGTERM and SIGKILL, unless told otherwise.
@@ -19,19 +18,18 @@ const DOCKER_STOP: Duration = Duration::from_secs(10);
 #[test]
 fn a_hangup_without_a_terminal_reads_the_settings_and_opens_the_log_again() -> Result<()> {
     let folder = folder()?;
-    let file = folder.path().join("w.yaml");
+
     let log = folder.path().join("w.log");
-    let write = |idle: &str, port: &str| {
-        fs::write(&file, format!("client:\n  idle-ms: {idle}\ntopics:\n  partitions: {port}\n"))
+    let yaml = |idle: &str, partitions: u32| {
+        format!("client: {{ idle-ms: {idle} }}\ntopics: {{ partitions: {partitions} }}")
     };
-    write("1h", "1")?;
     // No terminal, and SIGHUP is not ignored, wherever this test runs.
-    let through = ["env", "--default-signal", "setsid"].map(PathBuf::from).to_vec();
-    let settings = NodeSettings { through, ..NodeSettings::default() };
-    let settings = settings.flag("--config", file.display()).flag("--log-file", log.display());
-    let node = Node::start(&folder.path().join("data"), settings)?;
+    let settings = NodeSettings::with(&yaml("1h", 1))
+        .wrapped_in(["env", "--default-signal", "setsid"])
+        .flag("--log-file", log.display());
+    let mut node = Node::start(&folder.path().join("data"), settings)?;
     fs::rename(&log, folder.path().join("w.log.1"))?;
-    write("2h", "5")?;
+    node.edit_settings(&yaml("2h", 5))?;
     node.signal("HUP")?;
     let text = || fs::read_to_string(&log).unwrap_or_default();
     until("a word about the restart", || text().contains("change only with a restart"))?;
@@ -39,7 +37,7 @@ fn a_hangup_without_a_terminal_reads_the_settings_and_opens_the_log_again() -> R
     ensure!(text.contains("client.idle-ms: 3600000 -> 7200000"), "{text}");
     ensure!(text.contains("topics.partitions: 1 -> 5"), "{text}");
 
-    write("soon", "5")?;
+    node.edit_settings(&yaml("soon", 5))?;
     node.signal("HUP")?;
     let log = || fs::read_to_string(&log).unwrap_or_default();
     until("the refusal", || log().contains("keeping the current ones"))?;
@@ -78,7 +76,7 @@ fn a_node_whose_terminal_is_gone_stops_cleanly() -> Result<()> {
 #[ignore = "takes seconds: .ci/run runs it"]
 fn a_node_without_a_quorum_stops_before_docker_kills_it() -> Result<()> {
     let folder = folder()?;
-    let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
+    let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default().real_lease())?;
     let clients: Vec<_> =
         cluster.ids().iter().map(|id| cluster.node(*id).client_address()).collect();
     ensure!(TextClient::connect(clients[0])?.ask(b"REGISTER kept")? == b"OK");
@@ -105,10 +103,10 @@ fn a_node_without_a_quorum_stops_before_docker_kills_it() -> Result<()> {
 #[ignore = "has faults: .ci/run runs it"]
 fn a_node_stops_cleanly_while_another_does_not_respond() -> Result<()> {
     let folder = folder()?;
-    let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
+    let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default().real_lease())?;
     cluster.wait_until_all_vote()?;
     cluster.node(3).freeze()?;
-    let (status, body) = cluster.node(1).admin_get("/v1/gc")?;
+    let Response { status, body, .. } = cluster.node(1).admin().get("/v1/gc")?;
     ensure!(status == 200, "{status}: {body}");
     let status = cluster.node_mut(1).terminate()?;
     let log = cluster.node(1).log();

@@ -17,9 +17,10 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, ensure};
+use walrus_testing::{process, wait::until};
 use walrus_tests::{
     Cluster, NodeSettings, folder, left_out,
-    load::{Load, PARTITIONS, until},
+    load::{Load, PARTITIONS},
 };
 
 const TOPIC: &str = "slow";
@@ -45,8 +46,9 @@ impl Slow {
 impl Drop for Slow {
     fn drop(&mut self) {
         // It detaches from the node, which goes on.
-        let ended = Command::new("kill").args(["-TERM", &self.0.id().to_string()]).status();
-        drop(ended.and_then(|_| self.0.wait()));
+        if process::signal(self.0.id(), "TERM").is_ok() {
+            drop(self.0.wait());
+        }
     }
 }
 
@@ -97,11 +99,11 @@ fn fences(cluster: &Cluster) -> usize {
 #[test]
 #[ignore = "needs further programs: .ci/run runs it"]
 fn a_disk_is_held_against_the_others_before_its_node_is_fenced() -> Result<()> {
-    if Command::new("strace").arg("-V").stdout(Stdio::null()).status().is_err() {
+    if process::run(Command::new("strace").arg("-V")).is_err() {
         return left_out::cannot_run("strace is not on this machine");
     }
     let folder = folder()?;
-    let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
+    let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default().real_lease())?;
     let load = Load::start(&cluster, TOPIC, 3)?;
     load.goes_on("at first")?;
 

@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
+use walrus_testing::wait::{eventually, until};
 use walrus_tests::{
-    Cluster, NodeSettings, configured, folder,
-    load::{self, Load, until},
+    Cluster, NodeSettings, folder,
+    load::{self, Load},
 };
 
 fn ctl(cluster: &Cluster, line: &str) -> Result<()> {
@@ -20,8 +21,7 @@ fn refused(cluster: &Cluster, line: &str, because: &str) -> Result<()> {
 }
 
 fn items(cluster: &Cluster, path: &str) -> Vec<Value> {
-    let body = cluster.node(1).admin_get(path).map(|(_, body)| body).unwrap_or_default();
-    let list: Value = serde_json::from_str(&body).unwrap_or_default();
+    let list = cluster.node(1).admin().document(path).unwrap_or_default();
     list["items"].as_array().cloned().unwrap_or_default()
 }
 
@@ -57,8 +57,8 @@ fn leaders_data_and_votes_go_where_an_operator_wants_them() -> Result<()> {
     let learners = || {
         let nodes = items(&cluster, "/v1/nodes").into_iter();
         nodes
-            .filter(|it| it["raft"]["votes"] == false)
-            .map(|it| it["node"].clone())
+            .filter(|node| node["raft"]["votes"] == false)
+            .map(|node| node["node"].clone())
             .collect::<Vec<_>>()
     };
     until("three voters", || learners() == [controller])?;
@@ -68,9 +68,9 @@ fn leaders_data_and_votes_go_where_an_operator_wants_them() -> Result<()> {
 
     let open = items(&cluster, "/v1/topics/t/partitions/0/segments").pop().context("a segment")?;
     let mut replicas = open["members"].as_array().into_iter().flatten();
-    let to = replicas.find(|it| **it != open["leader"]).context("a follower")?;
+    let to = replicas.find(|replica| **replica != open["leader"]).context("a follower")?;
     ctl(&cluster, &format!("segment move-leader t/0 {to} --yes"))?;
-    until("the new leader", || cluster.leader(1, "t", 0).is_ok_and(|it| *to == it))?;
+    until("the new leader", || cluster.leader(1, "t", 0).is_ok_and(|leader| *to == leader))?;
     refused(&cluster, "node relieve 2 1TiB --yes", "other nodes can take")?;
     let sealed = holding(&cluster, 2, "sealed");
     ctl(&cluster, "node relieve 2 200KiB --yes")?;
@@ -101,8 +101,8 @@ fn one_unsafe_seal_takes_all_partitions_of_a_lost_node() -> Result<()> {
     cluster.ctl(&["topic", "create", "t", "-p", "9", "-r", "1"])?;
     refused(&cluster, "segment unsafe-seal --node 3 --confirm=3", "no partition waits")?;
     cluster.node_mut(3).kill()?;
-    let planned = || refused(&cluster, "segment unsafe-seal --node 3", "seals 3 of the 3").is_ok();
-    until("a plan that lacks only its confirmation", planned)?;
+    let planned = || refused(&cluster, "segment unsafe-seal --node 3", "seals 3 of the 3");
+    eventually("a plan that lacks only its confirmation", planned)?;
     ctl(&cluster, "segment unsafe-seal --node 3 --confirm=3")?;
     let is_led = |index| cluster.leader(1, "t", index).is_ok_and(|leader| leader < 3);
     until("leaders", || (0..9).all(is_led)).map(drop)
@@ -112,14 +112,13 @@ fn one_unsafe_seal_takes_all_partitions_of_a_lost_node() -> Result<()> {
 #[ignore = "takes seconds: .ci/run runs it"]
 fn a_pause_within_a_longer_lease_moves_no_leader() -> Result<()> {
     let folder = folder()?;
-    let settings =
-        configured(folder.path(), "failover: { lease-ms: 10s, election-timeout-ms: 3s }\n")?;
+    let settings = NodeSettings::with("failover: { lease-ms: 10s, election-timeout-ms: 3s }\n");
     let cluster = Cluster::start(folder.path(), 3, &settings)?;
     cluster.wait_until_all_vote()?;
     let load = Load::with_rate(&cluster.client(), "t", 3, 200)?;
     let controller = cluster.controller()?;
     let epochs = || -> BTreeSet<_> {
-        items(&cluster, "/v1/nodes").iter().map(|it| it["incarnation"].as_u64()).collect()
+        items(&cluster, "/v1/nodes").iter().map(|node| node["incarnation"].as_u64()).collect()
     };
     cluster.node(controller).freeze()?;
     std::thread::sleep(std::time::Duration::from_millis(2_500));

@@ -5,7 +5,6 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     io::{Read as _, Write as _},
     net::{SocketAddr, TcpStream},
-    thread,
     time::{Duration, Instant},
 };
 
@@ -14,36 +13,20 @@ use serde_json::{Value, json};
 use socket2::{Domain, Socket, Type};
 use walrus_admin_api::snapshot::Snapshot;
 use walrus_load::topic::{self, Topics};
+use walrus_testing::{
+    http::Response,
+    wait::{PATIENCE, eventually},
+};
 use walrus_tests::{
-    Cluster, Node, NodeSettings, folder,
-    load::{Load, until},
-    stream::Stream,
-    text::TextClient,
+    Cluster, Node, NodeSettings, folder, load::Load, stream::Stream, text::TextClient,
 };
 
-const PATIENCE: Duration = Duration::from_secs(60);
-
 fn get(node: &Node, path: &str) -> Result<Value> {
-    let (status, body) = node.admin_get(path)?;
-    ensure!(status == 200, "{path}: {status} {body}");
-    Ok(serde_json::from_str(&body)?)
+    node.admin().document(path)
 }
 
 fn post(node: &Node, path: &str, body: &Value) -> Result<Value> {
-    let body = body.to_string();
-    let mut stream = TcpStream::connect(node.admin_address())?;
-    stream.set_read_timeout(Some(PATIENCE))?;
-    write!(
-        stream,
-        "POST {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\
-         Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
-        body.len()
-    )?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer)?;
-    let (head, body) = answer.split_once("\r\n\r\n").context("no answer")?;
-    ensure!(head.contains(" 200 "), "{path}: {answer}");
-    Ok(serde_json::from_str(body)?)
+    node.admin().post(path, &body.to_string())?.document().context(path.to_owned())
 }
 
 /// Rolls a topic's partitions over, and waits until they are.
@@ -54,15 +37,10 @@ fn roll(node: &Node, topic: &str) -> Result<()> {
     let id = plan["id"].as_str().context("an id")?;
     let run = json!({ "actor": "a test", "confirm": plan["subject"] });
     let operation = post(node, &format!("/v1/plans/{id}/run"), &run)?;
-    let began = Instant::now();
-    loop {
-        let now = get(node, &format!("/v1/operations/{}", operation["id"]))?;
-        if now["state"] == "done" {
-            return Ok(());
-        }
-        ensure!(now["state"] == "running" && began.elapsed() < PATIENCE, "{now}");
-        thread::sleep(Duration::from_millis(5));
-    }
+    let path = format!("/v1/operations/{}", operation["id"]);
+    let ended = node.admin().until_document(&path, |operation| operation["state"] != "running")?;
+    ensure!(ended["state"] == "done", "{ended}");
+    Ok(())
 }
 
 fn text(client: &mut TextClient, command: &str) -> Result<()> {
@@ -361,10 +339,7 @@ fn who_does_not_read_costs_a_node_nothing_and_too_many_are_refused() -> Result<(
     }
     drop(all_silent);
     // Their places are given back.
-    let began = Instant::now();
-    while Stream::open(at, "", None).is_err() {
-        ensure!(began.elapsed() < PATIENCE, "the places are never given back");
-    }
+    eventually("a free place", || Stream::open(at, "", None))?;
     // Nor do they keep a node that is to end.
     let stuck = silent(at, "every_ms=250")?;
     rolls(9)?;
@@ -418,7 +393,7 @@ fn what_is_wrong_is_refused_by_its_name() -> Result<()> {
         ("/v1/events?limit=x", "limit"),
         ("/v1/events?kind=x", "kind"),
     ] {
-        let (status, body) = node.admin_get(path)?;
+        let Response { status, body, .. } = node.admin().get(path)?;
         let error: Value = serde_json::from_str(&body)?;
         let error = &error["error"];
         ensure!(status == 400 && error["code"] == "bad_request", "{path}: {status} {body}");
@@ -430,10 +405,8 @@ fn what_is_wrong_is_refused_by_its_name() -> Result<()> {
         text(&mut client, &format!("REGISTER topic-{at}"))?;
     }
     // The node looks at each version of its metadata a moment after it answered.
-    let mut all = Value::Null;
-    until("all events", || {
-        all = get(&node, "/v1/events").unwrap_or_default();
-        all["items"].as_array().into_iter().flatten().any(|event| event["topic"] == "topic-29")
+    let all = node.admin().until_document("/v1/events", |list| {
+        list["items"].as_array().into_iter().flatten().any(|event| event["topic"] == "topic-29")
     })?;
     let mut after = 0;
     let mut paged = Vec::new();

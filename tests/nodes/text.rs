@@ -1,13 +1,12 @@
 //! The text protocol by hand, beside a Kafka client on the same topic.
 
-use std::time::Duration;
-
 use anyhow::{Context as _, Result};
 use rdkafka::{
     Message as _, Offset, TopicPartitionList,
     consumer::{BaseConsumer, CommitMode, Consumer as _},
     producer::{BaseProducer, BaseRecord, Producer as _},
 };
+use walrus_testing::wait::PATIENCE;
 use walrus_tests::{Node, NodeSettings, text::TextClient};
 
 fn node(folder: &tempfile::TempDir) -> Result<Node> {
@@ -22,7 +21,7 @@ fn read_values(node: &Node, topic: &str, count: usize) -> Result<Vec<Vec<u8>>> {
     consumer.assign(&assignment)?;
     let mut values = Vec::new();
     while values.len() < count {
-        let message = consumer.poll(Duration::from_secs(20)).context("nothing more came")?;
+        let message = consumer.poll(PATIENCE).context("nothing more came")?;
         match message {
             Ok(message) => values.push(message.payload().unwrap_or_default().to_vec()),
             Err(rdkafka::error::KafkaError::PartitionEOF(_)) => {}
@@ -35,7 +34,7 @@ fn read_values(node: &Node, topic: &str, count: usize) -> Result<Vec<Vec<u8>>> {
 fn produce(node: &Node, topic: &str, value: &[u8]) -> Result<()> {
     let producer: BaseProducer = node.cluster().admin()?.create()?;
     producer.send(BaseRecord::<(), [u8]>::to(topic).payload(value)).map_err(|(why, _)| why)?;
-    producer.flush(Duration::from_secs(20))?;
+    producer.flush(PATIENCE)?;
     Ok(())
 }
 
@@ -144,7 +143,7 @@ fn an_oversized_frame_ends_the_connection_and_its_bytes_are_never_commands() -> 
                 break;
             }
         }
-        other.set_read_timeout(Some(Duration::from_secs(20)))?;
+        other.set_read_timeout(Some(PATIENCE))?;
         let mut answer = Vec::new();
         // The answer may be lost to a reset, for we go on writing.
         drop(other.read_to_end(&mut answer));

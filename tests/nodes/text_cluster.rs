@@ -4,14 +4,11 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     sync::atomic::{AtomicBool, Ordering},
     thread,
-    time::{Duration, Instant},
 };
 
 use anyhow::{Context as _, Result, ensure};
+use walrus_testing::wait::eventually;
 use walrus_tests::{Cluster, NodeSettings, text::TextClient};
-
-/// Something is broken when an entry does not come for so long.
-const PATIENCE: Duration = Duration::from_secs(30);
 
 /// Three whose segments are rolled after a few entries.
 fn three(folder: &tempfile::TempDir) -> Result<Cluster> {
@@ -182,28 +179,26 @@ fn no_entry_is_skipped_when_the_node_that_has_the_cursor_is_killed() -> Result<(
         cluster.node_mut(victim).kill()?;
         let other = victim % 3 + 1;
         // The others may have to be without a coordinator for a moment.
-        let until = Instant::now() + PATIENCE;
         let mut asked = client(&cluster, other)?;
-        loop {
+        came.push(eventually("an entry", || {
             let answer = String::from_utf8(asked.ask(b"GET jobs")?)?;
-            match answer.strip_prefix("OK ") {
-                Some(entry) => break came.push(entry.to_owned()),
-                None => ensure!(Instant::now() < until, "GET is answered {answer} for ever"),
-            }
-        }
+            let entry =
+                answer.strip_prefix("OK ").with_context(|| format!("GET is answered {answer}"))?;
+            Ok(entry.to_owned())
+        })?);
         cluster.node_mut(victim).restart()?;
         cluster.wait_until_all_are_shown()?;
     }
     // What a node that was killed had taken out comes again.
     let mut client = client(&cluster, 1)?;
-    let until = Instant::now() + PATIENCE;
-    loop {
-        came.extend(drain(&mut client)?);
-        let seen = came.iter().map(|entry| entry.parse()).collect::<Result<BTreeSet<i32>, _>>()?;
-        if seen == (0..60).collect() {
-            return Ok(());
+    // An error of GET ends the wait at once.
+    eventually("every entry", || {
+        match drain(&mut client) {
+            Ok(entries) => came.extend(entries),
+            Err(why) => return Ok(Err(why)),
         }
-        ensure!(Instant::now() < until, "these alone came: {came:?}");
-        thread::sleep(Duration::from_millis(20));
-    }
+        let seen = came.iter().map(|entry| entry.parse()).collect::<Result<BTreeSet<i32>, _>>()?;
+        ensure!(seen == (0..60).collect(), "these alone came: {came:?}");
+        Ok(Ok(()))
+    })?
 }

@@ -1,13 +1,12 @@
 //! The rules of transactions on real nodes, request by request.
 
-use std::process::Command;
-
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use walrus_load::topic;
+use walrus_testing::wait::{eventually, until};
 use walrus_tests::{
-    Cluster, Node, configured, folder,
-    load::{Topics, until},
-    offsets, program,
+    Cluster, Node, NodeSettings, folder,
+    load::Topics,
+    offsets,
     raw::RawClient,
     reading,
     text::TextClient,
@@ -24,9 +23,8 @@ const PRODUCER_FENCED: i16 = 90;
 /// A node with a topic whose segments have two batches each.
 fn start() -> Result<(tempfile::TempDir, Node)> {
     let folder = folder()?;
-    let settings =
-        configured(folder.path(), "transactions: { partitions: 2, spent-records-max: 5 }")?;
-    let node = Node::start(folder.path(), settings)?;
+    let settings = NodeSettings::with("transactions: { partitions: 2, spent-records-max: 5 }");
+    let node = Node::start(&folder.path().join("data"), settings)?;
     let configs = [("walrus.segment.entries".to_owned(), "2".to_owned())];
     topic::create(&node.cluster(), &Topics::one(TOPIC, 1), 1, &configs)?;
     Ok((folder, node))
@@ -38,11 +36,11 @@ fn producer(node: &Node, id: &str, has_v2: bool) -> Result<RawProducer> {
 
 /// The values that a consumer with `read_committed` gets once the last stable offset is `stable`.
 fn committed_at(node: &Node, stable: i64) -> Result<String> {
-    let is_there = || {
-        fetch(node.client_address(), TOPIC, 0, true)
-            .is_ok_and(|one| one.last_stable_offset == stable)
-    };
-    until(&format!("the last stable offset {stable}"), is_there)?;
+    eventually(&format!("the last stable offset {stable}"), || {
+        let found = fetch(node.client_address(), TOPIC, 0, true)?.last_stable_offset;
+        ensure!(found == stable, "it is {found}");
+        Ok(())
+    })?;
     let read = reading::committed(&node.cluster(), TOPIC, 1)?;
     Ok(read.into_iter().filter_map(|one| one.value).collect())
 }
@@ -85,7 +83,8 @@ fn a_batch_outside_of_its_transaction_is_refused_and_leaves_nothing_open() -> Re
     let before = new.producer;
     ensure!([new.send("k", "b")?, new.end(true)?] == [0; 2]);
     assert_eq!(committed_at(&node, 4)?, "ab");
-    (new.producer, new.sequence) = (before, 1);
+    new.producer = before;
+    new.sequence = 1;
     assert_eq!(new.send("k", "late")?, INVALID_PRODUCER_EPOCH);
     assert_eq!(fetch(node.client_address(), TOPIC, 0, true)?.high_watermark, 4);
     Ok(())
@@ -136,7 +135,7 @@ fn an_end_from_a_connection_that_was_given_up_does_not_end_the_next_transaction(
 #[ignore = "takes seconds: .ci/run runs it"]
 fn a_delayed_end_does_not_end_the_next_transaction_after_a_move_of_the_coordinator() -> Result<()> {
     let folder = folder()?;
-    let settings = configured(folder.path(), "transactions: { partitions: 1 }")?;
+    let settings = NodeSettings::with("transactions: { partitions: 1 }");
     let cluster = Cluster::start(folder.path(), 3, &settings)?;
     topic::create(&cluster.client(), &Topics::one(TOPIC, 1), 3, &[])?;
     let connect = |node| RawClient::connect(cluster.node(node).client_address());
@@ -180,12 +179,10 @@ fn a_delayed_end_does_not_end_the_next_transaction_after_a_move_of_the_coordinat
 }
 
 fn operate(at: &Node, verb: &str, node: i32) -> Result<()> {
-    let admin = at.admin_address().to_string();
-    let node = node.to_string();
-    let arguments = ["--endpoint", &admin, "node", verb, &node, "--yes", "--wait"];
-    let output = Command::new(program("walrusctl")?).args(arguments).output()?;
-    ensure!(output.status.success(), "{verb} {node}: {}", String::from_utf8_lossy(&output.stderr));
-    Ok(())
+    at.ctl(&["node", verb, &node.to_string(), "--yes", "--wait"])?
+        .text()
+        .with_context(|| format!("{verb} {node}"))
+        .map(drop)
 }
 
 #[test]
@@ -205,9 +202,9 @@ fn get_hands_out_committed_records_only_and_its_cursor_passes_the_others() -> Re
     ensure!([slow.send("k", "Z")?, slow.end(false)?] == [0; 2]);
     assert_eq!((committed_at(&node, 8)?, all()?), ("ab".into(), "b".into()));
     let mut client = RawClient::connect(node.client_address())?;
-    until("a cursor at the end", || {
-        offsets::committed(&mut client, "walrus.get.paid", TOPIC, false)
-            .is_ok_and(|it| it == (0, 8))
-    })?;
-    Ok(())
+    eventually("a cursor at the end", || {
+        let committed = offsets::committed(&mut client, "walrus.get.paid", TOPIC, false)?;
+        ensure!(committed == (0, 8), "code and offset are {committed:?}");
+        Ok(())
+    })
 }

@@ -16,9 +16,10 @@ use rdkafka::{
     producer::{BaseRecord, DefaultProducerContext, Producer as _, ThreadedProducer},
 };
 use walrus_load::{client, topic};
+use walrus_testing::wait::{PATIENCE, eventually, until};
 use walrus_tests::{
-    Cluster, configured, folder,
-    load::{PATIENCE, Topics, until, whole},
+    Cluster, NodeSettings, folder,
+    load::{Topics, whole},
     reading,
 };
 
@@ -37,10 +38,9 @@ struct Worker<'a> {
 
 /// Repeats a call as long as librdkafka says that this is right.
 fn retried(mut call: impl FnMut() -> KafkaResult<()>) -> Result<()> {
-    let mut last = Ok(());
-    until("a result", || {
-        last = call();
-        !matches!(&last, Err(KafkaError::Transaction(why)) if why.is_retriable())
+    let last = eventually("a result", || match call() {
+        Err(KafkaError::Transaction(why)) if why.is_retriable() => bail!("{why}"),
+        last => Ok(last),
     })?;
     Ok(last?)
 }
@@ -128,7 +128,7 @@ fn records_and_offsets_of_a_transaction_appear_together_and_once() -> Result<()>
     let yaml = "transactions: { partitions: 3, spent-records-max: 50 }
 \
                 groups: { offsets-partitions: 3, spent-records-max: 50 }";
-    let settings = configured(folder.path(), yaml)?;
+    let settings = NodeSettings::with(yaml);
     let mut cluster = Cluster::start(folder.path(), 3, &settings)?;
     let client = cluster.client();
     let configs = [("walrus.segment.entries".to_owned(), "15".to_owned())];
@@ -155,16 +155,16 @@ fn records_and_offsets_of_a_transaction_appear_together_and_once() -> Result<()>
         expected.extend((0..PARTITIONS).map(|index| ((name.to_owned(), index), numbers.clone())));
     }
     // The last markers follow the response to the last commit.
-    let mut found: BTreeMap<(String, i32), Vec<String>> = BTreeMap::new();
+
     let count = |of: &BTreeMap<_, Vec<String>>| of.values().map(Vec::len).sum::<usize>();
-    until("all records", || {
-        found.clear();
-        for one in reading::committed(&client, TOPIC, PARTITIONS).unwrap_or_default() {
-            found.entry((one.key, one.partition)).or_default().extend(one.value);
+    let found = eventually("all records", || {
+        let mut found: BTreeMap<(String, i32), Vec<String>> = BTreeMap::new();
+        for record in reading::committed(&client, TOPIC, PARTITIONS)? {
+            found.entry((record.key, record.partition)).or_default().extend(record.value);
         }
-        count(&found) >= count(&expected)
-    })
-    .with_context(|| format!("{found:?}"))?;
+        ensure!(count(&found) >= count(&expected), "{found:?}");
+        Ok(found)
+    })?;
     ensure!(found == expected, "read {found:?}, committed {expected:?}");
     Ok(())
 }

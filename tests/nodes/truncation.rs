@@ -10,11 +10,8 @@ use rdkafka::{
     producer::{BaseRecord, DefaultProducerContext, Producer as _, ThreadedProducer},
 };
 use walrus_load::topic;
-use walrus_tests::{
-    Cluster, configured, folder,
-    load::{PATIENCE, Topics, until},
-    raw::RawClient,
-};
+use walrus_testing::wait::{PATIENCE, until};
+use walrus_tests::{Cluster, NodeSettings, folder, load::Topics, raw::RawClient};
 use walrus_types::batch::BatchHeader;
 use walrus_wire::kafka_protocol::{
     messages::{
@@ -40,7 +37,7 @@ struct World {
 impl World {
     fn start() -> Result<Self> {
         let folder = folder()?;
-        let settings = configured(folder.path(), "segments: { check-ms: 100 }")?;
+        let settings = NodeSettings::with("segments: { check-ms: 100 }");
         let in_rack = |id| settings.clone().flag("--rack", format!("zone-{id}"));
         let cluster = Cluster::start_each(folder.path(), 3, in_rack)?;
         let keep = [("walrus.rollover.leader".to_owned(), "keep".to_owned())];

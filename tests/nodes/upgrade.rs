@@ -7,9 +7,10 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Result, ensure};
 use serde_json::Value;
+use walrus_testing::{http::Response, wait::until};
 use walrus_tests::{
     Addresses, Cluster, Node, NodeSettings, folder, left_out,
-    load::{Load, until, whole},
+    load::{Load, whole},
     released,
 };
 
@@ -30,7 +31,8 @@ impl World {
             left_out::cannot_run("the released walrusd does not run on this machine")?;
             return Ok(None);
         };
-        let settings = NodeSettings { walrusd: Some(released.clone()), ..NodeSettings::default() };
+        // The released version has no setting for the lease.
+        let settings = NodeSettings::default().real_lease().walrusd(Some(released.clone()));
         // Rolls, retention and snapshots happen in each mixture of versions.
         let settings =
             settings.env("WALRUS_MAX_SEGMENT_BYTES", 256 << 10).env("WALRUS_MONITOR_CHECK_MS", 50);
@@ -54,14 +56,12 @@ impl World {
 
     /// What node `id` says of the levels.
     fn features(&self, id: i32) -> Result<Value> {
-        let (status, body) = self.cluster.node(id).admin_get("/v1/cluster/features")?;
-        ensure!(status == 200, "{body}");
-        Ok(serde_json::from_str(&body)?)
+        self.cluster.node(id).admin().document("/v1/cluster/features")
     }
 
-    /// Asks for the end of the upgrade: status and answer.
-    fn finish(&self, id: i32) -> Result<(u16, String)> {
-        self.cluster.node(id).admin_post("/v1/cluster/upgrade/finish", "{}")
+    /// Asks for the end of the upgrade.
+    fn finish(&self, id: i32) -> Result<Response> {
+        self.cluster.node(id).admin().post("/v1/cluster/upgrade/finish", "{}")
     }
 }
 
@@ -78,7 +78,7 @@ fn a_cluster_is_upgraded_node_by_node_goes_back_and_is_finished_without_a_lost_r
                 continue;
             }
             // A node that was not replaced yet is named, and nothing changes.
-            let (status, why) = world.finish(2)?;
+            let Response { status, body: why, .. } = world.finish(2)?;
             ensure!(status == 409 && why.contains("n1 runs"), "{status} {why}");
         }
     }
@@ -93,12 +93,12 @@ fn a_cluster_is_upgraded_node_by_node_goes_back_and_is_finished_without_a_lost_r
     );
     let register =
         r#"{"method":"POST","path":"/subjects/s/versions","body":"{\"schema\":\"[]\"}"}"#;
-    let (_, refusal) = world.cluster.node(1).admin_post("/v1/schemas", register)?;
+    let refusal = world.cluster.node(1).admin().post("/v1/schemas", register)?.body;
     ensure!(refusal.contains("upgrade"), "{refusal}");
     let worker = world.cluster.ctl(&["consume", TOPIC, "--queue", "g"]);
     ensure!(worker.is_err_and(|why| why.to_string().contains("upgrade finish")));
-    let (status, body) = world.finish(3)?;
-    ensure!(status == 200, "{body}");
+    let finished = world.finish(3)?;
+    ensure!(finished.status == 200, "{finished:?}");
     for id in world.cluster.ids() {
         until("the new level at every node", || {
             world.features(id).is_ok_and(|found| found["finalized"] == 4)
@@ -129,7 +129,7 @@ fn released_nodes_are_refused(world: &mut World, folder: &Path) -> Result<()> {
     node.restart()?;
 
     let join = NodeSettings::default().flag("--join", world.cluster.node(1).peer_address());
-    let settings = NodeSettings { walrusd: Some(world.released.clone()), ..join };
+    let settings = join.real_lease().walrusd(Some(world.released.clone()));
     let addresses = Addresses::free(1)?.remove(0);
     let mut late = Node::new(4, &folder.join("n4"), addresses, settings);
     late.spawn()?;

@@ -4,19 +4,19 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result, ensure};
+use walrus_testing::{http::Response, wait::until};
 use walrus_tests::{
     Cluster, Node,
     clocks::Clocks,
     fault::{Victim, seeded},
     folder,
-    load::until,
     reach::{Reach, load_on, verify},
     text::TextClient,
 };
 
 /// How many seconds a node's wall clock is ahead, by when it says that its process was started.
 fn ahead(cluster: &Cluster, id: i32) -> Result<f64> {
-    let (_, page) = cluster.node(id).admin_get("/metrics")?;
+    let page = cluster.node(id).admin().get("/metrics")?.body;
     let started = page.lines().find_map(|line| line.strip_prefix("process_start_time_seconds "));
     let started: f64 = started.context("no start time")?.parse()?;
     let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs_f64();
@@ -58,8 +58,7 @@ const YEAR_S: i64 = 400 * 86_400;
 
 /// What a node says of its files that go.
 fn gc(node: &Node) -> Result<serde_json::Value> {
-    let (_, body) = node.admin_get("/v1/gc")?;
-    let status: serde_json::Value = serde_json::from_str(&body)?;
+    let status = node.admin().document("/v1/gc")?;
     Ok(status["items"][0]["gc"].clone())
 }
 
@@ -87,13 +86,12 @@ fn a_clock_that_jumps_a_year_ahead_deletes_nothing_until_it_is_confirmed() -> Re
     }
     clocks.set(1, YEAR_S)?;
     until("the pause", || is_paused(&node))?;
-    let (_, health) = node.admin_get("/v1/cluster/health")?;
+    let health = node.admin().get("/v1/cluster/health")?.body;
     ensure!(
         health.contains("retention_paused") && health.contains("walrusctl gc resume"),
         "{health}"
     );
-    let told = |what: &str| node.admin_get("/v1/events").is_ok_and(|(_, all)| all.contains(what));
-    until("the event", || told("its clock jumped ahead by 400 days"))?;
+    node.admin().until_contains("/v1/events", "its clock jumped ahead by 400 days")?;
     clocks.set(1, 0)?;
     until("its end", || !is_paused(&node))?;
     ensure!(first(&node, "a")? == "OK 1", "it is there");
@@ -109,7 +107,7 @@ fn a_clock_that_jumps_a_year_ahead_deletes_nothing_until_it_is_confirmed() -> Re
     };
     until("a look at both topics", || gc(&node).is_ok_and(|gc| gc["look"]["partitions"] == 2))?;
     ensure!(!gone(&gc(&node)?), "{:#}", gc(&node)?);
-    let (status, told) = node.admin_post("/v1/gc/resume", "{}")?;
+    let Response { status, body: told, .. } = node.admin().post("/v1/gc/resume", "{}")?;
     ensure!(status == 200 && told.contains("RetentionResumed"), "{status} {told}");
     until("the deletion", || gc(&node).is_ok_and(|gc| gone(&gc)))?;
     ensure!(!is_paused(&node), "it goes on");

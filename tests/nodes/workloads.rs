@@ -16,11 +16,10 @@ use walrus_playbook::{
     run::{RunEntry, Sample},
     spec::{Acks, Churn, Codec, Consume, Does, Produce, Sizes, Text, Workload},
 };
-use walrus_tests::{Node, NodeSettings, program};
+use walrus_testing::{process, wait::eventually};
+use walrus_tests::{Node, NodeSettings, command};
 
 const PARTITIONS: usize = 4;
-/// The limit is only there so that a broken program ends the test.
-const PATIENCE: Duration = Duration::from_secs(90);
 
 /// A workload that runs.
 struct Load {
@@ -31,7 +30,7 @@ struct Load {
 }
 
 fn load(node: &Node) -> Result<Command> {
-    let mut command = Command::new(program("walrus-load")?);
+    let mut command = command("walrus-load")?;
     command.args(["-b", &node.bootstrap()]);
     Ok(command)
 }
@@ -66,13 +65,12 @@ impl Load {
     }
 
     /// Waits until the history has a line like that.
-    fn until(&self, what: &str, is_it: impl Fn(&Entry) -> bool) -> Result<()> {
-        let began = Instant::now();
-        while !entries(&self.history)?.iter().any(&is_it) {
-            ensure!(began.elapsed() < PATIENCE, "{}: no {what} came", self.name);
-            thread::sleep(Duration::from_millis(50));
-        }
-        Ok(())
+    fn until(&self, what: &str, is_expected: impl Fn(&Entry) -> bool) -> Result<()> {
+        eventually(&format!("a {what} of {}", self.name), || {
+            let entries = entries(&self.history)?;
+            ensure!(entries.iter().any(&is_expected), "the last entry is {:?}", entries.last());
+            Ok(())
+        })
     }
 
     /// Ends its standard input; how long it went on, what it saw and what it counted.
@@ -175,19 +173,18 @@ fn consumers_and_the_reading_back_see_every_acknowledged_record_at_its_offset() 
     let writers = written.iter().filter(|entry| matches!(entry, Entry::Writer { .. })).count();
     ensure!(writers == 5, "one for each codec, not {writers}");
 
-    let last = acked.iter().next_back().context("there are some")?;
+    let &(writer, partition, last) = acked.keys().next_back().context("there are some")?;
     reading.until("last record", |entry| {
-        matches!(entry, Entry::Read { span, .. } if (span.writer, span.partition) == (last.0.0, last.0.1)
-            && span.seq + span.count > last.0.2)
+        matches!(entry, Entry::Read { span, .. } if (span.writer, span.partition) == (writer, partition)
+            && span.seq + span.count > last)
     })?;
     thread::sleep(Duration::from_secs(1));
     let (_, seen, sum) = reading.end()?;
     ensure!(read(&seen) == acked, "{} of {} records, {sum:?}", read(&seen).len(), acked.len());
 
     let history = folder.path().join("back.jsonl");
-    let output =
-        load(&node)?.args(["read-back", "-t", "orders", "--history"]).arg(&history).output()?;
-    ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    process::run(load(&node)?.args(["read-back", "-t", "orders", "--history"]).arg(&history))?
+        .text()?;
     ensure!(read(&entries(&history)?) == acked);
     Ok(())
 }

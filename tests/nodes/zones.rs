@@ -2,14 +2,14 @@
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
+use walrus_testing::wait::until;
 use walrus_tests::{
-    Cluster, configured, folder,
-    load::{Load, PARTITIONS, until},
+    Cluster, NodeSettings, folder,
+    load::{Load, PARTITIONS},
 };
 
 fn get(cluster: &Cluster, path: &str) -> Value {
-    let body = cluster.node(1).admin_get(path).map(|(_, body)| body).unwrap_or_default();
-    serde_json::from_str(&body).unwrap_or_default()
+    cluster.node(1).admin().document(path).unwrap_or_default()
 }
 
 /// For each segment whether it is open, and whether node 4 is a replica.
@@ -25,7 +25,7 @@ fn segments(cluster: &Cluster) -> Vec<(bool, bool)> {
 #[ignore = "takes seconds: .ci/run runs it"]
 fn a_zone_that_returns_has_a_replica_of_every_segment_again() -> Result<()> {
     let folder = folder()?;
-    let settings = configured(folder.path(), "repair: { delay-ms: 1s }\n")?;
+    let settings = NodeSettings::with("repair: { delay-ms: 1s }\n");
     let mut cluster = Cluster::start_each(folder.path(), 4, |id| {
         let rack = if id == 4 {
             "c"

@@ -1,18 +1,19 @@
 #!/usr/bin/env python3
-"""Makes the data folders of a released walrusd, for tests/nodes/released_data.rs.
+"""Makes data directories with a released walrusd, for tests/nodes/released_data.
 
   python3 tests/released/make.py WALRUSD OUT
 
-writes three folders and what they hold, each as OUT/NAME.tar.gz and OUT/NAME.json:
+writes three folders and what they hold, each as OUT/NAME.tar.xz and OUT/NAME.json:
 
   one     one node, stopped by SIGTERM
   killed  one node, killed
   three   three nodes, killed together
 
-Needs confluent-kafka. The peer ports stay in the folders of three nodes, so the test harness gives
-them to nobody else (RESERVED in tests/src/node.rs).
+Needs confluent-kafka. The peer ports stay in the folders of three nodes, so tests/src/released.rs
+names them for each release.
 """
 
+import hashlib
 import json
 import os
 import pathlib
@@ -43,7 +44,7 @@ START_S = 40
 
 
 def record(topic, number):
-    """Key, value and headers of a record. The test makes them by the same rule."""
+    """Key, value and headers of a record."""
     key = None if number % 7 == 0 else f"k{number % 20}".encode()
     value = None if number % 11 == 0 else (f"{topic} {number} " * 30).encode()
     headers = [("n", str(number).encode()), ("empty", b""), ("none", None)]
@@ -124,12 +125,7 @@ def fill(cluster, nodes):
 
 
 def read(bootstrap, topic, partition):
-    """What a partition holds; each record as offset, timestamp and its number in the topic."""
-    numbers = {}
-    for number in range(RECORDS):
-        numbers.setdefault(repr(record(topic, number)), number)
-    for number, job in enumerate(JOBS):
-        numbers[repr((None, job.encode(), None))] = number
+    """What a partition holds; each record as offset, timestamp and the digest of its content."""
     settings = {"group.id": "reader", "enable.auto.commit": False, "auto.offset.reset": "earliest"}
     consumer = Consumer({"bootstrap.servers": bootstrap, **settings})
     low, high = consumer.get_watermark_offsets(TopicPartition(topic, partition), timeout=20)
@@ -139,7 +135,7 @@ def read(bootstrap, topic, partition):
         message = consumer.poll(20)
         assert message is not None and not message.error(), (topic, partition, message)
         content = repr((message.key(), message.value(), message.headers()))
-        records.append([message.offset(), message.timestamp()[1], numbers[content]])
+        records.append([message.offset(), message.timestamp()[1], hashlib.sha256(content.encode()).hexdigest()[:16]])
     consumer.close()
     return {"low": low, "high": high, "records": records}
 
@@ -167,11 +163,11 @@ def make(walrusd, out, name, nodes, how):
             held = holds(cluster)
         finally:
             cluster.stop(how)
-        with tarfile.open(out / f"{name}.tar.gz", "w:gz", compresslevel=9) as packed:
+        with tarfile.open(out / f"{name}.tar.xz", "w:xz") as packed:
             for id in range(1, nodes + 1):
                 packed.add(folder / str(id), arcname=str(id))
     (out / f"{name}.json").write_text(json.dumps({"nodes": nodes, **held}, ensure_ascii=False, separators=(",", ":")) + "\n")
-    print(name, (out / f"{name}.tar.gz").stat().st_size >> 10, "KiB")
+    print(name, (out / f"{name}.tar.xz").stat().st_size >> 10, "KiB")
 
 
 def main():

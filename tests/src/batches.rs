@@ -1,6 +1,7 @@
 //! Produce requests by hand with one record for partition 0, without idempotence.
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
+use walrus_testing::wait::eventually;
 use walrus_types::TimestampMs;
 use walrus_wire::{
     kafka_protocol::{
@@ -14,7 +15,7 @@ use walrus_wire::{
     records::{NewRecord, build_batch},
 };
 
-use crate::{load::until, raw::RawClient};
+use crate::raw::RawClient;
 
 /// The version of these requests.
 pub const VERSION: i16 = 9;
@@ -43,6 +44,10 @@ pub fn outcome(client: &mut RawClient) -> Result<PartitionProduceResponse> {
 /// # Errors
 /// When it is not accepted in time.
 pub fn store(client: &mut RawClient, request: &ProduceRequest) -> Result<()> {
-    let mut send = || client.send(VERSION, request).and_then(|()| outcome(client));
-    until("an accepted batch", || send().is_ok_and(|outcome| outcome.error_code == 0)).map(drop)
+    eventually("an accepted batch", || {
+        client.send(VERSION, request)?;
+        let outcome = outcome(client)?;
+        ensure!(outcome.error_code == 0, "{outcome:?}");
+        Ok(())
+    })
 }

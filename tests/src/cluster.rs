@@ -1,13 +1,10 @@
 //! Several `walrusd` that form one cluster on loopback.
 
-use std::{
-    fmt,
-    path::Path,
-    time::{Duration, Instant},
-};
+use std::{fmt, path::Path};
 
 use anyhow::{Context as _, Result, ensure};
 use walrus_load::client;
+use walrus_testing::wait::eventually;
 use walrus_types::limits::VOTERS_MAX;
 use walrus_wire::kafka_protocol::{
     messages::{
@@ -18,14 +15,11 @@ use walrus_wire::kafka_protocol::{
 };
 
 use crate::{
+    NodeSettings,
     lab::{Host, Lab},
-    node::{Addresses, Node, NodeSettings},
+    node::{Addresses, Node},
     raw::RawClient,
 };
-
-/// What must come is waited for so long; the limit is only there so that a broken cluster ends
-/// the test.
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// The nodes, numbered from 1.
 #[derive(Debug)]
@@ -45,40 +39,6 @@ pub fn folder() -> Result<tempfile::TempDir> {
         println!("data in {}", folder.path().display());
     }
     Ok(folder)
-}
-
-/// A file of settings that let several nodes share one small machine. `more` are lines for its
-/// section `storage`.
-fn small(folder: &Path, more: &[&str]) -> Result<String> {
-    let file = folder.join("small.yaml");
-    let mut text = "storage:\n  wal-ring-bytes: 128MiB\n  hot-tail-bytes: 32MiB\n".to_owned();
-    for line in more {
-        text += &format!("  {line}\n");
-    }
-    std::fs::write(&file, text)?;
-    Ok(file.display().to_string())
-}
-
-/// Nodes of a cluster in that folder go by these lines of the section `storage`, too, when they are
-/// started the next time.
-///
-/// # Errors
-/// When the file cannot be written.
-pub fn store_with(folder: &Path, more: &[&str]) -> Result<()> {
-    small(folder, more).map(drop)
-}
-
-/// Settings of nodes with a small store and these further lines of their file, which is in `folder`.
-///
-/// # Errors
-/// When the file cannot be written.
-pub fn configured(folder: &Path, yaml: &str) -> Result<NodeSettings> {
-    let file = folder.join("walrus.yaml");
-    std::fs::write(
-        &file,
-        format!("storage: {{ wal-ring-bytes: 128MiB, hot-tail-bytes: 32MiB }}\n{yaml}"),
-    )?;
-    Ok(NodeSettings::default().flag("--config", file.display()))
 }
 
 /// A node does not know the partition, or not yet.
@@ -103,8 +63,7 @@ pub struct Shown {
 
 impl Cluster {
     /// Starts so many nodes on empty folders, each with the list of all, and waits until they
-    /// serve and every one of them shows all. Settings with a `--config` of their own say
-    /// themselves how little of the machine a node takes.
+    /// serve and every one of them shows all.
     ///
     /// # Errors
     /// When one of them does not serve; its log is in the error.
@@ -177,15 +136,11 @@ impl Cluster {
         places: Vec<(Option<Host>, Addresses)>,
         settings: impl Fn(i32) -> NodeSettings,
     ) -> Result<Self> {
-        let small = small(folder, &[])?;
         let list: Vec<String> = places.iter().map(|(_, at)| at.peer.to_string()).collect();
         let list = list.join(",");
         let nodes = (1..).zip(places).map(|(id, (host, addresses))| {
             let data_dir = folder.join(format!("n{id}"));
-            let mut settings = settings(id).flag("--peers", &list);
-            if !settings.flags.iter().any(|flag| flag == "--config") {
-                settings = settings.flag("--config", &small);
-            }
+            let settings = settings(id).flag("--peers", &list);
             let node = Node::new(id, &data_dir, addresses, settings);
             match host {
                 Some(host) => node.on(host),
@@ -212,7 +167,7 @@ impl Cluster {
         let id = i32::try_from(self.nodes.len())? + 1;
         let addresses = Addresses::free(1)?.remove(0);
         let join = self.node(through).peer_address();
-        let settings = settings.clone().flag("--config", small(folder, &[])?).flag("--join", join);
+        let settings = settings.clone().flag("--join", join);
         let mut node = Node::new(id, &folder.join(format!("n{id}")), addresses, settings);
         node.restart()?;
         self.nodes.push(node);
@@ -254,6 +209,38 @@ impl Cluster {
     /// When there is none.
     pub fn node_mut(&mut self, id: i32) -> &mut Node {
         self.nodes.iter_mut().find(|node| node.id() == id).expect("the test made it")
+    }
+
+    /// Kills these nodes, one right after the other.
+    ///
+    /// # Errors
+    /// When one of them does not run.
+    pub fn kill(&mut self, ids: impl IntoIterator<Item = i32>) -> Result<()> {
+        ids.into_iter().try_for_each(|id| self.node_mut(id).kill())
+    }
+
+    /// Starts these nodes again and waits until they serve. All start before the wait, because none
+    /// serves without a quorum.
+    ///
+    /// # Errors
+    /// When one of them runs already, or does not serve.
+    pub fn restart(&mut self, ids: impl IntoIterator<Item = i32>) -> Result<()> {
+        let ids: Vec<i32> = ids.into_iter().collect();
+        for id in &ids {
+            self.node_mut(*id).spawn()?;
+        }
+        for id in ids {
+            self.node_mut(id).wait_ready()?;
+        }
+        Ok(())
+    }
+
+    /// The first node that runs.
+    ///
+    /// # Errors
+    /// When none does.
+    pub fn running_node(&self) -> Result<&Node> {
+        self.nodes.iter().find(|node| node.is_running()).context("no node runs")
     }
 
     /// All numbers.
@@ -329,15 +316,12 @@ impl Cluster {
     /// # Errors
     /// When it does not answer, or nobody leads.
     pub fn leader(&self, id: i32, topic: &str, index: i32) -> Result<i32> {
-        let began = Instant::now();
-        let shown = loop {
-            let shown = self.partition_shown_by(id, topic, index);
-            let is_unknown = shown.as_ref().is_err_and(|why| why.is::<UnknownPartition>());
-            if !is_unknown || began.elapsed() > PATIENCE {
-                break shown?;
-            }
-            std::thread::sleep(Duration::from_millis(10));
-        };
+        // Only an unknown partition is worth a wait. Other errors are passed on at once.
+        let shown =
+            eventually("the partition", || match self.partition_shown_by(id, topic, index) {
+                Err(why) if why.is::<UnknownPartition>() => Err(why),
+                known => Ok(known),
+            })??;
         let leader = shown.leader_id.0;
         ensure!(leader >= 0, "nobody leads");
         Ok(leader)
@@ -356,16 +340,13 @@ impl Cluster {
     /// # Errors
     /// When it does not succeed.
     pub fn ctl_json(&self, words: &[&str]) -> Result<serde_json::Value> {
-        Ok(serde_json::from_slice(&self.ctl_output(&[&["-o", "json"], words].concat())?)?)
+        Ok(serde_json::from_str(&self.ctl_output(&[&["-o", "json"], words].concat())?)?)
     }
 
-    fn ctl_output(&self, words: &[&str]) -> Result<Vec<u8>> {
-        let node = self.nodes.iter().find(|node| node.is_running()).context("no node runs")?;
-        let mut command = std::process::Command::new(crate::program("walrusctl")?);
-        command.arg("--endpoint").arg(node.admin_address().to_string());
-        let done = command.args(words).output()?;
-        ensure!(done.status.success(), "walrusctl {words:?}: {done:?}");
-        Ok(done.stdout)
+    fn ctl_output(&self, words: &[&str]) -> Result<String> {
+        let outcome = self.running_node()?.ctl(words)?;
+        ensure!(outcome.status == 0, "walrusctl {words:?}: {outcome:?}");
+        Ok(outcome.out)
     }
 
     /// Waits until all nodes vote, or as many of them as should.
@@ -373,22 +354,19 @@ impl Cluster {
     /// # Errors
     /// When that does not come.
     pub fn wait_until_all_vote(&self) -> Result<()> {
-        let began = Instant::now();
-        loop {
-            let (_status, body) = self.nodes[0].admin_get("/v1/cluster")?;
-            let cluster: serde_json::Value = serde_json::from_str(&body).unwrap_or_default();
-            let voters = cluster["group"]["voters"].as_u64();
-            let has_all =
-                cluster["nodes"].as_array().is_some_and(|it| it.len() >= self.nodes.len());
-            let most = u64::try_from(self.nodes.len().min(VOTERS_MAX))?;
-            let wanted = cluster["group"]["voters_wanted"].as_u64().filter(|_| has_all);
-            let wanted = wanted.map_or(most, |wanted| wanted.min(most));
-            if voters == Some(wanted) {
-                return Ok(());
-            }
-            ensure!(began.elapsed() < PATIENCE, "{voters:?} vote, not {wanted}");
-            std::thread::sleep(Duration::from_millis(10));
-        }
+        let voters_max = u64::try_from(self.nodes.len().min(VOTERS_MAX))?;
+        eventually("all voters", || {
+            let cluster = self.nodes[0].admin().document("/v1/cluster")?;
+            let known_nodes = cluster["nodes"].as_array().map_or(0, Vec::len);
+            let wanted = match cluster["group"]["voters_wanted"].as_u64() {
+                // The controller wants fewer voters as long as it knows fewer nodes.
+                Some(wanted) if known_nodes >= self.nodes.len() => wanted.min(voters_max),
+                _ => voters_max,
+            };
+            let voters = &cluster["group"]["voters"];
+            ensure!(*voters == wanted, "{voters} vote, not {wanted}");
+            Ok(())
+        })
     }
 
     /// Waits until every node that runs shows all of them.
@@ -400,16 +378,12 @@ impl Cluster {
             self.nodes.iter().filter(|node| node.is_running()).map(Node::id).collect();
         let expected: Vec<(i32, String)> =
             running.iter().map(|id| (*id, self.node(*id).bootstrap())).collect();
-        let began = Instant::now();
-        loop {
-            let shown: Vec<Result<Shown>> = running.iter().map(|id| self.shown_by(*id)).collect();
-            let all =
-                |shown: &Result<Shown>| shown.as_ref().is_ok_and(|shown| shown.nodes == expected);
-            if shown.iter().all(all) {
-                return Ok(());
+        eventually(&format!("the nodes {expected:?}"), || {
+            for id in &running {
+                let shown = self.shown_by(*id)?;
+                ensure!(shown.nodes == expected, "node {id} shows {shown:?}");
             }
-            ensure!(began.elapsed() < PATIENCE, "not all show {expected:?}: {shown:#?}");
-            std::thread::sleep(Duration::from_millis(10));
-        }
+            Ok(())
+        })
     }
 }

@@ -2,8 +2,9 @@
 
 use anyhow::{Context as _, Result};
 use rand::{SeedableRng as _, rngs::StdRng};
+use walrus_testing::wait::eventually;
 
-use crate::{Cluster, load::until};
+use crate::Cluster;
 
 /// Whom a fault hits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,12 +23,8 @@ impl Victim {
     /// # Errors
     /// When no leader and no controller is known in time.
     pub fn choose(self, cluster: &Cluster, topic: &str) -> Result<i32> {
-        let mut found = None;
-        until("a leader and a controller", || {
-            found = cluster.leader(1, topic, 0).ok().zip(cluster.controller().ok());
-            found.is_some()
-        })?;
-        let (leader, controller) = found.context("just seen")?;
+        let leader = eventually("a leader", || cluster.leader(1, topic, 0))?;
+        let controller = eventually("a controller", || cluster.controller())?;
         let mut others = cluster.ids().into_iter().filter(|id| *id != leader);
         Ok(match self {
             Self::Leader => leader,

@@ -4,12 +4,13 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
     path::{Path, PathBuf},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use anyhow::{Result, ensure};
+use walrus_testing::wait::eventually;
 
-use crate::{cluster::Cluster, load::until};
+use crate::cluster::Cluster;
 
 /// A segment file: its partition's folder, base and epoch.
 pub type Segment = (PathBuf, u64, u32);
@@ -90,19 +91,15 @@ pub fn sealed(cluster: &Cluster, id: i32) -> BTreeMap<Segment, u64> {
 /// # Errors
 /// When one lacks something, or has something else.
 pub fn the_same_on_all(cluster: &Cluster) -> Result<Duration> {
-    let took = until("the same segments on all nodes", || {
+    let began = Instant::now();
+    let all = eventually("the same segments on all nodes", || {
         let all = segments(cluster);
-        !all[0].is_empty() && all.windows(2).all(|pair| pair[0] == pair[1])
-    });
-    let all = segments(cluster);
-    let Ok(took) = took else {
-        let known: BTreeSet<&Segment> = all.iter().flat_map(BTreeMap::keys).collect();
-        let bytes = |segment| all.iter().map(|files| files.get(segment)).collect::<Vec<_>>();
-        let differ = known.into_iter().map(|segment| (segment, bytes(segment)));
-        let differ: Vec<_> =
-            differ.filter(|(_, bytes)| bytes.windows(2).any(|pair| pair[0] != pair[1])).collect();
-        anyhow::bail!("what differs, with its bytes on each node: {differ:#?}");
-    };
+        let differences = differences(&all);
+        ensure!(differences.is_empty(), "their bytes on each node: {differences:#?}");
+        ensure!(!all[0].is_empty(), "there is no segment");
+        Ok(all)
+    })?;
+    let took = began.elapsed();
     for segment in all[0].keys() {
         let read = |id: i32| content(cluster, id, segment);
         let copies: BTreeSet<Vec<u8>> =
@@ -113,4 +110,16 @@ pub fn the_same_on_all(cluster: &Cluster) -> Result<Duration> {
         ensure!(is_same, "{segment:?} has {} contents", copies.len());
     }
     Ok(took)
+}
+
+/// The segments whose length is not the same on all nodes, with the length on each.
+fn differences(all: &[BTreeMap<Segment, u64>]) -> BTreeMap<Segment, Vec<Option<u64>>> {
+    let mut differences = BTreeMap::new();
+    for segment in all.iter().flat_map(BTreeMap::keys) {
+        let lengths: Vec<_> = all.iter().map(|files| files.get(segment).copied()).collect();
+        if lengths.windows(2).any(|pair| pair[0] != pair[1]) {
+            differences.insert(segment.clone(), lengths);
+        }
+    }
+    differences
 }

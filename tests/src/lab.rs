@@ -20,16 +20,14 @@ use std::{
     io::{self, BufRead as _, BufReader, Read as _},
     net::{IpAddr, Ipv4Addr, SocketAddr},
     path::Path,
-    process::{self, Command, Stdio},
+    process::{Command, Stdio},
     thread,
 };
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, ensure};
+use walrus_testing::process;
 
-use crate::{
-    left_out,
-    node::{Addresses, program},
-};
+use crate::{left_out, node::Addresses, program};
 
 /// Set where a test's body runs.
 const INSIDE: &str = "WALRUS_TESTS_INSIDE";
@@ -105,7 +103,7 @@ fn end_with_whoever_began() {
     thread::spawn(|| {
         // Nothing is sent: it ends when the other end does.
         drop(io::stdin().read_to_end(&mut Vec::new()));
-        process::exit(1);
+        std::process::exit(1);
     });
 }
 
@@ -287,13 +285,10 @@ fn ip(words: &str) -> Result<()> {
 /// Runs a tool of the system, which may lie where only root looks for it.
 fn run(tool: &str, words: &str) -> Result<()> {
     let path = std::env::var("PATH").unwrap_or_default() + ":/usr/sbin:/sbin";
-    let output = Command::new(tool).args(words.split(' ')).env("PATH", path).output();
-    let output = output.with_context(|| {
+    let outcome = process::run(Command::new(tool).args(words.split(' ')).env("PATH", path));
+    let outcome = outcome.with_context(|| {
         format!("{tool} is missing; it comes with iproute2 (ip) or util-linux (mount, nsenter)")
     })?;
-    if !output.status.success() {
-        let why = String::from_utf8_lossy(&output.stderr);
-        bail!("{tool} {words}: {}, {}", output.status, why.trim());
-    }
+    ensure!(outcome.status == 0, "{tool} {words}: {outcome:?}");
     Ok(())
 }

@@ -1,14 +1,20 @@
 //! The harness of the tests that run real processes.
 //!
-//! [`Node`] is one `walrusd` on free ports and a folder of its own, ended by its process id when
-//! it is dropped; [`Cluster`] is several that know each other. [`load`] writes what is all
-//! accounted for, [`files`] looks at what lies on the disks, [`fault`] chooses whom something
-//! happens to, [`reach`] counts what it brought about, [`offsets`] commits by hand,
-//! [`released`] is an older version, [`text`] speaks
-//! the text protocol, [`terminal`] has a program in a terminal,
-//! [`clocks`] sets wall clocks. [`lab`] gives each node a machine of
-//! its own, as far as the network goes. Nothing here talks to anything but loopback and the
-//! namespaces that it made.
+//! [`Node`] is one `walrusd` with free ports and a directory of its own. It is killed when it is
+//! dropped. [`Cluster`] is several nodes that know each other, and [`NodeSettings`] says how they
+//! differ from shipped ones. Waits, the admin client and the running of programs are in
+//! `walrus_testing`.
+//!
+//! | module | has |
+//! |---|---|
+//! | [`raw`], [`batches`], [`offsets`], [`transactions`] | Kafka requests by hand |
+//! | [`text`], [`stream`], [`terminal`] | the text protocol, the admin stream, a program in a terminal |
+//! | [`load`], [`reading`], [`files`] | records that are all accounted for, and the files that hold them |
+//! | [`fault`], [`reach`] | the victim of a fault, and what the fault has caused |
+//! | [`lab`], [`clocks`] | a network and a wall clock for each node |
+//! | [`released`] | data of released versions |
+//!
+//! Nothing here connects to anything but loopback and the namespaces that it has made.
 
 pub mod batches;
 pub mod clocks;
@@ -21,14 +27,18 @@ pub mod left_out;
 pub mod load;
 mod node;
 pub mod offsets;
+mod programs;
 pub mod raw;
 pub mod reach;
 pub mod reading;
 pub mod released;
+mod settings;
 pub mod stream;
 pub mod terminal;
 pub mod text;
 pub mod transactions;
 
-pub use cluster::{Cluster, Shown, configured, folder, store_with};
-pub use node::{Addresses, Node, NodeSettings, program};
+pub use cluster::{Cluster, Shown, folder};
+pub use node::{Addresses, Node};
+pub use programs::{command, program};
+pub use settings::NodeSettings;

@@ -1,4 +1,4 @@
-//! A load whose records are all accounted for, and waiting for what must come.
+//! A load whose records are all accounted for.
 
 use std::{
     thread,
@@ -10,30 +10,16 @@ use walrus_load::{
     client, topic,
     verify::{Verdict, VerifyProducer, VerifySettings, read_back},
 };
-
-pub use walrus_load::{topic::Topics, verify::History};
+use walrus_testing::wait::{PATIENCE, eventually, until};
 
 use crate::cluster::Cluster;
+
+pub use walrus_load::{topic::Topics, verify::History};
 
 /// Partitions of the topic that is written to.
 pub const PARTITIONS: usize = 6;
 /// Records each second.
 const RATE: u32 = 2_000;
-/// The limit is only there so that a broken cluster ends the test.
-pub const PATIENCE: Duration = Duration::from_secs(60);
-
-/// Waits until something is so; answers how long that took.
-///
-/// # Errors
-/// When it does not come.
-pub fn until(what: &str, mut is_there: impl FnMut() -> bool) -> Result<Duration> {
-    let began = Instant::now();
-    while !is_there() {
-        ensure!(began.elapsed() < PATIENCE, "{what} did not come");
-        thread::sleep(Duration::from_millis(5));
-    }
-    Ok(began.elapsed())
-}
 
 /// A producer whose records are all accounted for.
 #[derive(Debug)]
@@ -149,14 +135,15 @@ pub fn read(alive: &client::Cluster, topics: &Topics, history: &History) -> Resu
 /// # Errors
 /// When that does not come.
 pub fn whole(cluster: &Cluster, topic: &str, copies: usize) -> Result<Duration> {
-    let whole = |id: i32, index: i32| -> Result<bool> {
-        let partition = cluster.partition_shown_by(id, topic, index)?;
-        Ok(partition.isr_nodes.len() == copies && partition.offline_replicas.is_empty())
-    };
-    until("every replica in sync", || {
-        let running = cluster.ids().into_iter().filter(|id| cluster.node(*id).is_running());
-        running
-            .into_iter()
-            .all(|id| (0..).take(PARTITIONS).all(|index| whole(id, index).unwrap_or(false)))
+    let began = Instant::now();
+    eventually("every replica in sync", || {
+        for id in cluster.ids().into_iter().filter(|id| cluster.node(*id).is_running()) {
+            for index in (0..).take(PARTITIONS) {
+                let shown = cluster.partition_shown_by(id, topic, index)?;
+                let is_whole = shown.isr_nodes.len() == copies && shown.offline_replicas.is_empty();
+                ensure!(is_whole, "node {id} shows {shown:?}");
+            }
+        }
+        Ok(began.elapsed())
     })
 }

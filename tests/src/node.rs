@@ -2,58 +2,27 @@
 
 use std::{
     collections::BTreeMap,
-    fs::File,
-    io::{self, Read as _, Write as _},
-    net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream},
+    fs::{self, File},
+    io,
+    net::{Ipv4Addr, SocketAddr, TcpListener},
     ops::Range,
     path::{Path, PathBuf},
     process::{Child, Command, ExitStatus, Stdio},
-    sync::{
-        Mutex, PoisonError,
-        atomic::{AtomicBool, AtomicU32, Ordering},
-    },
-    time::{Duration, Instant},
+    sync::atomic::{AtomicBool, AtomicU32, Ordering},
 };
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 use walrus_load::client::Cluster;
+use walrus_testing::{
+    http::AdminPort,
+    process::{self, Outcome},
+    wait::eventually,
+};
 
-use crate::lab::Host;
-
-/// How long a node may take to serve.
-const READY_MAX: Duration = Duration::from_secs(30);
+use crate::{NodeSettings, command, lab::Host};
 
 /// Lines of a node's log that a failed test shows.
 const LAST_LINES: usize = 30;
-
-/// What is not the default.
-#[derive(Debug, Clone, Default)]
-pub struct NodeSettings {
-    /// Environment variables.
-    pub env: Vec<(String, String)>,
-    /// Further flags.
-    pub flags: Vec<String>,
-    /// A command that becomes the node: it is given the node's command line.
-    pub through: Vec<PathBuf>,
-    /// Another `walrusd` than the one of this checkout.
-    pub walrusd: Option<PathBuf>,
-}
-
-impl NodeSettings {
-    /// With an environment variable.
-    #[must_use]
-    pub fn env(mut self, name: &str, value: impl ToString) -> Self {
-        self.env.push((name.to_owned(), value.to_string()));
-        self
-    }
-
-    /// With a flag and its value.
-    #[must_use]
-    pub fn flag(mut self, name: &str, value: impl ToString) -> Self {
-        self.flags.extend([name.to_owned(), value.to_string()]);
-        self
-    }
-}
 
 /// Where a node listens, the same over its restarts.
 #[derive(Debug, Clone, Copy)]
@@ -88,9 +57,6 @@ impl Addresses {
 /// test would have one between the look at it and the node's own start, or while a node is down.
 const PORTS: Range<u16> = 10_240..32_000;
 
-/// Peer ports that stand in the data folders of `tests/released`: those nodes cannot have others.
-const RESERVED: Range<u16> = 21_000..21_010;
-
 /// A listener at a port that nobody else of this process was given before the others ran out.
 fn listener() -> Result<TcpListener> {
     static NEXT: AtomicU32 = AtomicU32::new(0);
@@ -100,9 +66,7 @@ fn listener() -> Result<TcpListener> {
     for _ in 0..count {
         let at = (begin + NEXT.fetch_add(1, Ordering::Relaxed) % count) % count;
         let port = PORTS.start + u16::try_from(at)?;
-        if RESERVED.contains(&port) {
-            continue;
-        }
+
         match TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
             Ok(listener) => return Ok(listener),
             Err(why) if why.kind() == io::ErrorKind::AddrInUse => {}
@@ -112,7 +76,8 @@ fn listener() -> Result<TcpListener> {
     bail!("no port of {PORTS:?} is free")
 }
 
-/// A node's process, its folder and its ports. The ports stay the same over restarts.
+/// A node's process, its data directory and its ports. The ports stay the same over restarts. Its log
+/// and its settings file lie beside the data directory.
 #[derive(Debug)]
 pub struct Node {
     id: i32,
@@ -173,7 +138,20 @@ impl Node {
 
     /// Is started as that `walrusd` from now on; `None` is the one of this checkout.
     pub fn becomes(&mut self, walrusd: Option<PathBuf>) {
-        self.settings.walrusd = walrusd;
+        self.settings = self.settings.clone().walrusd(walrusd);
+    }
+
+    /// Changes these settings in its file at once, as an operator does with an editor.
+    ///
+    /// # Errors
+    /// When the file cannot be written.
+    pub fn edit_settings(&mut self, yaml: &str) -> Result<()> {
+        self.settings = self.settings.clone().yaml(yaml);
+        self.write_settings()
+    }
+
+    fn write_settings(&self) -> Result<()> {
+        Ok(fs::write(self.settings_path(), self.settings.file()?)?)
     }
 
     /// Starts the process, the first time or again, on the same folder and ports.
@@ -195,12 +173,9 @@ impl Node {
         }
         let Addresses { client, peer, admin } = self.addresses;
         let log = File::options().create(true).append(true).open(self.log_path())?;
-        let walrusd = match &self.settings.walrusd {
-            Some(other) => other.clone(),
-            None => program("walrusd")?,
-        };
-        let mut words = self.settings.through.iter().chain([&walrusd]);
-        let first = words.next().unwrap_or(&walrusd);
+        self.write_settings()?;
+        let words = self.settings.program_words()?;
+        let (first, words) = words.split_first().context("a command has a program")?;
         let mut command = match &self.host {
             Some(host) => host.command(first),
             None => Command::new(first),
@@ -213,9 +188,11 @@ impl Node {
             .args(listening("client", client))
             .args(listening("raft", peer))
             .args(listening("admin", admin))
-            .args(&self.settings.flags)
+            .arg("--config")
+            .arg(self.settings_path())
+            .args(self.settings.flags())
             .env("NO_PROXY", "*")
-            .envs(self.settings.env.iter().cloned())
+            .envs(self.settings.variables().iter().cloned())
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)
             .stderr(log)
@@ -230,18 +207,21 @@ impl Node {
     /// # Errors
     /// When it ends or does not serve in time; its log is in the error.
     pub fn wait_ready(&mut self) -> Result<()> {
-        let began = Instant::now();
-        while began.elapsed() < READY_MAX {
-            if let Some(status) = self.child()?.try_wait()? {
-                self.child = None;
-                bail!("walrusd ended with {status}:\n{}", self.log());
+        let admin = self.admin();
+        let child = self.child()?;
+        let waited = eventually("a node that serves", || {
+            if let Some(status) = child.try_wait()? {
+                return Ok(Some(status));
             }
-            if self.admin_get("/readyz").is_ok_and(|(status, _)| status == 200) {
-                return Ok(());
-            }
-            std::thread::sleep(Duration::from_millis(5));
+            let probe = admin.get("/readyz")?;
+            ensure!(probe.status == 200, "{}", probe.body);
+            Ok(None)
+        });
+        if let Some(status) = waited.with_context(|| self.log())? {
+            self.child = None;
+            bail!("walrusd ended with {status}:\n{}", self.log());
         }
-        bail!("walrusd was not ready within {READY_MAX:?}:\n{}", self.log())
+        Ok(())
     }
 
     fn child(&mut self) -> Result<&mut Child> {
@@ -272,7 +252,7 @@ impl Node {
     /// Asks the process to end (SIGTERM) and waits for it.
     ///
     /// # Errors
-    /// When it does not end within half a minute.
+    /// When it does not end.
     pub fn terminate(&mut self) -> Result<ExitStatus> {
         self.keep_counts();
         self.signal("TERM")?;
@@ -289,14 +269,11 @@ impl Node {
         // Its other threads go on until the first one has received the signal: on a busy machine for
         // long enough to acknowledge a batch.
         let status = format!("/proc/{}/status", self.pid()?);
-        let began = Instant::now();
-        while !std::fs::read_to_string(&status)?.to_lowercase().contains("state:\tt") {
-            if began.elapsed() > READY_MAX {
-                bail!("node {} does not stop:\n{}", self.id, self.log());
-            }
-            std::thread::sleep(Duration::from_millis(1));
-        }
-        Ok(())
+        eventually("a stopped process", || {
+            let status = fs::read_to_string(&status)?;
+            ensure!(status.to_lowercase().contains("state:\tt"), "{status}");
+            Ok(())
+        })
     }
 
     /// Lets a frozen process go on (SIGCONT).
@@ -314,12 +291,7 @@ impl Node {
     /// # Errors
     /// When it is not running.
     pub fn signal(&self, signal: &str) -> Result<()> {
-        let pid = self.pid()?;
-        let asked = Command::new("kill").arg(format!("-{signal}")).arg(pid.to_string()).status()?;
-        if !asked.success() {
-            bail!("kill -{signal} {pid} failed");
-        }
-        Ok(())
+        process::signal(self.pid()?, signal)
     }
 
     /// Whether the process was started and has not been ended by the test.
@@ -330,17 +302,11 @@ impl Node {
     /// Waits until the process has ended by itself.
     ///
     /// # Errors
-    /// When it does not end within half a minute.
+    /// When it does not end.
     pub fn ended(&mut self) -> Result<ExitStatus> {
-        let began = Instant::now();
-        while began.elapsed() < READY_MAX {
-            if let Some(status) = self.child()?.try_wait()? {
-                self.child = None;
-                return Ok(status);
-            }
-            std::thread::sleep(Duration::from_millis(5));
-        }
-        bail!("walrusd did not end:\n{}", self.log())
+        let status = process::ended(self.child()?).with_context(|| self.log())?;
+        self.child = None;
+        Ok(status)
     }
 
     /// For Kafka clients: host:port.
@@ -373,34 +339,18 @@ impl Node {
         &self.data_dir
     }
 
-    /// A GET on the admin port: status and body.
-    ///
-    /// # Errors
-    /// When nobody answers.
-    pub fn admin_get(&self, path: &str) -> Result<(u16, String)> {
-        self.admin_ask("GET", path, "")
+    /// A client of its admin port.
+    pub fn admin(&self) -> AdminPort {
+        AdminPort(self.addresses.admin)
     }
 
-    /// A POST of JSON on the admin port: status and body.
+    /// Runs `walrusctl` against it.
     ///
     /// # Errors
-    /// When nobody answers.
-    pub fn admin_post(&self, path: &str, body: &str) -> Result<(u16, String)> {
-        self.admin_ask("POST", path, body)
-    }
-
-    fn admin_ask(&self, method: &str, path: &str, body: &str) -> Result<(u16, String)> {
-        let mut stream = TcpStream::connect_timeout(&self.addresses.admin, Duration::from_secs(2))?;
-        stream.set_read_timeout(Some(Duration::from_secs(10)))?;
-        let kind = "Content-Type: application/json";
-        let length = body.len();
-        let head = format!("{method} {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n");
-        write!(stream, "{head}{kind}\r\nContent-Length: {length}\r\n\r\n{body}")?;
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer)?;
-        let status = answer.split(' ').nth(1).and_then(|status| status.parse().ok());
-        let body = answer.split_once("\r\n\r\n").map_or("", |(_, body)| body);
-        Ok((status.context("not HTTP")?, body.to_owned()))
+    /// When that program does not start.
+    pub fn ctl(&self, words: &[&str]) -> Result<Outcome> {
+        let endpoint = self.addresses.admin.to_string();
+        process::run(command("walrusctl")?.args(["--endpoint", &endpoint]).args(words))
     }
 
     /// One of the numbers that it tells to Prometheus, without labels.
@@ -408,7 +358,7 @@ impl Node {
     /// # Errors
     /// When it does not answer, or has no such number.
     pub fn metric(&self, name: &str) -> Result<u64> {
-        let (_, page) = self.admin_get("/metrics")?;
+        let page = self.admin().get("/metrics")?.body;
         let line = page.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
         let number = line.with_context(|| format!("node {} tells no {name}", self.id))?;
         number.trim().parse().with_context(|| format!("{name} {number}"))
@@ -427,8 +377,8 @@ impl Node {
         if self.frozen.swap(false, Ordering::Relaxed) {
             return;
         }
-        let Ok((_, page)) = self.admin_get("/metrics") else { return };
-        for line in page.lines() {
+        let Ok(metrics) = self.admin().get("/metrics") else { return };
+        for line in metrics.body.lines() {
             if let Some((name, number)) = line.split_once(' ')
                 && name.ends_with("_total")
                 && let Ok(number) = number.trim().parse::<u64>()
@@ -440,7 +390,7 @@ impl Node {
 
     /// What it has logged.
     pub fn log(&self) -> String {
-        std::fs::read_to_string(self.log_path()).unwrap_or_default()
+        fs::read_to_string(self.log_path()).unwrap_or_default()
     }
 
     /// The last lines that it has logged, for whoever wonders why a test failed.
@@ -449,6 +399,10 @@ impl Node {
         let lines: Vec<&str> = log.lines().collect();
         let last = lines[lines.len().saturating_sub(LAST_LINES)..].join("\n");
         format!("-- node {}:\n{last}\n", self.id)
+    }
+
+    fn settings_path(&self) -> PathBuf {
+        self.data_dir.with_extension("yaml")
     }
 
     fn log_path(&self) -> PathBuf {
@@ -476,48 +430,4 @@ fn listening(port: &str, at: SocketAddr) -> [String; 4] {
     let host = at.ip().to_string();
     let number = at.port().to_string();
     [format!("--{port}-host"), host, format!("--{port}-port"), number]
-}
-
-/// A program of this checkout: where its name in capitals says (`WALRUSD`), or built once in the
-/// profile of the test.
-///
-/// # Errors
-/// When it cannot be built.
-pub fn program(name: &str) -> Result<PathBuf> {
-    static BUILT: Mutex<BTreeMap<String, PathBuf>> = Mutex::new(BTreeMap::new());
-    // Whoever panicked has put in nothing.
-    let mut built = BUILT.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(path) = built.get(name) {
-        return Ok(path.clone());
-    }
-    let path = build(name)?;
-    built.insert(name.to_owned(), path.clone());
-    Ok(path)
-}
-
-fn build(name: &str) -> Result<PathBuf> {
-    if let Some(path) = std::env::var_os(name.to_uppercase().replace('-', "_")) {
-        return Ok(path.into());
-    }
-    let test = std::env::current_exe()?;
-    // …/<profile>/deps/<test>: the programs lie beside `deps`.
-    let profile = test.parent().and_then(Path::parent).context("a test has a target folder")?;
-    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    // Cargo describes the test's package in these. Build scripts watch them, so cargo
-    // would build their crates, and all that uses those, again for each package that has such a test.
-    for (variable, _) in std::env::vars_os() {
-        let is = |start| variable.to_string_lossy().starts_with(start);
-        if is("CARGO_PKG_") || is("CARGO_MANIFEST_") {
-            cargo.env_remove(&variable);
-        }
-    }
-    cargo.args(["build", "--quiet", "--locked", "--package", name, "--bin", name]);
-    if profile.file_name().is_some_and(|name| name == "release") {
-        cargo.arg("--release");
-    }
-    let status = cargo.current_dir(env!("CARGO_MANIFEST_DIR")).status()?;
-    if !status.success() {
-        bail!("{name} cannot be built");
-    }
-    Ok(profile.join(name))
 }

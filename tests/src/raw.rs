@@ -1,15 +1,16 @@
 //! Kafka requests by hand, for what no client library sends.
 
 use std::{
+    collections::BTreeMap,
     io::{Read, Write},
     net::{SocketAddr, TcpStream},
     time::Duration,
 };
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 use bytes::{Bytes, BytesMut};
 use walrus_wire::kafka_protocol::{
-    messages::{RequestHeader, ResponseHeader},
+    messages::{MetadataRequest, RequestHeader, ResponseHeader},
     protocol::{Decodable as _, Encodable as _, HeaderVersion as _, Request, StrBytes},
 };
 
@@ -55,6 +56,14 @@ impl<S: Read + Write> RawClient<S> {
     /// # Errors
     /// When it cannot be encoded or sent.
     pub fn send<R: Request + 'static>(&mut self, version: i16, request: &R) -> Result<()> {
+        self.send_body::<R>(version, &encode::body(version, request)?)
+    }
+
+    /// Sends the header of a request, followed by any bytes.
+    ///
+    /// # Errors
+    /// When it cannot be sent.
+    pub fn send_body<R: Request>(&mut self, version: i16, body: &[u8]) -> Result<()> {
         self.correlation_id += 1;
         let mut frame = BytesMut::new();
         let header = RequestHeader::default()
@@ -63,7 +72,7 @@ impl<S: Read + Write> RawClient<S> {
             .with_correlation_id(self.correlation_id)
             .with_client_id(Some(StrBytes::from_static_str("walrus-tests")));
         header.encode(&mut frame, R::header_version(version))?;
-        frame.extend(encode::body(version, request)?);
+        frame.extend_from_slice(body);
         self.send_frame(&frame)
     }
 
@@ -97,6 +106,23 @@ impl<S: Read + Write> RawClient<S> {
         Ok(response)
     }
 
+    /// Decodes a frame that must answer the last request, with no byte to spare.
+    ///
+    /// # Errors
+    /// When it is anything else.
+    pub fn decode_exactly<R: Request>(
+        &self,
+        version: i16,
+        mut frame: Bytes,
+    ) -> Result<R::Response> {
+        let header = ResponseHeader::decode(&mut frame, R::Response::header_version(version))?;
+        let answered = header.correlation_id;
+        ensure!(answered == self.correlation_id, "the answer is to request {answered}");
+        let response = R::Response::decode(&mut frame, encode::layout::<R>(version))?;
+        ensure!(frame.is_empty(), "{} bytes too many", frame.len());
+        Ok(response)
+    }
+
     /// The next answer's bytes.
     ///
     /// # Errors
@@ -117,4 +143,17 @@ impl<S: Read + Write> RawClient<S> {
             Err(why) => why.kind() != std::io::ErrorKind::WouldBlock,
         }
     }
+}
+
+/// The address of each node by its id, as Metadata gives them to a client that connects to `at`.
+///
+/// # Errors
+/// When no answer comes.
+pub fn brokers(at: SocketAddr) -> Result<BTreeMap<i32, String>> {
+    let request = MetadataRequest::default().with_topics(Some(Vec::new()));
+    let mut addresses = BTreeMap::new();
+    for broker in RawClient::connect(at)?.ask(12, &request)?.brokers {
+        addresses.insert(broker.node_id.0, format!("{}:{}", &*broker.host, broker.port));
+    }
+    Ok(addresses)
 }

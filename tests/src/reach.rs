@@ -74,9 +74,7 @@ impl Reach {
         }
         for index in 0..PARTITIONS {
             let path = format!("/v1/topics/{topic}/partitions/{index}/segments?limit=1000");
-            let (status, body) = cluster.node(1).admin_get(&path)?;
-            ensure!(status == 200, "{body}");
-            let chain: serde_json::Value = serde_json::from_str(&body)?;
+            let chain = cluster.node(1).admin().document(&path)?;
             let links = chain["items"].as_array().context("a chain has links")?;
             let forced = links.iter().filter(|link| link["reason"] == "failover").count();
             let epoch_of = |link: Option<&serde_json::Value>| link?["epoch"].as_u64();

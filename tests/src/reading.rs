@@ -7,10 +7,10 @@ use rdkafka::{
     Message as _, Offset, TopicPartitionList,
     consumer::{BaseConsumer, Consumer as _},
     error::KafkaError,
+    message::BorrowedMessage,
 };
 use walrus_load::client::Cluster;
-
-use crate::load::PATIENCE;
+use walrus_testing::wait::PATIENCE;
 
 /// A record with a text as its key and its value.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,6 +27,25 @@ pub struct Read {
 /// # Errors
 /// When it does not reach the ends.
 pub fn committed(cluster: &Cluster, topic: &str, partitions: i32) -> Result<Vec<Read>> {
+    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+    committed_as(cluster, topic, partitions, |record| Read {
+        partition: record.partition(),
+        offset: record.offset(),
+        key: record.key().map(text).unwrap_or_default(),
+        value: record.payload().map(text),
+    })
+}
+
+/// As [`committed`], with what `convert` makes of each record.
+///
+/// # Errors
+/// When it does not reach the ends.
+pub fn committed_as<T>(
+    cluster: &Cluster,
+    topic: &str,
+    partitions: i32,
+    convert: impl Fn(&BorrowedMessage<'_>) -> T,
+) -> Result<Vec<T>> {
     let consumer: BaseConsumer = cluster
         .consumer()?
         .set("isolation.level", "read_committed")
@@ -41,16 +60,10 @@ pub fn committed(cluster: &Cluster, topic: &str, partitions: i32) -> Result<Vec<
     let mut all = Vec::new();
     let mut failed = None;
     let began = Instant::now();
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     while !left.is_empty() {
         ensure!(began.elapsed() < PATIENCE, "{topic} {left:?} have no end; last error: {failed:?}");
         match consumer.poll(Duration::from_millis(100)) {
-            Some(Ok(one)) => all.push(Read {
-                partition: one.partition(),
-                offset: one.offset(),
-                key: one.key().map(text).unwrap_or_default(),
-                value: one.payload().map(text),
-            }),
+            Some(Ok(record)) => all.push(convert(&record)),
             Some(Err(KafkaError::PartitionEOF(index))) => left.retain(|other| *other != index),
             Some(Err(why)) => failed = Some(why),
             None => {}

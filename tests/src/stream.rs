@@ -3,14 +3,12 @@
 use std::{
     io::{BufRead as _, BufReader, Write as _},
     net::{SocketAddr, TcpStream},
-    time::Duration,
+    time::Instant,
 };
 
 use anyhow::{Result, ensure};
 use serde_json::Value;
-
-/// A stream that says nothing for so long has ended.
-const PATIENCE: Duration = Duration::from_secs(60);
+use walrus_testing::wait::PATIENCE;
 
 /// One stream of a node's admin port, read by hand.
 #[derive(Debug)]
@@ -47,6 +45,22 @@ impl Stream {
             ensure!(lines.read_line(&mut line)? > 0, "no head");
         }
         Ok(Self { lines, id: last })
+    }
+
+    /// Reads until a message of that name meets a condition, and returns its document.
+    ///
+    /// # Errors
+    /// When the stream ends, or no such message comes.
+    pub fn until(&mut self, wanted: &str, is_expected: impl Fn(&Value) -> bool) -> Result<Value> {
+        // Reading blocks, and a pause between messages would only let them queue up.
+        let began = Instant::now();
+        loop {
+            let (name, document) = self.next()?;
+            if name == wanted && is_expected(&document) {
+                return Ok(document);
+            }
+            ensure!(began.elapsed() < PATIENCE, "the last message was {name}: {document}");
+        }
     }
 
     /// The next message: its name and document.

@@ -15,15 +15,16 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, ensure};
 use rustix::{
     event::{PollFd, PollFlags, Timespec, poll},
     pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt},
     termios::{Termios, Winsize, tcgetattr, tcsetwinsize},
 };
+use walrus_testing::{process, wait::eventually};
 
-/// The limit is only there so that a broken program ends the test.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// The last output of a program that has ended arrives within this time.
+const LAST_OUTPUT_MAX: Duration = Duration::from_secs(5);
 /// How often who reads looks whether it is to end.
 const LOOK: Timespec = Timespec { tv_sec: 0, tv_nsec: 20_000_000 };
 
@@ -156,14 +157,11 @@ impl Terminal {
     /// When that does not come; what it shows is in the error.
     pub fn until(&self, what: &str, is_so: impl Fn(&str) -> bool) -> Result<Duration> {
         let began = Instant::now();
-        loop {
+        eventually(&format!("{what} on the screen"), || {
             let shows = self.shows();
-            if is_so(&shows) {
-                return Ok(began.elapsed());
-            }
-            ensure!(began.elapsed() < PATIENCE, "{what} is not shown:\n{shows}");
-            thread::sleep(Duration::from_millis(5));
-        }
+            ensure!(is_so(&shows), "it shows:\n{shows}");
+            Ok(began.elapsed())
+        })
     }
 
     /// Asks the program to end with a signal.
@@ -171,10 +169,7 @@ impl Terminal {
     /// # Errors
     /// When it is gone.
     pub fn signal(&self, signal: &str) -> Result<()> {
-        let pid = self.child.id().to_string();
-        let asked = Command::new("kill").arg(format!("-{signal}")).arg(pid).status()?;
-        ensure!(asked.success(), "kill -{signal} failed");
-        Ok(())
+        process::signal(self.pid(), signal)
     }
 
     /// Takes the terminal away, as a connection that breaks.
@@ -192,15 +187,8 @@ impl Terminal {
     /// When it does not end.
     pub fn ended(&mut self) -> Result<(ExitStatus, Duration)> {
         let began = Instant::now();
-        loop {
-            if let Some(status) = self.child.try_wait()? {
-                return Ok((status, began.elapsed()));
-            }
-            if began.elapsed() >= PATIENCE {
-                bail!("it does not end:\n{}", self.shows());
-            }
-            thread::sleep(Duration::from_millis(5));
-        }
+        let status = process::ended(&mut self.child).with_context(|| self.shows())?;
+        Ok((status, began.elapsed()))
     }
 
     /// How the terminal stands now.
@@ -226,10 +214,11 @@ impl Terminal {
     /// When the terminal is gone.
     pub fn left(&self) -> Result<Left> {
         let began = Instant::now();
-        while self.stands()? != Left::AS_BEFORE && began.elapsed() < PATIENCE / 6 {
-            thread::sleep(Duration::from_millis(5));
-        }
-        self.stands()
+        eventually("the last output", || {
+            let left = self.stands()?;
+            ensure!(left == Left::AS_BEFORE || began.elapsed() > LAST_OUTPUT_MAX, "{left:?}");
+            Ok(left)
+        })
     }
 }
 

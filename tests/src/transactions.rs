@@ -3,7 +3,8 @@
 
 use std::net::SocketAddr;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
+use walrus_testing::wait::eventually;
 use walrus_types::{
     Sequence, TimestampMs,
     batch::{self, BatchHeader},
@@ -24,7 +25,7 @@ use walrus_wire::{
     records::{NewRecord, build_batch_in},
 };
 
-use crate::{load::until, raw::RawClient};
+use crate::raw::RawClient;
 
 /// NOT_COORDINATOR, COORDINATOR_NOT_AVAILABLE, COORDINATOR_LOAD_IN_PROGRESS, CONCURRENT_TRANSACTIONS
 /// and NOT_ENOUGH_REPLICAS: a client sends the request again.
@@ -81,12 +82,11 @@ impl RawProducer {
     }
 
     fn retried(&mut self, mut ask: impl FnMut(&mut Self) -> Result<i16>) -> Result<i16> {
-        let mut last = Ok(0);
-        until("a final answer", || {
-            last = ask(self);
-            !last.as_ref().is_ok_and(|code| RETRIED.contains(code))
-        })?;
-        last
+        // A broken connection ends the wait too.
+        eventually("a final answer", || match ask(self) {
+            Ok(code) if RETRIED.contains(&code) => bail!("code {code}"),
+            last => Ok(last),
+        })?
     }
 
     /// AddPartitionsToTxn. Returns the error code.
@@ -155,8 +155,8 @@ impl RawProducer {
         self.retried(|this| {
             let answer = this.client.ask(if this.has_v2 { 5 } else { 3 }, &request)?;
             if this.has_v2 && answer.error_code == 0 {
-                (this.producer, this.sequence) =
-                    (Producer::new(answer.producer_id.0, answer.producer_epoch), 0);
+                this.producer = Producer::new(answer.producer_id.0, answer.producer_epoch);
+                this.sequence = 0;
             }
             Ok(answer.error_code)
         })

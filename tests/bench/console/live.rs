@@ -19,7 +19,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 use walrus_load::topic::{self, Topics};
 use walrus_tests::{
@@ -145,11 +145,8 @@ fn shows_failover(shows: &str, epoch: u64) -> bool {
 }
 
 fn chain(cluster: &Cluster) -> Result<u64> {
-    let running = cluster.ids().into_iter().find(|id| cluster.node(*id).is_running());
     let path = format!("/v1/topics/{TOPIC}/partitions/0/segments");
-    let (status, body) = cluster.node(running.context("a node")?).admin_get(&path)?;
-    ensure!(status == 200, "{status} {body}");
-    let chain: Value = serde_json::from_str(&body)?;
+    let chain = cluster.running_node()?.admin().document(&path)?;
     let open = chain["items"].as_array().and_then(|items| items.last()).context("a segment")?;
     open["epoch"].as_u64().context("an epoch")
 }
@@ -246,7 +243,8 @@ fn main() -> Result<()> {
     let partitions = next(100)?;
     let folder = folder()?;
     let addresses = Addresses::free(3)?;
-    let mut cluster = Cluster::start_at(folder.path(), addresses, &NodeSettings::default())?;
+    let mut cluster =
+        Cluster::start_at(folder.path(), addresses, &NodeSettings::default().real_lease())?;
     let wide = Topics::one("wide", usize::try_from(partitions)?);
     topic::create(&cluster.client(), &wide, 3, &[])?;
     whole(&cluster, "wide", 3)?;

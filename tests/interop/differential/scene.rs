@@ -1,13 +1,11 @@
 //! What there is at a broker before a case asks: the same at both of them.
 
-use std::{
-    net::SocketAddr,
-    time::{Duration, Instant},
-};
+use std::net::SocketAddr;
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
 use uuid::Uuid;
+use walrus_testing::wait::eventually;
 use walrus_tests::raw::RawClient;
 use walrus_types::TimestampMs;
 use walrus_wire::{
@@ -15,8 +13,6 @@ use walrus_wire::{
     records::{NewRecord, build_batch},
 };
 
-/// How long what comes in the background may take: a leader, a coordinator.
-const PATIENCE: Duration = Duration::from_secs(60);
 /// The first record's time; each record is a second younger than the one before it.
 pub(crate) const FIRST_AT: i64 = 1_760_000_000_000;
 /// The topic that every other request of the set-up names.
@@ -118,16 +114,12 @@ impl Scene {
             .with_name(self.topic.clone())
             .with_partitions(parts.collect());
         let request = ListOffsetsRequest::default().with_topics(vec![named]);
-        let began = Instant::now();
-        loop {
+        self.epoch = eventually("a leader of each partition", || {
             let told = self.client.ask(6, &request)?;
-            if told.topics[0].partitions.iter().all(|part| part.error_code == 0) {
-                self.epoch = told.topics[0].partitions[0].leader_epoch;
-                return Ok(());
-            }
-            ensure!(began.elapsed() < PATIENCE, "nobody leads: {told:?}");
-            std::thread::sleep(Duration::from_millis(10));
-        }
+            ensure!(told.topics[0].partitions.iter().all(|part| part.error_code == 0), "{told:?}");
+            Ok(told.topics[0].partitions[0].leader_epoch)
+        })?;
+        Ok(())
     }
 
     pub(crate) fn join(&self, protocol: &'static str) -> JoinGroupRequest {
@@ -231,12 +223,14 @@ pub(crate) fn producer(scene: &mut Scene) -> Result<()> {
         .with_transactional_id(None)
         .with_producer_id(ProducerId(-1))
         .with_producer_epoch(-1);
-    let began = Instant::now();
-    while scene.producer.0 < 0 {
-        // The first ids are still on their way to a broker that has just begun.
-        scene.producer = scene.client.ask(4, &request)?.producer_id;
-        ensure!(began.elapsed() < PATIENCE, "there are no producer ids");
-    }
+    // The first ids are still on their way to a broker that has just begun.
+    eventually("a producer id", || {
+        if scene.producer.0 < 0 {
+            scene.producer = scene.client.ask(4, &request)?.producer_id;
+        }
+        ensure!(scene.producer.0 >= 0, "the broker has none");
+        Ok(())
+    })?;
     let first = idempotent(scene, 0, 0, 2);
     ensure!(scene.produce(first)? == 0, "the first batch was refused");
     Ok(())
@@ -263,18 +257,16 @@ pub(crate) fn stamped(batch: &Bytes, change: impl FnOnce(&mut [u8])) -> Bytes {
 /// A group's coordinator, found.
 pub(crate) fn coordinator(scene: &mut Scene) -> Result<()> {
     let request = FindCoordinatorRequest::default().with_key(scene.group.0.clone());
-    let began = Instant::now();
-    while began.elapsed() < PATIENCE {
-        let told = scene.client.ask(2, &request)?;
-        let fetch = OffsetFetchRequest::default()
-            .with_group_id(scene.group.clone())
-            .with_topics(Some(Vec::new()));
-        if told.error_code == 0 && scene.client.ask(5, &fetch)?.error_code == 0 {
-            return Ok(());
-        }
-        std::thread::sleep(Duration::from_millis(50));
-    }
-    bail!("no coordinator after {PATIENCE:?}")
+    let fetch = OffsetFetchRequest::default()
+        .with_group_id(scene.group.clone())
+        .with_topics(Some(Vec::new()));
+    eventually("a coordinator", || {
+        let found = scene.client.ask(2, &request)?;
+        ensure!(found.error_code == 0, "{found:?}");
+        let fetched = scene.client.ask(5, &fetch)?;
+        ensure!(fetched.error_code == 0, "{fetched:?}");
+        Ok(())
+    })
 }
 
 /// A group that has committed 3 with words, and has no members.

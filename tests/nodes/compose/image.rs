@@ -3,10 +3,10 @@
 use std::{collections::BTreeMap, fs, path::Path, process::Command};
 
 use anyhow::{Context as _, Result, ensure};
+use walrus_testing::{process, wait::eventually};
 use walrus_tests::{
     Node, NodeSettings, folder,
     lab::{self, Lab},
-    load::until,
     text::TextClient,
 };
 
@@ -70,10 +70,9 @@ fn the_image_serves_clients_elsewhere_and_is_healthy_with_any_arguments() -> Res
             let healthy = || {
                 let words: Vec<&str> = service.health.iter().map(String::as_str).collect();
                 let mut check = container.command(words[0]);
-                let output = check.args(&words[1..]).env("WALRUS_DATA_DIR", &data).output();
-                output.is_ok_and(|output| output.status.success())
+                process::run(check.args(&words[1..]).env("WALRUS_DATA_DIR", &data))?.text()
             };
-            until("a health check that passes", healthy)
+            eventually("a health check that passes", healthy)
                 .with_context(|| fs::read_to_string(&container.log).unwrap_or_default())?;
             let found = brokers((container.host.ip(), 9091).into())?;
             ensure!(found == advertised, "{name}: clients get {found}");
@@ -132,9 +131,8 @@ fn a_node_whose_container_refuses_io_uring_says_so_and_writes_without_it() -> Re
     let source = folder.path().join("refuses.c");
     let refuses = folder.path().join("refuses");
     fs::write(&source, REFUSE_IO_URING)?;
-    let built = Command::new("cc").arg("-o").arg(&refuses).arg(&source).status()?;
-    ensure!(built.success(), "cc: {built}");
-    let settings = NodeSettings { through: vec![refuses], ..NodeSettings::default() };
+    process::run(Command::new("cc").arg("-o").arg(&refuses).arg(&source))?.text()?;
+    let settings = NodeSettings::default().wrapped_in([refuses]);
     let mut node = Node::start(&folder.path().join("data"), settings)?;
     let mut client = TextClient::connect(node.client_address())?;
     ensure!(client.ask(b"REGISTER kept")? == b"OK" && client.ask(b"PUT kept it is")? == b"OK");

@@ -4,11 +4,12 @@
 use std::{
     fs,
     path::{Path, PathBuf},
-    process::{Command, Output},
+    process::Command,
 };
 
 use anyhow::{Context as _, Result, ensure};
 use tempfile::TempDir;
+use walrus_testing::process::{self, Outcome};
 use walrus_tests::folder;
 
 use super::ROOT;
@@ -59,23 +60,19 @@ impl Place {
     }
 
     /// Makes a target, and returns how that ended and what compose was called with.
-    fn try_make(&self, target: &str, env: &[(&str, &str)]) -> Result<(Output, String)> {
+    fn try_make(&self, target: &str, env: &[(&str, &str)]) -> Result<(Outcome, String)> {
         fs::write(self.path("calls"), "")?;
-        let output = Command::new("make")
-            .args([target, "COMPOSE=sh compose", "WAIT=0"])
-            .current_dir(self.0.path())
-            .env_remove("MAKEFLAGS")
-            .env_remove("WALRUS_HOST")
-            .env_remove("COMPOSE_PROFILES")
-            .envs(env.iter().copied())
-            .output()?;
-        Ok((output, self.file("calls")))
+        let mut make = Command::new("make");
+        make.args([target, "COMPOSE=sh compose", "WAIT=0"]).current_dir(self.0.path());
+        make.env_remove("MAKEFLAGS").env_remove("WALRUS_HOST").env_remove("COMPOSE_PROFILES");
+        let outcome = process::run(make.envs(env.iter().copied()))?;
+        Ok((outcome, self.file("calls")))
     }
 
     /// As [`Place::try_make`], for a target that is made.
     fn make(&self, target: &str, env: &[(&str, &str)]) -> Result<String> {
-        let (output, calls) = self.try_make(target, env)?;
-        ensure!(output.status.success(), "{target}: {output:?}\n{calls}");
+        let (outcome, calls) = self.try_make(target, env)?;
+        ensure!(outcome.status == 0, "{target}: {outcome:?}\n{calls}");
         Ok(calls)
     }
 
@@ -137,9 +134,9 @@ fn a_start_waits_for_every_node_and_ends_with_the_log_of_one_that_does_not_serve
         place.make("cluster-down", &[])?;
         let silent = if target == "cluster-hotjoin" { "node4" } else { "node2" };
         fs::write(place.path("silent").join(silent), "")?;
-        let (output, calls) = place.try_make(target, &[("WALRUS_HOST", "with:port")])?;
-        let told = String::from_utf8_lossy(&output.stdout);
-        ensure!(!output.status.success(), "{target} succeeds:\n{calls}");
+        let (outcome, calls) = place.try_make(target, &[("WALRUS_HOST", "with:port")])?;
+        let told = &outcome.out;
+        ensure!(outcome.status != 0, "{target} succeeds:\n{calls}");
         ensure!(told.contains(&format!("the log of {silent}")), "{target}: {told}");
         ensure!(place.file(".env").is_empty(), "what does not work is not kept");
         fs::remove_file(place.path("silent").join(silent))?;
@@ -169,9 +166,9 @@ fn nodes_are_made_anew_one_by_one_while_others_serve() -> Result<()> {
 #[test]
 fn any_node_that_runs_is_asked() -> Result<()> {
     let place = Place::new()?;
-    let (output, _) = place.try_make("cluster-status", &[])?;
-    let why = String::from_utf8_lossy(&output.stderr);
-    ensure!(!output.status.success() && why.contains("next: make cluster-up"), "{why}");
+    let (outcome, _) = place.try_make("cluster-status", &[])?;
+    let why = &outcome.err;
+    ensure!(outcome.status != 0 && why.contains("next: make cluster-up"), "{why}");
     place.make("cluster-up", &[])?;
     fs::remove_file(place.path("up/node1"))?;
     assert_order(&place.make("cluster-status", &[])?, &["exec -T node2 walrusctl cluster status"]);

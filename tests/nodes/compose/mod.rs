@@ -13,23 +13,26 @@ use std::{
     os::unix::process::ExitStatusExt as _,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
-    thread,
     time::{Duration, Instant},
 };
 
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_yaml::Value;
+use walrus_testing::{
+    process,
+    wait::{eventually, until},
+};
 use walrus_tests::{
-    folder,
+    NodeSettings, folder,
     lab::{self, Host, Lab},
-    load::until,
-    program,
-    raw::RawClient,
+    program, raw,
     text::TextClient,
 };
-use walrus_wire::kafka_protocol::messages::MetadataRequest;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+
+/// As in the file. After this time Docker kills a container.
+const STOP_GRACE_PERIOD: Duration = Duration::from_secs(30);
 
 fn compose() -> Result<Value> {
     let text = fs::read_to_string(Path::new(ROOT).join("docker-compose.yml"))?;
@@ -107,7 +110,7 @@ struct Container<'a> {
 }
 
 impl<'a> Container<'a> {
-    /// Starts it as its command line says, with smaller buffers.
+    /// Starts it as its command line says, with the settings file of tests.
     fn start(service: &'a Service, lab: &'a Lab, folder: &Path) -> Result<Self> {
         let host = lab.hosts().iter().find(|host| host.name() == service.name);
         let host = host.context("a machine for each service")?;
@@ -115,7 +118,7 @@ impl<'a> Container<'a> {
         let data = folder.join(&service.name);
         fs::create_dir(&data)?;
         let small = folder.join("small.yaml");
-        fs::write(&small, "storage:\n  wal-ring-bytes: 64MiB\n  hot-tail-bytes: 32MiB\n")?;
+        fs::write(&small, NodeSettings::default().file()?)?;
         let log = folder.join(format!("{}.log", service.name));
         let mut container = Self { service, host, programs, log, child: None };
         let out = File::create(&container.log)?;
@@ -133,8 +136,8 @@ impl<'a> Container<'a> {
             .args(&service.command)
             .arg("--config")
             .arg(&small);
-        let out = (out.try_clone()?, out);
-        container.child = Some(command.stdin(Stdio::null()).stdout(out.0).stderr(out.1).spawn()?);
+        command.stdin(Stdio::null()).stdout(out.try_clone()?).stderr(out);
+        container.child = Some(command.spawn()?);
         Ok(container)
     }
 
@@ -148,38 +151,28 @@ impl<'a> Container<'a> {
 
     /// What a program says in it, when all is well.
     fn run(&self, words: &[&str]) -> Result<String> {
-        let output = self.command(words[0]).args(&words[1..]).output()?;
-        let said = String::from_utf8_lossy(&output.stdout).into_owned();
-        let why = String::from_utf8_lossy(&output.stderr);
-        ensure!(output.status.success(), "{words:?}: {}\n{said}{why}", output.status);
-        Ok(said)
+        process::run(self.command(words[0]).args(&words[1..]))?
+            .text()
+            .with_context(|| format!("{words:?}"))
     }
 
-    fn is_healthy(&self) -> bool {
+    fn check_health(&self) -> Result<()> {
         let words: Vec<&str> = self.service.health.iter().map(String::as_str).collect();
-        self.run(&words).is_ok()
+        self.run(&words).map(drop)
     }
 
     fn wait_until_healthy(&self) -> Result<()> {
-        until("a health check that passes", || self.is_healthy())
-            .map(drop)
+        eventually("a health check that passes", || self.check_health())
             .with_context(|| fs::read_to_string(&self.log).unwrap_or_default())
     }
 
     /// Stops it as Docker would.
     fn stop(mut self) -> Result<()> {
-        let mut child = self.child.take().context("it runs")?;
-        let asked = Command::new("kill").args(["-TERM", &child.id().to_string()]).status()?;
-        ensure!(asked.success());
+        let child = self.child.as_mut().context("it runs")?;
+        process::signal(child.id(), "TERM")?;
         let began = Instant::now();
-        let status = loop {
-            match child.try_wait()? {
-                Some(status) => break status,
-                None if began.elapsed() < Duration::from_secs(30) => {}
-                None => bail!("{} did not stop in time", self.service.name),
-            }
-            thread::sleep(Duration::from_millis(10));
-        };
+        let status = process::ended(child)?;
+        ensure!(began.elapsed() < STOP_GRACE_PERIOD, "{} did not stop in time", self.service.name);
         ensure!(
             status.success(),
             "{} ended with {status}, signal {:?}",
@@ -225,7 +218,7 @@ fn every_service_of_the_compose_file_becomes_healthy_and_the_fourth_joins() -> R
             log: first[0].log.clone(),
             child: None,
         };
-        ensure!(!absent.is_healthy(), "a health check passes where nothing runs");
+        ensure!(absent.check_health().is_err(), "a health check passes where nothing runs");
         let fourth = start(fourth)?;
         fourth.wait_until_healthy()?;
         first[0].run(&["walrusctl", "cluster", "health", "--wait"])?;
@@ -278,24 +271,18 @@ fn health_from_outside(node: &Host, folder: &Path) -> Result<String> {
     let hosts = folder.join("hosts");
     fs::write(&hosts, "127.0.0.1 localhost\n")?;
     let script = "mount --bind \"$1\" /etc/hosts && shift && exec \"$@\"";
-    let output = Command::new("unshare")
+    let mut command = Command::new("unshare");
+    command
         .args(["--mount", "--", "sh", "-c", script, "sh"])
         .arg(&hosts)
-        .arg(program("walrusctl")?)
-        .args(["--endpoint", &format!("{}:7071", node.ip()), "cluster", "health"])
-        .output()?;
-    ensure!(output.status.success(), "{output:?}");
-    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+        .arg(program("walrusctl")?);
+    command.args(["--endpoint", &format!("{}:7071", node.ip()), "cluster", "health"]);
+    process::run(&mut command)?.text()
 }
 
 /// The nodes' addresses, as Metadata gives them to a client that came by that address.
 fn brokers(at: SocketAddr) -> Result<String> {
-    let request = MetadataRequest::default().with_topics(Some(Vec::new()));
-    let found = RawClient::connect(at)?.ask(12, &request)?.brokers;
-    let mut found: Vec<String> =
-        found.iter().map(|broker| format!("{}:{}", &*broker.host, broker.port)).collect();
-    found.sort();
-    Ok(found.join(" "))
+    Ok(raw::brokers(at)?.into_values().collect::<Vec<_>>().join(" "))
 }
 
 #[test]

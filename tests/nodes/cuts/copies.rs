@@ -1,7 +1,8 @@
 //! Topics that take their records from the bucket.
 
 use anyhow::{Result, ensure};
-use walrus_tests::{folder, load::until};
+use walrus_testing::wait::eventually;
+use walrus_tests::folder;
 
 use super::{
     TOPIC, Writer, add_bucket, affected, commit, expect_committed, expect_keys, roll_into_bucket,
@@ -40,9 +41,10 @@ fn a_topic_that_is_brought_back_has_the_positions_of_its_readers() -> Result<()>
     roll_into_bucket(&cluster)?;
     commit(&cluster, "behind", 1)?;
     commit(&cluster, "ahead", 9)?;
-    until("a snapshot with the topic", || {
-        let plan = cluster.ctl_json(&["topic", "fork", TOPIC, "copy", "--at", "1s", "--plan"]);
-        plan.is_ok_and(|plan| plan["plan"]["topics"][0]["partitions"][0]["end"] == 2)
+    eventually("a snapshot with the topic", || {
+        let plan = cluster.ctl_json(&["topic", "fork", TOPIC, "copy", "--at", "1s", "--plan"])?;
+        ensure!(plan["plan"]["topics"][0]["partitions"][0]["end"] == 2, "{plan}");
+        Ok(())
     })?;
     cluster.ctl(&["topic", "delete", TOPIC, "--yes"])?;
     cluster.node_mut(1).kill()?;
@@ -66,12 +68,9 @@ fn the_plan_of_a_restore_names_open_transactions_and_the_groups_that_go_back() -
     commit(&cluster, "behind", 0)?;
     commit(&cluster, "ahead", 9)?;
     let url = format!("file://{}/bucket", folder.path().display());
-    let mut named = Vec::new();
-    let waited = until("the tails", || {
-        let plan = cluster.ctl_json(&["cluster", "restore", &url, "--plan"]);
-        named = plan.map(|plan| affected(&plan)).unwrap_or_default();
-        named == ["ahead 9", "null unknown"]
-    });
-    ensure!(waited.is_ok(), "the plan names {named:?}");
-    Ok(())
+    eventually("the tails", || {
+        let named = affected(&cluster.ctl_json(&["cluster", "restore", &url, "--plan"])?);
+        ensure!(named == ["ahead 9", "null unknown"], "the plan names {named:?}");
+        Ok(())
+    })
 }

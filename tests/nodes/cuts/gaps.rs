@@ -3,7 +3,8 @@
 use std::fs;
 
 use anyhow::{Context as _, Result, ensure};
-use walrus_tests::{Cluster, files, folder, load::until};
+use walrus_testing::wait::{eventually, until};
+use walrus_tests::{Cluster, files, folder};
 
 use super::{TOPIC, Writer, affected, chain, commit, expect_keys, roll, start, until_none_is_open};
 
@@ -101,7 +102,7 @@ fn a_partition_whose_only_node_is_lost_takes_writes_again_and_that_node_serves_n
     let lost = cluster.leader(1, TOPIC, 0)?;
     cluster.node_mut(lost).kill()?;
     let seal = ["segment", "unsafe-seal", "t/0", "--confirm=t/0", "--wait"];
-    until("the unsafe seal", || cluster.ctl(&seal).is_ok())?;
+    eventually("the unsafe seal", || cluster.ctl(&seal))?;
     cluster.ctl(&GIVE_UP)?;
     Writer::plain(&cluster)?.write(TOPIC, "later")?;
     expect_keys(&cluster, TOPIC, &["later"])?;

@@ -15,11 +15,8 @@ use rdkafka::{
 };
 use serde_json::Value;
 use walrus_load::topic;
-use walrus_tests::{
-    Cluster, configured,
-    load::{PATIENCE, Topics, until},
-    reading,
-};
+use walrus_testing::wait::{PATIENCE, eventually, until};
+use walrus_tests::{Cluster, NodeSettings, load::Topics, reading};
 
 const TOPIC: &str = "t";
 const SETTINGS: &str = "transactions: { partitions: 1 }
@@ -29,8 +26,7 @@ bucket: { tail-ms: 200, snapshot-ms: 300 }
 
 /// A cluster with [`TOPIC`], which has one partition.
 fn start(folder: &Path, nodes: usize, replicas: i32, settings: &str) -> Result<Cluster> {
-    let cluster =
-        Cluster::start(folder, nodes, &configured(folder, &format!("{SETTINGS}{settings}"))?)?;
+    let cluster = Cluster::start(folder, nodes, &NodeSettings::with(SETTINGS).yaml(settings))?;
     cluster.wait_until_all_vote()?;
     topic::create(&cluster.client(), &Topics::one(TOPIC, 1), replicas, &[])?;
     Ok(cluster)
@@ -99,21 +95,25 @@ impl Writer {
 
 /// Waits until a `read_committed` consumer gets exactly these keys.
 fn expect_keys(cluster: &Cluster, topic: &str, expected: &[&str]) -> Result<()> {
-    let mut keys: Vec<String> = Vec::new();
     // Markers follow a commit, so the records may come a moment later. Others never may.
-    let waited = until("the records", || {
-        let read = reading::committed(&cluster.client(), topic, 1).unwrap_or_default();
-        keys = read.into_iter().map(|record| record.key).collect();
-        keys.len() >= expected.len() || keys.iter().any(|key| !expected.contains(&key.as_str()))
-    });
-    ensure!(keys == expected, "{topic} has {keys:?} instead of {expected:?}: {waited:?}");
+    let keys = eventually("the records", || {
+        let read = reading::committed(&cluster.client(), topic, 1)?;
+        let keys: Vec<String> = read.into_iter().map(|record| record.key).collect();
+        let has_other = keys.iter().any(|key| !expected.contains(&key.as_str()));
+        ensure!(keys.len() >= expected.len() || has_other, "{topic} has only {keys:?}");
+        Ok(keys)
+    })?;
+    ensure!(keys == expected, "{topic} has {keys:?} instead of {expected:?}");
     Ok(())
 }
 
 /// Waits until all transactions have their markers.
 fn until_none_is_open(cluster: &Cluster) -> Result<()> {
-    let is_none = |list: Value| list["items"].as_array().is_some_and(Vec::is_empty);
-    until("the markers", || cluster.ctl_json(&["txn", "list"]).is_ok_and(is_none)).map(drop)
+    eventually("the markers", || {
+        let list = cluster.ctl_json(&["txn", "list"])?;
+        ensure!(list["items"].as_array().is_some_and(Vec::is_empty), "{list}");
+        Ok(())
+    })
 }
 
 fn consumer(cluster: &Cluster, group: &str) -> Result<BaseConsumer> {
@@ -129,15 +129,17 @@ fn commit(cluster: &Cluster, group: &str, offset: i64) -> Result<()> {
 
 fn expect_committed(cluster: &Cluster, group: &str, topic: &str, expected: i64) -> Result<()> {
     let consumer = consumer(cluster, group)?;
-    let mut found = None;
-    let waited = until("the offset", || {
+    eventually("the offset", || {
         let mut asked = TopicPartitionList::new();
         asked.add_partition(topic, 0);
-        let answer = consumer.committed_offsets(asked, PATIENCE).ok();
-        found = answer.and_then(|answer| answer.elements().first().map(|one| one.offset()));
-        found == Some(Offset::Offset(expected))
-    });
-    waited.map(drop).with_context(|| format!("{group} is at {found:?} instead of {expected}"))
+        let answer = consumer.committed_offsets(asked, PATIENCE)?;
+        let found = answer.elements().first().map(|partition| partition.offset());
+        ensure!(
+            found == Some(Offset::Offset(expected)),
+            "{group} is at {found:?} instead of {expected}"
+        );
+        Ok(())
+    })
 }
 
 /// The transactions of a plan's first cut, as `id outcome`, and its groups, as `id position`.

@@ -2,10 +2,8 @@
 
 use anyhow::{Context as _, Result, ensure};
 use walrus_load::topic;
-use walrus_tests::{
-    folder,
-    load::{Topics, until},
-};
+use walrus_testing::wait::{eventually, until};
+use walrus_tests::{folder, load::Topics};
 
 use super::{
     TOPIC, Writer, add_bucket, affected, chain, commit, expect_committed, expect_keys, node_of,
@@ -64,13 +62,11 @@ fn an_unsafe_seal_changes_no_outcome_and_leaves_no_position_beyond_it() -> Resul
     let leader = cluster.leader(1, TOPIC, 0)?;
     cluster.node_mut(leader).kill()?;
     let expected = ["aborter abort", "ahead 5", "behind 1", "committer commit", "late abort"];
-    let mut named = Vec::new();
-    let planned = until("a complete plan", || {
-        let plan = cluster.ctl_json(&["segment", "unsafe-seal", "t/0", "--dry-run"]);
-        named = plan.map(|plan| affected(&plan)).unwrap_or_default();
-        named == expected
-    });
-    planned.with_context(|| format!("it names {named:?}"))?;
+    eventually("a complete plan", || {
+        let named = affected(&cluster.ctl_json(&["segment", "unsafe-seal", "t/0", "--dry-run"])?);
+        ensure!(named == expected, "it names {named:?}");
+        Ok(())
+    })?;
     cluster.ctl(&["segment", "unsafe-seal", "t/0", "--confirm=t/0", "--wait"])?;
 
     ensure!(late.commit().is_err(), "half of a transaction was committed");

@@ -3,7 +3,8 @@
 use std::{fs, process::Command, time::SystemTime};
 
 use anyhow::{Context as _, Result, ensure};
-use walrus_tests::{lab, load::until};
+use walrus_testing::{process, wait::eventually};
+use walrus_tests::{NodeSettings, lab};
 use walrus_types::{TimestampMs, time::Utc};
 
 use super::{
@@ -40,33 +41,27 @@ fn change_everything(world: &mut World) -> Result<Vec<String>> {
 #[ignore = "takes seconds: .ci/run runs it"]
 fn an_incident_is_seen_after_a_restart_and_without_a_cluster_and_shows_no_secret() -> Result<()> {
     lab::inside(&PROGRAMS, || {
-        let mut world = World::start()?;
+        let mut world = World::start(NodeSettings::default())?;
         let secrets = change_everything(&mut world)?;
         world.cluster.node_mut(3).kill()?;
         outlets::agree(&world, Told::Cause("degraded", "node_fenced", "n3"))?;
         // Coordinators measure their groups from time to time, and one may be new.
-        until("the group in a bundle", || {
+        eventually("the group in a bundle", || {
             drop(fs::remove_file(world.path("night.tar.gz")));
-            let replay = |_| {
-                world.run("walrus-tui", "replay night.tar.gz --once --size 200x60 --screen groups")
-            };
-            world
-                .ctl("bundle night.tar.gz")
-                .and_then(replay)
-                .is_ok_and(|(_, it)| it.contains("billing"))
+            world.ctl("bundle night.tar.gz")?;
+            let shown = replay(&world, "groups")?;
+            ensure!(shown.contains("billing"), "{shown}");
+            Ok(())
         })?;
         let Utc { hour, minute, second, .. } =
             TimestampMs(TimestampMs::from(SystemTime::now()).0 + 1_000).into();
         world.end_clients()?;
-        [1, 2].into_iter().try_for_each(|id| world.cluster.node_mut(id).kill())?;
+        world.cluster.kill([1, 2])?;
 
         for (screen, words) in
             [("overview", "n3 is fenced"), ("groups", "billing"), ("topics", "checkout")]
         {
-            let (_, shown) = world.run(
-                "walrus-tui",
-                &format!("replay night.tar.gz --once --size 200x60 --screen {screen}"),
-            )?;
+            let shown = replay(&world, screen)?;
             ensure!(shown.contains(words), "{shown}");
         }
         let all = unpacked(&world)?;
@@ -80,8 +75,9 @@ fn an_incident_is_seen_after_a_restart_and_without_a_cluster_and_shows_no_secret
 
         world.restart()?;
         outlets::agree(&world, Told::Nothing)?;
-        let (_, shown) =
-            world.run("walrus-tui", &format!("--at {hour}:{minute:02}:{second:02} --once"))?;
+        let shown = world
+            .run("walrus-tui", &format!("--at {hour}:{minute:02}:{second:02} --once"))?
+            .printed();
         ensure!(shown.contains("DEGRADED") && shown.contains("n3 is fenced"), "{shown}");
         let journal = world.ctl("event list --since 1h --limit 1000")?;
         for (subject, words) in [
@@ -103,9 +99,16 @@ fn an_incident_is_seen_after_a_restart_and_without_a_cluster_and_shows_no_secret
     })
 }
 
+/// A screen of the console as it plays the bundle.
+fn replay(world: &World, screen: &str) -> Result<String> {
+    let line = format!("replay night.tar.gz --once --size 200x60 --screen {screen}");
+    Ok(world.run("walrus-tui", &line)?.printed())
+}
+
 /// All files of the bundle as one text, with the records of its recordings decompressed.
 fn unpacked(world: &World) -> Result<String> {
-    let bytes = Command::new("tar").arg("-xOzf").arg(world.path("night.tar.gz")).output()?.stdout;
+    let bytes =
+        process::run(Command::new("tar").arg("-xOzf").arg(world.path("night.tar.gz")))?.out_bytes;
     let mut all = bytes.clone();
     for at in (0..bytes.len()).filter(|at| bytes[*at..].starts_with(&[0x28, 0xb5, 0x2f, 0xfd])) {
         std::io::copy(&mut zstd::Decoder::new(&bytes[at..])?.single_frame(), &mut all)?;

@@ -12,7 +12,7 @@ mod world;
 use std::{fs, time::Instant};
 
 use anyhow::{Context as _, Result};
-use walrus_tests::lab;
+use walrus_tests::{NodeSettings, lab};
 
 use self::{
     outlets::Told::{self, Cause, Nothing, Trouble},
@@ -45,29 +45,33 @@ const fn fenced(name: &'static str, begin: Step, end: Step) -> Incident {
 const NODES: &[Incident] = &[
     Incident {
         name: "nothing",
-        begin: |it| it.consume("billing", Reads::All),
+        begin: |world| world.consume("billing", Reads::All),
         told: Nothing,
         why: ("group billing", "billing is up to date"),
         end: |_| Ok(()),
     },
-    fenced("killed", |it| it.cluster.node_mut(3).kill(), World::restart),
+    fenced("killed", |world| world.cluster.node_mut(3).kill(), World::restart),
     fenced(
         "stopped",
-        |it| it.never_failed(|it| it.cluster.node_mut(3).terminate().map(drop)),
+        |world| world.never_failed(|world| world.cluster.node_mut(3).terminate().map(drop)),
         World::restart,
     ),
-    fenced("paused", |it| it.cluster.node(3).freeze(), |it| it.cluster.node(3).thaw()),
-    fenced("cut-one-way", |it| it.lab.shape(|from, _| from == 3), |it| it.lab.heal_all()),
+    fenced("paused", |world| world.cluster.node(3).freeze(), |world| world.cluster.node(3).thaw()),
+    fenced(
+        "cut-one-way",
+        |world| world.lab.shape(|from, _| from == 3),
+        |world| world.lab.heal_all(),
+    ),
     Incident {
         name: "drained",
-        begin: |it| it.ctl("node drain 3 --yes --wait").map(drop),
+        begin: |world| world.ctl("node drain 3 --yes --wait").map(drop),
         told: Cause("ok", "node_draining", "n3 is drained"),
         why: ("node n3", "n3 is drained"),
-        end: |it| it.ctl("node undrain 3 --yes").map(drop),
+        end: |world| world.ctl("node undrain 3 --yes").map(drop),
     },
     Incident {
         name: "quorum-lost",
-        begin: |it| [2, 3].into_iter().try_for_each(|id| it.cluster.node_mut(id).kill()),
+        begin: |world| world.cluster.kill([2, 3]),
         told: Cause("failed", "quorum_lost", "no quorum (n2, n3"),
         why: ("topic orders", "no quorum"),
         end: World::restart,
@@ -77,42 +81,44 @@ const NODES: &[Incident] = &[
 const DISKS: &[Incident] = &[
     Incident {
         name: "disk-filling",
-        begin: |it| it.produce("bulk", 200_000),
+        begin: |world| world.produce("bulk", 200_000),
         told: Trouble("disk_filling", "the disk of n3 will be full"),
         why: ("node 3", "will be full"),
         end: World::end_clients,
     },
     Incident {
         name: "disk-slow",
-        begin: |it| [2, 3].into_iter().try_for_each(|id| it.disk(id, r#""flush_delay_ms": 400"#)),
+        begin: |world| {
+            [2, 3].into_iter().try_for_each(|id| world.disk(id, r#""flush_delay_ms": 400"#))
+        },
         told: Cause("degraded", "disk_slow", "the disk of n2 is slow"),
         why: ("client checkout", "checkout waits"),
-        end: |it| [2, 3].into_iter().try_for_each(|id| it.disk(id, "")),
+        end: |world| [2, 3].into_iter().try_for_each(|id| world.disk(id, "")),
     },
     Incident {
         name: "disk-full",
         begin: World::fill,
         told: Cause("degraded", "disk_full", "the disk of n3 is full"),
         why: ("node 3", "is full"),
-        end: |it| Ok(fs::remove_file(it.path("n3/ballast"))?),
+        end: |world| Ok(fs::remove_file(world.path("n3/ballast"))?),
     },
     Incident {
         name: "bucket-down",
-        begin: |it| {
-            fs::create_dir(it.path("bucket"))?;
-            it.ctl(&format!("bucket add file://{}", it.path("bucket").display()))?;
-            fs::rename(it.path("bucket"), it.path("away"))?;
+        begin: |world| {
+            fs::create_dir(world.path("bucket"))?;
+            world.ctl(&format!("bucket add file://{}", world.path("bucket").display()))?;
+            fs::rename(world.path("bucket"), world.path("away"))?;
             // An upload may have made the folder again.
-            while fs::write(it.path("bucket"), "not a folder").is_err() {
-                drop(fs::remove_dir_all(it.path("bucket")));
+            while fs::write(world.path("bucket"), "not a folder").is_err() {
+                drop(fs::remove_dir_all(world.path("bucket")));
             }
-            it.ctl("rollover orders --yes --wait").map(drop)
+            world.ctl("rollover orders --yes --wait").map(drop)
         },
         told: Cause("degraded", "bucket_failing", "cannot use the bucket"),
         why: ("topic orders", "cannot use the bucket"),
-        end: |it| {
-            fs::remove_file(it.path("bucket"))?;
-            Ok(fs::rename(it.path("away"), it.path("bucket"))?)
+        end: |world| {
+            fs::remove_file(world.path("bucket"))?;
+            Ok(fs::rename(world.path("away"), world.path("bucket"))?)
         },
     },
 ];
@@ -120,23 +126,23 @@ const DISKS: &[Incident] = &[
 const CLIENTS: &[Incident] = &[
     Incident {
         name: "group-stuck",
-        begin: |it| it.consume("mailer", Reads::StuckAt(7)),
+        begin: |world| world.consume("mailer", Reads::StuckAt(7)),
         told: Trouble("group_stuck", "mailer is stuck at offset 7 of orders/1"),
         why: ("group mailer", "is stuck at offset 7"),
         end: World::mend_clients,
     },
     Incident {
         name: "group-slow",
-        begin: |it| it.consume("search", Reads::Slowly),
+        begin: |world| world.consume("search", Reads::Slowly),
         told: Trouble("group_slow", "search reads too slowly"),
         why: ("group search", "too slowly"),
         end: World::mend_clients,
     },
     Incident {
         name: "group-rebalancing",
-        begin: |it| {
-            it.consume("shipping", Reads::All)
-                .and_then(|()| it.consume("shipping", Reads::Flapping))
+        begin: |world| {
+            world.consume("shipping", Reads::All)?;
+            world.consume("shipping", Reads::Flapping)
         },
         told: Trouble("group_rebalancing", "shipping has rebalanced"),
         why: ("group shipping", "client shipping-Flapping keeps leaving"),
@@ -144,10 +150,10 @@ const CLIENTS: &[Incident] = &[
     },
     Incident {
         name: "open-transaction",
-        begin: |it| {
-            it.end_clients()?;
-            it.consume("audit", Reads::All)?;
-            it.open_transaction()
+        begin: |world| {
+            world.end_clients()?;
+            world.consume("audit", Reads::All)?;
+            world.open_transaction()
         },
         told: Trouble("group_held", "audit waits for transaction ledger-1 of client ledger-writer"),
         why: ("group audit", "waits for transaction ledger-1"),
@@ -155,23 +161,23 @@ const CLIENTS: &[Incident] = &[
     },
     Incident {
         name: "throttled",
-        begin: |it| it.quota(Some(100.0)),
+        begin: |world| world.quota(Some(100.0)),
         told: Trouble("client_throttled", "checkout is throttled"),
         why: ("client checkout", "producer_byte_rate"),
-        end: |it| it.quota(None),
+        end: |world| world.quota(None),
     },
 ];
 
-fn run(incidents: &[Incident]) -> Result<()> {
+fn run(incidents: &[Incident], settings: NodeSettings) -> Result<()> {
     lab::inside(&PROGRAMS, || {
-        let mut world = World::start()?;
+        let mut world = World::start(settings)?;
         outlets::agree(&world, Nothing)?;
-        for Incident { name, begin, told, why, end } in incidents {
+        for Incident { name, begin, told, why: (object, words), end } in incidents {
             begin(&mut world).context(*name)?;
             let began = Instant::now();
             outlets::agree(&world, *told).context(*name)?;
             let shown = began.elapsed();
-            let said = outlets::why(&world, why.0, why.1).context(*name)?;
+            let said = outlets::why(&world, object, words).context(*name)?;
             outlets::keep_pictures(&world, name)?;
             end(&mut world).context(*name)?;
             let ended = Instant::now();
@@ -185,17 +191,17 @@ fn run(incidents: &[Incident]) -> Result<()> {
 #[test]
 #[ignore = "takes minutes: .ci/run runs it"]
 fn all_outlets_name_the_same_cause_for_nodes() -> Result<()> {
-    run(NODES)
+    run(NODES, NodeSettings::default().real_lease())
 }
 
 #[test]
 #[ignore = "takes minutes: .ci/run runs it"]
 fn all_outlets_name_the_same_cause_for_disks() -> Result<()> {
-    run(DISKS)
+    run(DISKS, NodeSettings::default())
 }
 
 #[test]
 #[ignore = "takes minutes: .ci/run runs it"]
 fn all_outlets_name_the_same_cause_for_clients() -> Result<()> {
-    run(CLIENTS)
+    run(CLIENTS, NodeSettings::default())
 }

@@ -1,17 +1,12 @@
 //! What the five outlets of node 1 say.
 
-use std::{
-    path::Path,
-    thread,
-    time::{Duration, Instant},
-};
+use std::{path::Path, thread, time::Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
+use walrus_testing::{process::Outcome, wait::eventually};
 
 use super::world::World;
-
-const PATIENCE: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Told {
@@ -20,16 +15,6 @@ pub(super) enum Told {
     Cause(&'static str, &'static str, &'static str),
     /// The same of the first trouble, beside an OK.
     Trouble(&'static str, &'static str),
-}
-
-fn eventually<T>(look: impl Fn() -> Result<T>) -> Result<T> {
-    let began = Instant::now();
-    loop {
-        match look() {
-            Err(_) if began.elapsed() < PATIENCE => thread::sleep(Duration::from_millis(300)),
-            result => return result,
-        }
-    }
 }
 
 /// Waits until all say it in one round.
@@ -55,16 +40,17 @@ pub(super) fn agree(world: &World, told: Told) -> Result<()> {
         );
         Ok(())
     };
-    eventually(|| {
-        judge(&node.admin_get("/v1/cluster/health")?.1).context("the API")?;
-        let (status, json) = world.run("walrusctl", "cluster health -q -o json")?;
-        judge(&json).context("walrusctl")?;
+    eventually("the same report from all outlets", || {
+        judge(&node.admin().get("/v1/cluster/health")?.body).context("the API")?;
+        let Outcome { status, out, err, .. } =
+            world.run("walrusctl", "cluster health -q -o json")?;
+        judge(if out.is_empty() { &err } else { &out }).context("walrusctl")?;
         ensure!(status == if verdict == "ok" { 0 } else { 7 }, "the exit status is {status}");
 
-        let probe = node.admin_get("/readyz")?;
-        ensure!((probe.0 == 200) == (verdict != "failed"), "the probe: {probe:?}");
+        let probe = node.admin().get("/readyz")?;
+        ensure!((probe.status == 200) == (verdict != "failed"), "the probe: {probe:?}");
 
-        let page = node.admin_get("/metrics")?.1;
+        let page = node.admin().get("/metrics")?.body;
         ensure!(
             page.contains(&format!("walrus_health{{verdict=\"{verdict}\"}} 1")),
             "the metric of the verdict"
@@ -72,7 +58,7 @@ pub(super) fn agree(world: &World, told: Told) -> Result<()> {
         let first = page.split(&format!("\nwalrus_health_{list}{{code=\"")).nth(1);
         ensure!(first.and_then(|rest| rest.split('"').next()) == code, "the metrics: {first:.80?}");
 
-        let screen = world.run("walrus-tui", "--once --size 200x60")?.1;
+        let screen = world.run("walrus-tui", "--once --size 200x60")?.printed();
         let has = |row: usize, text: &str| {
             screen.lines().nth(row).is_some_and(|line| line.contains(text))
         };
@@ -87,7 +73,7 @@ pub(super) fn agree(world: &World, told: Told) -> Result<()> {
 
 /// The explanation, once its first line has these words.
 pub(super) fn why(world: &World, object: &str, words: &str) -> Result<String> {
-    eventually(|| {
+    eventually("the explanation", || {
         let began = Instant::now();
         let said = world.ctl(&format!("why {object}"))?;
         ensure!(said.lines().next().is_some_and(|first| first.contains(words)), "{said}");
@@ -99,8 +85,8 @@ pub(super) fn keep_pictures(world: &World, incident: &str) -> Result<()> {
     let Some(folder) = std::env::var_os("WALRUS_PICTURES") else { return Ok(()) };
     let screens = "overview nodes topics leases raft storage groups events playbooks operations gc clients security";
     let keep = |screen: &str, size: &str| {
-        let (_, picture) =
-            world.run("walrus-tui", &format!("--once --screen {screen} --size {size}"))?;
+        let picture =
+            world.run("walrus-tui", &format!("--once --screen {screen} --size {size}"))?.out;
         anyhow::Ok(std::fs::write(
             Path::new(&folder).join(format!("{incident}-{screen}-{size}.txt")),
             picture,

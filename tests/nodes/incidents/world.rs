@@ -3,7 +3,6 @@
 use std::{
     fs,
     path::PathBuf,
-    process::Command,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering::Relaxed},
@@ -12,22 +11,25 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use rdkafka::{
     ClientConfig, Message as _,
     consumer::{BaseConsumer, Consumer as _},
     producer::{BaseProducer, BaseRecord, Producer as _},
 };
+use walrus_testing::{
+    http::Response,
+    process::{self, Outcome},
+    wait::{PATIENCE, until},
+};
 use walrus_tests::{
-    Cluster, Node, NodeSettings, folder,
+    Cluster, NodeSettings, command, folder,
     lab::{self, Lab},
-    program,
 };
 
-const SETTINGS: &str = "storage: { wal-ring-bytes: 64MiB, hot-tail-bytes: 16MiB, disk-reserve-bytes: 64MiB }\n\
+const SETTINGS: &str = "storage: { hot-tail-bytes: 16MiB, disk-reserve-bytes: 64MiB }\n\
                         node: { test-hooks: true }";
 const STEP: Duration = Duration::from_millis(50);
-const PATIENCE: Duration = Duration::from_secs(60);
 /// Key and value of all records begin with it.
 pub(super) const CONTENT: &str = "confidential-content";
 
@@ -57,17 +59,14 @@ pub(super) struct World {
 
 impl World {
     /// The client `checkout` writes to `orders` all the time.
-    pub(super) fn start() -> Result<Self> {
+    pub(super) fn start(settings: NodeSettings) -> Result<Self> {
         let folder = folder()?;
         let lab = Lab::raise(&["node1", "node2", "node3"])?;
         for (node, bytes) in [("n1", 64 << 30), ("n2", 64 << 30), ("n3", 600 << 20)] {
             fs::create_dir(folder.path().join(node))?;
             lab::mount_small(&folder.path().join(node), bytes)?;
         }
-        let config = folder.path().join("nodes.yaml");
-        fs::write(&config, SETTINGS)?;
-        let settings = NodeSettings::default().flag("--config", config.display());
-        let cluster = Cluster::across(&lab, folder.path(), &settings)?;
+        let cluster = Cluster::across(&lab, folder.path(), &settings.yaml(SETTINGS))?;
         let mut world = Self { cluster, lab, clients: Vec::new(), folder };
         world.ctl("topic create orders --partitions 3")?;
         world.produce("checkout", 100)?;
@@ -80,39 +79,28 @@ impl World {
         self.folder.path().join(name)
     }
 
-    /// The exit status of a program that asks node 1, and its output or else its errors.
-    pub(super) fn run(&self, name: &str, words: &str) -> Result<(i32, String)> {
-        let mut command = Command::new(program(name)?);
+    /// Runs a program that asks node 1.
+    pub(super) fn run(&self, name: &str, words: &str) -> Result<Outcome> {
+        let mut command = command(name)?;
         command.env("WALRUS_ENDPOINTS", self.cluster.node(1).admin_address().to_string());
-        let done = command.current_dir(self.folder.path()).args(words.split(' ')).output()?;
-        let said = if done.stdout.is_empty() { done.stderr } else { done.stdout };
-        Ok((done.status.code().unwrap_or(-1), String::from_utf8(said)?))
+        process::run(command.current_dir(self.folder.path()).args(words.split(' ')))
     }
 
     pub(super) fn ctl(&self, words: &str) -> Result<String> {
-        let (status, said) = self.run("walrusctl", words)?;
-        ensure!(status == 0, "walrusctl {words}: {said}");
-        Ok(said)
+        self.run("walrusctl", words)?.text().with_context(|| format!("walrusctl {words}"))
     }
 
     pub(super) fn restart(&mut self) -> Result<()> {
         let down: Vec<i32> = (1..=3).filter(|id| !self.cluster.node(*id).is_running()).collect();
-        down.iter().try_for_each(|id| self.cluster.node_mut(*id).spawn())?;
-        down.iter().try_for_each(|id| self.cluster.node_mut(*id).wait_ready())
+        self.cluster.restart(down)
     }
 
     /// Checks the verdict all the time during a step.
     pub(super) fn never_failed(&mut self, step: fn(&mut Self) -> Result<()>) -> Result<()> {
-        let node = self.cluster.node(1);
-        let addresses = walrus_tests::Addresses {
-            client: node.client_address(),
-            peer: node.peer_address(),
-            admin: node.admin_address(),
-        };
-        let node = Node::new(1, node.data_dir(), addresses, NodeSettings::default());
+        let admin = self.cluster.node(1).admin();
         self.client(move |orders| {
             while !orders.is_ended.load(Relaxed) {
-                let (_, health) = node.admin_get("/v1/cluster/health")?;
+                let health = admin.get("/v1/cluster/health")?.body;
                 ensure!(!health.contains("FAILED"), "{health}");
                 sleep(STEP);
             }
@@ -125,7 +113,8 @@ impl World {
 
     pub(super) fn disk(&self, id: i32, fault: &str) -> Result<()> {
         let body = format!(r#"{{"disk": {{{fault}}}, "expires_ms": 60000}}"#);
-        let (status, said) = self.cluster.node(id).admin_post("/test/fault", &body)?;
+        let Response { status, body: said, .. } =
+            self.cluster.node(id).admin().post("/test/fault", &body)?;
         ensure!(status < 300, "{said}");
         Ok(())
     }
@@ -227,9 +216,7 @@ impl World {
             anyhow::Ok((consumer, Instant::now()))
         };
         let (mut consumer, mut since) = join()?;
-        while !matches!(consumer.poll(STEP), Some(Ok(_))) {
-            ensure!(since.elapsed() < PATIENCE, "{group} gets no record");
-        }
+        until(&format!("a record for {group}"), || matches!(consumer.poll(STEP), Some(Ok(_))))?;
         self.client(move |orders| {
             while !orders.is_ended.load(Relaxed) {
                 let reads = if orders.is_mended.load(Relaxed) { Reads::All } else { reads };

@@ -11,17 +11,14 @@ mod table;
 use std::{collections::BTreeSet, io::ErrorKind};
 
 use anyhow::{Context as _, Result, ensure};
-use bytes::{Bytes, BytesMut};
+use bytes::BytesMut;
 use walrus_tests::{Node, NodeSettings, encode, raw::RawClient};
 use walrus_types::TopicId;
 use walrus_wire::{
     Api,
     kafka_protocol::{
-        messages::{
-            CreateTopicsRequest, RequestHeader, ResponseHeader,
-            create_topics_request::CreatableTopic,
-        },
-        protocol::{Decodable as _, Encodable as _, HeaderVersion as _, Request, StrBytes},
+        messages::{CreateTopicsRequest, create_topics_request::CreatableTopic},
+        protocol::Request,
     },
 };
 
@@ -58,32 +55,11 @@ fn row<R: Request + 'static>(
     (api, Box::new(ask))
 }
 
-fn head<R: Request>(version: i16) -> Result<BytesMut> {
-    let mut frame = BytesMut::new();
-    let header = RequestHeader::default()
-        .with_request_api_key(R::KEY)
-        .with_request_api_version(version)
-        .with_correlation_id(7)
-        .with_client_id(Some(StrBytes::from_static_str("table")));
-    header.encode(&mut frame, R::header_version(version))?;
-    Ok(frame)
-}
-
 fn exchange<R: Request + 'static>(world: &World, version: i16, request: &R) -> Result<R::Response> {
-    let mut frame = head::<R>(version)?;
-    frame.extend(encode::body(version, request)?);
     let mut client = RawClient::connect(world.node.client_address())?;
-    client.send_frame(&frame)?;
-    decoded::<R>(version, client.answer_frame()?)
-}
-
-/// An answer, whole and with nothing behind it.
-fn decoded<R: Request>(version: i16, mut frame: Bytes) -> Result<R::Response> {
-    let header = ResponseHeader::decode(&mut frame, R::Response::header_version(version))?;
-    ensure!(header.correlation_id == 7, "the answer is to {}", header.correlation_id);
-    let response = R::Response::decode(&mut frame, encode::layout::<R>(version))?;
-    ensure!(frame.is_empty(), "{} bytes too many", frame.len());
-    Ok(response)
+    client.send(version, request)?;
+    let answer = client.answer_frame()?;
+    client.decode_exactly::<R>(version, answer)
 }
 
 /// Bytes that lie get an answer that can be read, or the end of the connection; and others are
@@ -93,13 +69,12 @@ fn hostile<R: Request + 'static>(world: &World, version: i16, valid: &R) -> Resu
     let lies = [vec![0xff; 64], vec![0x7f; 64], vec![], [&[0xff; 4][..], &body].concat()];
     let cuts = [1, 2, 3].map(|quarter| body[..body.len() * quarter / 4].to_vec());
     for lie in lies.into_iter().chain(cuts) {
-        let mut frame = head::<R>(version)?;
-        frame.extend_from_slice(&lie);
         let mut client = RawClient::connect(world.node.client_address())?;
-        client.send_frame(&frame)?;
+        client.send_body::<R>(version, &lie)?;
         match client.answer_frame() {
             Ok(answer) => {
-                decoded::<R>(version, answer)
+                client
+                    .decode_exactly::<R>(version, answer)
                     .with_context(|| format!("the answer to {lie:02x?}"))?;
             }
             // A Produce may ask for no answer.
@@ -119,7 +94,7 @@ fn hostile<R: Request + 'static>(world: &World, version: i16, valid: &R) -> Resu
 
 fn start() -> Result<(tempfile::TempDir, World)> {
     let folder = tempfile::tempdir()?;
-    let node = Node::start(folder.path(), NodeSettings::default())?;
+    let node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
     let mut client = RawClient::connect(node.client_address())?;
     let new = CreatableTopic::default()
         .with_name(topic())
@@ -149,6 +124,7 @@ fn every_advertised_key_and_version_takes_sound_empty_and_hostile_requests() -> 
         table::of_tools(),
         ecosystem::rows(),
         queues::share(),
+        queues::share_offsets(),
         queues::streams(),
     ]
     .into_iter()

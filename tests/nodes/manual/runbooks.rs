@@ -28,7 +28,10 @@ fn each_runbook_ends_its_incident() -> Result<()> {
         } else {
             "c"
         };
-        NodeSettings::default().env("WALRUS_MAX_SEGMENT_ENTRIES", 200).flag("--rack", rack)
+        NodeSettings::default()
+            .real_lease()
+            .env("WALRUS_MAX_SEGMENT_ENTRIES", 200)
+            .flag("--rack", rack)
     })?;
     cluster.ctl(&["cluster", "health", "--wait"])?;
     let load = Load::with_rate(&cluster.client(), "orders", 3, 1_000)?;
@@ -47,7 +50,7 @@ fn each_runbook_ends_its_incident() -> Result<()> {
     cluster.node_mut(4).kill()?;
     next(&cluster)?;
     // A lost quorum.
-    (1..=3).try_for_each(|id| cluster.node_mut(id).kill())?;
+    cluster.kill(1..=3)?;
     next(&cluster)?;
     cluster.node_mut(3).restart()?;
     ensure!(scripts.next().is_none(), "a block of the runbooks was not run");

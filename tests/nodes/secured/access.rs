@@ -3,7 +3,8 @@
 use std::fs;
 
 use anyhow::{Context as _, Result, ensure};
-use walrus_tests::{Node, NodeSettings, folder, load::until};
+use walrus_testing::wait::{eventually, until};
+use walrus_tests::{Node, NodeSettings, folder};
 use walrus_wire::kafka_protocol::messages::{
     AlterUserScramCredentialsRequest,
     alter_user_scram_credentials_request::ScramCredentialUpsertion,
@@ -43,7 +44,8 @@ fn the_role_that_an_administrator_sets_replaces_that_of_a_certificate() -> Resul
         [("none", [false; 3]), ("viewer", [true, false, false]), ("admin", [true; 3])]
     {
         secured.admin.ok(&format!("user role CN=leaver,O=walrus-admins {role}"), "")?;
-        let may = ["user list", "user create bob", &by_kafka].map(|it| leaver.ok(it, "").is_ok());
+        let may =
+            ["user list", "user create bob", &by_kafka].map(|line| leaver.ok(line, "").is_ok());
         ensure!(may == expected, "{role}: {may:?}");
     }
     secured.admin.fails("user role CN=leaver none", "").map(drop)
@@ -59,13 +61,15 @@ fn a_revoked_certificate_loses_its_connections_and_gets_no_new_one() -> Result<(
     until("the end of its connection", || !is_served(&mut open))?;
     secured.node.kill()?;
     secured.node.restart()?;
-    ensure!(!secured.client(Some("leaver")).is_ok_and(|mut it| is_served(&mut it)));
+    ensure!(!secured.client(Some("leaver")).is_ok_and(|mut client| is_served(&mut client)));
     // The reset of the connection can overtake the alert.
-    until("the remedy", || {
-        leaver.fails("user list", "").is_ok_and(|(_, said)| said.ends_with("next: get a new one\n"))
+    eventually("the remedy", || {
+        let said = leaver.fails("user list", "")?.err;
+        ensure!(said.ends_with("next: get a new one\n"), "{said}");
+        Ok(())
     })?;
     secured.admin.ok(&format!("tls revoke {serial} --undo"), "")?;
-    until("its return", || leaver.ok("user list", "").is_ok()).map(drop)
+    eventually("its return", || leaver.ok("user list", "")).map(drop)
 }
 
 #[test]
@@ -106,7 +110,7 @@ fn rules_do_what_they_seem_to_do_and_the_audit_log_names_them() -> Result<()> {
     let secured = Secured::start("login: scram")?;
     let admin = &secured.admin;
     for rule in ["alice read topic:*.salaries", "alice read topic:a*b*", "app-* read topic:a"] {
-        ensure!(admin.fails(&format!("acl deny {rule}"), "")?.1.contains("can match nothing"));
+        ensure!(admin.fails(&format!("acl deny {rule}"), "")?.err.contains("can match nothing"));
     }
     admin.ok("acl deny alice read topic:salaries", "")?;
     ensure!(admin.ok("acl remove alice read topic:salaries", "")?.contains("--deny"));
@@ -117,7 +121,7 @@ fn rules_do_what_they_seem_to_do_and_the_audit_log_names_them() -> Result<()> {
     admin.ok("topic create salaries", "")?;
     let listed =
         context(&secured.node, &secured.certs, "alice", &password)?.run("topic list", "")?;
-    ensure!(String::from_utf8_lossy(&listed.stderr).contains("has 1 more"), "{listed:?}");
+    ensure!(listed.err.contains("has 1 more"), "{listed:?}");
     let audit = || fs::read_to_string(secured.certs.join("audit.log")).unwrap_or_default();
     let has =
         |words: [&str; 3]| audit().lines().any(|line| words.iter().all(|word| line.contains(word)));
@@ -142,7 +146,7 @@ fn a_restore_keeps_revocations_and_says_when_it_opens_the_cluster() -> Result<()
     let nodes = [Node::start(&dir.path().join("n1"), settings)?];
     let open = Operator::at(&nodes, &[]);
     let plan = format!("cluster restore {url} --plan");
-    until("a snapshot", || open.ok(&plan, "").is_ok())?;
+    eventually("a snapshot", || open.ok(&plan, ""))?;
     ensure!(!secured.admin.ok(&plan, "")?.contains("WARNING"));
     ensure!(
         open.ok(&format!("cluster restore {url} --take-over --yes"), "")?
@@ -150,7 +154,7 @@ fn a_restore_keeps_revocations_and_says_when_it_opens_the_cluster() -> Result<()
     );
     ensure!(open.ok("tls revoked", "")?.contains("5C0FFEE1"));
     // The settings for clients are those that still work when TLS is required.
-    let said = String::from_utf8(open.run("user create alice", "")?.stderr)?;
+    let said = open.run("user create alice", "")?.err;
     ensure!(said.contains("=SASL_SSL") && said.contains("existed already"), "{said}");
     Ok(())
 }

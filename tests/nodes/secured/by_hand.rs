@@ -39,14 +39,13 @@ impl Secured {
         let dir = folder()?;
         let certs = make_certificates(dir.path())?;
         let keys = dir.path().join("keys.json");
-        let config = dir.path().join("walrus.yaml");
+
         fs::write(&keys, key_set(1))?;
         let oauth = json!({"key-set": keys, "issuer": "i", "audience": "a", "clock-skew-ms": 0});
         let audit = json!({"file": certs.join("audit.log")});
-        fs::write(&config, format!("security: {{{security}}}\noauth: {oauth}\naudit: {audit}\n"))?;
-        let settings = NodeSettings::default().flag("--tls-dir", certs.display());
-        let node =
-            Node::start(&dir.path().join("n1"), settings.flag("--config", config.display()))?;
+        let yaml = format!("security: {{{security}}}\noauth: {oauth}\naudit: {audit}\n");
+        let settings = NodeSettings::with(&yaml).flag("--tls-dir", certs.display());
+        let node = Node::start(&dir.path().join("n1"), settings)?;
         let admin = Operator::at(std::slice::from_ref(&node), &[("WALRUS_TLS_DIR", &certs)]);
         Ok(Self { node, admin, key_set: keys, certs, _dir: dir })
     }

@@ -2,8 +2,9 @@
 
 use std::{path::Path, process::Command};
 
-use anyhow::{Result, ensure};
-use walrus_tests::{Addresses, Node, NodeSettings, folder, load::until};
+use anyhow::{Context as _, Result, ensure};
+use walrus_testing::{process, wait::until};
+use walrus_tests::{Addresses, Node, NodeSettings, folder};
 
 use super::{
     Operator,
@@ -20,19 +21,13 @@ issue() { new $1 | openssl x509 -req -CA $2.pem -CAkey $2.key -days 99 -extfile 
 "#;
 
 fn sh(dir: &Path, script: &str) -> Result<()> {
-    let ran = Command::new("bash")
-        .args(["-ec", &format!("{FUNCTIONS}{script}")])
-        .current_dir(dir)
-        .output()?;
-    ensure!(ran.status.success(), "{script}: {}", String::from_utf8_lossy(&ran.stderr));
-    Ok(())
+    let mut bash = Command::new("bash");
+    bash.args(["-ec", &format!("{FUNCTIONS}{script}")]).current_dir(dir);
+    process::run(&mut bash)?.text().with_context(|| script.to_owned()).map(drop)
 }
 
 fn health(admin: &Operator) -> String {
-    admin
-        .run("cluster health", "")
-        .map(|it| String::from_utf8_lossy(&it.stdout).into())
-        .unwrap_or_default()
+    admin.run("cluster health", "").map(|outcome| outcome.out).unwrap_or_default()
 }
 
 /// Changes the files, and returns what the node logs about them.
@@ -119,10 +114,11 @@ fn a_foreign_certificate_is_no_login_and_spoils_none() -> Result<()> {
         let secured = Secured::start(&format!("login: plain, client-auth: {asked}"))?;
         sh(&secured.certs, "root other; issue app other $HOST")?;
         secured.admin.ok("user create alice --password-file -", "ahorse77")?;
-        let alone = |name| secured.client(Some(name)).is_ok_and(|mut it| is_served(&mut it));
+        let alone =
+            |name| secured.client(Some(name)).is_ok_and(|mut client| is_served(&mut client));
         let with_password = secured
             .client(Some("app"))
-            .and_then(|mut it| log_in(&mut it, ("PLAIN", "\0alice\0ahorse77".into())));
+            .and_then(|mut client| log_in(&mut client, ("PLAIN", "\0alice\0ahorse77".into())));
         ensure!([alone("admin"), alone("app"), with_password.is_ok()] == expected, "{asked}");
     }
     Ok(())
@@ -158,7 +154,7 @@ fn a_node_keeps_the_certificate_that_the_others_trust_and_reports_those_that_it_
     // A start has nothing better.
     nodes[1].terminate()?;
     nodes[1].restart()?;
-    until("a finding", || health(&admin).contains("n2 cannot connect to n3"))?;
+    admin.until_prints("cluster health", "n2 cannot connect to n3")?;
     renew(&nodes[2], &own(3), "cat other.pem >>node-ca.pem")?;
     admin.ok("cluster health --wait --nodes 3", "").map(drop)
 }

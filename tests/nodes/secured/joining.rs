@@ -2,11 +2,11 @@
 
 use std::{
     io::{BufRead as _, BufReader},
-    process::{Command, Stdio},
+    process::Stdio,
 };
 
 use anyhow::{Context as _, Result, ensure};
-use walrus_tests::{Addresses, Node, NodeSettings, folder, program};
+use walrus_tests::{Addresses, Node, NodeSettings, command, folder};
 
 use super::{Operator, make_certificates};
 
@@ -15,7 +15,7 @@ fn a_join_token_brings_one_node_into_the_cluster() -> Result<()> {
     let dir = folder()?;
     let certs = make_certificates(dir.path())?;
     let own = dir.path().join("own");
-    let mut invitation = Command::new(program("walrusctl")?)
+    let mut invitation = command("walrusctl")?
         .args("tls invite n2 --listen 127.0.0.1:0 --minutes 2".split(' '))
         .env("WALRUS_TLS_DIR", &certs)
         .stdout(Stdio::piped())
@@ -29,12 +29,12 @@ fn a_join_token_brings_one_node_into_the_cluster() -> Result<()> {
 
     let guessed = format!("walrus-join-{}@{address}", "A".repeat(43));
     for (wrong, expected) in [(&*guessed, "another token"), ("hello", "no join token")] {
-        let (_, said) = nobody.fails(&join, wrong)?;
+        let said = nobody.fails(&join, wrong)?.err;
         ensure!(said.contains(expected), "{said}");
     }
     nobody.ok(&join, &token)?;
     ensure!(invitation.wait()?.success());
-    let (_, said) = nobody.fails(&join, &token)?;
+    let said = nobody.fails(&join, &token)?.err;
     ensure!(said.contains("works once"), "{said}");
 
     let first = NodeSettings::default().flag("--tls-dir", certs.display());
@@ -47,7 +47,7 @@ fn a_join_token_brings_one_node_into_the_cluster() -> Result<()> {
     let nodes = admin.ok("node list", "")?;
     ensure!(nodes.contains("n1") && nodes.contains("n2"), "{nodes}");
 
-    let (_, said) = admin.fails("tls invite n3 --listen 127.0.0.1:0 --minutes 0", "")?;
+    let said = admin.fails("tls invite n3 --listen 127.0.0.1:0 --minutes 0", "")?.err;
     ensure!(said.contains("has expired"), "{said}");
     Ok(())
 }

@@ -7,7 +7,8 @@ use std::{
 };
 
 use anyhow::{Result, ensure};
-use walrus_tests::{Node, NodeSettings, folder, load::until};
+use walrus_testing::wait::until;
+use walrus_tests::{Node, NodeSettings, folder};
 
 use super::by_hand::{Secured, is_served, key_set, log_in, token};
 
@@ -75,10 +76,10 @@ fn a_new_key_is_read_without_a_restart_and_a_broken_key_set_changes_nothing() ->
     until("the warning", || secured.node.log().contains("cannot read oauth.key-set"))?;
     ensure!(accepts(1));
     let health = || secured.admin.run("cluster health", "");
-    ensure!(String::from_utf8(health()?.stdout)?.contains("cannot read oauth.key-set"));
+    ensure!(health()?.out.contains("cannot read oauth.key-set"));
     fs::write(&secured.key_set, key_set(2))?;
     ensure!(accepts(2), "the first token of a new key is refused");
-    ensure!(!String::from_utf8(health()?.stdout)?.contains("oauth.key-set"));
+    ensure!(!health()?.out.contains("oauth.key-set"));
     ensure!(!accepts(1), "a withdrawn key is accepted");
     Ok(())
 }
@@ -135,10 +136,8 @@ fn a_stream_of_the_admin_port_ends_with_its_token() -> Result<()> {
 fn an_open_admin_port_serves_requests_with_the_login_of_a_proxy() -> Result<()> {
     let dir = folder()?;
     let node = Node::start(&dir.path().join("n1"), NodeSettings::default())?;
-    let mut stream = TcpStream::connect(node.admin_address())?;
-    stream.write_all(b"GET /metrics HTTP/1.0\r\nAuthorization: Bearer of-a-proxy\r\n\r\n")?;
-    let mut status = String::new();
-    BufReader::new(stream).read_line(&mut status)?;
-    ensure!(status.contains(" 200 "), "{status}");
+    let response =
+        node.admin().send("GET", "/metrics", &["Authorization: Bearer of-a-proxy"], "")?;
+    ensure!(response.status == 200, "{response:?}");
     Ok(())
 }

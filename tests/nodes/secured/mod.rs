@@ -11,11 +11,18 @@ use std::{
     io::Write as _,
     os::unix::fs::OpenOptionsExt as _,
     path::{Path, PathBuf},
-    process::{Command, Output, Stdio},
 };
 
 use anyhow::{Context as _, Result, ensure};
-use walrus_tests::{Addresses, Node, NodeSettings, folder, load::until, program};
+use walrus_testing::{
+    http::Response,
+    process::{self, Outcome},
+    wait::eventually,
+};
+use walrus_tests::{Addresses, Node, NodeSettings, command, folder};
+
+/// The exit status of `walrusctl` when a login or a permission is missing.
+const DENIED: i32 = 4;
 
 /// `walrusctl` for a cluster, as one of its users.
 struct Operator {
@@ -33,37 +40,44 @@ impl Operator {
         Self { endpoints: endpoints.join(","), login: login.collect() }
     }
 
-    fn run(&self, command: &str, input: &str) -> Result<Output> {
-        let mut walrusctl = Command::new(program("walrusctl")?);
+    fn run(&self, line: &str, input: &str) -> Result<Outcome> {
+        let mut walrusctl = command("walrusctl")?;
         if !self.endpoints.is_empty() {
             walrusctl.env("WALRUS_ENDPOINTS", &self.endpoints);
         }
-        let mut child = walrusctl
-            .args(command.split(' '))
-            .envs(self.login.iter().map(|(name, value)| (name, value)))
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()?;
-        // A command that fails at once does not read it.
-        drop(child.stdin.take().context("a pipe")?.write_all(input.as_bytes()));
-        Ok(child.wait_with_output()?)
+        walrusctl.args(line.split(' ')).envs(self.login.iter().map(|(name, value)| (name, value)));
+        process::feed(&mut walrusctl, input.as_bytes())
     }
 
     /// Standard output of a command that succeeds.
-    fn ok(&self, command: &str, input: &str) -> Result<String> {
-        let output = self.run(command, input)?;
-        let said = String::from_utf8_lossy(&output.stderr);
-        ensure!(output.status.success(), "walrusctl {command}: {said}");
-        Ok(String::from_utf8(output.stdout)?)
+    fn ok(&self, line: &str, input: &str) -> Result<String> {
+        self.run(line, input)?.text().with_context(|| format!("walrusctl {line}"))
     }
 
-    /// The exit status of a command that fails, with what it said.
-    fn fails(&self, command: &str, input: &str) -> Result<(Option<i32>, String)> {
-        let output = self.run(command, input)?;
-        let said = String::from_utf8(output.stderr)?;
-        ensure!(!output.status.success(), "walrusctl {command} succeeded: {said}");
-        Ok((output.status.code(), said))
+    /// Runs a command that must fail.
+    fn fails(&self, line: &str, input: &str) -> Result<Outcome> {
+        let outcome = self.run(line, input)?;
+        ensure!(outcome.status != 0, "walrusctl {line} succeeded: {outcome:?}");
+        Ok(outcome)
+    }
+
+    /// Runs a command that must be denied, with a message that contains `part`.
+    fn is_denied(&self, line: &str, input: &str, part: &str) -> Result<()> {
+        let outcome = self.run(line, input)?;
+        ensure!(
+            outcome.status == DENIED && outcome.err.contains(part),
+            "walrusctl {line}: {outcome:?}"
+        );
+        Ok(())
+    }
+
+    /// Waits until the standard output of a command contains `part`.
+    fn until_prints(&self, line: &str, part: &str) -> Result<()> {
+        eventually(part, || {
+            let outcome = self.run(line, "")?;
+            ensure!(outcome.out.contains(part), "walrusctl {line}: {outcome:?}");
+            Ok(())
+        })
     }
 }
 
@@ -122,30 +136,24 @@ fn each_user_does_what_the_rules_and_the_role_allow() -> Result<()> {
     let read = alice.ok(&format!("consume orders {kafka}"), "")?;
     ensure!(read.contains("paid"), "{read}");
 
-    let (status, said) = alice.fails(&format!("produce secret {kafka}"), "paid\n")?;
-    ensure!(status == Some(4) && said.contains("walrusctl acl allow"), "{status:?} {said}");
-    let (status, said) = alice.fails("acl allow alice all topic:*", "")?;
-    ensure!(status == Some(4) && said.contains("walrusctl user role alice"), "{status:?} {said}");
-    let (status, said) = admin.fails("acl test alice write topic:secret", "")?;
-    ensure!(status == Some(4) && said.contains("no rule allows it"), "{status:?} {said}");
+    alice.is_denied(&format!("produce secret {kafka}"), "paid\n", "walrusctl acl allow")?;
+    alice.is_denied("acl allow alice all topic:*", "", "walrusctl user role alice")?;
+    admin.is_denied("acl test alice write topic:secret", "", "no rule allows it")?;
 
     admin.ok("user role alice viewer", "")?;
     alice.ok("topic list", "")?;
-    let (status, _) = alice.fails("user delete alice --yes", "")?;
-    ensure!(status == Some(4), "a viewer changes nothing: {status:?}");
+    alice.is_denied("user delete alice --yes", "", "").context("a viewer changes nothing")?;
 
     let mallory = context(&nodes[0], &certs, "mallory", "correct horse")?;
     let shell = format!("shell --addr {}", nodes[0].bootstrap());
     for command in [format!("produce orders {kafka}"), shell] {
-        let (status, said) = mallory.fails(&command, "STATE orders\n")?;
-        let is_refused = status == Some(4) && said.contains("user or password");
-        ensure!(is_refused, "{command}: {status:?} {said}");
+        mallory.is_denied(&command, "STATE orders\n", "user or password")?;
     }
 
     admin.ok("user delete alice --yes", "")?;
-    let (status, _) = alice.fails(&format!("produce orders {kafka}"), "paid\n")?;
-    ensure!(status == Some(4), "a deleted user is nobody: {status:?}");
-    Ok(())
+    alice
+        .is_denied(&format!("produce orders {kafka}"), "paid\n", "")
+        .context("a deleted user is nobody")
 }
 
 #[test]
@@ -157,13 +165,12 @@ fn without_tls_or_login_a_secured_node_tells_only_whether_it_is_ready() -> Resul
     for (path, expected) in
         [("/healthz", 200), ("/readyz", 200), ("/metrics", 401), ("/v1/cluster", 401)]
     {
-        let (status, body) = nodes[0].admin_get(path)?;
+        let Response { status, body, .. } = nodes[0].admin().get(path)?;
         ensure!(status == expected, "{path}: {status} {body}");
     }
     let nobody = Operator::at(&nodes, &[]);
     nobody.ok("node ready", "")?;
-    let (status, said) = nobody.fails("topic list", "")?;
-    ensure!(status == Some(4) && said.contains("this port uses TLS"), "{status:?} {said}");
+    nobody.is_denied("topic list", "", "this port uses TLS")?;
     Ok(())
 }
 
@@ -174,15 +181,10 @@ fn a_node_uses_new_certificates_after_sighup_and_reports_their_end() -> Result<(
     let settings = NodeSettings::default().flag("--tls-dir", certs.display());
     let nodes = [Node::start(&dir.path().join("n1"), settings)?];
     let admin = Operator::at(&nodes, &[("WALRUS_TLS_DIR", &certs)]);
-    let health = || admin.run("cluster health -o json", "");
-    ensure!(!String::from_utf8(health()?.stdout)?.contains("certificate_expires"));
+    ensure!(!admin.run("cluster health -o json", "")?.out.contains("certificate_expires"));
     admin.ok("tls rotate --days 5", "")?;
     nodes[0].signal("HUP")?;
-    until("the warning that the certificate expires", || {
-        health()
-            .is_ok_and(|told| String::from_utf8_lossy(&told.stdout).contains("certificate_expires"))
-    })?;
-    Ok(())
+    admin.until_prints("cluster health -o json", "certificate_expires")
 }
 
 #[test]
@@ -199,7 +201,7 @@ fn health_reports_the_end_of_the_certificate_between_nodes_too() -> Result<()> {
     let nodes = [Node::start(&dir.path().join("n1"), settings)?];
     let health =
         Operator::at(&nodes, &[("WALRUS_TLS_DIR", &certs)]).run("cluster health -o json", "")?;
-    ensure!(String::from_utf8(health.stdout)?.contains("certificate_expires"));
+    ensure!(health.out.contains("certificate_expires"));
     Ok(())
 }
 
@@ -225,9 +227,10 @@ fn a_running_cluster_is_secured_node_by_node() -> Result<()> {
     let anybody = Operator::at(&nodes, &[]);
     let admin = Operator::at(&nodes, &[("WALRUS_TLS_DIR", &certs)]);
     let all_serve = |operator: &Operator| {
-        until("three healthy nodes", || {
-            let list = operator.ok("node list", "").unwrap_or_default();
-            list.matches(" active ").count() == 3 && operator.ok("cluster health", "").is_ok()
+        eventually("three healthy nodes", || {
+            let list = operator.ok("node list", "")?;
+            ensure!(list.matches(" active ").count() == 3, "{list}");
+            operator.ok("cluster health", "")
         })
     };
     all_serve(&anybody)?;
@@ -258,7 +261,5 @@ fn a_running_cluster_is_secured_node_by_node() -> Result<()> {
     for (text, count) in [("before", 1), ("meanwhile", 3), ("with TLS", 1), ("after", 3)] {
         ensure!(read.matches(text).count() == count, "{text}: {read}");
     }
-    let (status, said) = anybody.fails(&format!("produce orders {kafka}"), "x\n")?;
-    ensure!(status.is_some(), "{said}");
-    Ok(())
+    anybody.fails(&format!("produce orders {kafka}"), "x\n").map(drop)
 }

@@ -1,34 +1,29 @@
 //! What the admin port takes, and from whom.
 
-use std::{
-    io::{Read as _, Write as _},
-    net::TcpStream,
-    time::Duration,
-};
-
 use anyhow::{Context as _, Result};
 use serde_json::Value;
 use walrus_tests::{Node, NodeSettings};
 
-/// Status and body of an answer to a request that is written by hand.
-fn ask(node: &Node, head: &str, body: &str) -> Result<(u16, Value)> {
-    let mut stream = TcpStream::connect(node.admin_address())?;
-    stream.set_read_timeout(Some(Duration::from_secs(20)))?;
-    // A node that refuses by the head alone may close before it has read the body.
-    drop(write!(stream, "{head}\r\nhost: localhost\r\nconnection: close\r\n\r\n{body}"));
-    let mut text = String::new();
-    stream.read_to_string(&mut text)?;
-    let (answer, body) = text.split_once("\r\n\r\n").context("no answer")?;
-    let status = answer.split(' ').nth(1).context("no status")?.parse()?;
-    Ok((status, serde_json::from_str(body).with_context(|| text.clone())?))
+const JSON: &str = "content-type: application/json";
+
+/// The status and the document of the response to any request.
+fn ask(
+    node: &Node,
+    method: &str,
+    path: &str,
+    headers: &[&str],
+    body: &str,
+) -> Result<(u16, Value)> {
+    let response = node.admin().send(method, path, headers, body)?;
+    Ok((response.status, response.json()?))
 }
 
-fn post(node: &Node, path: &str, more: &str, body: &str) -> Result<(u16, Value)> {
-    let head = format!(
-        "POST {path} HTTP/1.1\r\ncontent-type: application/json\r\ncontent-length: {}{more}",
-        body.len()
-    );
-    ask(node, &head, body)
+fn get(node: &Node, path: &str) -> Result<(u16, Value)> {
+    ask(node, "GET", path, &[], "")
+}
+
+fn post(node: &Node, path: &str, body: &str) -> Result<(u16, Value)> {
+    ask(node, "POST", path, &[JSON], body)
 }
 
 #[test]
@@ -40,10 +35,11 @@ fn requests_are_taken_in_one_form_only() -> Result<()> {
     let check = |(status, body): (u16, Value), expected: u16, code: &str| {
         assert_eq!((status, &body["error"]["code"]), (expected, &code.into()), "{body}");
     };
-    assert_eq!(post(&node, plans, "", same)?.0, 200);
-    check(post(&node, plans, "\r\norigin: http://evil.example", same)?, 403, "forbidden");
-    let plain = "POST /v1/plans HTTP/1.1\r\ncontent-type: text/plain\r\ncontent-length: 8";
-    check(ask(&node, plain, r#"{"to":1}"#)?, 415, "unsupported_media_type");
+    assert_eq!(post(&node, plans, same)?.0, 200);
+    let from_a_page = [JSON, "origin: http://evil.example"];
+    check(ask(&node, "POST", plans, &from_a_page, same)?, 403, "forbidden");
+    let plain = ["content-type: text/plain"];
+    check(ask(&node, "POST", plans, &plain, r#"{"to":1}"#)?, 415, "unsupported_media_type");
     for body in [
         "",
         "{",
@@ -55,16 +51,16 @@ fn requests_are_taken_in_one_form_only() -> Result<()> {
         r#"{"verb":"rollover","which":"some"}"#,
         "\u{0}",
     ] {
-        check(post(&node, plans, "", body)?, 400, "bad_request");
+        check(post(&node, plans, body)?, 400, "bad_request");
     }
     let long = format!(r#"{{"to":1,"more":"{}"}}"#, "x".repeat(600 << 10));
-    check(post(&node, plans, "", &long)?, 413, "too_large");
+    check(post(&node, plans, &long)?, 413, "too_large");
     let deep = "[".repeat(100_000);
-    check(post(&node, plans, "", &deep)?, 400, "bad_request");
+    check(post(&node, plans, &deep)?, 400, "bad_request");
 
-    check(ask(&node, "GET /v1/plans HTTP/1.1", "")?, 405, "method_not_allowed");
-    check(ask(&node, "DELETE /v1/nodes HTTP/1.1", "")?, 405, "method_not_allowed");
-    let (status, nothing) = ask(&node, "GET /v1/nothing HTTP/1.1", "")?;
+    check(get(&node, "/v1/plans")?, 405, "method_not_allowed");
+    check(ask(&node, "DELETE", "/v1/nodes", &[], "")?, 405, "method_not_allowed");
+    let (status, nothing) = get(&node, "/v1/nothing")?;
     let routes = nothing["routes"].as_array().context("a list")?;
     assert!(routes.contains(&"POST /v1/plans".into()), "{nothing}");
     check((status, nothing), 404, "not_found");
@@ -76,22 +72,22 @@ fn requests_are_taken_in_one_form_only() -> Result<()> {
         "/v1/topics/a/partitions/x/segments",
         "/v1/topics/%ff/partitions/0/segments",
     ] {
-        check(ask(&node, &format!("GET {path} HTTP/1.1"), "")?, 400, "bad_request");
+        check(get(&node, path)?, 400, "bad_request");
     }
     for path in ["/v1/plans/x", "/v1/plans/123", "/v1/operations/x", "/v1/operations/-1"] {
-        check(ask(&node, &format!("GET {path} HTTP/1.1"), "")?, 400, "bad_request");
+        check(get(&node, path)?, 400, "bad_request");
     }
-    check(ask(&node, "GET /v1/plans/00000000009c HTTP/1.1", "")?, 409, "expired");
-    check(post(&node, "/v1/plans/00000000009c/run", "", "{}")?, 409, "expired");
-    let (status, plan) = post(&node, plans, "", r#"{"verb":"drain","node":1}"#)?;
+    check(get(&node, "/v1/plans/00000000009c")?, 409, "expired");
+    check(post(&node, "/v1/plans/00000000009c/run", "{}")?, 409, "expired");
+    let (status, plan) = post(&node, plans, r#"{"verb":"drain","node":1}"#)?;
     assert_eq!((status, &plan["danger"]), (200, &"severe".into()), "{plan}");
     let run = format!("/v1/plans/{}/run", plan["id"].as_str().context("an id")?);
     for body in ["{}", r#"{"confirm":"1"}"#, r#"{"confirm":"n2"}"#] {
-        check(post(&node, &run, "", body)?, 409, "not_confirmed");
+        check(post(&node, &run, body)?, 409, "not_confirmed");
     }
-    check(post(&node, &run, "", r#"{"confirm":"n1"}"#)?, 409, "last_node");
+    check(post(&node, &run, r#"{"confirm":"n1"}"#)?, 409, "last_node");
     let nowhere = r#"{"verb":"rollover","which":{"these":[{"topic":"nope"}]}}"#;
-    check(post(&node, plans, "", nowhere)?, 404, "not_found");
+    check(post(&node, plans, nowhere)?, 404, "not_found");
     Ok(())
 }
 
@@ -106,7 +102,7 @@ fn a_list_is_read_a_page_at_a_time() -> Result<()> {
     let mut found = Vec::new();
     let mut after = String::new();
     loop {
-        let (_, page) = ask(&node, &format!("GET /v1/partitions?limit=1{after} HTTP/1.1"), "")?;
+        let (_, page) = get(&node, &format!("/v1/partitions?limit=1{after}"))?;
         for item in page["items"].as_array().context("a list")? {
             found.push(item["topic"].as_str().context("a name")?.to_owned());
         }
@@ -114,9 +110,9 @@ fn a_list_is_read_a_page_at_a_time() -> Result<()> {
         after = format!("&after={next}");
     }
     assert_eq!(found, ["a", "a.b", "b", "c"]);
-    let (_, one) = ask(&node, "GET /v1/partitions?topic=a.b&leader=n1 HTTP/1.1", "")?;
+    let (_, one) = get(&node, "/v1/partitions?topic=a.b&leader=n1")?;
     assert_eq!(one["items"].as_array().map(Vec::len), Some(1));
-    let (_, none) = ask(&node, "GET /v1/partitions?leader=2 HTTP/1.1", "")?;
+    let (_, none) = get(&node, "/v1/partitions?leader=2")?;
     assert_eq!(none["items"].as_array().map(Vec::len), Some(0));
     Ok(())
 }

@@ -7,7 +7,6 @@ mod restores;
 use std::{
     fs,
     path::{Path, PathBuf},
-    process::{Command, Output},
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
@@ -17,16 +16,19 @@ use rdkafka::{
     consumer::{BaseConsumer, CommitMode, Consumer as _},
 };
 use serde_json::Value;
+use walrus_testing::{
+    process::{self, Outcome},
+    wait::{eventually, until},
+};
 use walrus_tests::{
-    Addresses, Cluster, configured, files, folder,
-    load::{self, Load, until},
+    Addresses, Cluster, NodeSettings, files, folder,
+    load::{self, Load},
     offsets, program, reading,
     transactions::{RawProducer, fetch},
 };
 use walrus_types::{TimestampMs, time::Utc};
 
 use crate::tool;
-use crate::tool::Ran;
 
 const KAFKA_STORAGE_ERROR: i16 = 56;
 const NO_TAILS: &str = "tail-ms: 0";
@@ -47,7 +49,7 @@ fn start(folder: &Path, addresses: &[Addresses], bucket: &str, awaits: bool) -> 
          groups: {{ offsets-partitions: 2, spent-records-max: 10 }}\ntransactions: {{ partitions: 1 }}\n\
          bucket: {{ snapshot-ms: 200, {bucket} }}"
     );
-    let settings = configured(folder, &yaml)?;
+    let settings = NodeSettings::with(&yaml);
     let count = addresses.len();
     if !awaits {
         return Cluster::start_at(folder, addresses.to_vec(), &settings);
@@ -77,18 +79,17 @@ impl World {
         format!("file://{}", self.bucket().display())
     }
 
-    fn feed(&self, line: &str, input: &str) -> Result<Ran> {
+    fn feed(&self, line: &str, input: &str) -> Result<Outcome> {
         let args: Vec<_> = line.split(' ').collect();
         tool::run(self.cluster.node(1).admin_address(), &args, input.as_bytes())
     }
 
-    fn ctl(&self, line: &str) -> Result<Ran> {
+    fn ctl(&self, line: &str) -> Result<Outcome> {
         self.feed(line, "")
     }
 
     fn status(&self) -> Value {
-        let body = self.cluster.node(1).admin_get("/v1/bucket").map(|(_, body)| body);
-        serde_json::from_str(&body.unwrap_or_default()).unwrap_or_default()
+        self.cluster.node(1).admin().document("/v1/bucket").unwrap_or_default()
     }
 
     /// Writes a line, and seals its segment.
@@ -100,18 +101,19 @@ impl World {
     /// Waits until a restore would give partition 0 of `topic` this end.
     fn until_planned(&self, topic: &str, end: i64) -> Result<()> {
         let plan = format!("cluster restore {} --plan -o json", self.url());
-        let is_there =
-            || self.ctl(&plan).and_then(Ran::json).is_ok_and(|it| ends(&it, topic) == [end]);
-        until(&format!("offset {end} of {topic} in the bucket"), is_there).map(drop)
+        eventually(&format!("offset {end} of {topic} in the bucket"), || {
+            let ends = ends(&self.ctl(&plan)?.json()?, topic);
+            ensure!(ends == [end], "the plan has the ends {ends:?}");
+            Ok(())
+        })
     }
 
     /// Kills all nodes, and starts empty ones at their addresses. Returns the old ones.
     fn lose_all(&mut self, bucket: &str) -> Result<Cluster> {
         let running =
             self.cluster.ids().into_iter().filter(|id| self.cluster.node(*id).is_running());
-        for id in running.collect::<Vec<_>>() {
-            self.cluster.node_mut(id).kill()?;
-        }
+        let running: Vec<i32> = running.collect();
+        self.cluster.kill(running)?;
         let new = start(
             &self.folder.path().join(self.started.to_string()),
             &self.addresses,
@@ -132,7 +134,9 @@ impl World {
         let mut found = Vec::new();
         let mut folders = vec![self.bucket()];
         while let Some(folder) = folders.pop() {
-            for path in fs::read_dir(folder).into_iter().flatten().flatten().map(|it| it.path()) {
+            for path in
+                fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
+            {
                 if path.is_dir() { folders.push(path) } else { found.push(path) }
             }
         }
@@ -158,7 +162,7 @@ fn flip(path: &Path) -> Result<()> {
     Ok(fs::write(path, bytes)?)
 }
 
-fn fails(ran: &Ran, text: &str) -> Result<()> {
+fn fails(ran: &Outcome, text: &str) -> Result<()> {
     ensure!(ran.status != 0 && ran.err.contains(text), "status {}: {}", ran.status, ran.err);
     Ok(())
 }
@@ -191,7 +195,10 @@ fn a_lost_cluster_comes_back_as_its_plan_says_and_its_clients_go_on() -> Result<
     let plan = world.ctl(&format!("cluster restore {} --plan -o json", world.url()))?.json()?;
     let restored = world.restore("")?;
     assert_eq!(restored["plan"], plan["plan"]);
-    assert_eq!([&plan, &restored].map(|it| it.to_string().contains("--take-over")), [true, false]);
+    assert_eq!(
+        [&plan, &restored].map(|task| task.to_string().contains("--take-over")),
+        [true, false]
+    );
     let read = load::read(&world.cluster.client(), &topics, &history)?.records_read;
     assert_eq!(ends(&plan, "orders").iter().sum::<i64>().unsigned_abs(), read);
     let rest = world.ctl("consume orders --group billing --format json")?.text()?;
@@ -221,15 +228,9 @@ fn a_tiered_topic_is_read_from_the_bucket_and_written_while_that_is_away() -> Re
     let away = world.folder.path().join("away");
     fs::rename(world.bucket(), &away)?;
     fs::write(world.bucket(), "not a folder")?;
-    until("a finding", || {
-        world
-            .cluster
-            .node(1)
-            .admin_get("/v1/cluster/health")
-            .is_ok_and(|it| it.1.contains("bucket_failing"))
-    })?;
+    world.cluster.node(1).admin().until_contains("/v1/cluster/health", "bucket_failing")?;
     let oldest = || fetch(world.cluster.node(1).client_address(), "orders", 0, false);
-    until("an error", || oldest().is_ok_and(|it| it.error_code == KAFKA_STORAGE_ERROR))?;
+    until("an error", || oldest().is_ok_and(|answer| answer.error_code == KAFKA_STORAGE_ERROR))?;
     writing.goes_on("without the bucket")?;
     ensure!(world.ctl("bucket status")?.text()?.contains(" of orders"));
     fs::remove_file(world.bucket())?;
@@ -276,13 +277,15 @@ fn at_a_cut_groups_skip_nothing_and_open_transactions_are_aborted() -> Result<()
         world.feed("produce t", "lost")?.text()?;
         world.ctl("consume t --group g")?.text()?;
     }
-    let log = || world.ctl("segment chain __consumer_offsets/1 -o json").and_then(Ran::json);
-    until("a shorter log of commits", || log().is_ok_and(|it| it["items"][0]["base"] != 0))?;
+    let log = || world.ctl("segment chain __consumer_offsets/1 -o json").and_then(Outcome::json);
+    until("a shorter log of commits", || log().is_ok_and(|chain| chain["items"][0]["base"] != 0))?;
     world.until_planned("t", 6)?;
 
     world.lose_all(NO_TAILS)?;
     assert_eq!(ends(&world.restore("")?, "t"), [6]);
-    until("the abort", || fetch(address, "t", 0, true).is_ok_and(|it| it.last_stable_offset == 7))?;
+    until("the abort", || {
+        fetch(address, "t", 0, true).is_ok_and(|answer| answer.last_stable_offset == 7)
+    })?;
     world.feed("produce t", "new")?.text()?;
     let read = reading::committed(&world.cluster.client(), "t", 1)?;
     assert_eq!(read.into_iter().filter_map(|one| one.value).collect::<String>(), "abnew");
@@ -323,7 +326,7 @@ fn a_restore_ends_at_its_time_or_before_damage_and_the_old_cluster_harms_nothing
     // The old cluster would delete its objects two seconds after their topic.
     world.cluster.node_mut(1).kill()?;
     let yaml = format!("segments: {{ check-ms: 50 }}\nbucket: {{ snapshot-ms: 200, {settings} }}");
-    old.node_mut(1).configure(configured(&world.folder.path().join("0"), &yaml)?);
+    old.node_mut(1).configure(NodeSettings::with(&yaml));
     old.node_mut(1).restart()?;
     let before = world.objects("bucket");
     world.seal_with("t", "d")?;
@@ -365,7 +368,7 @@ fn a_fork_outlives_its_source_and_deleted_records_go_after_the_window_or_a_purge
     let yaml =
         "segments: { check-ms: 50 }\nbucket: { tail-ms: 100, window-ms: 2000, roll-ms-max: 100 }";
     world.cluster.node_mut(1).terminate()?;
-    world.cluster.node_mut(1).configure(configured(&world.folder.path().join("0"), yaml)?);
+    world.cluster.node_mut(1).configure(NodeSettings::with(yaml));
     world.cluster.node_mut(1).restart()?;
     // The fork has three segments now, and nothing else is left.
     until("the deletions", || {
@@ -407,7 +410,7 @@ fn a_compacted_topic_comes_back_and_is_compacted_again() -> Result<()> {
     let write = |world: &World, lines: &str, left: &str| -> Result<()> {
         world.feed("produce t --key-separator :", lines)?.text()?;
         world.ctl("rollover t --yes --wait")?.text()?;
-        let read = || world.ctl("consume t").and_then(Ran::text);
+        let read = || world.ctl("consume t").and_then(Outcome::text);
         until("the compaction", || read().is_ok_and(|text| text == left))?;
         until("the uploads", || world.status()["waiting"]["segments"] == 0).map(drop)
     };
@@ -455,7 +458,7 @@ fn a_read_only_cluster_follows_its_source_refuses_writes_and_leaves_the_bucket_a
     let mut until_read = |all: &str| {
         until(&format!("the committed records {all}"), || {
             let record = consumer.poll(Duration::from_millis(50)).and_then(Result::ok);
-            read.extend(record.as_ref().and_then(|it| it.payload_view::<str>()?.ok()));
+            read.extend(record.as_ref().and_then(|record| record.payload_view::<str>()?.ok()));
             read == all
         })
     };
@@ -473,13 +476,15 @@ fn a_read_only_cluster_follows_its_source_refuses_writes_and_leaves_the_bucket_a
 
     source.ctl("topic delete gone --yes")?.text()?;
     source.ctl("topic create new --partitions 1")?.text()?;
-    let is_served = |line| until(line, || ctl(line).and_then(Ran::text).is_ok());
+    let is_served = |line| eventually(line, || ctl(line)?.text());
     is_served("consume new --partition 0")?;
     source.ctl("topic add-partitions new --to 2 --yes")?.text()?;
     is_served("consume new --partition 1")?;
     source.feed("produce new --partition 1", "n")?.text()?;
     source.ctl("rollover new --yes --wait")?.text()?;
-    until("the new topic", || ctl("consume new").and_then(Ran::text).is_ok_and(|it| it == "n\n"))?;
+    until("the new topic", || {
+        ctl("consume new").and_then(Outcome::text).is_ok_and(|read| read == "n\n")
+    })?;
     ensure!(!ctl("topic list")?.text()?.contains("gone"));
     ctl("cluster health --wait")?.text()?;
     assert_eq!((fs::read_dir(source.bucket())?.count(), source.objects("claims").len()), (1, 1));
@@ -492,23 +497,22 @@ fn a_drill_reads_from_a_node_of_its_own_and_fails_on_damage() -> Result<()> {
     let world = World::new(1, NO_TAILS)?;
     let temporary = world.folder.path().join("temporary");
     fs::create_dir(&temporary)?;
-    let drill = || -> Result<Output> {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_walrusctl"));
+    let drill = || {
+        let mut command = tool::walrusctl();
         command.args(["bucket", "drill", &world.url(), "-o", "json", "--answer-timeout", "4s"]);
         // The settings of the shell are not those of its node.
         command.env("WALRUS_LOGIN", "scram");
-        Ok(command.env("WALRUSD", program("walrusd")?).env("TMPDIR", &temporary).output()?)
+        process::run(command.env("WALRUSD", program("walrusd")?).env("TMPDIR", &temporary))
     };
     world.ctl("topic create t --partitions 1")?.text()?;
     world.seal_with("t", "a")?;
     world.until_planned("t", 1)?;
-    let drilled = drill()?;
-    let result: Value = serde_json::from_slice(&drilled.stdout).context(format!("{drilled:?}"))?;
+    let result = drill()?.json()?;
     ensure!(ends(&result, "t") == [1] && result["partitions_read"] == 1, "{result}");
     flip(&world.objects("seg")[0])?;
     let drilled = drill()?;
-    ensure!(String::from_utf8_lossy(&drilled.stderr).contains("damaged"), "{drilled:?}");
-    ensure!(!drilled.status.success() && fs::read_dir(&temporary)?.count() == 0);
+    ensure!(drilled.err.contains("damaged"), "{drilled:?}");
+    ensure!(drilled.status != 0 && fs::read_dir(&temporary)?.count() == 0);
     Ok(())
 }
 
@@ -567,7 +571,9 @@ fn a_read_only_cluster_follows_compaction_and_retention() -> Result<()> {
     assert_eq!(ctl("consume t")?, "1\n2\n3\n");
     for (configs, left) in [("compact", "2\n3\n"), ("delete --set retention.ms=1", "")] {
         source.ctl(&format!("topic alter t --yes --set cleanup.policy={configs}"))?.text()?;
-        until(&format!("the effect of {configs}"), || ctl("consume t").is_ok_and(|it| it == left))?;
+        until(&format!("the effect of {configs}"), || {
+            ctl("consume t").is_ok_and(|read| read == left)
+        })?;
     }
     Ok(())
 }

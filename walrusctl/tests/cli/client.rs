@@ -1,26 +1,14 @@
 //! Who is connected, as any node and the real `walrusctl` tell it.
 
-use std::{
-    process::{Command, Output, Stdio},
-    time::{Duration, Instant},
-};
-
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
+use walrus_testing::wait::eventually;
 use walrus_tests::{Cluster, Node, NodeSettings, raw::RawClient, text::TextClient};
 
-fn ctl(node: &Node, args: &[&str]) -> Result<Output> {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_walrusctl"));
-    command.args(["--endpoint", &node.admin_address().to_string()]).args(args);
-    let output = command.stdin(Stdio::null()).output()?;
-    let error = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{args:?}: {}: {error}", output.status);
-    Ok(output)
-}
+use crate::tool::{document, done};
 
 fn list(node: &Node, more: &[&str]) -> Result<Value> {
-    let output = ctl(node, &[&["client", "list", "-o", "json"], more].concat())?;
-    Ok(serde_json::from_slice(&output.stdout)?)
+    document(node, &[&["client", "list"], more].concat())
 }
 
 /// ApiVersions 3 of a client that says what it is.
@@ -42,15 +30,6 @@ fn hello(client_id: &str, software: &str, version: &str) -> Vec<u8> {
         &[0],
     ]
     .concat()
-}
-
-/// Looks until it is as it should be.
-fn until(what: &str, mut is_right: impl FnMut() -> Result<bool>) -> Result<()> {
-    let began = Instant::now();
-    while !is_right()? {
-        ensure!(began.elapsed() < Duration::from_secs(30), "{what} did not come");
-    }
-    Ok(())
 }
 
 #[test]
@@ -89,14 +68,14 @@ fn who_is_connected_is_listed_by_any_node_and_gone_when_it_went() -> Result<()> 
     let first = list(cluster.node(1), &["--limit", "1"])?;
     assert_eq!(first["items"].as_array().map(Vec::len), Some(1), "{first}");
     assert!(first["next"].is_string(), "{first}");
-    let shown = ctl(cluster.node(1), &["client", "list"])?;
-    let shown = String::from_utf8(shown.stdout)?;
+    let shown = done(cluster.node(1), "client list")?;
     assert!(shown.contains("librdkafka 2.12.1") && !shown.contains('\u{1b}'), "{shown:?}");
 
     drop(kafka);
-    until("the end of the connection", || {
+    eventually("the end of the connection", || {
         let left = list(cluster.node(1), &["--node", "2"])?;
-        Ok(left["items"].as_array().is_some_and(Vec::is_empty))
+        ensure!(left["items"].as_array().is_some_and(Vec::is_empty), "{left}");
+        Ok(())
     })?;
 
     // A node that does not answer is named, and the rest is told.

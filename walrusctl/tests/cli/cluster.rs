@@ -1,25 +1,15 @@
 //! The real `walrusctl` against three real nodes.
 
-use std::{
-    process::{Command, Stdio},
-    time::{Duration, Instant},
-};
-
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
+use walrus_testing::wait::eventually;
 use walrus_tests::{Cluster, NodeSettings, text::TextClient};
+
+use crate::tool::document;
 
 /// Runs it through node `through` and reads the document that it shows.
 fn ctl(cluster: &Cluster, through: i32, args: &[&str]) -> Result<Value> {
-    let output = Command::new(env!("CARGO_BIN_EXE_walrusctl"))
-        .args(["-o", "json", "--endpoint"])
-        .arg(cluster.node(through).admin_address().to_string())
-        .args(args)
-        .stdin(Stdio::null())
-        .output()?;
-    let error = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{args:?}: {}: {error}", output.status);
-    serde_json::from_slice(&output.stdout).with_context(|| format!("{args:?}"))
+    document(cluster.node(through), args)
 }
 
 fn node(cluster: &Cluster, through: i32, id: i32) -> Result<Value> {
@@ -42,10 +32,7 @@ fn a_node_is_emptied_brought_back_and_taken_out() -> Result<()> {
     }
 
     // Node 2 hears of the last one a moment later.
-    let began = Instant::now();
-    while let Err(why) = ctl(&cluster, 2, &["segment", "chain", "f/0"]) {
-        ensure!(began.elapsed() < Duration::from_secs(20), "{why}");
-    }
+    eventually("the last topic", || ctl(&cluster, 2, &["segment", "chain", "f/0"]))?;
 
     // Each partition is rolled by whoever leads it, whichever node is asked.
     let done = ctl(&cluster, 2, &["rollover", "--all", "--rate", "100/s", "--yes", "--wait"])?;

@@ -3,14 +3,15 @@
 use std::{
     net::{Ipv4Addr, TcpListener},
     path::Path,
-    process::{Command, Stdio},
+    process::Command,
     time::{Duration, Instant},
 };
 
 use anyhow::{Context as _, Result, ensure};
+use walrus_testing::process;
 use walrus_tests::{Node, NodeSettings, left_out, terminal::Terminal, text::TextClient};
 
-const WALRUSCTL: &str = env!("CARGO_BIN_EXE_walrusctl");
+use crate::tool::{WALRUSCTL, walrusctl};
 
 /// What is typed up to Tab, and what must follow.
 const CASES: [(&str, &str); 8] = [
@@ -26,7 +27,7 @@ const CASES: [(&str, &str); 8] = [
 
 /// Types each case in a shell that has loaded its script, and looks at the line.
 fn check(shell: &str, arguments: &[&str], load: &str) -> Result<()> {
-    if Command::new(shell).arg("--version").output().is_err() {
+    if process::run(Command::new(shell).arg("--version")).is_err() {
         return left_out::cannot_run(&format!("{shell} is not on this machine"));
     }
     let folder = tempfile::tempdir()?;
@@ -91,14 +92,14 @@ fn a_cluster_that_does_not_answer_costs_half_a_second_and_no_word() -> Result<()
     let silent = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
     let endpoint = silent.local_addr()?.to_string();
     for words in [["node", "drain", ""], ["group", "get", "a"], ["segment", "chain", "a/"]] {
-        let mut command = Command::new(WALRUSCTL);
+        let mut command = walrusctl();
         command.args(["__complete", "fish", "walrusctl", "--endpoint", &endpoint]).args(words);
         let began = Instant::now();
-        let ran = command.stdin(Stdio::null()).output()?;
-        ensure!(ran.status.success() && ran.stderr.is_empty(), "{words:?}: {ran:?}");
+        let ran = process::run(&mut command)?;
+        ensure!(ran.status == 0 && ran.err.is_empty(), "{words:?}: {ran:?}");
         // The default for an answer is 15 seconds, which this must not wait for.
         ensure!(began.elapsed() < Duration::from_secs(15), "{words:?}: {:?}", began.elapsed());
-        let out = String::from_utf8(ran.stdout)?;
+        let out = ran.out;
         assert!(out.lines().all(|line| line.starts_with('-')), "{words:?}: {out}");
     }
     Ok(())

@@ -1,8 +1,9 @@
 //! The cluster as a file, and the journal's way back from each change.
 
 use anyhow::{Context as _, Result, ensure};
+use walrus_testing::process;
 
-use crate::tool::{World, done, expect, say};
+use crate::tool::{WALRUSCTL, World, done, expect, say};
 
 const FILE: &str = "\
 settings: {topics.retention-ms: 3d}
@@ -20,8 +21,8 @@ quotas:
 
 #[test]
 fn an_export_makes_an_empty_cluster_equal_and_outlives_a_crash() -> Result<()> {
-    let first = World::with("")?;
-    let mut second = World::with("")?;
+    let first = World::new()?;
+    let mut second = World::new()?;
     assert_eq!(say(&first.node, "diff -f -", FILE)?.status, 10);
     say(&first.node, "apply -f - --yes", FILE)?.text()?;
     let exported = done(&first.node, "export")?;
@@ -51,7 +52,7 @@ fn an_export_makes_an_empty_cluster_equal_and_outlives_a_crash() -> Result<()> {
 
 #[test]
 fn nothing_is_deleted_without_prune_and_a_typed_confirmation() -> Result<()> {
-    let world = World::with("")?;
+    let world = World::new()?;
     let node = &world.node;
     say(node, "apply -f - --yes", FILE)?.text()?;
     say(node, "produce 007/0", "a\n")?.text()?;
@@ -82,18 +83,18 @@ fn nothing_is_deleted_without_prune_and_a_typed_confirmation() -> Result<()> {
 
 #[test]
 fn a_plan_does_not_delete_a_later_topic_of_the_same_name() -> Result<()> {
-    let world = World::with("")?;
+    let world = World::new()?;
     done(&world.node, "topic create a")?;
     let plan = say(&world.node, "topic delete a --yes -o json", "")?.json()?;
     done(&world.node, "topic create a")?;
     let request = serde_json::json!({ "edits": plan["plan"]["edits"] });
-    assert_eq!(world.node.admin_post("/v1/edits", &request.to_string())?.0, 409);
+    assert_eq!(world.node.admin().post("/v1/edits", &request.to_string())?.status, 409);
     Ok(())
 }
 
 #[test]
 fn the_command_in_the_journal_takes_a_change_back() -> Result<()> {
-    let world = World::with("")?;
+    let world = World::new()?;
     let node = &world.node;
     say(node, "apply -f - --yes", FILE)?.text()?;
     let before = done(node, "export")?;
@@ -121,9 +122,7 @@ fn the_command_in_the_journal_takes_a_change_back() -> Result<()> {
             "walrusctl() {{ \"$0\" --endpoint {} \"$@\" {yes}; }}; {undo}",
             node.admin_address()
         );
-        let ran = std::process::Command::new("sh")
-            .args(["-c", &script, env!("CARGO_BIN_EXE_walrusctl")])
-            .output()?;
+        let ran = process::run(process::command("sh").args(["-c", &script, WALRUSCTL]))?;
         assert_eq!(done(node, "export")?, before, "{undo}: {ran:?}");
     }
     Ok(())
@@ -131,7 +130,7 @@ fn the_command_in_the_journal_takes_a_change_back() -> Result<()> {
 
 #[test]
 fn a_literal_star_is_pointed_out_listed_apart_from_a_prefix_and_can_be_removed() -> Result<()> {
-    let world = World::with("")?;
+    let world = World::new()?;
     let node = &world.node;
     let file = "acls: [{permission: deny, principal: bob, operation: read, resource: topic, \
                 name: 'pay*', pattern: literal}]";
@@ -147,7 +146,7 @@ fn a_literal_star_is_pointed_out_listed_apart_from_a_prefix_and_can_be_removed()
 
 #[test]
 fn no_command_takes_a_retention_that_may_be_months() -> Result<()> {
-    let world = World::with("")?;
+    let world = World::new()?;
     let node = &world.node;
     done(node, "topic create old")?;
     let before = done(node, "export")?;
@@ -167,7 +166,7 @@ fn no_command_takes_a_retention_that_may_be_months() -> Result<()> {
 
 #[test]
 fn a_name_that_ends_in_a_star_needs_a_pattern_and_an_export_has_it() -> Result<()> {
-    let world = World::with("")?;
+    let world = World::new()?;
     let node = &world.node;
     for (fields, is_accepted) in [
         ("resource: topic, name: 'pay*'", false),

@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
+use walrus_testing::wait::{eventually, until};
 use walrus_tests::{
-    load::until,
     raw::RawClient,
     transactions::{RawProducer, fetch},
 };
@@ -26,12 +26,12 @@ fn producer(world: &World, has_v2: bool) -> Result<RawProducer> {
     RawProducer::init(world.node.client_address(), "pay/1", "t", has_v2, 600_000)
 }
 
-fn until_stable(world: &World, offset: i64) -> Result<Duration> {
-    let is_there = || {
-        fetch(world.node.client_address(), "t", 0, true)
-            .is_ok_and(|one| one.last_stable_offset == offset)
-    };
-    until("the last stable offset", is_there)
+fn until_stable(world: &World, offset: i64) -> Result<()> {
+    eventually(&format!("the last stable offset {offset}"), || {
+        let found = fetch(world.node.client_address(), "t", 0, true)?.last_stable_offset;
+        ensure!(found == offset, "it is {found}");
+        Ok(())
+    })
 }
 
 #[test]
@@ -46,16 +46,17 @@ fn an_open_transaction_is_listed_measured_and_aborted() -> Result<()> {
     let age = || {
         world
             .node
-            .admin_get("/v1/self/vitals")
-            .is_ok_and(|(_, stats)| !stats.contains(r#""stable_age_ms":0"#))
+            .admin()
+            .get("/v1/self/vitals")
+            .is_ok_and(|vitals| !vitals.body.contains(r#""stable_age_ms":0"#))
     };
     until("the age of the last stable offset", age)?;
 
     world.ctl(&["txn", "abort", "pay/1", "--dry-run"])?.text()?;
     assert_eq!(world.ctl(&["txn", "abort", "pay/1"])?.status, 2, "nobody has confirmed it");
-    let (status, _) =
-        world.node.admin_post("/v1/transactions/pay%2F1/abort", r#"{"started_ms":1}"#)?;
-    assert_eq!(status, 409, "another transaction was meant");
+    let aborted =
+        world.node.admin().post("/v1/transactions/pay%2F1/abort", r#"{"started_ms":1}"#)?;
+    assert_eq!(aborted.status, 409, "another transaction was meant");
     assert_eq!(world.ctl(&["txn", "describe", "pay/1", "-o", "json"])?.json()?["state"], "Ongoing");
     world.ctl(&["txn", "abort", "pay/1", "--yes"])?.text()?;
     until_stable(&world, 2)?;
@@ -86,7 +87,7 @@ fn a_hanging_transaction_is_a_finding_until_an_operator_aborts_it() -> Result<()
     until("the finding", || {
         world.node.metric("walrus_transactions_hanging").is_ok_and(|count| count == 1)
     })?;
-    let health = String::from_utf8(world.ctl(&["cluster", "health"])?.out)?;
+    let health = world.ctl(&["cluster", "health"])?.out;
     ensure!(health.contains("FAILED") && health.contains("hangs in t/0"), "{health}");
     ensure!(world.ctl(&["txn", "list"])?.text()?.contains("txn abort --hanging t/0"));
     world.ctl(&["txn", "abort", "--hanging", "t/0", "--yes"])?.text()?;

@@ -4,30 +4,17 @@ use std::{
     io::{BufRead as _, BufReader},
     net::SocketAddr,
     process::{Child, ChildStdout, Command, Stdio},
-    time::{Duration, Instant},
 };
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
+use walrus_testing::{process, wait::eventually};
 use walrus_tests::{Cluster, Node, NodeSettings, text::TextClient};
 
-const PATIENCE: Duration = Duration::from_secs(60);
-
-fn ctl(endpoints: &[SocketAddr], args: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_walrusctl"));
-    command.env_remove("WALRUS_ENDPOINTS").stdin(Stdio::null());
-    for endpoint in endpoints {
-        command.args(["--endpoint", &endpoint.to_string()]);
-    }
-    command.args(args);
-    command
-}
+use crate::tool::{document, done, run, walrusctl};
 
 fn listed(node: &Node, args: &[&str]) -> Result<Value> {
-    let args = [&["event", "list", "-o", "json"], args].concat();
-    let output = ctl(&[node.admin_address()], &args).output()?;
-    ensure!(output.status.success(), "{args:?}: {output:?}");
-    Ok(serde_json::from_slice(&output.stdout)?)
+    document(node, &[&["event", "list"], args].concat())
 }
 
 fn subjects(list: &Value) -> Vec<&str> {
@@ -50,8 +37,12 @@ struct Watch {
 
 impl Watch {
     fn start(endpoints: &[SocketAddr], args: &[&str]) -> Result<Self> {
-        let args = [&["event", "watch"], args].concat();
-        let mut child = ctl(endpoints, &args).stdout(Stdio::piped()).spawn()?;
+        let mut command = walrusctl();
+        for endpoint in endpoints {
+            command.args(["--endpoint", &endpoint.to_string()]);
+        }
+        command.args(["event", "watch"]).args(args);
+        let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn()?;
         let lines = BufReader::new(child.stdout.take().context("its output")?);
         Ok(Self { child, lines })
     }
@@ -66,26 +57,19 @@ impl Watch {
     fn until(&mut self, subject: &str) -> Result<Vec<Value>> {
         let mut seen = Vec::new();
         loop {
-            let document: Value = serde_json::from_str(&self.line()?)?;
-            ensure!(document["kind"] == "Event", "{document}");
-            let event = document["event"].clone();
-            let is_it = event["subject"] == subject;
+            let line: Value = serde_json::from_str(&self.line()?)?;
+            ensure!(line["kind"] == "Event", "{line}");
+            let event = line["event"].clone();
+            let is_last = event["subject"] == subject;
             seen.push(event);
-            if is_it {
+            if is_last {
                 return Ok(seen);
             }
         }
     }
 
     fn ended(mut self) -> Result<Option<i32>> {
-        let began = Instant::now();
-        loop {
-            if let Some(status) = self.child.try_wait()? {
-                return Ok(status.code());
-            }
-            ensure!(began.elapsed() < PATIENCE, "it goes on");
-            std::thread::sleep(Duration::from_millis(5));
-        }
+        Ok(process::ended(&mut self.child)?.code())
     }
 }
 
@@ -118,12 +102,11 @@ fn events_are_listed_by_version_kind_and_node() -> Result<()> {
     let old = listed(&node, &["--after", "0"])?;
     ensure!(old["truncated"] == true, "of before the node began nothing is known: {old}");
 
-    let table = ctl(&[node.admin_address()], &["event", "list"]).output()?;
-    let table = String::from_utf8(table.stdout)?;
+    let table = done(&node, "event list")?;
     ensure!(table.starts_with("TIME") && table.contains("created with 1 partition, by"), "{table}");
     for wrong in [&["--kind", "weather"][..], &["--limit", "0"], &["--after", "x"]] {
         let args = [&["event", "list"], wrong].concat();
-        assert_eq!(ctl(&[node.admin_address()], &args).output()?.status.code(), Some(2));
+        assert_eq!(run(node.admin_address(), &args, b"")?.status, 2);
     }
     Ok(())
 }
@@ -137,8 +120,7 @@ fn a_watch_ends_by_who_interrupts_it_and_by_who_reads_no_more() -> Result<()> {
     register(&node, "a")?;
     let seen = watch.until("a")?;
     ensure!(seen.len() == 1 && seen[0]["kind"] == "topic", "{seen:?}");
-    let pid = watch.child.id().to_string();
-    ensure!(Command::new("kill").args(["-INT", &pid]).status()?.success());
+    process::signal(watch.child.id(), "INT")?;
     assert_eq!(watch.ended()?, Some(130));
 
     let mut watch = Watch::start(&at, &["-q", "--after", "0"])?;
@@ -171,18 +153,12 @@ fn a_watch_goes_on_at_another_node_and_tells_each_thing_once() -> Result<()> {
     register(cluster.node(2), "before")?;
     let mut seen = watch.until("before")?;
     cluster.node_mut(1).kill()?;
-    let began = Instant::now();
-    while register(cluster.node(2), "after").is_err() {
-        ensure!(began.elapsed() < PATIENCE, "the cluster does not go on");
-    }
+    eventually("a new topic", || register(cluster.node(2), "after"))?;
     // Others may be quicker than the fence: what comes after both is looked at.
-    let is_fenced = || -> Result<bool> {
-        let (_, nodes) = cluster.node(2).admin_get("/v1/nodes")?;
-        Ok(serde_json::from_str::<Value>(&nodes)?["items"][0]["state"] == "fenced")
-    };
-    while !is_fenced()? {
-        ensure!(began.elapsed() < PATIENCE, "node 1 is not fenced");
-    }
+    cluster
+        .node(2)
+        .admin()
+        .until_document("/v1/nodes", |list| list["items"][0]["state"] == "fenced")?;
     register(cluster.node(2), "last")?;
     seen.extend(watch.until("last")?);
     ensure!(

@@ -1,51 +1,27 @@
 //! What is unlinked, and who holds what is pruned, as a node and the real `walrusctl` tell it.
 
-use std::{
-    io::{Read as _, Write as _},
-    net::TcpStream,
-    path::{Path, PathBuf},
-    process::{Command, Stdio},
-    time::{Duration, Instant},
-};
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
+use walrus_testing::wait::eventually;
 use walrus_tests::{Node, NodeSettings, text::TextClient};
 
-fn ctl(node: &Node, args: &[&str]) -> Result<String> {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_walrusctl"));
-    command.args(["--endpoint", &node.admin_address().to_string()]).args(args);
-    let output = command.stdin(Stdio::null()).output()?;
-    let error = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{args:?}: {}: {error}", output.status);
-    Ok(String::from_utf8(output.stdout)?)
-}
+use crate::tool::{document, done};
 
 /// What the only node says.
 fn gc(node: &Node) -> Result<Value> {
-    let status: Value = serde_json::from_str(&ctl(node, &["gc", "status", "-o", "json"])?)?;
+    let status = document(node, &["gc", "status"])?;
     Ok(status["items"][0]["gc"].clone())
 }
 
-/// Looks until it is as it should be.
-fn until(node: &Node, what: &str, is_right: impl Fn(&Value) -> bool) -> Result<Value> {
-    let began = Instant::now();
-    loop {
+/// Waits until the status meets a condition, and returns it.
+fn until_gc(node: &Node, what: &str, is_right: impl Fn(&Value) -> bool) -> Result<Value> {
+    eventually(what, || {
         let gc = gc(node)?;
-        if is_right(&gc) {
-            return Ok(gc);
-        }
-        ensure!(began.elapsed() < Duration::from_secs(30), "{what} did not come: {gc:#}");
-    }
-}
-
-fn post(node: &Node, path: &str) -> Result<String> {
-    let mut stream = TcpStream::connect(node.admin_address())?;
-    stream.set_read_timeout(Some(Duration::from_secs(20)))?;
-    write!(stream, "POST {path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n")?;
-    let mut text = String::new();
-    stream.read_to_string(&mut text)?;
-    Ok(text)
+        ensure!(is_right(&gc), "{gc:#}");
+        Ok(gc)
+    })
 }
 
 /// The files below a folder that end so.
@@ -68,8 +44,8 @@ fn node() -> Result<(Node, tempfile::TempDir)> {
     let settings = NodeSettings::default()
         .env("WALRUS_MONITOR_CHECK_MS", 50)
         .env("WALRUS_PRUNED_KEEP_MS", 0)
-        .env("WALRUS_RETENTION_GENERATIONS", 1);
-    let settings = NodeSettings { flags: vec!["--enable-test-hooks".into()], ..settings };
+        .env("WALRUS_RETENTION_GENERATIONS", 1)
+        .switch("--enable-test-hooks");
     Ok((Node::start(&folder.path().join("data"), settings)?, folder))
 }
 
@@ -86,14 +62,14 @@ fn a_reader_that_holds_a_pruned_segment_is_named_until_it_lets_go() -> Result<()
     let mut client = TextClient::connect(node.client_address())?;
     let mut put = |commands: &[&str]| commands.iter().try_for_each(|one| say(&mut client, one));
     put(&["REGISTER t", "PUT t one", "PUT t two"])?;
-    let held = post(&node, "/test/hold/t/0/1/4000")?;
-    ensure!(held.contains(" 202 "), "{held}");
+    let held = node.admin().send("POST", "/test/hold/t/0/1/4000", &[], "")?;
+    ensure!(held.status == 202, "{held:?}");
     // One sealed segment is kept, and then there are two.
-    ctl(&node, &["rollover", "t", "--yes", "--wait"])?;
+    done(&node, "rollover t --yes --wait")?;
     put(&["PUT t three"])?;
-    ctl(&node, &["rollover", "t", "--yes", "--wait"])?;
+    done(&node, "rollover t --yes --wait")?;
 
-    let told = until(&node, "a held segment", |gc| {
+    let told = until_gc(&node, "a held segment", |gc| {
         let holders = gc["held"][0]["holders"].as_array();
         gc["freed_segments"].as_u64() >= Some(1) && holders.is_some_and(|all| all.len() == 1)
     })?;
@@ -109,12 +85,12 @@ fn a_reader_that_holds_a_pruned_segment_is_named_until_it_lets_go() -> Result<()
         Vec::<PathBuf>::new(),
         "it is unlinked at once"
     );
-    let shown = ctl(&node, &["gc", "status"])?;
+    let shown = done(&node, "gc status")?;
     assert!(shown.contains("t/0 epoch 1") && shown.contains("read by a test"), "{shown}");
 
-    until(&node, "the end of it", |gc| gc.get("held").is_none())?;
+    until_gc(&node, "the end of it", |gc| gc.get("held").is_none())?;
     // What goes next is told before it goes.
-    let told = until(&node, "what goes next", |gc| gc["look"]["next"][0].is_object())?;
+    let told = until_gc(&node, "what goes next", |gc| gc["look"]["next"][0].is_object())?;
     let next = &told["look"]["next"][0];
     assert_eq!((&next["topic"], &next["epoch"]), (&"t".into(), &2.into()), "{told:#}");
     assert_eq!(next["lacking_segments"], 1, "{told:#}");
@@ -128,23 +104,23 @@ fn what_could_not_be_removed_is_told_and_removed_once_it_can_be() -> Result<()> 
     for command in ["REGISTER t", "PUT t one"] {
         say(&mut client, command)?;
     }
-    ctl(&node, &["rollover", "t", "--yes", "--wait"])?;
+    done(&node, "rollover t --yes --wait")?;
     // The writer is done with it when its index says where it ends.
     let data = node.data_dir().join("node_1");
-    until(&node, "the files", |_| !files(&data, ".1.index").is_empty())?;
+    until_gc(&node, "the files", |_| !files(&data, ".1.index").is_empty())?;
     let log = files(&data, ".1.log").pop().context("its log")?;
     // A folder in the place of a file cannot be unlinked.
     std::fs::remove_file(&log)?;
     std::fs::create_dir(&log)?;
     say(&mut client, "PUT t two")?;
-    ctl(&node, &["rollover", "t", "--yes", "--wait"])?;
+    done(&node, "rollover t --yes --wait")?;
 
-    let told = until(&node, "what is left", |gc| gc["leftovers"][0].is_object())?;
+    let told = until_gc(&node, "what is left", |gc| gc["leftovers"][0].is_object())?;
     let leftover = &told["leftovers"][0];
     assert_eq!(leftover["what"], "t/0 epoch 1", "{told:#}");
     assert!(leftover["why"].as_str().is_some_and(|why| !why.is_empty()), "{told:#}");
-    assert!(ctl(&node, &["gc", "status"])?.contains("removal failing for"));
+    assert!(done(&node, "gc status")?.contains("removal failing for"));
     std::fs::remove_dir(&log)?;
-    until(&node, "the end of it", |gc| gc.get("leftovers").is_none())?;
+    until_gc(&node, "the end of it", |gc| gc.get("leftovers").is_none())?;
     Ok(())
 }

@@ -1,18 +1,18 @@
 //! `walrusctl group reset` and `delete` against a real node, with and without a consumer.
 
-use std::{
-    process::{Command, Stdio},
-    time::{Duration, Instant},
-};
+use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use rdkafka::{
     ClientConfig,
     consumer::{BaseConsumer, Consumer as _},
 };
 use serde_json::Value;
 use tempfile::TempDir;
+use walrus_testing::{process::Outcome, wait::eventually};
 use walrus_tests::{Node, NodeSettings, text::TextClient};
+
+use crate::tool::say;
 
 const RECORDS: i64 = 10;
 
@@ -34,19 +34,13 @@ impl World {
         Ok(Self { node, _folder: folder })
     }
 
-    /// Exit status, standard output, standard error of `walrusctl group`.
-    fn group(&self, args: &str) -> Result<(i32, String, String)> {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_walrusctl"));
-        command.args(["--endpoint", &self.node.admin_address().to_string(), "group"]);
-        let ran = command.args(args.split(' ')).stdin(Stdio::null()).output()?;
-        let status = ran.status.code().context("it was killed")?;
-        Ok((status, String::from_utf8(ran.stdout)?, String::from_utf8(ran.stderr)?))
+    /// Runs `walrusctl group`.
+    fn group(&self, args: &str) -> Result<Outcome> {
+        say(&self.node, &format!("group {args}"), "")
     }
 
     fn json(&self, args: &str) -> Result<Value> {
-        let (status, out, err) = self.group(&format!("{args} -o json"))?;
-        ensure!(status == 0, "{args}: {status} {err}");
-        Ok(serde_json::from_str(&out)?)
+        self.group(&format!("{args} -o json"))?.json().context(args.to_owned())
     }
 
     fn committed(&self) -> Result<Value> {
@@ -57,7 +51,7 @@ impl World {
 #[test]
 fn a_reset_commits_what_its_plan_shows() -> Result<()> {
     let world = World::new()?;
-    let (status, _, err) = world.group("reset readers --to earliest --yes")?;
+    let Outcome { status, err, .. } = world.group("reset readers --to earliest --yes")?;
     assert_eq!(status, 3, "{err}");
     assert!(err.contains("--topic"), "{err}");
 
@@ -84,10 +78,11 @@ fn a_reset_commits_what_its_plan_shows() -> Result<()> {
         assert_eq!(told, (&then.into(), &again.into(), &skipped.into()), "{to}");
         assert_eq!(world.committed()?, then, "{to}");
     }
-    let (status, _, err) = world.group("reset readers --to earliest")?;
+    let Outcome { status, err, .. } = world.group("reset readers --to earliest")?;
     assert_eq!(status, 2, "{err}");
     assert!(err.contains("orders/0") && err.contains("--yes"), "{err}");
-    let (status, _, err) = world.group("reset readers --to earliest --topic orders/7")?;
+    let Outcome { status, err, .. } =
+        world.group("reset readers --to earliest --topic orders/7")?;
     assert_eq!(status, 3, "{err}");
     assert_eq!(world.committed()?, RECORDS);
     Ok(())
@@ -104,21 +99,19 @@ fn a_group_in_use_is_left_alone_and_a_deleted_one_is_gone() -> Result<()> {
         .set("auto.offset.reset", "earliest")
         .create()?;
     consumer.subscribe(&["orders"])?;
-    let began = Instant::now();
-    while consumer.poll(Duration::from_millis(100)).transpose()?.is_none() {
-        ensure!(began.elapsed() < Duration::from_secs(30), "nothing is consumed");
-    }
+    let poll = || consumer.poll(Duration::from_millis(100)).context("nothing has come");
+    eventually("a record", poll)??;
     for args in ["reset readers --to earliest --yes", "delete readers --yes"] {
-        let (status, _, err) = world.group(args)?;
+        let Outcome { status, err, .. } = world.group(args)?;
         assert_eq!(status, 6, "{args}: {err}");
         assert!(err.contains("billing at ") && err.contains("next: stop its consumers"), "{err}");
     }
     // It commits and leaves.
     drop(consumer);
     assert_eq!(world.json("delete readers --dry-run")?["items"][0]["topic"], "orders");
-    let (status, out, err) = world.group("delete readers --yes")?;
+    let Outcome { status, out, err, .. } = world.group("delete readers --yes")?;
     assert_eq!((status, out.as_str()), (0, "group readers is deleted\n"), "{err}");
-    let (status, _, err) = world.group("delete readers --yes")?;
+    let Outcome { status, err, .. } = world.group("delete readers --yes")?;
     assert_eq!(status, 3, "{err}");
     Ok(())
 }

@@ -3,21 +3,19 @@
 
 #![expect(clippy::print_stdout, reason = "a run tells how long each step took")]
 
-use std::{
-    fs,
-    path::Path,
-    process::{Command, Stdio},
-    time::Instant,
-};
+use std::{fs, path::Path, time::Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::Value;
 use tempfile::TempDir;
+use walrus_testing::wait::{eventually, until};
 use walrus_tests::{
     Addresses, Cluster, Node, NodeSettings,
     files::{files, the_same_on_all},
-    load::{History, Load, PARTITIONS, Topics, read, until},
+    load::{History, Load, PARTITIONS, Topics, read},
 };
+
+use crate::tool;
 
 const TOPIC: &str = "life";
 /// Records each second. Later steps copy all of them, so with many more a busy machine falls behind
@@ -43,35 +41,17 @@ struct Shown {
     isr: Vec<i32>,
 }
 
-/// Exit status, and the document or error that is shown.
-fn ctl(through: &Node, args: &[&str]) -> Result<(Option<i32>, Value)> {
-    let output = Command::new(env!("CARGO_BIN_EXE_walrusctl"))
-        .args(["-q", "-o", "json", "--endpoint"])
-        .arg(through.admin_address().to_string())
-        .args(args)
-        .stdin(Stdio::null())
-        .output()?;
-    let shown = if output.stdout.is_empty() { &output.stderr } else { &output.stdout };
-    Ok((output.status.code(), serde_json::from_slice(shown).with_context(|| format!("{args:?}"))?))
-}
-
 /// Runs it to its end, which must be a good one.
 fn done(through: &Node, args: &[&str]) -> Result<Value> {
     let limits = if args.contains(&"--wait") { &["--timeout", "1m"][..] } else { &[] };
-    let args = [args, limits].concat();
-    let (status, shown) = ctl(through, &args)?;
-    ensure!(status == Some(0), "{args:?} ends with {status:?}: {shown}");
-    Ok(shown)
+    tool::document(through, &[args, limits].concat())
 }
 
 /// A node on an empty folder that waits to be told where it belongs.
 fn waiting(folder: &Path, settings: &NodeSettings, id: i32, at: Addresses) -> Result<Node> {
     let mut node = Node::new(id, &folder.join(format!("n{id}")), at, settings.clone());
     node.spawn()?;
-    until(&format!("node {id} that waits"), || {
-        node.admin_get("/v1/self")
-            .is_ok_and(|(status, body)| status == 200 && body.contains("\"awaits_bootstrap\":true"))
-    })?;
+    node.admin().until_contains("/v1/self", "\"awaits_bootstrap\":true")?;
     Ok(node)
 }
 
@@ -79,13 +59,10 @@ impl Life {
     /// One node that was told to found a cluster, and the load on it.
     fn bootstrap() -> Result<Self> {
         let folder = tempfile::tempdir()?;
-        let small = folder.path().join("small.yaml");
-        fs::write(&small, "storage:\n  wal-ring-bytes: 128MiB\n  hot-tail-bytes: 32MiB\n")?;
-        let settings =
-            NodeSettings { flags: vec!["--await-bootstrap".into()], ..NodeSettings::default() }
-                .flag("--config", small.display())
-                .env("WALRUS_MAX_SEGMENT_BYTES", 512 << 10)
-                .env("WALRUS_MONITOR_CHECK_MS", 50);
+        let settings = NodeSettings::default()
+            .switch("--await-bootstrap")
+            .env("WALRUS_MAX_SEGMENT_BYTES", 512 << 10)
+            .env("WALRUS_MONITOR_CHECK_MS", 50);
         let addresses = Addresses::free(4)?;
         let first = waiting(folder.path(), &settings, 1, addresses[0])?;
         let begun = Instant::now();
@@ -151,10 +128,13 @@ impl Life {
     fn spread_over(&self, nodes: &[i32]) -> Result<()> {
         for id in self.cluster.ids() {
             let what = format!("node {id} shows all partitions in sync on {nodes:?}");
-            until(&what, || {
-                self.partitions(id).is_ok_and(|all| {
-                    all.iter().all(|shown| shown.replicas == nodes && shown.isr == nodes)
-                })
+            eventually(&what, || {
+                let all = self.partitions(id)?;
+                ensure!(
+                    all.iter().all(|shown| shown.replicas == nodes && shown.isr == nodes),
+                    "{all:?}"
+                );
+                Ok(())
             })?;
         }
         Ok(())
@@ -224,8 +204,9 @@ impl Life {
     fn is_refused(&self, id: i32, through: i32, code: &str) -> Result<()> {
         let number = id.to_string();
         let confirm = format!("--confirm={id}");
-        let (status, shown) = ctl(self.through(through), &["node", "remove", &number, &confirm])?;
-        ensure!(status != Some(0) && shown["error"]["code"] == code, "{status:?}: {shown}");
+        let (status, shown) =
+            tool::shown(self.through(through), &["node", "remove", &number, &confirm])?;
+        ensure!(status != 0 && shown["error"]["code"] == code, "{status}: {shown}");
         Ok(())
     }
 
@@ -241,8 +222,8 @@ impl Life {
         let mut empty = waiting(self.folder.path(), &self.settings, id, at)?;
         let peer = self.through(through).peer_address().to_string();
         let args = ["cluster", "join", &peer, "--yes", "--wait", "--timeout", "10m"];
-        let (status, shown) = ctl(&empty, &args)?;
-        ensure!(status == Some(6), "an empty disk passes for the lost one: {status:?}: {shown}");
+        let (status, shown) = tool::shown(&empty, &args)?;
+        ensure!(status == 6, "an empty disk passes for the lost one: {status}: {shown}");
         let error = &shown["error"];
         ensure!(error["message"].as_str().is_some_and(|why| why.contains(&old)), "{shown}");
         ensure!(error["hint"].is_string(), "{shown}");
@@ -272,17 +253,19 @@ impl Life {
 
     /// Waits until a node that drains is a member of nothing and has no file of it.
     fn gives_up_everything(&self, id: i32, through: i32) -> Result<()> {
-        until(&format!("node {id} is a member of nothing"), || {
-            let sealed = |node: &Value| node["holding"]["sealed"] == 0;
-            self.node(through, id).is_ok_and(|node| sealed(&node))
-        })?;
-        Ok(())
+        eventually(&format!("node {id} without sealed segments"), || {
+            let node = self.node(through, id)?;
+            ensure!(node["holding"]["sealed"] == 0, "{node}");
+            Ok(())
+        })
     }
 
     fn has_no_files(&self, id: i32) -> Result<()> {
-        let there = || files(&self.cluster, id);
-        until("no file of a segment", || there().is_empty())
-            .with_context(|| format!("node {id} has {:?}", there()))?;
+        eventually(&format!("node {id} without files"), || {
+            let files = files(&self.cluster, id);
+            ensure!(files.is_empty(), "{files:?}");
+            Ok(())
+        })?;
         self.tell(&format!("node {id} gave up what others have"));
         Ok(())
     }

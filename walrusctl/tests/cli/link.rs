@@ -1,6 +1,7 @@
 //! Links between two nodes. `tests/interop/links` has those from Kafka.
 
 use anyhow::{Result, ensure};
+use walrus_testing::wait::eventually;
 use walrus_tests::{
     Node, batches,
     raw::RawClient,
@@ -20,10 +21,16 @@ fn write(node: &Node, lines: &str) -> Result<()> {
 /// The committed records with their offsets.
 fn read(node: &Node, topic: &str) -> Result<String> {
     let all = reading::committed(&node.cluster(), topic, 1)?.into_iter();
-    Ok(all
-        .map(|it| format!("{}{}", it.offset, it.value.unwrap_or_default()))
-        .collect::<Vec<_>>()
-        .join(" "))
+    let all = all.map(|record| format!("{}{}", record.offset, record.value.unwrap_or_default()));
+    Ok(all.collect::<Vec<_>>().join(" "))
+}
+
+fn until_read(node: &Node, topic: &str, expected: &str) -> Result<()> {
+    eventually(expected, || {
+        let read = read(node, topic)?;
+        ensure!(read == expected, "{topic} has {read}");
+        Ok(())
+    })
 }
 
 fn until_end(node: &Node, end: i64) -> Result<()> {
@@ -92,9 +99,7 @@ fn a_failover_aborts_open_transactions_and_a_failback_keeps_what_has_diverged() 
     until_said(b, "link status", "link l is paused")?;
     expect(b, "link failover t --yes", 0, "is aborted in t/0")?;
     assert_eq!(producer.end(true)?, 0);
-    walrus_tests::load::until("the commit", || {
-        read(&source.node, "t").is_ok_and(|it| it.contains("torn"))
-    })?;
+    until_read(&source.node, "t", "0a 1b 2torn")?;
     write(&source.node, "lost\n")?;
     write(b, "c\nd\n")?;
     assert_eq!(read(b, "t")?, "0a 1b 4c 5d");
@@ -139,13 +144,15 @@ fn a_forwarded_batch_that_is_sent_again_after_compaction_is_acknowledged() -> Re
     let mut request = batches::request("c", "k", Some(b"v"), 0);
     let bytes = request.topic_data[0].partition_data[0].records.get_or_insert_default();
     let mut header = BatchHeader::parse(bytes)?;
-    (header.producer_id.0, header.producer_epoch.0, header.base_sequence.0) = (1 << 30, 0, 0);
+    header.producer_id.0 = 1 << 30;
+    header.producer_epoch.0 = 0;
+    header.base_sequence.0 = 0;
     *bytes = batch::build(&header, &bytes[batch::HEADER_BYTES..]).into();
     let mut client = RawClient::connect(b.client_address())?;
     batches::store(&mut client, &request)?;
     batches::store(&mut client, &batches::request("c", "k", Some(b"w"), 0))?;
     done(b, "rollover c --yes --wait")?;
-    walrus_tests::load::until("compaction", || read(b, "c").is_ok_and(|it| it == "1w"))?;
+    until_read(b, "c", "1w")?;
     batches::store(&mut client, &request)?;
     assert_eq!(read(&source.node, "c")?, "0v 1w");
     Ok(())
@@ -154,7 +161,7 @@ fn a_forwarded_batch_that_is_sent_again_after_compaction_is_acknowledged() -> Re
 #[test]
 fn a_mirror_of_a_mirror_follows_its_promotion() -> Result<()> {
     let (source, site) = linked("")?;
-    let third = World::with("")?;
+    let third = World::new()?;
     let a = &source.node;
     let b = &site.node;
     let c = &third.node;
@@ -178,7 +185,7 @@ fn records_that_the_source_deletes_too_early_are_reported() -> Result<()> {
         done(&source.node, "topic delete-records t/0 --before 3 --yes")?;
         site.node.restart()?;
         until_said(&site.node, line, "deleted offsets 2 to 2")?;
-        walrus_tests::load::until(left, || read(&site.node, "t").is_ok_and(|it| it == left))?;
+        until_read(&site.node, "t", left)?;
     }
     Ok(())
 }
@@ -203,9 +210,7 @@ fn a_mirror_outlives_its_source_topic_and_is_copied_again_only_on_request() -> R
     write(a, "x\ny\nz\n")?;
     until_said(b, "link status", "source_recreated")?;
     // Each partition finds that out by itself.
-    walrus_tests::load::until("the refusal", || {
-        expect(b, PROMOTE, 6, "another topic with this name").is_ok()
-    })?;
+    eventually("the refusal", || expect(b, PROMOTE, 6, "another topic with this name"))?;
     assert_eq!(read(b, "t")?, "0a 1b");
     Ok(())
 }
@@ -213,7 +218,7 @@ fn a_mirror_outlives_its_source_topic_and_is_copied_again_only_on_request() -> R
 #[test]
 fn a_consumer_ahead_of_a_mirror_waits_until_a_failover() -> Result<()> {
     let (_source, site) = linked("")?;
-    let code = || fetch(site.node.client_address(), "t", 9, false).map(|it| it.error_code);
+    let code = || fetch(site.node.client_address(), "t", 9, false).map(|answer| answer.error_code);
     assert_eq!(code()?, 0);
     done(&site.node, "link failover l --yes")?;
     assert_eq!(code()?, 1);
@@ -223,7 +228,7 @@ fn a_consumer_ahead_of_a_mirror_waits_until_a_failover() -> Result<()> {
 #[test]
 fn a_link_stays_behind_at_a_low_rate_and_belongs_to_one_cluster() -> Result<()> {
     let (source, site) = linked(" --rate 1KiB")?;
-    let other = World::with("")?;
+    let other = World::new()?;
     write(&source.node, &"x".repeat(400_000))?;
     until_end(&site.node, 3)?;
     write(&source.node, "d\n")?;
@@ -252,7 +257,7 @@ fn a_restore_takes_nothing_of_an_earlier_mirror_with_the_same_id() -> Result<()>
     done(b, "topic delete t --yes")?;
     done(b, "link retry t --yes")?;
     until_end(b, 2)?;
-    let restored = World::with("")?;
+    let restored = World::new()?;
     until_said(
         &restored.node,
         &format!("cluster restore {url} --plan --take-over -o json"),

@@ -1,34 +1,19 @@
 //! Plans and operations on three nodes: what was told is what is done, whoever is the controller.
 
-use std::{
-    process::{Command, Stdio},
-    time::{Duration, Instant},
-};
-
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
+use walrus_testing::wait::eventually;
 use walrus_tests::{Cluster, NodeSettings, text::TextClient};
 
-const SOON: Duration = Duration::from_secs(30);
+use crate::tool;
 
 /// Exit status, and the document or error that is shown.
 fn ctl(cluster: &Cluster, through: i32, args: &[&str]) -> Result<(i32, Value)> {
-    let output = Command::new(env!("CARGO_BIN_EXE_walrusctl"))
-        .args(["-q", "-o", "json", "--endpoint"])
-        .arg(cluster.node(through).admin_address().to_string())
-        .args(args)
-        .env("USER", "ann")
-        .stdin(Stdio::null())
-        .output()?;
-    let shown = if output.stdout.is_empty() { &output.stderr } else { &output.stdout };
-    let shown = serde_json::from_slice(shown).with_context(|| format!("{args:?}"))?;
-    Ok((output.status.code().context("a status")?, shown))
+    tool::shown(cluster.node(through), args)
 }
 
 fn done(cluster: &Cluster, through: i32, args: &[&str]) -> Result<Value> {
-    let (status, shown) = ctl(cluster, through, args)?;
-    ensure!(status == 0, "{args:?} ends with {status}: {shown}");
-    Ok(shown)
+    tool::document(cluster.node(through), args)
 }
 
 fn started(topics: usize) -> Result<(tempfile::TempDir, Cluster)> {
@@ -104,8 +89,8 @@ fn a_plan_that_was_looked_at_is_carried_out_once_and_only_as_it_was() -> Result<
     let id = plan["id"].as_str().context("an id")?.to_owned();
     assert_eq!((&plan["subject"], &plan["danger"]), (&"n2".into(), &"severe".into()));
     assert_eq!((&plan["impact"]["bytes_copy"], &plan["impact"]["voters"]), (&0.into(), &3.into()));
-    let other = ctl(&cluster, 1, &["node", "drain", "3", "--plan", &id, "--yes"])?;
-    assert_eq!(other.0, 2, "it is of another node: {}", other.1);
+    let (status, error) = ctl(&cluster, 1, &["node", "drain", "3", "--plan", &id, "--yes"])?;
+    assert_eq!(status, 2, "it is of another node: {error}");
     let first = done(&cluster, 3, &["node", "drain", "2", "--plan", &id, "--yes", "--wait"])?;
     assert_eq!((&first["state"], &first["plan"]), (&"done".into(), &id.as_str().into()));
     let again = done(&cluster, 1, &["node", "drain", "2", "--plan", &id, "--yes", "--wait"])?;
@@ -135,10 +120,10 @@ fn what_is_cancelled_stops_and_says_by_whom() -> Result<()> {
         }
         Ok(rolled)
     };
-    let began = Instant::now();
-    while rolled()? == 0 {
-        ensure!(began.elapsed() < SOON, "nothing is rolled over");
-    }
+    eventually("the first roll", || {
+        ensure!(rolled()? > 0, "nothing is rolled over");
+        Ok(())
+    })?;
     let running = done(&cluster, 3, &["op", "list"])?;
     let one = &running["items"][0];
     assert_eq!(

@@ -4,16 +4,13 @@ use std::{io::Write as _, process::Child};
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
-use walrus_tests::{Cluster, Node, configured, folder, load::until};
+use walrus_testing::{process, wait::until};
+use walrus_tests::{Cluster, Node, NodeSettings, folder};
 use walrus_types::size::Size;
 
-use crate::tool::{Ran, World, begin, done, expect, say, until_said};
+use crate::tool::{World, begin, done, expect, say, until_said};
 
 const QUICK: &str = "segments: {check-ms: 100}\ngroups: {offsets-partitions: 1}\n";
-
-fn get(node: &Node, path: &str) -> Result<Value> {
-    Ok(serde_json::from_str(&node.admin_get(path)?.1)?)
-}
 
 fn count(node: &Node, line: &str) -> Result<u64> {
     Ok(done(node, line)?.lines().count().try_into()?)
@@ -37,7 +34,7 @@ fn filled(node: &Node, topic: &str) -> Result<()> {
 #[test]
 fn what_is_deleted_is_what_the_plan_has_counted() -> Result<()> {
     let folder = folder()?;
-    let cluster = Cluster::start(folder.path(), 3, &configured(folder.path(), QUICK)?)?;
+    let cluster = Cluster::start(folder.path(), 3, &NodeSettings::with(QUICK))?;
     let node = cluster.node(2);
     for (topic, change, deleted) in [
         ("a", "topic alter a --set retention.ms=1ms", 300),
@@ -48,9 +45,10 @@ fn what_is_deleted_is_what_the_plan_has_counted() -> Result<()> {
     ] {
         filled(node, topic)?;
         let size = |key: &str| {
-            get(node, &format!("/v1/topics/{topic}"))
+            node.admin()
+                .document(&format!("/v1/topics/{topic}"))
                 .ok()
-                .and_then(|it| it[key].as_u64())
+                .and_then(|topic| topic[key].as_u64())
                 .unwrap_or(0)
         };
         let bytes = size("bytes");
@@ -87,7 +85,7 @@ fn compaction_deletes_the_records_that_the_plan_has_found_without_a_key() -> Res
 
 #[test]
 fn more_partitions_move_the_share_of_keys_that_the_plan_names() -> Result<()> {
-    let world = World::with("")?;
+    let world = World::new()?;
     let node = &world.node;
     done(node, "topic create a --partitions 4")?;
     say(node, "produce a --key-separator :", &keyed(1_000))?.text()?;
@@ -119,7 +117,7 @@ fn a_group_reads_what_the_plan_of_a_reset_or_a_copy_says() -> Result<()> {
 #[test]
 fn replicas_are_copied_as_planned_and_a_drain_names_the_only_copy() -> Result<()> {
     let folder = folder()?;
-    let mut cluster = Cluster::start(folder.path(), 3, &configured(folder.path(), QUICK)?)?;
+    let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::with(QUICK))?;
     cluster.wait_until_all_vote()?;
     done(cluster.node(1), "topic create a -r 1 --set walrus.rollover.leader=keep")?;
     let only = cluster.leader(1, "a", 0)?;
@@ -135,16 +133,15 @@ fn replicas_are_copied_as_planned_and_a_drain_names_the_only_copy() -> Result<()
     expect(node, &format!("impact {only}"), 7, "a/0")?;
     expect(node, &format!("impact {only} --accept-unreplicated"), 0, "a/0")?;
     expect(node, "topic replication-factor a --to 4 --yes", 6, "only 3 nodes")?;
-    let bytes = get(node, "/v1/topics/a")?["bytes"].as_u64().context("a size")?;
+    let bytes = node.admin().document("/v1/topics/a")?["bytes"].as_u64().context("a size")?;
     let stored = || -> Option<u64> {
-        let chain = get(node, "/v1/topics/a/partitions/0/segments").ok()?;
-        chain["items"]
-            .as_array()?
-            .iter()
-            .map(|it| {
-                Some(it["bytes"].as_u64().unwrap_or(0) * it["members"].as_array()?.len() as u64)
-            })
-            .sum()
+        let chain = node.admin().document("/v1/topics/a/partitions/0/segments").ok()?;
+        let mut stored = 0;
+        for segment in chain["items"].as_array()? {
+            let replicas = segment["members"].as_array()?.len() as u64;
+            stored += segment["bytes"].as_u64().unwrap_or(0) * replicas;
+        }
+        Some(stored)
     };
     for (to, said) in
         [(3, format!("copies {} ", Size(2 * bytes))), (2, format!("frees {}", Size(bytes)))]
@@ -185,7 +182,7 @@ fn the_client_that_a_plan_names_is_throttled_or_denied() -> Result<()> {
     until("all records", || count(node, "consume a").is_ok_and(|all| all == 10_000))?;
     expect(node, "acl deny ANONYMOUS write topic:a", 0, "denies 1 connected client")?;
     feed(&mut producer)?;
-    let ended = Ran::of(producer.wait_with_output()?)?;
+    let ended = process::finish(producer)?;
     ensure!(ended.err.contains("TOPIC_AUTHORIZATION_FAILED"), "{ended:?}");
     Ok(())
 }

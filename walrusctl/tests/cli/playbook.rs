@@ -1,9 +1,12 @@
 //! `walrusctl playbook validate`, `explain` and `new` on files of their own: what a user sees.
 
-use std::{fs, path::Path, process::Command};
+use std::{fs, path::Path};
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 use serde_json::Value;
+use walrus_testing::process::{self, Outcome};
+
+use crate::tool::walrusctl;
 
 const VALID: &str = "\
 playbook: 1
@@ -60,12 +63,9 @@ damage; did you mean `kill`?
     ),
 ];
 
-/// Exit status, standard output, standard error.
-fn ctl(folder: &Path, args: &[&str]) -> Result<(i32, String, String)> {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_walrusctl"));
-    let ran = command.current_dir(folder).arg("playbook").args(args).output()?;
-    let status = ran.status.code().context("it was killed")?;
-    Ok((status, String::from_utf8(ran.stdout)?, String::from_utf8(ran.stderr)?))
+/// Runs `walrusctl playbook` in a directory.
+fn ctl(folder: &Path, args: &[&str]) -> Result<Outcome> {
+    process::run(walrusctl().current_dir(folder).arg("playbook").args(args))
 }
 
 #[test]
@@ -73,7 +73,7 @@ fn validate_shows_each_mistake_with_its_line_however_the_file_was_saved() -> Res
     let folder = tempfile::tempdir()?;
     for (file, expected) in TRANSCRIPTS {
         fs::write(folder.path().join("p.yaml"), file)?;
-        let (status, out, err) = ctl(folder.path(), &["validate", "p.yaml"])?;
+        let Outcome { status, out, err, .. } = ctl(folder.path(), &["validate", "p.yaml"])?;
         let err: String = err.lines().map(|line| format!("! {line}\n")).collect();
         assert_eq!(format!("{out}{err}= {status}\n"), *expected, "{}", file.escape_ascii());
     }
@@ -84,7 +84,7 @@ fn validate_shows_each_mistake_with_its_line_however_the_file_was_saved() -> Res
 fn validate_checks_several_files_and_reports_as_json() -> Result<()> {
     let folder = tempfile::tempdir()?;
     fs::write(folder.path().join("good.yaml"), VALID)?;
-    let (status, out, _) =
+    let Outcome { status, out, .. } =
         ctl(folder.path(), &["validate", "good.yaml", "none.yaml", "-o", "json"])?;
     let found: Value = serde_json::from_str(&out)?;
     assert_eq!(status, 1);
@@ -98,15 +98,15 @@ fn validate_checks_several_files_and_reports_as_json() -> Result<()> {
 fn explain_says_what_happens_and_the_same_seed_repeats_it() -> Result<()> {
     let folder = tempfile::tempdir()?;
     fs::write(folder.path().join("p.yaml"), VALID)?;
-    let (status, out, err) = ctl(folder.path(), &["explain", "p.yaml"])?;
+    let Outcome { status, out, err, .. } = ctl(folder.path(), &["explain", "p.yaml"])?;
     assert_eq!((status, err.as_str()), (0, ""));
     assert!(out.contains("0:10        kill the leader of orders/0, for 10 s\n"), "{out}");
 
-    let (status, _, err) = ctl(folder.path(), &["new", "mine.yaml"])?;
+    let Outcome { status, err, .. } = ctl(folder.path(), &["new", "mine.yaml"])?;
     assert_eq!(status, 0, "{err}");
     let explain = |seed: &str| -> Result<Value> {
         let args = ["explain", "mine.yaml", "-o", "json", "--seed", seed, "--set", "rate=77"];
-        Ok(serde_json::from_str(&ctl(folder.path(), &args)?.1)?)
+        Ok(serde_json::from_str(&ctl(folder.path(), &args)?.out)?)
     };
     let first = explain("1")?;
     assert_eq!(first, explain("1")?);
@@ -118,20 +118,20 @@ fn explain_says_what_happens_and_the_same_seed_repeats_it() -> Result<()> {
 #[test]
 fn new_writes_a_valid_playbook_and_never_overwrites() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let (_, printed, _) = ctl(folder.path(), &["new"])?;
+    let Outcome { out: printed, .. } = ctl(folder.path(), &["new"])?;
     fs::write(folder.path().join("mine.yaml"), "mine")?;
-    let (status, _, err) = ctl(folder.path(), &["new", "mine.yaml"])?;
+    let Outcome { status, err, .. } = ctl(folder.path(), &["new", "mine.yaml"])?;
     assert_eq!((status, err.lines().count()), (6, 2), "{err}");
     assert_eq!(fs::read_to_string(folder.path().join("mine.yaml"))?, "mine");
     fs::write(folder.path().join("mine.yaml"), printed)?;
-    assert_eq!(ctl(folder.path(), &["validate", "mine.yaml"])?.0, 0);
+    assert_eq!(ctl(folder.path(), &["validate", "mine.yaml"])?.status, 0);
     Ok(())
 }
 
 #[test]
 fn report_names_the_verdict_and_the_page_or_says_which_folder_it_wants() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let (status, _, err) = ctl(folder.path(), &["report", "."])?;
+    let Outcome { status, err, .. } = ctl(folder.path(), &["report", "."])?;
     assert_eq!(status, 2, "{err}");
     assert!(
         err.contains("cannot find the run: . has no run.jsonl") && err.contains("next: "),
@@ -141,10 +141,10 @@ fn report_names_the_verdict_and_the_page_or_says_which_folder_it_wants() -> Resu
     // A runner that was killed right after its first line.
     fs::write(folder.path().join("run.jsonl"), "{\"phase\":{\"t\":0,\"name\":\"one\"}}\n")?;
     fs::write(folder.path().join("p.yaml"), VALID)?;
-    let (_, playbook, _) = ctl(folder.path(), &["explain", "-o", "json", "p.yaml"])?;
+    let Outcome { out: playbook, .. } = ctl(folder.path(), &["explain", "-o", "json", "p.yaml"])?;
     let explained: Value = serde_json::from_str(&playbook)?;
     fs::write(folder.path().join("playbook.json"), explained["playbook"].to_string())?;
-    let (status, out, err) = ctl(folder.path(), &["report", "."])?;
+    let Outcome { status, out, err, .. } = ctl(folder.path(), &["report", "."])?;
     assert_eq!((status, err.as_str()), (0, ""), "{out}");
     assert!(out.contains("incomplete") && out.ends_with("report: ./report.html\n"), "{out}");
     Ok(())
@@ -167,12 +167,8 @@ fn validate_knows_settings_topic_configs_and_the_number_of_nodes() -> anyhow::Re
             &file,
             format!("playbook: 1\ncluster: {{{cluster}}}\ntopics: {{a: {{{topic}}}}}\n{rest}"),
         )?;
-        let ran = crate::tool::run(
-            "127.0.0.1:1".parse()?,
-            &["playbook", "validate", &file.to_string_lossy()],
-            b"",
-        )?;
-        let said = String::from_utf8(ran.out)? + &ran.err;
+        let ran = ctl(folder.path(), &["validate", "p.yaml"])?;
+        let said = ran.printed();
         assert_eq!(ran.status == 0, line.is_none(), "{said}");
         assert!(line.is_none_or(|line| said.contains(&format!("p.yaml:{line}:"))), "{said}");
     }

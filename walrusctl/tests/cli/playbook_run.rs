@@ -3,19 +3,22 @@
 use std::{
     fs,
     path::{Path, PathBuf},
-    process::{Child, Command, Output, Stdio},
+    process::{Child, Command},
     thread::sleep,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use walrus_testing::{
+    process::{self, Outcome},
+    wait::{eventually, until},
+};
 use walrus_tests::{Node, NodeSettings, program};
 use walrus_types::chance::Chance;
 
-/// What must come comes long before.
-const PATIENCE: Duration = Duration::from_secs(60);
+use crate::tool::walrusctl;
 
 /// A folder for runs, whose leftovers are apart from those of other tests.
 struct Place(TempDir);
@@ -32,38 +35,31 @@ impl Place {
     fn start(&self, playbook: &Value, report: &str, more: &[&str]) -> Result<Child> {
         let file = format!("{report}.json");
         fs::write(self.0.path().join(&file), playbook.to_string())?;
-        Ok(self.command(&file, report, more)?.spawn()?)
+        process::begin(&mut self.command(&file, report, more)?)
     }
 
     fn command(&self, file: &str, report: &str, more: &[&str]) -> Result<Command> {
         let file = self.0.path().join(file);
-        let mut command = Command::new(env!("CARGO_BIN_EXE_walrusctl"));
+        let mut command = walrusctl();
         command.args(["playbook", "run"]).arg(file).arg("--report").arg(self.0.path().join(report));
         command.args(more).env("XDG_STATE_HOME", self.0.path());
         command.env("WALRUSD", program("walrusd")?).env("WALRUS_LOAD", program("walrus-load")?);
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+
         Ok(command)
     }
 
-    fn run(&self, playbook: &Value, report: &str, more: &[&str]) -> Result<Output> {
-        Ok(self.start(playbook, report, more)?.wait_with_output()?)
+    fn run(&self, playbook: &Value, report: &str, more: &[&str]) -> Result<Outcome> {
+        process::finish(self.start(playbook, report, more)?)
     }
 
     /// Waits until nothing of a run is there: no process that works in its folder, nothing to undo.
     fn is_clean(&self) -> Result<()> {
-        let began = Instant::now();
-        loop {
+        eventually("the end of the run", || {
             let processes = working_in(self.0.path())?;
-            let left = match fs::read_dir(self.states()) {
-                Ok(files) => files.count(),
-                Err(_none) => 0,
-            };
-            if processes.is_empty() && left == 0 {
-                return Ok(());
-            }
-            ensure!(began.elapsed() < PATIENCE, "{left} files and {processes:?} are left");
-            sleep(Duration::from_millis(50));
-        }
+            let files = fs::read_dir(self.states()).map_or(0, Iterator::count);
+            ensure!(processes.is_empty() && files == 0, "{files} files and {processes:?} are left");
+            Ok(())
+        })
     }
 }
 
@@ -113,9 +109,8 @@ fn a_run_with_a_fault_ends_in_a_verdict_and_leaves_its_report() -> Result<()> {
     let place = Place::new()?;
     let steps = json!([step(1_000, &json!({ "kind": "kill" }), &json!({ "nodes": [1] }), 500)]);
     let run = place.run(&playbook(&local(1), 6_000, &steps), "one", &["-o", "json"])?;
-    let error = String::from_utf8_lossy(&run.stderr);
-    let verdict: Value = serde_json::from_slice(&run.stdout).with_context(|| error.to_string())?;
-    assert_eq!((&verdict["outcome"], run.status.code()), (&json!("pass"), Some(0)), "{verdict:#}");
+    let verdict = run.json()?;
+    assert_eq!(verdict["outcome"], "pass", "{verdict:#}");
     let log = fs::read_to_string(place.0.path().join("one/run.jsonl"))?;
     for line in ["began", "took", "ended", "recovered", "over"] {
         assert!(log.contains(&format!(r#"{{"{line}""#)), "no {line}: {log}");
@@ -130,7 +125,7 @@ fn a_run_that_acknowledges_nothing_stops_and_says_why() -> Result<()> {
     let place = Place::new()?;
     let mut book = playbook(&local(1), 120_000, &json!([]));
     book["topics"][0]["config"] = json!({ "max.message.bytes": "10" });
-    ensure!(!place.run(&book, "one", &[])?.status.success());
+    ensure!(place.run(&book, "one", &[])?.status != 0);
     let report = fs::read_to_string(place.0.path().join("one/report.txt"))?;
     let report = report.split_whitespace().collect::<Vec<_>>().join(" ");
     ensure!(
@@ -150,8 +145,8 @@ fn what_a_cluster_cannot_do_is_refused_by_name_before_anything_begins() -> Resul
         step(0, &json!({ "kind": "delay", "by": 5 }), &all, 1_000),
     ]);
     let run = place.run(&playbook(&existing, 1_000, &steps), "refused", &[])?;
-    let error = String::from_utf8_lossy(&run.stderr);
-    assert_eq!(run.status.code(), Some(6), "{error}");
+    let error = &run.err;
+    assert_eq!(run.status, 6, "{error}");
     for named in [
         "pause: the playbook needs the commands pause and resume",
         "delay: this fault needs local nodes",
@@ -182,9 +177,8 @@ fn a_run_that_is_interrupted_at_any_moment_leaves_nothing() -> Result<()> {
         let after = Duration::from_millis(chance.below(8_000));
         let mut run = place.start(&playbook, &format!("run-{at}"), &[])?;
         sleep(after);
-        let sent =
-            Command::new("kill").args([&format!("-{signal}"), &run.id().to_string()]).status()?;
-        ensure!(sent.success(), "seed {seed}: the run was over before SIG{signal}");
+        process::signal(run.id(), signal)
+            .with_context(|| format!("seed {seed}: the run was over before SIG{signal}"))?;
         // Nobody reads what it says.
         drop((run.stdout.take(), run.stderr.take()));
         run.wait()?;
@@ -211,18 +205,10 @@ fn a_node_that_a_killed_runner_has_paused_goes_on() -> Result<()> {
         let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
         stat.contains(") T")
     };
-    let wait = |paused: bool| {
-        let began = Instant::now();
-        while is_paused() != paused {
-            ensure!(began.elapsed() < PATIENCE, "the node is not as it should be: paused {paused}");
-            sleep(Duration::from_millis(20));
-        }
-        Ok(())
-    };
-    wait(true)?;
+    until("the pause", is_paused)?;
     run.kill()?;
     run.wait()?;
-    wait(false)
+    until("the end of the pause", || !is_paused()).map(drop)
 }
 
 /// One round, because no second one fits into its time.
@@ -253,12 +239,11 @@ rounds:
 expect: {progress: 2m, EXPECT}
 ";
 
-fn run_rounds(place: &Place, shown: &str, expect: &str) -> Result<(Output, Value)> {
+fn run_rounds(place: &Place, shown: &str, expect: &str) -> Result<(Outcome, Value)> {
     let text = ROUNDS.replace("SHOWN", shown).replace("EXPECT", expect);
     fs::write(place.0.path().join("rounds.yaml"), text)?;
-    let run = place.command("rounds.yaml", "rounds", &["-o", "json"])?.output()?;
-    let result = serde_json::from_slice(&run.stdout);
-    let result = result.with_context(|| String::from_utf8_lossy(&run.stderr).into_owned())?;
+    let run = process::run(&mut place.command("rounds.yaml", "rounds", &["-o", "json"])?)?;
+    let result = serde_json::from_str(&run.out).with_context(|| run.err.clone())?;
     place.is_clean()?;
     Ok((run, result))
 }
@@ -267,7 +252,7 @@ fn run_rounds(place: &Place, shown: &str, expect: &str) -> Result<(Output, Value
 #[ignore = "takes seconds: .ci/run runs it"]
 fn a_round_with_transactions_compaction_and_logins_passes_and_reaches_its_pair() -> Result<()> {
     let (run, result) = run_rounds(&Place::new()?, "acknowledgements of dying", "")?;
-    assert_eq!(run.status.code(), Some(0), "{result:#}");
+    assert_eq!(run.status, 0, "{result:#}");
     assert_eq!(result["pairs"], json!([{ "feature": "all", "event": "kill", "reached": 1 }]));
     assert!(result["seen"]["transactions"].as_u64() > Some(0), "{result:#}");
     assert!(result["seen"]["keys"].as_u64() > Some(0), "{result:#}");
@@ -280,7 +265,7 @@ fn a_failing_round_prints_its_playbook_and_a_pair_without_evidence_is_not_proven
     let place = Place::new()?;
     // No node recovers in a millisecond, and a single one has no followers.
     let (run, result) = run_rounds(&place, "reads from followers of late", "recovery: 1ms")?;
-    assert_eq!(run.status.code(), Some(1), "{result:#}");
+    assert_eq!(run.status, 1, "{result:#}");
     let findings = result["findings"].as_array().context("no findings")?;
     let codes: Vec<&Value> = findings.iter().map(|finding| &finding["code"]).collect();
     assert_eq!(codes, [&json!("recovery"), &json!("pair-not-reached")], "{result:#}");

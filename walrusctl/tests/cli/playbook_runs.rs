@@ -1,33 +1,16 @@
 //! Runs of playbooks between a runner, a node and the real `walrusctl`. The runner is this test.
 
-use std::{
-    io::{Read as _, Write as _},
-    net::TcpStream,
-    time::Duration,
-};
-
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
+use walrus_testing::wait::eventually;
 
 use crate::tool::World;
 
 /// Reports a run, and returns what the node answers.
 fn report(world: &World, run: &Value) -> Result<Value> {
-    let mut stream = TcpStream::connect(world.node.admin_address())?;
-    stream.set_read_timeout(Some(Duration::from_secs(60)))?;
-    let body = run.to_string();
-    let number = &run["run"];
-    write!(
-        stream,
-        "PUT /v1/playbooks/{number} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\
-         content-type: application/json\r\ncontent-length: {}\r\n\r\n{body}",
-        body.len()
-    )?;
-    let mut text = String::new();
-    stream.read_to_string(&mut text)?;
-    let (head, body) = text.split_once("\r\n\r\n").context("an answer")?;
-    ensure!(head.contains(" 200 "), "{text}");
-    Ok(serde_json::from_str(body)?)
+    let path = format!("/v1/playbooks/{}", run["run"]);
+    let headers = ["content-type: application/json"];
+    world.node.admin().send("PUT", &path, &headers, &run.to_string())?.document()
 }
 
 fn run(state: &str, ended: Option<u64>) -> Value {
@@ -65,11 +48,11 @@ fn a_run_is_listed_stopped_and_remembered_and_its_faults_are_events() -> Result<
         let ids = ids.map(|event| Ok(event["id"].as_str().context("an id")?.to_owned()));
         ids.collect::<Result<Vec<String>>>()
     };
-    let began = std::time::Instant::now();
-    while events()?.len() < 4 {
-        ensure!(began.elapsed() < Duration::from_secs(60), "{:?}", events()?);
-        std::thread::sleep(Duration::from_millis(50));
-    }
+    eventually("four events", || {
+        let ids = events()?;
+        ensure!(ids.len() >= 4, "{ids:?}");
+        Ok(())
+    })?;
     let expected = ["began", "fault/1/began", "fault/1/ended", "ended"];
     assert_eq!(events()?, expected.map(|id| format!("playbook/7/{id}")));
 

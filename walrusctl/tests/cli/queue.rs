@@ -4,8 +4,9 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 use tokio::runtime::Runtime;
 use walrus_kafka_client::{Client, Delivered, Limits, Verdict, Worker};
+use walrus_testing::wait::{eventually, until};
 use walrus_tests::{
-    Cluster, Node, NodeSettings, folder, load::until, program, raw::RawClient, terminal::Terminal,
+    Cluster, Node, NodeSettings, folder, program, raw::RawClient, terminal::Terminal,
 };
 use walrus_wire::streams::{HeartbeatRequest, InternalTopic, Subtopology, Topology};
 
@@ -18,25 +19,31 @@ fn prepare(node: &Node, configs: &str) -> Result<()> {
     say(node, "produce t", "a\nb\nc\nd\n")?.text().map(drop)
 }
 
-struct Member(Worker, Runtime);
+struct Member {
+    worker: Worker,
+    runtime: Runtime,
+}
 
 impl Member {
     fn join(node: &Node) -> Result<Self> {
         let runtime = Runtime::new()?;
         let client = Client::new(vec![node.bootstrap().parse()?], Limits::default());
-        Ok(Self(runtime.block_on(Worker::join(&client, "g", "t"))?, runtime))
+        let worker = runtime.block_on(Worker::join(&client, "g", "t"))?;
+        Ok(Self { worker, runtime })
     }
 
     fn takes(&mut self, offset: i64, count: i16) -> Result<Delivered> {
-        let got = (0..300)
-            .find_map(|_| self.1.block_on(self.0.fetch(1)).map(|mut it| it.pop()).transpose())
-            .context("no record")??;
+        // An error of the worker ends the wait at once.
+        let got = eventually("a record", || {
+            let fetched = self.runtime.block_on(self.worker.fetch(1));
+            fetched.map(|mut delivered| delivered.pop()).transpose().context("nothing has come")
+        })??;
         ensure!((got.offsets.start, got.count) == (offset, count), "{got:?}");
         Ok(got)
     }
 
     fn says(&mut self, what: &Delivered, verdict: Verdict) -> Result<()> {
-        Ok(self.1.block_on(self.0.acknowledge(what, verdict))?)
+        Ok(self.runtime.block_on(self.worker.acknowledge(what, verdict))?)
     }
 }
 
@@ -48,7 +55,7 @@ fn console_shows(node: &Node, part: &str) -> Result<()> {
     let arguments =
         ["--endpoint", &node.admin_address().to_string(), "--group", "g"].map(str::to_owned);
     Terminal::start(&program("walrus-tui")?, &arguments, (140, 40))?
-        .until(part, |it| it.contains(part))
+        .until(part, |shows| shows.contains(part))
         .map(drop)
 }
 
@@ -100,7 +107,8 @@ fn a_record_waits_for_its_dead_letter_even_over_a_restart_and_can_be_sent_again(
         6,
         "dlq.",
     )?;
-    let script = "read it; echo $it$RECORD_ATTEMPT; case $it in b) exit 65;; c) exit 1;; esac";
+    let script =
+        "read value; echo $value$RECORD_ATTEMPT; case $value in b) exit 65;; c) exit 1;; esac";
     assert_eq!(
         world.ctl(&["consume", "t", "--queue", "g", "--exec", script])?.text()?,
         "a1\nb1\nc1\nc2\nd1\n"
@@ -137,7 +145,7 @@ fn an_operator_sees_who_holds_a_record_and_can_release_it() -> Result<()> {
     console_shows(node, "offset 0: attempt 1, held for")?;
     let series =
         r#"walrus_queue_records_total{group="g",topic="t",partition="0",outcome="accepted"} 3"#;
-    until(series, || node.admin_get("/metrics").is_ok_and(|it| it.1.contains(series)))?;
+    node.admin().until_contains("/metrics", series)?;
     expect(node, "group release g t/0 1", 6, "neither held nor delayed")?;
     done(node, "group release g t/0 0")?;
     ensure!(member.says(&held, Verdict::Accept).is_err());
@@ -162,7 +170,7 @@ fn a_roll_keeps_the_locks_a_move_waits_for_them_and_a_kill_uses_up_no_attempt() 
     done(cluster.node(1), &format!("segment move-leader t/0 {second} --yes"))?;
     std::thread::sleep(std::time::Duration::from_millis(700));
     member.says(&held, Verdict::Accept)?;
-    until("the move", || cluster.leader(1, "t", 0).is_ok_and(|it| it == second))?;
+    until("the move", || cluster.leader(1, "t", 0).is_ok_and(|leader| leader == second))?;
     let released = member.takes(1, 1)?;
     member.says(&released, Verdict::Release)?;
     member.takes(1, 2)?;
@@ -222,12 +230,16 @@ fn a_streams_group_says_why_it_is_not_ready_and_gets_its_internal_topics() -> Re
     };
     let mut client = RawClient::connect(node.client_address())?;
     let mut gets = |part: &str| {
-        until(part, || client.ask(0, &request).is_ok_and(|it| format!("{it:?}").contains(part)))
+        eventually(part, || {
+            let answer = format!("{:?}", client.ask(0, &request)?);
+            ensure!(answer.contains(part), "{answer}");
+            Ok(())
+        })
     };
     gets("source topics are missing: in")?;
     console_shows(node, "is not ready: source topics are missing: in")?;
     done(node, "topic create in --partitions 2")?;
     gets("internal topics are missing: wide; ")?;
     done(node, "topic create wide --partitions 2")?;
-    gets("partitions: [0, 1]").map(drop)
+    gets("partitions: [0, 1]")
 }

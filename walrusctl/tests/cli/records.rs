@@ -3,20 +3,19 @@
 use std::{
     collections::BTreeMap,
     io::{BufRead as _, BufReader, Read as _, Write as _},
-    process::Command,
     sync::atomic::{AtomicBool, Ordering},
     time::Duration,
 };
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
+use walrus_testing::{process, wait::until};
 use walrus_tests::{
     Cluster, NodeSettings,
-    load::until,
     transactions::{RawProducer, fetch},
 };
 
-use crate::tool::{Ran, World, begin, run};
+use crate::tool::{World, begin, run};
 
 fn lines(text: &str) -> Vec<&str> {
     text.lines().collect()
@@ -33,9 +32,9 @@ fn lines_come_back_byte_for_byte_without_their_ends() -> Result<()> {
     world.ctl(&["topic", "create", "t", "--partitions", "1"])?.text()?;
     world.feed(&["produce", "t"], b"one\r\n\n\xff\x00\x1b[2J \nlast")?.text()?;
     let text = world.ctl(&["consume", "t"])?;
-    assert_eq!(text.out, b"one\n\n\xff\x00\x1b[2J \nlast\n");
+    assert_eq!(text.out_bytes, b"one\n\n\xff\x00\x1b[2J \nlast\n");
     let raw = world.ctl(&["consume", "t", "--format", "raw"])?;
-    assert_eq!(raw.out, b"one\xff\x00\x1b[2J last");
+    assert_eq!(raw.out_bytes, b"one\xff\x00\x1b[2J last");
     Ok(())
 }
 
@@ -136,9 +135,8 @@ fn following_shows_new_records_at_once_and_ends_when_interrupted() -> Result<()>
     }
     drop(input);
     assert!(producer.wait()?.success());
-    let pid = follower.id().to_string();
-    ensure!(Command::new("kill").args(["-INT", &pid]).status()?.success());
-    let ended = Ran::of(follower.wait_with_output()?)?;
+    process::signal(follower.id(), "INT")?;
+    let ended = process::finish(follower)?;
     assert_eq!(ended.status, 130, "{}", ended.err);
     assert!(ended.err.contains("2 records read"), "{}", ended.err);
     Ok(())
@@ -181,7 +179,7 @@ fn a_reader_that_goes_away_ends_the_command_without_a_word() -> Result<()> {
     let mut child = begin(world.node.admin_address(), &["consume", "t"])?;
     let mut first = [0; 10];
     child.stdout.take().context("it has an output")?.read_exact(&mut first)?;
-    let ended = Ran::of(child.wait_with_output()?)?;
+    let ended = process::finish(child)?;
     assert_eq!((ended.status, ended.err.as_str()), (141, ""));
     Ok(())
 }
@@ -207,7 +205,7 @@ fn records_over_the_topics_limit_are_refused_and_smaller_ones_fit_their_batches(
     world.ctl(&small)?.text()?;
     let fits = b"a line of some length\n".repeat(1000);
     world.feed(&["produce", "t"], &fits)?.text()?;
-    assert_eq!(world.ctl(&["consume", "t"])?.out, fits);
+    assert_eq!(world.ctl(&["consume", "t"])?.out_bytes, fits);
     let ran = world.feed(&["produce", "t"], &b"x".repeat(3000))?;
     assert_eq!(ran.status, 1);
     assert!(ran.err.contains("t/0") && ran.err.contains("MESSAGE_TOO_LARGE"), "{}", ran.err);
@@ -238,7 +236,7 @@ fn every_record_is_written_once_and_in_order_while_the_leader_changes() -> Resul
         }
     }
     drop(input);
-    Ran::of(producer.wait_with_output()?)?.text()?;
+    process::finish(producer)?.text()?;
     let text = run(admin, &["consume", "t", "--key-separator", ":"], b"")?.text()?;
     let mut by_key = BTreeMap::<&str, Vec<u32>>::new();
     for line in text.lines() {
@@ -272,7 +270,7 @@ fn records_of_aborted_and_open_transactions_are_marked_or_left_out() -> Result<(
         };
         let wait_for = |end| {
             until("the markers", || {
-                fetch(address, topic, 0, true).is_ok_and(|it| it.high_watermark == end)
+                fetch(address, topic, 0, true).is_ok_and(|answer| answer.high_watermark == end)
             })
         };
         round("X", "a")?;

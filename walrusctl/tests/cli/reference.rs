@@ -43,11 +43,9 @@ fn table(out: &mut String, args: &[&Arg]) {
         let words: Vec<String> = words.map(|value| format!("`{}`", value.get_name())).collect();
         let is_choice = arg.get_action().takes_values() && !words.is_empty();
         let words = if is_choice { format!(": {}", words.join(", ")) } else { String::new() };
-        let defaults = arg.get_default_values().iter();
-        let defaults: Vec<String> = defaults
-            .filter(|_| arg.get_action().takes_values())
-            .map(|value| format!("`{}`", value.to_string_lossy()))
-            .collect();
+        let defaults = if arg.get_action().takes_values() { arg.get_default_values() } else { &[] };
+        let defaults: Vec<String> =
+            defaults.iter().map(|value| format!("`{}`", value.to_string_lossy())).collect();
         let name = name(arg).replace('|', "\\|");
         let help = cell(help);
         let default = defaults.join(", ");
@@ -221,8 +219,9 @@ fn every_command_on_a_page_of_the_manual_is_accepted() -> Result<()> {
     let mut pages = vec![root.join("README.md")];
     for entry in fs::read_dir(root.join("docs"))? {
         let path = entry?.path();
-        let is_page = path.extension().is_some_and(|ending| ending == "md");
-        pages.extend(is_page.then_some(path));
+        if path.extension().is_some_and(|ending| ending == "md") {
+            pages.push(path);
+        }
     }
     let mut checked = 0;
     for path in pages {

@@ -3,18 +3,16 @@
 use std::{fs, time::Duration};
 
 use anyhow::{Result, ensure};
-use walrus_tests::{
-    Addresses, Cluster, Node, configured, folder,
-    load::{Load, until},
-};
+use walrus_testing::{process, wait::until};
+use walrus_tests::{Addresses, Cluster, Node, NodeSettings, folder, load::Load};
 
-use crate::tool::{Ran, World, begin, done, expect, run, until_said};
+use crate::tool::{World, begin, done, expect, run, until_said};
 
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
 fn nodes_restart_one_by_one_and_none_while_another_is_down() -> Result<()> {
     let folder = folder()?;
-    let usual = configured(folder.path(), "")?;
+    let usual = NodeSettings::default();
     let mut cluster = Cluster::start_each(folder.path(), 3, |id| usual.clone().flag("--rack", id))?;
     cluster.wait_until_all_vote()?;
     let load = Load::start(&cluster, "orders", 3)?;
@@ -35,7 +33,7 @@ fn nodes_restart_one_by_one_and_none_while_another_is_down() -> Result<()> {
         node.restart()?;
         order.push(node.id());
     }
-    Ran::of(command.wait_with_output()?)?.text()?;
+    process::finish(command)?.text()?;
     ensure!(order.len() == 3 && order[2] == controller, "{order:?}");
     load.verify(&cluster.client())?;
 
@@ -58,26 +56,26 @@ fn nodes_restart_one_by_one_and_none_while_another_is_down() -> Result<()> {
 
 #[test]
 fn an_endpoint_that_hangs_is_passed_over() -> Result<()> {
-    let hung = World::with("")?;
-    let other = World::with("")?;
+    let hung = World::new()?;
+    let other = World::new()?;
     hung.node.freeze()?;
     let next = other.node.admin_address().to_string();
     let mut command = begin(
         hung.node.admin_address(),
         &["--endpoint", &next, "--answer-timeout", "1h", "node", "list"],
     )?;
-    let ended = until("an answer", || command.try_wait().is_ok_and(|it| it.is_some()));
+    let ended = process::ended(&mut command);
     hung.node.thaw()?;
     ended?;
-    ensure!(Ran::of(command.wait_with_output()?)?.text()?.contains(&next));
+    ensure!(process::finish(command)?.text()?.contains(&next));
     Ok(())
 }
 
 #[test]
 fn a_join_with_a_wrong_address_can_be_corrected() -> Result<()> {
-    let first = World::with("")?;
+    let first = World::new()?;
     let folder = folder()?;
-    let waits = configured(folder.path(), "cluster: {await-bootstrap: true}")?;
+    let waits = NodeSettings::with("cluster: {await-bootstrap: true}");
     let mut node = Node::new(2, &folder.path().join("data"), Addresses::free(1)?.remove(0), waits);
     node.spawn()?;
     until("a node that waits", || node.log().contains("waiting for walrusctl"))?;

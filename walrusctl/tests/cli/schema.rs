@@ -2,12 +2,12 @@
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
+use walrus_testing::{process::Outcome, wait::eventually};
 use walrus_tests::{
-    Addresses, Cluster, Node, NodeSettings, folder, load::until, program, terminal::Terminal,
-    text::TextClient,
+    Addresses, Cluster, Node, NodeSettings, folder, program, terminal::Terminal, text::TextClient,
 };
 
-use crate::tool::{Ran, World, done, expect, say, until_said};
+use crate::tool::{World, done, expect, say, until_said};
 
 const AVRO: &str = r#"{"type":"record","name":"Order","fields":[{"name":"amount","type":"int"}]}"#;
 const PROTOBUF: &str = "\u{feff}syntax = 'proto3';\r\nmessage Order { int32 amount = 1; }\r\n";
@@ -20,7 +20,7 @@ fn register(node: &Node, subject: &str, schema: &str) -> Result<Value> {
         .take())
 }
 
-fn refused(ran: Ran, status: i32, part: &str) -> Result<()> {
+fn refused(ran: Outcome, status: i32, part: &str) -> Result<()> {
     ensure!(ran.status == status && ran.err.contains(part), "{ran:?}");
     Ok(())
 }
@@ -171,7 +171,9 @@ fn a_link_serves_each_id_of_its_source_at_once_and_gives_out_none_until_the_prom
     done(b, &format!("link create l {} --topics t --registry {url}", a.bootstrap()))?;
     until_said(b, "consume t", LINES)?;
     let id = register(a, "late", JSON)?;
-    ensure!(b.admin_get(&format!("/v1/schemas?path=/schemas/ids/{id}"))?.1.contains("integer"));
+    ensure!(
+        b.admin().get(&format!("/v1/schemas?path=/schemas/ids/{id}"))?.body.contains("integer")
+    );
     assert_eq!(register(b, "t-value", AVRO)?, 2);
     refused(say(b, "schema register p -f /dev/stdin", PROTOBUF)?, 6, "link l copies the schemas")?;
     done(b, "link promote t --yes --idle 100ms --timeout 60s")?;
@@ -222,20 +224,20 @@ fn a_node_denies_no_id_that_it_may_only_have_missed() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
     cluster.wait_until_all_vote()?;
-    let read = |node: &Node, id| node.admin_get(&format!("/v1/schemas?path=/schemas/ids/{id}"));
+    let read = |node: &Node, id| node.admin().get(&format!("/v1/schemas?path=/schemas/ids/{id}"));
     for id in 1..=30 {
         let body = json!({ "schema": json!({ "type": "int", "n": id }).to_string() }).to_string();
         let request =
             json!({ "method": "POST", "path": "/subjects/a/versions", "body": body }).to_string();
-        until("a registration", || {
-            cluster.node(id % 3 + 1).admin_post("/v1/schemas", &request).is_ok_and(|it| it.0 == 200)
+        eventually("a registration", || {
+            cluster.node(id % 3 + 1).admin().post("/v1/schemas", &request)?.document()
         })?;
-        let (_, said) = read(cluster.node((id + 1) % 3 + 1), id)?;
+        let said = read(cluster.node((id + 1) % 3 + 1), id)?.body;
         ensure!(said.contains("\"status\":200"), "{said}");
     }
     cluster.node_mut(2).kill()?;
     cluster.node_mut(3).kill()?;
-    assert_eq!([read(cluster.node(1), 1)?.0, read(cluster.node(1), 31)?.0], [200, 503]);
+    assert_eq!([read(cluster.node(1), 1)?.status, read(cluster.node(1), 31)?.status], [200, 503]);
     Ok(())
 }
 
@@ -245,11 +247,11 @@ fn the_console_decodes_the_records_of_a_node() -> Result<()> {
     let arguments = ["--endpoint", &world.node.admin_address().to_string(), "--partition", "t/0"]
         .map(str::to_owned);
     let mut console = Terminal::start(&program("walrus-tui")?, &arguments, (120, 40))?;
-    console.until("the segments", |it| it.contains("open"))?;
+    console.until("the segments", |shows| shows.contains("open"))?;
     console.types("R")?;
     console
-        .until("the records", |it| {
-            it.contains("{\"amount\":5}") && it.contains("AVRO t-value@1 (id 2)")
+        .until("the records", |shows| {
+            shows.contains("{\"amount\":5}") && shows.contains("AVRO t-value@1 (id 2)")
         })
         .map(drop)
 }

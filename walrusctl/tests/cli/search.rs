@@ -2,7 +2,8 @@
 
 use anyhow::Result;
 use serde_json::{Value, json};
-use walrus_tests::{load::until, transactions::RawProducer};
+use walrus_testing::{process::Outcome, wait::until};
+use walrus_tests::transactions::RawProducer;
 
 use crate::tool::World;
 
@@ -74,13 +75,13 @@ fn a_topic_has_the_size_of_its_open_segments_and_markers_are_not_lag() -> Result
     assert_eq!([producer.add()?, producer.send("k", "v")?, producer.end(true)?], [0; 3]);
     world.ctl(&["consume", "t/0", "--group", "g", "-n", "6"])?.text()?;
     let status = |world: &World| {
-        let list = world.ctl(&["topic", "list", "-o", "json"]).and_then(crate::tool::Ran::json);
+        let list = world.ctl(&["topic", "list", "-o", "json"]).and_then(Outcome::json);
         list.map_or(Value::Null, |list| list["items"][0]["status"].clone())
     };
-    let is_whole = |it: Value| {
-        it["records"] == 7
-            && it["bytes"].as_u64() > Some(100)
-            && it["groups"]["g"]["lag_records"] == 0
+    let is_whole = |status: Value| {
+        status["records"] == 7
+            && status["bytes"].as_u64() > Some(100)
+            && status["groups"]["g"]["lag_records"] == 0
     };
     until("the writers", || status(&world)["writers"] == json!(["walrus", "walrus-tests"]))?;
     until("size and lag", || is_whole(status(&world)))?;

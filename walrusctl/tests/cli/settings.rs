@@ -1,7 +1,8 @@
 //! Settings in the metadata, beside those in the files of nodes.
 
 use anyhow::{Result, ensure};
-use walrus_tests::{Cluster, Node, configured, folder, load::until, raw::RawClient};
+use walrus_testing::{process, wait::until};
+use walrus_tests::{Cluster, Node, NodeSettings, folder, raw::RawClient};
 use walrus_wire::kafka_protocol::{
     messages::{
         ConsumerGroupHeartbeatRequest, GroupId, IncrementalAlterConfigsRequest, TopicName,
@@ -10,12 +11,12 @@ use walrus_wire::kafka_protocol::{
     protocol::StrBytes,
 };
 
-use crate::tool::{World, done, expect, say, until_said};
+use crate::tool::{World, done, expect, say, until_said, walrusctl};
 
 #[test]
 fn a_shorter_retention_of_one_node_deletes_nothing_until_the_cluster_has_it() -> Result<()> {
     let folder = folder()?;
-    let usual = configured(folder.path(), "segments: {check-ms: 100}")?;
+    let usual = NodeSettings::with("segments: {check-ms: 100}");
     let cluster = Cluster::start_each(folder.path(), 3, |id| {
         usual.clone().env("WALRUS_RETENTION_BYTES", if id == 3 { 0 } else { -1 })
     })?;
@@ -26,7 +27,8 @@ fn a_shorter_retention_of_one_node_deletes_nothing_until_the_cluster_has_it() ->
     for place in ["a/0", "a/1", "a/2", "witness/0", "witness/1", "witness/2"] {
         say(node, &format!("produce {place}"), "x\n")?.text()?;
     }
-    let is_empty = |topic| done(node, &format!("consume {topic}")).is_ok_and(|it| it.is_empty());
+    let is_empty =
+        |topic| done(node, &format!("consume {topic}")).is_ok_and(|read| read.is_empty());
     until("retention", || is_empty("witness"))?;
     assert_eq!(done(node, "consume a")?, "x\nx\nx\n");
     until_said(node, "cluster health", "topics.retention-bytes is -1 on n1, n2 and 0 on n3")?;
@@ -41,9 +43,9 @@ fn a_shorter_retention_of_one_node_deletes_nothing_until_the_cluster_has_it() ->
 #[test]
 fn a_setting_applies_at_once_or_says_what_it_needs() -> Result<()> {
     let folder = folder()?;
-    let node = &Node::start(
+    let node = &mut Node::start(
         &folder.path().join("data"),
-        configured(folder.path(), "topics: {partitions: 2}")?,
+        NodeSettings::with("topics: {partitions: 2}"),
     )?;
     say(node, "produce old/0", "x\n")?.text()?;
     done(
@@ -52,7 +54,7 @@ fn a_setting_applies_at_once_or_says_what_it_needs() -> Result<()> {
     )?;
     until_said(node, "segment chain old/0", "entries")?;
     ensure!(say(node, "produce old", &"x".repeat(2_000))?.status == 1);
-    configured(folder.path(), "topics: {partitions: 2}\nfailover: {lease-ms: 2s}")?;
+    node.edit_settings("failover: {lease-ms: 2s}")?;
     for (line, status, part) in [
         ("topic create a", 0, "partitions 5"),
         ("config unset topics.partitions --yes", 0, "5 -> not set"),
@@ -118,17 +120,17 @@ fn kafka_s_configs_of_brokers_loggers_and_groups_are_settings() -> Result<()> {
 
 #[test]
 fn a_context_that_was_added_is_used() -> Result<()> {
-    let world = World::with("")?;
+    let world = World::new()?;
     let folder = folder()?;
     let file = folder.path().join("new/config.toml");
     let add = format!("context add a.\"b --production --config {}", file.display());
     done(&world.node, &add)?;
     expect(&world.node, &add, 6, "exists already")?;
-    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_walrusctl"));
-    let shown = command.env_clear().args(["context", "show", "--config"]).arg(file).output()?;
+    let shown =
+        process::run(walrusctl().env_clear().args(["context", "show", "--config"]).arg(file))?;
     ensure!(
-        String::from_utf8(shown.stdout)?
-            .contains(&format!("a.\"b  {}  yes", world.node.admin_address()))
+        shown.out.contains(&format!("a.\"b  {}  yes", world.node.admin_address())),
+        "{shown:?}"
     );
     Ok(())
 }

@@ -1,19 +1,17 @@
 //! `walrusctl shell` against a real node, from a pipe and at a terminal.
 
-use std::{
-    io::Write as _,
-    path::Path,
-    process::{Command, Output, Stdio},
-};
+use std::path::Path;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use serde_json::Value;
+use walrus_testing::process::Outcome;
 use walrus_tests::{
     Node, NodeSettings,
     terminal::{Left, Terminal},
 };
 
-const WALRUSCTL: &str = env!("CARGO_BIN_EXE_walrusctl");
+use crate::tool::{WALRUSCTL, run};
+
 const CTRL_C: &str = "\u{3}";
 const CTRL_D: &str = "\u{4}";
 const UP: &str = "\u{1b}[A";
@@ -23,13 +21,8 @@ fn node(folder: &Path) -> Result<Node> {
 }
 
 /// Pipes lines through a shell that finds the client port by the admin port.
-fn pipe(node: &Node, args: &[&str], lines: &[u8]) -> Result<Output> {
-    let mut command = Command::new(WALRUSCTL);
-    command.args(["--endpoint", &node.admin_address().to_string(), "shell"]).args(args);
-    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut child = command.spawn()?;
-    child.stdin.take().context("a pipe")?.write_all(lines)?;
-    Ok(child.wait_with_output()?)
+fn pipe(node: &Node, args: &[&str], lines: &[u8]) -> Result<Outcome> {
+    run(node.admin_address(), &[&["shell"], args].concat(), lines)
 }
 
 #[test]
@@ -38,24 +31,24 @@ fn each_line_of_a_pipe_has_one_answer_and_a_failure_shows_in_the_exit_status() -
     let node = node(folder.path())?;
     let lines = b"\xef\xbb\xbfregister jobs\nPUT jobs  a\t\xff\r\n\nput jobs\nGet jobs\nGET jobs\nGET jobs\n";
     let ran = pipe(&node, &[], lines)?;
-    let error = String::from_utf8_lossy(&ran.stderr);
-    assert_eq!(ran.stdout, b"OK\nOK\nOK\nOK  a\t\xff\nOK \nEMPTY\n", "{error}");
-    assert_eq!((ran.status.code(), &*error), (Some(0), ""));
+    let error = &ran.err;
+    assert_eq!(ran.out_bytes, b"OK\nOK\nOK\nOK  a\t\xff\nOK \nEMPTY\n", "{error}");
+    assert_eq!((ran.status, error.as_str()), (0, ""));
 
     let ran = pipe(&node, &[], b"GET none\nFETCH jobs\nSTATE jobs")?;
-    let out = String::from_utf8(ran.stdout)?;
+    let out = ran.out;
     let answers: Vec<&str> = out.lines().collect();
     ensure!(answers.len() == 3, "{out}");
     assert!(answers[0].starts_with("ERR unknown topic none"), "{out}");
     assert!(answers[1].starts_with("ERR unknown command"), "{out}");
     assert!(answers[2].starts_with("OK {"), "{out}");
-    let error = String::from_utf8(ran.stderr)?;
-    assert_eq!(ran.status.code(), Some(1), "{error}");
+    let error = ran.err;
+    assert_eq!(ran.status, 1, "{error}");
     assert!(error.contains("2 of 3 commands failed: line 1: unknown topic none"), "{error}");
 
     let ran = pipe(&node, &["-o", "json"], b"PUT jobs x\nGET jobs\nMETRICS\n")?;
-    let documents = ran.stdout.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
-    let documents: Vec<Value> = documents.map(serde_json::from_slice).collect::<Result<_, _>>()?;
+    let documents = ran.out.lines().filter(|line| !line.is_empty());
+    let documents: Vec<Value> = documents.map(serde_json::from_str).collect::<Result<_, _>>()?;
     assert_eq!((&documents[1]["topic"], &documents[1]["payload"]), (&"jobs".into(), &"x".into()));
     assert_eq!(documents[2]["payload"]["id"], 1, "{}", documents[2]);
     Ok(())
@@ -67,21 +60,20 @@ fn a_port_that_is_no_client_port_is_named() -> Result<()> {
     let node = node(folder.path())?;
     let admin = node.admin_address().to_string();
     let ran = pipe(&node, &["--addr", &admin], b"METRICS\n")?;
-    let error = String::from_utf8(ran.stderr)?;
-    assert_eq!(ran.status.code(), Some(1), "{error}");
+    let error = ran.err;
+    assert_eq!(ran.status, 1, "{error}");
     assert!(error.contains("does not use the text protocol"), "{error}");
 
     let closed = walrus_tests::Addresses::free(1)?[0].client.to_string();
     let ran = pipe(&node, &["--addr", &closed], b"METRICS\n")?;
-    let error = String::from_utf8(ran.stderr)?;
-    assert_eq!(ran.status.code(), Some(5), "{error}");
+    let error = ran.err;
+    assert_eq!(ran.status, 5, "{error}");
     assert!(error.contains(&closed) && error.contains("--addr"), "{error}");
 
     // Another cluster than the one that was named would take the commands.
-    let mut command = Command::new(WALRUSCTL);
-    let ran = command.args(["--endpoint", &closed, "shell"]).stdin(Stdio::null()).output()?;
-    let error = String::from_utf8(ran.stderr)?;
-    assert_eq!(ran.status.code(), Some(5), "{error}");
+    let ran = run(closed.parse()?, &["shell"], b"")?;
+    let error = ran.err;
+    assert_eq!(ran.status, 5, "{error}");
     assert!(error.contains(&closed), "{error}");
     Ok(())
 }

@@ -1,14 +1,17 @@
 //! The real `walrusctl` against a real node: a cluster of one, which is what there is for sure.
 
-use std::{
-    net::SocketAddr,
-    process::{Command, Output, Stdio},
-};
+use std::net::SocketAddr;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 use tempfile::TempDir;
+use walrus_testing::{
+    process::{self, Outcome},
+    wait::eventually,
+};
 use walrus_tests::{Node, NodeSettings, text::TextClient};
+
+use crate::tool::{self, walrusctl};
 
 /// A node, and what asks it.
 struct World {
@@ -16,26 +19,8 @@ struct World {
     _folder: TempDir,
 }
 
-/// Exit status, standard output, standard error.
-#[derive(Debug)]
-struct Ran {
-    status: i32,
-    out: String,
-    err: String,
-}
-
-fn ctl(endpoint: SocketAddr, args: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_walrusctl"));
-    command.env_remove("WALRUS_ENDPOINTS").env_remove("XDG_CONFIG_HOME").env_remove("HOME");
-    command.args(["--endpoint", &endpoint.to_string()]).args(args);
-    command.stdin(Stdio::null());
-    command
-}
-
-fn ran(output: Output) -> Result<Ran> {
-    let status = output.status.code().context("it was killed")?;
-    let text = |bytes| String::from_utf8(bytes).context("not text");
-    Ok(Ran { status, out: text(output.stdout)?, err: text(output.stderr)? })
+fn ctl(endpoint: SocketAddr, args: &[&str]) -> Result<Outcome> {
+    tool::run(endpoint, args, b"")
 }
 
 impl World {
@@ -54,13 +39,13 @@ impl World {
         Ok(Self { node, _folder: folder })
     }
 
-    fn ctl(&self, args: &[&str]) -> Result<Ran> {
-        ran(ctl(self.node.admin_address(), args).output()?)
+    fn ctl(&self, args: &[&str]) -> Result<Outcome> {
+        ctl(self.node.admin_address(), args)
     }
 
     /// Runs it and says what came, if the status is another one.
     #[track_caller]
-    fn check(&self, args: &[&str], status: i32) -> Ran {
+    fn check(&self, args: &[&str], status: i32) -> Outcome {
         let ran = self.ctl(args).expect("walrusctl runs");
         assert_eq!(ran.status, status, "{args:?}: {ran:?}");
         ran
@@ -291,22 +276,20 @@ fn a_node_that_is_gone_is_named_and_another_is_asked() -> Result<()> {
     let world = World::with_topics(&["a"])?;
     let gone = std::net::TcpListener::bind("127.0.0.1:0")?.local_addr()?;
     let there = world.node.admin_address();
-    let status = ran(ctl(gone, &["--endpoint", &there.to_string(), "raft", "status"]).output()?)?;
+    let status = ctl(gone, &["--endpoint", &there.to_string(), "raft", "status"])?;
     assert_eq!(status.status, 0, "{status:?}");
-    let named = Command::new(env!("CARGO_BIN_EXE_walrusctl"))
-        .env("WALRUS_ENDPOINTS", format!("{gone}, {there}"))
-        .args(["cluster", "health", "--wait"])
-        .output()?;
-    assert_eq!(ran(named)?.status, 0);
+    let mut named = walrusctl();
+    named.env("WALRUS_ENDPOINTS", format!("{gone}, {there}"));
+    assert_eq!(process::run(named.args(["cluster", "health", "--wait"]))?.status, 0);
 
-    let nobody = ran(ctl(gone, &["cluster", "status"]).output()?)?;
+    let nobody = ctl(gone, &["cluster", "status"])?;
     assert_eq!((nobody.status, nobody.out.as_str()), (5, ""), "{nobody:?}");
     assert!(
         nobody.err.contains(&gone.to_string()) && nobody.err.contains("--endpoint"),
         "{nobody:?}"
     );
     // A client port is no admin port, and it says so.
-    let kafka = ran(ctl(world.node.client_address(), &["raft", "status"]).output()?)?;
+    let kafka = ctl(world.node.client_address(), &["raft", "status"])?;
     assert_eq!(kafka.status, 1, "{kafka:?}");
     Ok(())
 }
@@ -315,12 +298,11 @@ fn a_node_that_is_gone_is_named_and_another_is_asked() -> Result<()> {
 #[ignore = "has faults: .ci/run runs it"]
 fn a_cluster_that_is_not_well_is_an_exit_status_of_its_own() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let settings = NodeSettings::default();
-    let settings = NodeSettings { flags: vec!["--enable-test-hooks".into()], ..settings };
+    let settings = NodeSettings::default().switch("--enable-test-hooks");
     let mut node = Node::start(&folder.path().join("data"), settings)?;
     let health = |args: &[&str]| {
         let all = [&["cluster", "health"], args].concat();
-        ran(ctl(node.admin_address(), &all).output()?)
+        ctl(node.admin_address(), &all)
     };
     assert_eq!(health(&[])?.status, 0);
     // The node serves no more and is not gone yet.
@@ -335,8 +317,7 @@ fn a_cluster_that_is_not_well_is_an_exit_status_of_its_own() -> Result<()> {
 
 #[test]
 fn help_and_man_pages_come_from_the_code() -> Result<()> {
-    let run =
-        |args: &[&str]| ran(Command::new(env!("CARGO_BIN_EXE_walrusctl")).args(args).output()?);
+    let run = |args: &[&str]| process::run(walrusctl().args(args));
     let help = run(&["--help"])?;
     for part in
         ["Examples:", "rollover --all --rate 20/s --yes --wait", "Exit status:", "WALRUS_ENDPOINTS"]
@@ -363,12 +344,9 @@ fn help_and_man_pages_come_from_the_code() -> Result<()> {
 #[test]
 fn a_reader_that_closes_the_pipe_has_seen_enough() -> Result<()> {
     let world = World::with_topics(&["a"])?;
-    let mut child = ctl(world.node.admin_address(), &["cluster", "status"])
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()?;
+    let mut child = tool::begin(world.node.admin_address(), &["cluster", "status"])?;
     drop(child.stdout.take());
-    let ended = ran(child.wait_with_output()?)?;
+    let ended = process::finish(child)?;
     assert_eq!((ended.status, ended.err.as_str()), (141, ""), "{ended:?}");
     Ok(())
 }
@@ -381,16 +359,11 @@ fn a_queue_is_a_group_whose_lag_is_told() -> Result<()> {
     let mut client = TextClient::connect(world.node.client_address())?;
     ensure!(client.ask(b"GET a")? == b"OK entry");
     // The cursor is kept within 100 ms.
-    let until = std::time::Instant::now() + std::time::Duration::from_secs(20);
-    let group = loop {
-        let ran = world.ctl(&["group", "get", "walrus.get.a", "-o", "json"])?;
-        if let Ok(group) = serde_json::from_str::<Value>(&ran.out)
-            && group["lag_records"] == 1
-        {
-            break group;
-        }
-        ensure!(std::time::Instant::now() < until, "{ran:?}");
-    };
+    let group = eventually("the cursor", || {
+        let group = world.ctl(&["group", "get", "walrus.get.a", "-o", "json"])?.json()?;
+        ensure!(group["lag_records"] == 1, "{group}");
+        Ok(group)
+    })?;
     assert_eq!((&group["kind"], &group["coordinator"]), (&"Group".into(), &1.into()));
     let place = &group["items"][0];
     assert_eq!((&place["committed"], &place["end"]), (&1.into(), &2.into()), "{place}");
@@ -399,13 +372,11 @@ fn a_queue_is_a_group_whose_lag_is_told() -> Result<()> {
         assert!(text.contains(part), "no {part:?} in {text}");
     }
     // A list may be two seconds old.
-    let listed = loop {
+    let listed = eventually("the group in the list", || {
         let text = world.check(&["group", "list"], 0).out;
-        if text.contains("walrus.get.a") {
-            break text;
-        }
-        ensure!(std::time::Instant::now() < until, "{text}");
-    };
+        ensure!(text.contains("walrus.get.a"), "{text}");
+        Ok(text)
+    })?;
     assert!(listed.starts_with("GROUP         STATE"), "{listed}");
     assert!(listed.contains("\nwalrus.get.a  Empty"), "{listed}");
     let error = world.error(&["group", "get", "nobody/at all"], 3);

@@ -1,44 +1,29 @@
 //! A partition whose quorum is gone for good: two of the three nodes that store it.
 
-use std::{
-    process::{Command, Output, Stdio},
-    time::{Duration, Instant},
-};
-
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
+use walrus_testing::{process::Outcome, wait::eventually};
 use walrus_tests::{Cluster, NodeSettings, text::TextClient};
 
-/// How long what must come may take.
-const SOON: Duration = Duration::from_secs(30);
+use crate::tool;
 
 /// Runs `walrusctl` through node `through`.
-fn ctl(cluster: &Cluster, through: i32, args: &[&str]) -> Result<Output> {
-    let output = Command::new(env!("CARGO_BIN_EXE_walrusctl"))
-        .args(["-o", "json", "--endpoint"])
-        .arg(cluster.node(through).admin_address().to_string())
-        .args(args)
-        .stdin(Stdio::null())
-        .output()?;
-    Ok(output)
+fn ctl(cluster: &Cluster, through: i32, args: &[&str]) -> Result<Outcome> {
+    tool::run(cluster.node(through).admin_address(), &[&["-o", "json"], args].concat(), b"")
 }
 
 /// The document that it shows when it does what it should.
 fn shown(cluster: &Cluster, through: i32, args: &[&str]) -> Result<Value> {
-    let output = ctl(cluster, through, args)?;
-    let error = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{args:?}: {}: {error}", output.status);
-    serde_json::from_slice(&output.stdout).with_context(|| format!("{args:?}"))
+    ctl(cluster, through, args)?.json().with_context(|| format!("{args:?}"))
 }
 
 /// Its exit status and the code of its error when it does not.
 fn refused(cluster: &Cluster, through: i32, args: &[&str]) -> Result<(i32, Value)> {
-    let output = ctl(cluster, through, args)?;
-    let error = String::from_utf8_lossy(&output.stderr);
+    let Outcome { status, err: error, .. } = ctl(cluster, through, args)?;
     let error = error.get(error.find('{').context("no error")?..).context("no error")?;
     let mut document: Value = serde_json::from_str(error).with_context(|| error.to_owned())?;
     ensure!(document["error"]["hint"].is_string(), "no next step: {document}");
-    Ok((output.status.code().context("a status")?, document["error"]["code"].take()))
+    Ok((status, document["error"]["code"].take()))
 }
 
 fn newest(cluster: &Cluster, through: i32) -> Result<Value> {
@@ -54,17 +39,22 @@ fn a_partition_whose_quorum_is_gone_is_sealed_when_an_operator_gives_up_what_is_
     let mut cluster = Cluster::start(folder.path(), 5, &NodeSettings::default())?;
     shown(&cluster, 1, &["cluster", "health", "--wait", "--timeout", "1m"])?;
     // Without two of five the others still agree on metadata.
-    let began = Instant::now();
-    while shown(&cluster, 1, &["raft", "status"])?["voters"] != 5 {
-        ensure!(began.elapsed() < SOON, "not all of them vote");
-    }
+    eventually("five voters", || {
+        let raft = shown(&cluster, 1, &["raft", "status"])?;
+        ensure!(raft["voters"] == 5, "{raft}");
+        Ok(())
+    })?;
     let mut client = TextClient::connect(cluster.node(1).client_address())?;
     ensure!(client.ask(b"REGISTER t")? == b"OK", "no topic");
     // It may have begun narrow, with those that were known to be there.
-    let began = Instant::now();
-    while newest(&cluster, 1)?["members"].as_array().is_none_or(|members| members.len() < 3) {
-        ensure!(began.elapsed() < SOON, "it has no three members");
-    }
+    eventually("three replicas", || {
+        let segment = newest(&cluster, 1)?;
+        ensure!(
+            segment["members"].as_array().is_some_and(|members| members.len() >= 3),
+            "{segment}"
+        );
+        Ok(())
+    })?;
     for number in 0..20 {
         ensure!(client.ask(format!("PUT t {number}").as_bytes())? == b"OK", "{number}");
     }
@@ -84,15 +74,7 @@ fn a_partition_whose_quorum_is_gone_is_sealed_when_an_operator_gives_up_what_is_
     let through = (1..=5).find(lives).context("somebody lives")?;
 
     let dry = ["segment", "unsafe-seal", "t/0", "--dry-run"];
-    let began = Instant::now();
-    let plan = loop {
-        let planned = ctl(&cluster, through, &dry)?;
-        if planned.status.success() {
-            break serde_json::from_slice::<Value>(&planned.stdout)?;
-        }
-        let error = String::from_utf8_lossy(&planned.stderr);
-        ensure!(began.elapsed() < SOON, "it does not wait for votes: {error}");
-    };
+    let plan = eventually("a seal that waits for votes", || shown(&cluster, through, &dry))?;
     assert_eq!(
         plan["effects"][1], "it is sealed with 1 of 2 replicas that a normal seal needs",
         "{plan}"
@@ -105,8 +87,8 @@ fn a_partition_whose_quorum_is_gone_is_sealed_when_an_operator_gives_up_what_is_
     // Nobody is there to ask, and a slip of the hand is no agreement.
     for more in [&[][..], &["--confirm=t/1"], &["--confirm=t"]] {
         let args = [&unsafe_seal[..], more].concat();
-        let status = ctl(&cluster, through, &args)?.status.code();
-        assert_eq!(status, Some(2), "{args:?}");
+        let status = ctl(&cluster, through, &args)?.status;
+        assert_eq!(status, 2, "{args:?}");
     }
     let still = newest(&cluster, through)?;
     assert_eq!((&still["epoch"], &still["open"]), (&open["epoch"], &true.into()), "{still}");
@@ -123,10 +105,11 @@ fn a_partition_whose_quorum_is_gone_is_sealed_when_an_operator_gives_up_what_is_
 
     let mut client = TextClient::connect(cluster.node(through).client_address())?;
     // Nodes hear of the new leader one after the other.
-    let began = Instant::now();
-    while client.ask(b"PUT t on it goes")? != b"OK" {
-        ensure!(began.elapsed() < SOON, "it takes no entries");
-    }
+    eventually("an accepted entry", || {
+        let answer = client.ask(b"PUT t on it goes")?;
+        ensure!(answer == b"OK", "{}", String::from_utf8_lossy(&answer));
+        Ok(())
+    })?;
     let again = refused(&cluster, through, &args)?;
     assert_eq!(again, (6, "not_blocked".into()), "it is led");
     Ok(())

@@ -38,7 +38,8 @@ fn member(scene: &mut Scene) -> Result<()> {
     for _ in 0..600 {
         let answer = scene.client.ask(1, &request)?;
         ensure!(answer.error_code == 0, "{answer:?}");
-        (scene.generation, request.member_epoch) = (answer.member_epoch, answer.member_epoch);
+        scene.generation = answer.member_epoch;
+        request.member_epoch = answer.member_epoch;
         if answer.assignment.is_some_and(|given| !given.topic_partitions.is_empty()) {
             return Ok(());
         }

@@ -118,7 +118,8 @@ fn holder(scene: &mut Scene) -> Result<()> {
     queue(scene)?;
     for _ in 0..100 {
         let answer = scene.client.ask(1, &fetch(scene, 0, &[]))?;
-        if answer.topics.iter().flat_map(|it| &it.partitions).any(|it| !it.acquired.is_empty()) {
+        let mut partitions = answer.topics.iter().flat_map(|topic| &topic.partitions);
+        if partitions.any(|partition| !partition.acquired.is_empty()) {
             return Ok(());
         }
     }

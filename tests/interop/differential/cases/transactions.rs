@@ -1,8 +1,7 @@
 //! Transactions: each request in each state of its transactional id.
 
-use std::time::{Duration, Instant};
-
 use anyhow::{Result, ensure};
+use walrus_testing::wait::eventually;
 use walrus_wire::kafka_protocol::messages::{
     add_partitions_to_txn_request::AddPartitionsToTxnTopic,
     fetch_request::{FetchPartition, FetchTopic},
@@ -26,15 +25,11 @@ fn id(scene: &Scene) -> TransactionalId {
 
 /// Repeats a step of a set-up until its code is 0.
 fn done(scene: &mut Scene, step: impl Fn(&mut Scene) -> Result<i16>) -> Result<()> {
-    let began = Instant::now();
-    loop {
+    eventually("a step of the set-up", || {
         let code = step(scene)?;
-        if code == 0 {
-            return Ok(());
-        }
-        ensure!(began.elapsed() < Duration::from_secs(60), "a step of the set-up gets code {code}");
-        std::thread::sleep(Duration::from_millis(10));
-    }
+        ensure!(code == 0, "it gets code {code}");
+        Ok(())
+    })
 }
 
 fn init(scene: &Scene) -> InitProducerIdRequest {

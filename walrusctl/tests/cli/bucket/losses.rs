@@ -16,11 +16,15 @@ fn tiered(settings: &str) -> Result<World> {
 }
 
 fn health(world: &World) -> Result<String> {
-    Ok(String::from_utf8(world.ctl("cluster health")?.out)?)
+    Ok(world.ctl("cluster health")?.out)
 }
 
 fn until_health(world: &World, text: &str) -> Result<()> {
-    until(text, || health(world).is_ok_and(|it| it.contains(text))).map(drop)
+    eventually(text, || {
+        let health = health(world)?;
+        ensure!(health.contains(text), "{health}");
+        Ok(())
+    })
 }
 
 fn away(world: &World) -> Result<()> {
@@ -37,7 +41,7 @@ fn a_missing_segment_is_a_finding_from_the_first_read_until_it_is_back_or_skippe
     let kept = world.folder.path().join("kept");
     fs::rename(object, &kept)?;
     let read = || fetch(world.cluster.node(1).client_address(), "t", 1, false);
-    until("an error", || read().is_ok_and(|it| it.error_code == KAFKA_STORAGE_ERROR))?;
+    until("an error", || read().is_ok_and(|answer| answer.error_code == KAFKA_STORAGE_ERROR))?;
     let name = object.strip_prefix(world.bucket())?.display().to_string();
     for said in [health(&world)?, world.ctl("bucket status")?.text()?, world.cluster.node(1).log()]
     {

@@ -24,12 +24,15 @@ fn folded() -> Result<(World, Vec<String>)> {
     for (number, end) in (0..SEGMENTS).zip((2..).step_by(2)) {
         ensure!(producer.add()? == 0 && producer.send("key", &number.to_string())? == 0);
         ensure!(producer.end(number % 3 > 0)? == 0);
-        until("its marker", || offsets::listed(address, "t", -1).is_ok_and(|it| it == end))?;
+        until("its marker", || {
+            offsets::listed(address, "t", -1).is_ok_and(|listed| listed == end)
+        })?;
         world.ctl("rollover t --yes --wait")?.text()?;
     }
     until("two manifests", || manifests(&world).len() == 2)?;
     world.until_planned("t", 80)?;
-    Ok((world, (0..SEGMENTS).filter(|it| it % 3 > 0).map(|it| it.to_string()).collect()))
+    let committed = (0..SEGMENTS).filter(|number| number % 3 > 0);
+    Ok((world, committed.map(|number| number.to_string()).collect()))
 }
 
 #[test]
@@ -78,7 +81,7 @@ fn a_damaged_manifest_is_an_error_and_a_fork_gets_its_records_back() -> Result<(
     let (world, committed) = folded()?;
     flip(&manifests(&world)[0])?;
     let read = || fetch(world.cluster.node(1).client_address(), "t", 10, false);
-    until("an error", || read().is_ok_and(|it| it.error_code != 0))?;
+    until("an error", || read().is_ok_and(|answer| answer.error_code != 0))?;
     fails(&world.ctl("bucket verify")?, "damaged")?;
     world.ctl("topic fork t copy --yes")?.text()?;
     assert_eq!(values(&world, "copy")?, committed);

@@ -137,10 +137,7 @@ fn a_partition_goes_on_without_any_copy_of_a_state_and_health_says_so() -> Resul
     assert_eq!(reading::committed(&world.cluster.client(), "t", 1)?.len(), 1);
     let mut producer = RawProducer::init(address, "writer", "t", false, 60_000)?;
     ensure!(producer.add()? == 0 && producer.send("b", "2")? == 0 && producer.end(true)? == 0);
-    until("the finding", || {
-        let health = world.cluster.node(1).admin_get("/v1/cluster/health");
-        health.is_ok_and(|(_, body)| body.contains("producer_state_lost"))
-    })?;
+    world.cluster.node(1).admin().until_contains("/v1/cluster/health", "producer_state_lost")?;
     let index = compacted_files(&world, ".index").pop().context("an index")?;
     until("a new index", || fs::read(&index).is_ok_and(|now| now.starts_with(b"WLIX"))).map(drop)
 }
