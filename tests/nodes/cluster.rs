@@ -342,31 +342,6 @@ fn a_node_that_was_away_catches_up_and_then_stands_in_for_the_others() -> Result
 
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
-fn a_frozen_node_is_replaced_and_finds_itself_fenced_when_it_goes_on() -> Result<()> {
-    let folder = folder()?;
-    let mut cluster = Cluster::start(folder.path(), NODES, &small_segments().real_lease())?;
-    let load = load(&cluster, "frozen")?;
-    load.goes_on("at first")?;
-    for victim in [Victim::Leader, Victim::Controller] {
-        let id = victim.choose(&cluster, "frozen")?;
-        cluster.node(id).freeze()?;
-        let others = cluster.ids().into_iter().find(|other| *other != id).context("three")?;
-        let led_elsewhere = until("another leader of each partition", || {
-            (0..).take(PARTITIONS).all(|index| {
-                cluster.leader(others, "frozen", index).is_ok_and(|leader| leader != id)
-            })
-        })?;
-        println!("{victim:?} {id} frozen: all led elsewhere after {led_elsewhere:?}");
-        cluster.node(id).thaw()?;
-        load.goes_on("after the frozen node went on")?;
-        whole(&cluster, "frozen")?;
-        ensure!(cluster.node_mut(id).is_running());
-    }
-    verify(load, &cluster)
-}
-
-#[test]
-#[ignore = "takes seconds: .ci/run runs it"]
 fn a_rolling_restart_costs_no_record() -> Result<()> {
     let folder = folder()?;
     let mut cluster = rolling(&folder)?;
@@ -438,4 +413,34 @@ fn a_node_that_waits_for_others_says_for_whom_and_stops_when_it_is_asked() -> Re
         ensure!(ended.success(), "{ended}:\n{}", node.log());
     }
     Ok(())
+}
+
+/// These nodes have the real lease.
+mod timing {
+    use super::*;
+
+    #[test]
+    #[ignore = "takes seconds: .ci/run runs it"]
+    fn a_frozen_node_is_replaced_and_finds_itself_fenced_when_it_goes_on() -> Result<()> {
+        let folder = folder()?;
+        let mut cluster = Cluster::start(folder.path(), NODES, &small_segments().real_lease())?;
+        let load = load(&cluster, "frozen")?;
+        load.goes_on("at first")?;
+        for victim in [Victim::Leader, Victim::Controller] {
+            let id = victim.choose(&cluster, "frozen")?;
+            cluster.node(id).freeze()?;
+            let others = cluster.ids().into_iter().find(|other| *other != id).context("three")?;
+            let led_elsewhere = until("another leader of each partition", || {
+                (0..).take(PARTITIONS).all(|index| {
+                    cluster.leader(others, "frozen", index).is_ok_and(|leader| leader != id)
+                })
+            })?;
+            println!("{victim:?} {id} frozen: all led elsewhere after {led_elsewhere:?}");
+            cluster.node(id).thaw()?;
+            load.goes_on("after the frozen node went on")?;
+            whole(&cluster, "frozen")?;
+            ensure!(cluster.node_mut(id).is_running());
+        }
+        verify(load, &cluster)
+    }
 }

@@ -336,46 +336,6 @@ fn a_mouse_that_is_taken_chooses_opens_and_orders() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
-fn what_was_recorded_is_played_stepped_through_and_left() -> Result<()> {
-    let folder = folder()?;
-    let file = folder.path().join("some.rec");
-    let path = file.to_str().context("a path of text")?;
-    let mut terminal =
-        Terminal::start(&console()?, &words(&["--demo", "--record", path]), (120, 40))?;
-    terminal.until("some changes", |shows| shows.contains("12:40:05"))?;
-    // Held, and stepped back: what came meanwhile is counted.
-    terminal.types("[[")?;
-    terminal.until("the past", |shows| shows.contains("FROZEN 12:40:0"))?;
-    terminal.until("what came", |shows| shows.contains("(+2 new)"))?;
-    terminal.types("L")?;
-    terminal.until("now", |shows| shows.contains("LIVE"))?;
-    // A killed console leaves what it wrote.
-    terminal.signal("KILL")?;
-    terminal.ended()?;
-
-    let mut terminal =
-        Terminal::start(&console()?, &words(&["replay", path, "--speed", "2"]), (120, 40))?;
-    terminal.until("a replay", |shows| shows.contains("REPLAY ×2 12:40:0"))?;
-    terminal.types(" 4t12:40:04\r")?;
-    terminal.until("that moment", |shows| {
-        shows.contains("FROZEN 12:40:04") && shows.contains("Every partition")
-    })?;
-    terminal.types("]")?;
-    terminal.until("the moment after", |shows| shows.contains("FROZEN 12:40:05"))?;
-    terminal.types("\x03")?;
-    let (status, _) = terminal.ended()?;
-    ensure!(status.success(), "it ended with {status}");
-    assert_eq!(terminal.left()?, Left::AS_BEFORE);
-
-    let arguments =
-        ["replay", path, "--once", "--at", "12:40:04", "--screen", "nodes", "-o", "json"];
-    let once = process::run(command("walrus-tui")?.args(arguments))?.json()?;
-    assert_eq!(once["cluster"], "demo");
-    Ok(())
-}
-
-#[test]
 fn keys_that_do_two_things_end_it_before_it_begins() -> Result<()> {
     let folder = folder()?;
     let file = folder.path().join("config.toml");
@@ -405,4 +365,49 @@ fn without_a_terminal_it_says_what_to_do_instead() -> Result<()> {
     let said = asked.err;
     ensure!(said.contains("--once"), "{said}");
     Ok(())
+}
+
+/// The test waits for times that the console shows for one second.
+mod timing {
+    use super::*;
+
+    #[test]
+    #[ignore = "takes seconds: .ci/run runs it"]
+    fn what_was_recorded_is_played_stepped_through_and_left() -> Result<()> {
+        let folder = folder()?;
+        let file = folder.path().join("some.rec");
+        let path = file.to_str().context("a path of text")?;
+        let mut terminal =
+            Terminal::start(&console()?, &words(&["--demo", "--record", path]), (120, 40))?;
+        terminal.until("some changes", |shows| shows.contains("12:40:05"))?;
+        // Held, and stepped back: what came meanwhile is counted.
+        terminal.types("[[")?;
+        terminal.until("the past", |shows| shows.contains("FROZEN 12:40:0"))?;
+        terminal.until("what came", |shows| shows.contains("(+2 new)"))?;
+        terminal.types("L")?;
+        terminal.until("now", |shows| shows.contains("LIVE"))?;
+        // A killed console leaves what it wrote.
+        terminal.signal("KILL")?;
+        terminal.ended()?;
+
+        let mut terminal =
+            Terminal::start(&console()?, &words(&["replay", path, "--speed", "2"]), (120, 40))?;
+        terminal.until("a replay", |shows| shows.contains("REPLAY ×2 12:40:0"))?;
+        terminal.types(" 4t12:40:04\r")?;
+        terminal.until("that moment", |shows| {
+            shows.contains("FROZEN 12:40:04") && shows.contains("Every partition")
+        })?;
+        terminal.types("]")?;
+        terminal.until("the moment after", |shows| shows.contains("FROZEN 12:40:05"))?;
+        terminal.types("\x03")?;
+        let (status, _) = terminal.ended()?;
+        ensure!(status.success(), "it ended with {status}");
+        assert_eq!(terminal.left()?, Left::AS_BEFORE);
+
+        let arguments =
+            ["replay", path, "--once", "--at", "12:40:04", "--screen", "nodes", "-o", "json"];
+        let once = process::run(command("walrus-tui")?.args(arguments))?.json()?;
+        assert_eq!(once["cluster"], "demo");
+        Ok(())
+    }
 }

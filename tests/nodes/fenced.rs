@@ -31,31 +31,6 @@ fn begin_request(node: &Node) -> Result<TcpStream> {
     Ok(stream)
 }
 
-/// Two writers of the metadata log overwrite each other's entries.
-#[test]
-#[ignore = "takes seconds: .ci/run runs it"]
-fn a_fenced_node_closes_its_metadata_log_although_a_request_is_in_progress() -> Result<()> {
-    let folder = folder()?;
-    let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default().real_lease())?;
-    let controller = cluster.controller()?;
-    let victim = cluster.ids().into_iter().find(|id| *id != controller).context("three nodes")?;
-    let node = cluster.node(victim);
-    let starts = node.log().matches("ready after").count();
-    let _request = begin_request(node)?;
-
-    node.freeze()?;
-    until("the fence", || cluster.shown_by(controller).is_ok_and(|shown| shown.nodes.len() == 2))?;
-    node.thaw()?;
-    until("the restart", || node.log().matches("ready after").count() > starts)?;
-    let open = open_logs(node)?;
-    ensure!(
-        open == 2,
-        "{open} logs are open, not one of records and one of metadata:\n{}",
-        node.log()
-    );
-    Ok(())
-}
-
 #[test]
 #[ignore = "has faults: .ci/run runs it"]
 fn describe_cluster_lists_a_fenced_node_only_on_request() -> Result<()> {
@@ -77,4 +52,37 @@ fn describe_cluster_lists_a_fenced_node_only_on_request() -> Result<()> {
         })?;
     }
     Ok(())
+}
+
+/// These nodes have the real lease.
+mod timing {
+    use super::*;
+
+    /// Two writers of the metadata log overwrite each other's entries.
+    #[test]
+    #[ignore = "takes seconds: .ci/run runs it"]
+    fn a_fenced_node_closes_its_metadata_log_although_a_request_is_in_progress() -> Result<()> {
+        let folder = folder()?;
+        let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default().real_lease())?;
+        let controller = cluster.controller()?;
+        let victim =
+            cluster.ids().into_iter().find(|id| *id != controller).context("three nodes")?;
+        let node = cluster.node(victim);
+        let starts = node.log().matches("ready after").count();
+        let _request = begin_request(node)?;
+
+        node.freeze()?;
+        until("the fence", || {
+            cluster.shown_by(controller).is_ok_and(|shown| shown.nodes.len() == 2)
+        })?;
+        node.thaw()?;
+        until("the restart", || node.log().matches("ready after").count() > starts)?;
+        let open = open_logs(node)?;
+        ensure!(
+            open == 2,
+            "{open} logs are open, not one of records and one of metadata:\n{}",
+            node.log()
+        );
+        Ok(())
+    }
 }

@@ -260,49 +260,6 @@ fn a_coordinator_that_is_killed_costs_neither_a_commit_nor_a_rebalance() -> Resu
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
-fn nobody_is_sent_back_to_a_coordinator_that_is_known_to_be_gone() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
-    // The next one takes longest where the controller has to be followed first.
-    let controller = cluster.controller()?;
-    let mut found = None;
-    for number in 0..100 {
-        let group = format!("readers-{number}");
-        if coordinator(&cluster, controller, &group)? == controller {
-            found = Some(group);
-            break;
-        }
-    }
-    let group = found.context("the controller coordinates no group")?;
-    let other = *cluster.ids().iter().find(|id| **id != controller).context("another node")?;
-    let mut client = RawClient::connect(cluster.node(other).client_address())?;
-    ensure!(told_coordinator(&mut client, &group)? == Some(controller));
-    cluster.node_mut(controller).kill()?;
-    let began = Instant::now();
-    let mut told = Vec::new();
-    let next = loop {
-        match told_coordinator(&mut client, &group)? {
-            Some(node) if node != controller => break node,
-            before => told.push(before),
-        }
-        ensure!(began.elapsed() < PATIENCE, "nobody followed n{controller}");
-    };
-    println!(
-        "n{next} followed n{controller} after {:?} and {} answers",
-        began.elapsed(),
-        told.len()
-    );
-    // The other node may hear of the death a moment after us, and knows from then on.
-    let gone = told.iter().skip_while(|before| before.is_some());
-    ensure!(
-        told.last().is_none_or(Option::is_none) && gone.clone().all(Option::is_none),
-        "{told:?}"
-    );
-    Ok(())
-}
-
-#[test]
 #[ignore = "takes seconds: .ci/run runs it"]
 fn a_log_of_commits_is_written_anew_and_the_next_coordinator_reads_that() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -440,4 +397,52 @@ fn a_static_member_that_comes_back_disturbs_nobody() -> Result<()> {
     until_shared(&[&stays, &back])?;
     ensure!(rebalances(&stays) == before, "the member that stayed was disturbed");
     Ok(())
+}
+
+/// The test must ask between the death of a coordinator and the choice of the next one.
+mod timing {
+    use super::*;
+
+    #[test]
+    #[ignore = "has faults: .ci/run runs it"]
+    fn nobody_is_sent_back_to_a_coordinator_that_is_known_to_be_gone() -> Result<()> {
+        let folder = tempfile::tempdir()?;
+        let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
+        // The next one takes longest where the controller has to be followed first.
+        let controller = cluster.controller()?;
+        let mut found = None;
+        for number in 0..100 {
+            let group = format!("readers-{number}");
+            if coordinator(&cluster, controller, &group)? == controller {
+                found = Some(group);
+                break;
+            }
+        }
+        let group = found.context("the controller coordinates no group")?;
+        let other = *cluster.ids().iter().find(|id| **id != controller).context("another node")?;
+        let mut client = RawClient::connect(cluster.node(other).client_address())?;
+        ensure!(told_coordinator(&mut client, &group)? == Some(controller));
+        cluster.node_mut(controller).kill()?;
+        let began = Instant::now();
+        let mut told = Vec::new();
+        let next = loop {
+            match told_coordinator(&mut client, &group)? {
+                Some(node) if node != controller => break node,
+                before => told.push(before),
+            }
+            ensure!(began.elapsed() < PATIENCE, "nobody followed n{controller}");
+        };
+        println!(
+            "n{next} followed n{controller} after {:?} and {} answers",
+            began.elapsed(),
+            told.len()
+        );
+        // The other node may hear of the death a moment after us, and knows from then on.
+        let gone = told.iter().skip_while(|before| before.is_some());
+        ensure!(
+            told.last().is_none_or(Option::is_none) && gone.clone().all(Option::is_none),
+            "{told:?}"
+        );
+        Ok(())
+    }
 }

@@ -65,64 +65,6 @@ fn place(group: &Value, partition: i32) -> Result<&Value> {
     found.with_context(|| format!("no partition {partition} in {group}"))
 }
 
-#[test]
-#[ignore = "takes seconds: .ci/run runs it"]
-fn every_node_tells_what_a_group_that_stopped_has_to_read_and_when_it_will_be_gone() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
-    let keeps = [("retention.ms".to_owned(), "3600000".to_owned())];
-    topic::create(&cluster.client(), &Topics::one(TOPIC, 3), 3, &keeps)?;
-    let made_ms = now_ms()? - AGE_MS;
-    for partition in 0..3 {
-        produce(&cluster, partition, 20, made_ms)?;
-    }
-    // One of them read half, one all, one never.
-    commit(&cluster, &[(0, 10), (1, 20)])?;
-
-    let one = format!("/v1/groups/{ESCAPED}");
-    for id in cluster.ids() {
-        let group = cluster.node(id).admin().until_document(&one, |group| group["unknown"] == 0)?;
-        let behind = place(&group, 0)?;
-        for (name, expected) in
-            [("committed", 10), ("end", 20), ("log_start", 0), ("lag_records", 10)]
-        {
-            ensure!(behind[name] == expected, "{name} of {behind}");
-        }
-        ensure!(behind["state"] == "behind", "{behind}");
-        // Each batch is alike: half of the partition's bytes are left.
-        let leader = i32::try_from(behind["leader"].as_i64().context("a leader")?)?;
-        let chain = cluster
-            .node(leader)
-            .admin()
-            .document(&format!("/v1/topics/{TOPIC}/partitions/0/segments"))?;
-        let bytes = chain["items"][0]["bytes"].as_u64().context("bytes")?;
-        ensure!(behind["lag_bytes"] == bytes / 2, "{behind} of {bytes} bytes");
-        let age_ms = behind["lag_ms"].as_i64().context("an age")?;
-        let expected_ms = now_ms()? - made_ms;
-        ensure!((expected_ms - age_ms).abs() < 2_000, "{age_ms} ms, not {expected_ms}");
-        let read = place(&group, 1)?;
-        ensure!(read["state"] == "read", "{read}");
-        for name in ["lag_records", "lag_bytes", "lag_ms"] {
-            ensure!(read[name] == 0, "{name} of {read}");
-        }
-        ensure!(group["lag_records"] == 10 && group["partitions"] == 2, "{group}");
-        // It stands still: it loses what it reads next, an hour after that was made.
-        let risk = &behind["risk"];
-        ensure!(risk["setting"] == "retention.ms" && risk["from"] == 10, "{behind}");
-        let in_ms = risk["in_ms"].as_i64().context("a forecast")?;
-        let expected_ms = 3_600_000 - (now_ms()? - made_ms);
-        ensure!((expected_ms - in_ms).abs() < 2_000, "in {in_ms} ms, not {expected_ms}");
-        ensure!(group["risk"]["partition"] == 0, "{group}");
-
-        let list = cluster.node(id).admin().document("/v1/groups")?;
-        let listed = &list["items"][0];
-        ensure!(listed["group"] == GROUP && listed["lag_records"] == 10, "{list}");
-        ensure!(listed["coordinator"] == group["coordinator"], "{list}");
-        println!("node {id}: {behind}");
-    }
-    is_scraped(&cluster)
-}
-
 /// The coordinator tells Prometheus the same, and nobody else does.
 fn is_scraped(cluster: &Cluster) -> Result<()> {
     let group = cluster.node(1).admin().document(&format!("/v1/groups/{ESCAPED}"))?;
@@ -203,4 +145,69 @@ fn the_queue_of_a_topic_is_a_group_too_and_one_that_nobody_knows_is_not_found() 
     let Response { status, body, .. } = cluster.node(2).admin().get("/v1/groups?after=%2")?;
     ensure!(status == 400, "{status} {body}");
     Ok(())
+}
+
+/// Ages are compared with a tolerance of two seconds.
+mod timing {
+    use super::*;
+
+    #[test]
+    #[ignore = "takes seconds: .ci/run runs it"]
+    fn every_node_tells_what_a_group_that_stopped_has_to_read_and_when_it_will_be_gone()
+    -> Result<()> {
+        let folder = tempfile::tempdir()?;
+        let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
+        let keeps = [("retention.ms".to_owned(), "3600000".to_owned())];
+        topic::create(&cluster.client(), &Topics::one(TOPIC, 3), 3, &keeps)?;
+        let made_ms = now_ms()? - AGE_MS;
+        for partition in 0..3 {
+            produce(&cluster, partition, 20, made_ms)?;
+        }
+        // One of them read half, one all, one never.
+        commit(&cluster, &[(0, 10), (1, 20)])?;
+
+        let one = format!("/v1/groups/{ESCAPED}");
+        for id in cluster.ids() {
+            let group =
+                cluster.node(id).admin().until_document(&one, |group| group["unknown"] == 0)?;
+            let behind = place(&group, 0)?;
+            for (name, expected) in
+                [("committed", 10), ("end", 20), ("log_start", 0), ("lag_records", 10)]
+            {
+                ensure!(behind[name] == expected, "{name} of {behind}");
+            }
+            ensure!(behind["state"] == "behind", "{behind}");
+            // Each batch is alike: half of the partition's bytes are left.
+            let leader = i32::try_from(behind["leader"].as_i64().context("a leader")?)?;
+            let chain = cluster
+                .node(leader)
+                .admin()
+                .document(&format!("/v1/topics/{TOPIC}/partitions/0/segments"))?;
+            let bytes = chain["items"][0]["bytes"].as_u64().context("bytes")?;
+            ensure!(behind["lag_bytes"] == bytes / 2, "{behind} of {bytes} bytes");
+            let age_ms = behind["lag_ms"].as_i64().context("an age")?;
+            let expected_ms = now_ms()? - made_ms;
+            ensure!((expected_ms - age_ms).abs() < 2_000, "{age_ms} ms, not {expected_ms}");
+            let read = place(&group, 1)?;
+            ensure!(read["state"] == "read", "{read}");
+            for name in ["lag_records", "lag_bytes", "lag_ms"] {
+                ensure!(read[name] == 0, "{name} of {read}");
+            }
+            ensure!(group["lag_records"] == 10 && group["partitions"] == 2, "{group}");
+            // It stands still: it loses what it reads next, an hour after that was made.
+            let risk = &behind["risk"];
+            ensure!(risk["setting"] == "retention.ms" && risk["from"] == 10, "{behind}");
+            let in_ms = risk["in_ms"].as_i64().context("a forecast")?;
+            let expected_ms = 3_600_000 - (now_ms()? - made_ms);
+            ensure!((expected_ms - in_ms).abs() < 2_000, "in {in_ms} ms, not {expected_ms}");
+            ensure!(group["risk"]["partition"] == 0, "{group}");
+
+            let list = cluster.node(id).admin().document("/v1/groups")?;
+            let listed = &list["items"][0];
+            ensure!(listed["group"] == GROUP && listed["lag_records"] == 10, "{list}");
+            ensure!(listed["coordinator"] == group["coordinator"], "{list}");
+            println!("node {id}: {behind}");
+        }
+        is_scraped(&cluster)
+    }
 }

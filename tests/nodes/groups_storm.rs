@@ -207,24 +207,6 @@ fn a_storm_of_joins_and_a_flood_of_commits_cost_a_producer_nothing() -> Result<(
     Ok(())
 }
 
-#[test]
-fn offsets_that_must_be_stable_are_told_by_a_quorum_only() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let cluster = Cluster::start(folder.path(), 3, &settings().real_lease())?;
-    walrus_load::topic::create(
-        &cluster.client(),
-        &walrus_load::topic::Topics::one(TOPIC, 1),
-        3,
-        &[],
-    )?;
-    let deadline = Instant::now() + PATIENCE;
-    // The lease of the partition may move while the cluster is young: then it is tried again.
-    while !is_told_by_a_quorum_only(&cluster)? {
-        ensure!(Instant::now() < deadline, "nobody coordinates for long enough");
-    }
-    Ok(())
-}
-
 /// One try; false when the coordinator was another by the time that it was asked alone.
 fn is_told_by_a_quorum_only(cluster: &Cluster) -> Result<bool> {
     let (coordinator, mut client) = to_coordinator(cluster, "readers")?;
@@ -247,4 +229,27 @@ fn is_told_by_a_quorum_only(cluster: &Cluster) -> Result<bool> {
     }
     ensure!(surely.0 == ResponseError::NotCoordinator.code(), "told without a quorum: {surely:?}");
     Ok(by_lease == (0, 7))
+}
+
+/// These nodes have the real lease.
+mod timing {
+    use super::*;
+
+    #[test]
+    fn offsets_that_must_be_stable_are_told_by_a_quorum_only() -> Result<()> {
+        let folder = tempfile::tempdir()?;
+        let cluster = Cluster::start(folder.path(), 3, &settings().real_lease())?;
+        walrus_load::topic::create(
+            &cluster.client(),
+            &walrus_load::topic::Topics::one(TOPIC, 1),
+            3,
+            &[],
+        )?;
+        let deadline = Instant::now() + PATIENCE;
+        // The lease of the partition may move while the cluster is young: then it is tried again.
+        while !is_told_by_a_quorum_only(&cluster)? {
+            ensure!(Instant::now() < deadline, "nobody coordinates for long enough");
+        }
+        Ok(())
+    }
 }

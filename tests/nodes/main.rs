@@ -1,5 +1,7 @@
 //! Tests with real nodes. They are one program, so that cargo links it once and runs tests of different
 //! files side by side: most of them wait more than they compute.
+//!
+//! Tests that need a quiet machine are in modules called `timing`: see `timing/mod.rs`.
 
 mod acks_zero;
 mod cluster;
@@ -15,7 +17,6 @@ mod crash;
 mod cuts;
 mod data_plane;
 mod deleted_records;
-mod fault_table;
 mod faults;
 mod fenced;
 mod follower_reads;
@@ -30,33 +31,28 @@ mod keys;
 mod kubernetes;
 mod listeners;
 mod manual;
-mod min_insync;
-mod next_leaders;
 mod open_files;
 mod order;
-mod partitions;
 mod quotas;
 mod reads;
 mod recover;
 mod released_data;
 mod repair;
-mod restarts;
 mod rolls;
 mod scrub;
 mod secured;
 mod segments;
 mod several_disks;
 mod signals;
-mod slow_disks;
 mod steering;
 mod stream;
 mod stream_lists;
 mod text;
 mod text_cluster;
+mod timing;
 mod transactions;
 mod transactions_faults;
 mod truncation;
-mod upgrade;
 mod wall_clock;
 mod workloads;
 mod zones;

@@ -213,52 +213,58 @@ impl Drop for Running {
     }
 }
 
-#[test]
-#[ignore = "needs further programs: .ci/run runs it"]
-fn three_nodes_start_and_one_is_drained_as_the_readme_says() -> Result<()> {
-    let folder = folder()?;
-    let free = Addresses::free(3)?;
-    let names = [["9091", "6001", "7071"], ["9092", "6002", "7072"], ["9093", "6003", "7073"]];
-    let ports = names.iter().zip(&free).flat_map(|([client, peer, admin], at)| {
-        [(*client, at.client), (*peer, at.peer), (*admin, at.admin)]
-    });
-    let ports: BTreeMap<&str, SocketAddr> = ports.collect();
-    let blocks = readme()?;
-    let text_of = |info: &str| {
-        let block = blocks.iter().find(|block| block.info == info);
-        block.map(|block| &block.text).with_context(|| format!("the README has no {info}"))
-    };
-    let mut nodes = Running(Vec::new());
-    for line in text_of("sh cluster")?.lines() {
-        let flags = line.strip_prefix("cargo run --release -p walrusd -- ").context("a node")?;
-        let mut flags = flags.to_owned();
-        for (flag, port) in
-            [("--client-port", "9091"), ("--raft-port", "6001"), ("--admin-port", "7071")]
-        {
-            if !flags.contains(flag) {
-                flags += &format!(" {flag} {port}");
+/// These nodes have the real lease.
+mod timing {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs further programs: .ci/run runs it"]
+    fn three_nodes_start_and_one_is_drained_as_the_readme_says() -> Result<()> {
+        let folder = folder()?;
+        let free = Addresses::free(3)?;
+        let names = [["9091", "6001", "7071"], ["9092", "6002", "7072"], ["9093", "6003", "7073"]];
+        let ports = names.iter().zip(&free).flat_map(|([client, peer, admin], at)| {
+            [(*client, at.client), (*peer, at.peer), (*admin, at.admin)]
+        });
+        let ports: BTreeMap<&str, SocketAddr> = ports.collect();
+        let blocks = readme()?;
+        let text_of = |info: &str| {
+            let block = blocks.iter().find(|block| block.info == info);
+            block.map(|block| &block.text).with_context(|| format!("the README has no {info}"))
+        };
+        let mut nodes = Running(Vec::new());
+        for line in text_of("sh cluster")?.lines() {
+            let flags =
+                line.strip_prefix("cargo run --release -p walrusd -- ").context("a node")?;
+            let mut flags = flags.to_owned();
+            for (flag, port) in
+                [("--client-port", "9091"), ("--raft-port", "6001"), ("--admin-port", "7071")]
+            {
+                if !flags.contains(flag) {
+                    flags += &format!(" {flag} {port}");
+                }
             }
+            let log = fs::File::create(folder.path().join(format!("log{}", nodes.0.len())))?;
+            let node = Command::new(program("walrusd")?)
+                .args(with_ports(&flags, &ports).split_whitespace())
+                .current_dir(folder.path())
+                .stdout(Stdio::null())
+                .stderr(log)
+                .spawn()?;
+            nodes.0.push(node);
         }
-        let log = fs::File::create(folder.path().join(format!("log{}", nodes.0.len())))?;
-        let node = Command::new(program("walrusd")?)
-            .args(with_ports(&flags, &ports).split_whitespace())
-            .current_dir(folder.path())
-            .stdout(Stdio::null())
-            .stderr(log)
-            .spawn()?;
-        nodes.0.push(node);
-    }
-    ensure!(nodes.0.len() == 3, "{} nodes", nodes.0.len());
-    let admin = free[0].admin;
-    eventually("three voters", || {
-        let status = run("walrusctl raft status -o json", admin)?;
-        ensure!(status.contains("\"voters\": 3"), "{status}");
-        Ok(())
-    })?;
-    let given = "walrusctl cluster health --wait --timeout 1m
+        ensure!(nodes.0.len() == 3, "{} nodes", nodes.0.len());
+        let admin = free[0].admin;
+        eventually("three voters", || {
+            let status = run("walrusctl raft status -o json", admin)?;
+            ensure!(status.contains("\"voters\": 3"), "{status}");
+            Ok(())
+        })?;
+        let given = "walrusctl cluster health --wait --timeout 1m
 walrusctl topic create greetings
 echo 'hello, log' | walrusctl produce greetings";
-    run(given, admin)?;
-    println!("{}", run(text_of("sh cluster tour")?, admin)?);
-    Ok(())
+        run(given, admin)?;
+        println!("{}", run(text_of("sh cluster tour")?, admin)?);
+        Ok(())
+    }
 }

@@ -71,45 +71,50 @@ fn a_node_whose_terminal_is_gone_stops_cleanly() -> Result<()> {
     Ok(())
 }
 
-/// Nobody can take over what it leads, and producers wait for acks that do not come.
-#[test]
-#[ignore = "takes seconds: .ci/run runs it"]
-fn a_node_without_a_quorum_stops_before_docker_kills_it() -> Result<()> {
-    let folder = folder()?;
-    let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default().real_lease())?;
-    let clients: Vec<_> =
-        cluster.ids().iter().map(|id| cluster.node(*id).client_address()).collect();
-    ensure!(TextClient::connect(clients[0])?.ask(b"REGISTER kept")? == b"OK");
-    let leader = cluster.leader(1, "kept", 0)?;
-    for id in cluster.ids().into_iter().filter(|id| *id != leader) {
-        cluster.node_mut(id).kill()?;
-    }
-    let at = cluster.node(leader).client_address();
-    let waits = std::thread::spawn(move || -> Result<Vec<u8>> {
-        TextClient::connect(at)?.ask(b"PUT kept waits")
-    });
-    let began = Instant::now();
-    let status = cluster.node_mut(leader).terminate()?;
-    let took = began.elapsed();
-    ensure!(status.success(), "{status}");
-    ensure!(took < DOCKER_STOP, "it took {took:?}");
-    // Its connection ended with the node, or it was refused.
-    drop(waits.join());
-    Ok(())
-}
+/// These nodes have the real lease.
+mod timing {
+    use super::*;
 
-/// A request to a node that does not respond does not delay the stop.
-#[test]
-#[ignore = "has faults: .ci/run runs it"]
-fn a_node_stops_cleanly_while_another_does_not_respond() -> Result<()> {
-    let folder = folder()?;
-    let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default().real_lease())?;
-    cluster.wait_until_all_vote()?;
-    cluster.node(3).freeze()?;
-    let Response { status, body, .. } = cluster.node(1).admin().get("/v1/gc")?;
-    ensure!(status == 200, "{status}: {body}");
-    let status = cluster.node_mut(1).terminate()?;
-    let log = cluster.node(1).log();
-    ensure!(status.success() && !log.contains("did not end in time"), "{status}:\n{log}");
-    cluster.node(3).thaw()
+    /// Nobody can take over what it leads, and producers wait for acks that do not come.
+    #[test]
+    #[ignore = "takes seconds: .ci/run runs it"]
+    fn a_node_without_a_quorum_stops_before_docker_kills_it() -> Result<()> {
+        let folder = folder()?;
+        let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default().real_lease())?;
+        let clients: Vec<_> =
+            cluster.ids().iter().map(|id| cluster.node(*id).client_address()).collect();
+        ensure!(TextClient::connect(clients[0])?.ask(b"REGISTER kept")? == b"OK");
+        let leader = cluster.leader(1, "kept", 0)?;
+        for id in cluster.ids().into_iter().filter(|id| *id != leader) {
+            cluster.node_mut(id).kill()?;
+        }
+        let at = cluster.node(leader).client_address();
+        let waits = std::thread::spawn(move || -> Result<Vec<u8>> {
+            TextClient::connect(at)?.ask(b"PUT kept waits")
+        });
+        let began = Instant::now();
+        let status = cluster.node_mut(leader).terminate()?;
+        let took = began.elapsed();
+        ensure!(status.success(), "{status}");
+        ensure!(took < DOCKER_STOP, "it took {took:?}");
+        // Its connection ended with the node, or it was refused.
+        drop(waits.join());
+        Ok(())
+    }
+
+    /// A request to a node that does not respond does not delay the stop.
+    #[test]
+    #[ignore = "has faults: .ci/run runs it"]
+    fn a_node_stops_cleanly_while_another_does_not_respond() -> Result<()> {
+        let folder = folder()?;
+        let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default().real_lease())?;
+        cluster.wait_until_all_vote()?;
+        cluster.node(3).freeze()?;
+        let Response { status, body, .. } = cluster.node(1).admin().get("/v1/gc")?;
+        ensure!(status == 200, "{status}: {body}");
+        let status = cluster.node_mut(1).terminate()?;
+        let log = cluster.node(1).log();
+        ensure!(status.success() && !log.contains("did not end in time"), "{status}:\n{log}");
+        cluster.node(3).thaw()
+    }
 }

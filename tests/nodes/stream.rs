@@ -289,70 +289,6 @@ fn silent(at: SocketAddr, query: &str) -> Result<TcpStream> {
 
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
-fn who_does_not_read_costs_a_node_nothing_and_too_many_are_refused() -> Result<()> {
-    const WATCHERS: usize = 64;
-    let folder = folder()?;
-    let mut node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
-    let at = node.admin_address();
-    topic::create(&node.cluster(), &Topics::one("wide", 1_000), 1, &[])?;
-    let mut reader = Stream::open(at, "every_ms=250", None)?;
-    reader.next()?;
-    // A roll of all partitions is a delta of all of them. Answers how much one was told who reads,
-    // and by how much the node grew.
-    let mut rolls = |count: usize| -> Result<(u64, i64)> {
-        let before = resident_bytes(&node)?;
-        let mut told = 0;
-        for _ in 0..count {
-            roll(&node, "wide")?;
-            let known = get(&node, "/v1/self/vitals")?;
-            let known = known["metadata_version"].as_u64().context("a version")?;
-            let began = Instant::now();
-            while reader.id.is_none_or(|id| id < known) {
-                let (_, document) = reader.next()?;
-                told += document.to_string().len();
-                ensure!(began.elapsed() < PATIENCE, "who reads waits for who does not");
-            }
-        }
-        let grown = i64::try_from(resident_bytes(&node)?)? - i64::try_from(before)?;
-        Ok((u64::try_from(told)?, grown))
-    };
-    // Events fill their ring meanwhile, and versions what is remembered of them.
-    rolls(11)?;
-    let (_, alone) = rolls(5)?;
-    // Each wants something else, so that no two are told by the same bytes.
-    let all_silent: Vec<TcpStream> = (1..WATCHERS)
-        .map(|one| silent(at, &format!("every_ms=250&topics=wide,x{one}")))
-        .collect::<Result<_>>()?;
-    // The system takes some for each of them first.
-    let (_, stuck) = rolls(9)?;
-    let (told, more) = rolls(5)?;
-    println!("it grows by {alone} alone, {stuck} until they are stuck, {more} from then on");
-    let all = i64::try_from(told * 63)?;
-    ensure!(all > 96 << 20, "{told} bytes show nothing");
-    ensure!(stuck < alone.max(0) + (128 << 20), "those who are stuck take {stuck} bytes");
-    ensure!(more < alone.max(0) + all / 2, "it grows by {more} bytes, {all} were not read");
-
-    let mut refused = String::new();
-    Stream::ask(at, "", None)?.read_to_string(&mut refused)?;
-    for part in [" 503 ", "64 streams", "hint"] {
-        ensure!(refused.contains(part), "no {part:?} in {refused}");
-    }
-    drop(all_silent);
-    // Their places are given back.
-    eventually("a free place", || Stream::open(at, "", None))?;
-    // Nor do they keep a node that is to end.
-    let stuck = silent(at, "every_ms=250")?;
-    rolls(9)?;
-    let began = Instant::now();
-    ensure!(node.terminate()?.success() && began.elapsed() < Duration::from_secs(15));
-    let log = node.log();
-    ensure!(!log.contains("did not stop cleanly"), "{log}");
-    drop(stuck);
-    Ok(())
-}
-
-#[test]
-#[ignore = "takes seconds: .ci/run runs it"]
 fn what_is_long_of_vitals_is_told_at_once_and_not_each_time() -> Result<()> {
     let folder = folder()?;
     let node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
@@ -423,4 +359,73 @@ fn what_is_wrong_is_refused_by_its_name() -> Result<()> {
     paged.truncate(all["items"].as_array().map_or(0, Vec::len));
     assert_eq!(json!(paged), all["items"]);
     Ok(())
+}
+
+/// The test limits the time of a stop, and keeps a processor busy.
+mod timing {
+    use super::*;
+
+    #[test]
+    #[ignore = "takes seconds: .ci/run runs it"]
+    fn who_does_not_read_costs_a_node_nothing_and_too_many_are_refused() -> Result<()> {
+        const WATCHERS: usize = 64;
+        let folder = folder()?;
+        let mut node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
+        let at = node.admin_address();
+        topic::create(&node.cluster(), &Topics::one("wide", 1_000), 1, &[])?;
+        let mut reader = Stream::open(at, "every_ms=250", None)?;
+        reader.next()?;
+        // A roll of all partitions is a delta of all of them. Answers how much one was told who reads,
+        // and by how much the node grew.
+        let mut rolls = |count: usize| -> Result<(u64, i64)> {
+            let before = resident_bytes(&node)?;
+            let mut told = 0;
+            for _ in 0..count {
+                roll(&node, "wide")?;
+                let known = get(&node, "/v1/self/vitals")?;
+                let known = known["metadata_version"].as_u64().context("a version")?;
+                let began = Instant::now();
+                while reader.id.is_none_or(|id| id < known) {
+                    let (_, document) = reader.next()?;
+                    told += document.to_string().len();
+                    ensure!(began.elapsed() < PATIENCE, "who reads waits for who does not");
+                }
+            }
+            let grown = i64::try_from(resident_bytes(&node)?)? - i64::try_from(before)?;
+            Ok((u64::try_from(told)?, grown))
+        };
+        // Events fill their ring meanwhile, and versions what is remembered of them.
+        rolls(11)?;
+        let (_, alone) = rolls(5)?;
+        // Each wants something else, so that no two are told by the same bytes.
+        let all_silent: Vec<TcpStream> = (1..WATCHERS)
+            .map(|one| silent(at, &format!("every_ms=250&topics=wide,x{one}")))
+            .collect::<Result<_>>()?;
+        // The system takes some for each of them first.
+        let (_, stuck) = rolls(9)?;
+        let (told, more) = rolls(5)?;
+        println!("it grows by {alone} alone, {stuck} until they are stuck, {more} from then on");
+        let all = i64::try_from(told * 63)?;
+        ensure!(all > 96 << 20, "{told} bytes show nothing");
+        ensure!(stuck < alone.max(0) + (128 << 20), "those who are stuck take {stuck} bytes");
+        ensure!(more < alone.max(0) + all / 2, "it grows by {more} bytes, {all} were not read");
+
+        let mut refused = String::new();
+        Stream::ask(at, "", None)?.read_to_string(&mut refused)?;
+        for part in [" 503 ", "64 streams", "hint"] {
+            ensure!(refused.contains(part), "no {part:?} in {refused}");
+        }
+        drop(all_silent);
+        // Their places are given back.
+        eventually("a free place", || Stream::open(at, "", None))?;
+        // Nor do they keep a node that is to end.
+        let stuck = silent(at, "every_ms=250")?;
+        rolls(9)?;
+        let began = Instant::now();
+        ensure!(node.terminate()?.success() && began.elapsed() < Duration::from_secs(15));
+        let log = node.log();
+        ensure!(!log.contains("did not stop cleanly"), "{log}");
+        drop(stuck);
+        Ok(())
+    }
 }

@@ -55,39 +55,47 @@ fn groups_and_clients_are_told_by_a_stream_that_asks_for_them() -> Result<()> {
     Ok(())
 }
 
-#[test]
-#[ignore = "takes seconds: .ci/run runs it"]
-fn a_node_that_does_not_tell_its_groups_puts_nothing_else_off() -> Result<()> {
-    let folder = folder()?;
-    let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default().real_lease())?;
-    cluster.wait_until_all_vote()?;
-    let silent = if cluster.controller()? == 3 { 2 } else { 3 };
-    let mut stream =
-        Stream::open(cluster.node(1).admin_address(), "kinds=vitals,client&every_ms=250", None)?;
-    stream.until("clients", |told| told.get("missing").is_none())?;
-    cluster.node(silent).freeze()?;
-    // Between the vitals before such a list and those after it: that node is waited for two seconds.
-    let mut gaps = Vec::new();
-    let mut before = None;
-    let began = Instant::now();
-    let mut is_missing = false;
-    while gaps.iter().all(|gap: &i64| *gap >= 1_900) {
-        let (name, told) = stream.next()?;
-        if name == "clients" && told["missing"][0]["node"] == silent {
-            is_missing = true;
-        } else if name == "vitals" {
-            let at = told["at_ms"].as_i64().context("a time")?;
-            let previous = before.replace(at);
-            // Two messages with the same time come from one measurement, and say nothing.
-            if std::mem::take(&mut is_missing)
-                && let Some(previous) = previous
-                && at > previous
-            {
-                gaps.push(at - previous);
+/// These nodes have the real lease.
+mod timing {
+    use super::*;
+
+    #[test]
+    #[ignore = "takes seconds: .ci/run runs it"]
+    fn a_node_that_does_not_tell_its_groups_puts_nothing_else_off() -> Result<()> {
+        let folder = folder()?;
+        let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default().real_lease())?;
+        cluster.wait_until_all_vote()?;
+        let silent = if cluster.controller()? == 3 { 2 } else { 3 };
+        let mut stream = Stream::open(
+            cluster.node(1).admin_address(),
+            "kinds=vitals,client&every_ms=250",
+            None,
+        )?;
+        stream.until("clients", |told| told.get("missing").is_none())?;
+        cluster.node(silent).freeze()?;
+        // Between the vitals before such a list and those after it: that node is waited for two seconds.
+        let mut gaps = Vec::new();
+        let mut before = None;
+        let began = Instant::now();
+        let mut is_missing = false;
+        while gaps.iter().all(|gap: &i64| *gap >= 1_900) {
+            let (name, told) = stream.next()?;
+            if name == "clients" && told["missing"][0]["node"] == silent {
+                is_missing = true;
+            } else if name == "vitals" {
+                let at = told["at_ms"].as_i64().context("a time")?;
+                let previous = before.replace(at);
+                // Two messages with the same time come from one measurement, and say nothing.
+                if std::mem::take(&mut is_missing)
+                    && let Some(previous) = previous
+                    && at > previous
+                {
+                    gaps.push(at - previous);
+                }
             }
+            ensure!(began.elapsed() < PATIENCE, "vitals wait with the list: {gaps:?}");
         }
-        ensure!(began.elapsed() < PATIENCE, "vitals wait with the list: {gaps:?}");
+        cluster.node(silent).thaw()?;
+        Ok(())
     }
-    cluster.node(silent).thaw()?;
-    Ok(())
 }

@@ -24,36 +24,6 @@ fn ahead(cluster: &Cluster, id: i32) -> Result<f64> {
     Ok(if age.abs() < 600.0 { 0.0 } else { -age })
 }
 
-#[test]
-#[ignore = "takes seconds: .ci/run runs it"]
-fn a_wall_clock_that_jumps_an_hour_has_no_effect() -> Result<()> {
-    seeded();
-    let folder = folder()?;
-    let clocks = Clocks::build(folder.path())?;
-    for id in 1..=3 {
-        clocks.set(id, 0)?;
-    }
-    let cluster = Cluster::start_each(folder.path(), 3, |id| clocks.settings(id))?;
-    // Records carry the shifted clock's time, and segments would be too old after an hour.
-    let configs = [("message.timestamp.type", "LogAppendTime"), ("segment.ms", "1800000")];
-    let load = load_on(&cluster, "jumps", &configs)?;
-    load.goes_on("at first")?;
-    let since = Reach::of(&cluster, "jumps")?;
-    for victim in [Victim::Leader, Victim::Controller, Victim::Follower] {
-        let id = victim.choose(&cluster, "jumps")?;
-        for hours in [1, -1, 0] {
-            clocks.set(id, i64::from(hours) * 3_600)?;
-            let shifted = |ahead: f64| (ahead / 3_600.0 - f64::from(hours)).abs() < 0.1;
-            until("the other time", || ahead(&cluster, id).is_ok_and(shifted))?;
-            let first = load.goes_on(&format!("{hours} h ahead at {victim:?} {id}"))?;
-            println!("{victim:?} {id} is {hours} h ahead: nothing waits after {first:?}");
-        }
-    }
-    let reached = verify(load, &cluster, since)?;
-    ensure!(reached == Reach::default(), "a wall clock had an effect: {reached}");
-    Ok(())
-}
-
 const YEAR_S: i64 = 400 * 86_400;
 
 /// What a node says of its files that go.
@@ -112,4 +82,39 @@ fn a_clock_that_jumps_a_year_ahead_deletes_nothing_until_it_is_confirmed() -> Re
     until("the deletion", || gc(&node).is_ok_and(|gc| gone(&gc)))?;
     ensure!(!is_paused(&node), "it goes on");
     Ok(())
+}
+
+/// An election on a busy machine would count as an effect of the clock.
+mod timing {
+    use super::*;
+
+    #[test]
+    #[ignore = "takes seconds: .ci/run runs it"]
+    fn a_wall_clock_that_jumps_an_hour_has_no_effect() -> Result<()> {
+        seeded();
+        let folder = folder()?;
+        let clocks = Clocks::build(folder.path())?;
+        for id in 1..=3 {
+            clocks.set(id, 0)?;
+        }
+        let cluster = Cluster::start_each(folder.path(), 3, |id| clocks.settings(id))?;
+        // Records carry the shifted clock's time, and segments would be too old after an hour.
+        let configs = [("message.timestamp.type", "LogAppendTime"), ("segment.ms", "1800000")];
+        let load = load_on(&cluster, "jumps", &configs)?;
+        load.goes_on("at first")?;
+        let since = Reach::of(&cluster, "jumps")?;
+        for victim in [Victim::Leader, Victim::Controller, Victim::Follower] {
+            let id = victim.choose(&cluster, "jumps")?;
+            for hours in [1, -1, 0] {
+                clocks.set(id, i64::from(hours) * 3_600)?;
+                let shifted = |ahead: f64| (ahead / 3_600.0 - f64::from(hours)).abs() < 0.1;
+                until("the other time", || ahead(&cluster, id).is_ok_and(shifted))?;
+                let first = load.goes_on(&format!("{hours} h ahead at {victim:?} {id}"))?;
+                println!("{victim:?} {id} is {hours} h ahead: nothing waits after {first:?}");
+            }
+        }
+        let reached = verify(load, &cluster, since)?;
+        ensure!(reached == Reach::default(), "a wall clock had an effect: {reached}");
+        Ok(())
+    }
 }

@@ -159,38 +159,6 @@ fn read(history: &[Entry]) -> Records {
 
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
-fn consumers_and_the_reading_back_see_every_acknowledged_record_at_its_offset() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let node = node(folder.path())?;
-    let writing = Load::start(&node, folder.path(), "write", Does::Produce(produce()))?;
-    let reading = Load::start(&node, folder.path(), "read", Does::Consume(consume(None)))?;
-    reading.until("record", |entry| matches!(entry, Entry::Read { .. }))?;
-    thread::sleep(Duration::from_secs(2));
-    let (_, written, sum) = writing.end()?;
-    let acked = acked(&written);
-    ensure!(acked.len() > 400 && u64::try_from(acked.len())? == sum.acked, "{sum:?}");
-    ensure!((sum.unknown, sum.refused, sum.sent) == (0, 0, sum.acked), "{sum:?}");
-    let writers = written.iter().filter(|entry| matches!(entry, Entry::Writer { .. })).count();
-    ensure!(writers == 5, "one for each codec, not {writers}");
-
-    let &(writer, partition, last) = acked.keys().next_back().context("there are some")?;
-    reading.until("last record", |entry| {
-        matches!(entry, Entry::Read { span, .. } if (span.writer, span.partition) == (writer, partition)
-            && span.seq + span.count > last)
-    })?;
-    thread::sleep(Duration::from_secs(1));
-    let (_, seen, sum) = reading.end()?;
-    ensure!(read(&seen) == acked, "{} of {} records, {sum:?}", read(&seen).len(), acked.len());
-
-    let history = folder.path().join("back.jsonl");
-    process::run(load(&node)?.args(["read-back", "-t", "orders", "--history"]).arg(&history))?
-        .text()?;
-    ensure!(read(&entries(&history)?) == acked);
-    Ok(())
-}
-
-#[test]
-#[ignore = "takes seconds: .ci/run runs it"]
 fn a_workload_ends_in_order_while_no_broker_answers() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut node = node(folder.path())?;
@@ -280,4 +248,41 @@ fn what_is_put_is_handed_out_and_topics_that_go_are_read_before() -> Result<()> 
     let acked = acked(&seen);
     ensure!(read(&seen).iter().all(|(id, at)| acked.get(id) == Some(at)), "{sum:?}");
     Ok(())
+}
+
+/// The test expects a number of records within fixed times.
+mod timing {
+    use super::*;
+
+    #[test]
+    #[ignore = "takes seconds: .ci/run runs it"]
+    fn consumers_and_the_reading_back_see_every_acknowledged_record_at_its_offset() -> Result<()> {
+        let folder = tempfile::tempdir()?;
+        let node = node(folder.path())?;
+        let writing = Load::start(&node, folder.path(), "write", Does::Produce(produce()))?;
+        let reading = Load::start(&node, folder.path(), "read", Does::Consume(consume(None)))?;
+        reading.until("record", |entry| matches!(entry, Entry::Read { .. }))?;
+        thread::sleep(Duration::from_secs(2));
+        let (_, written, sum) = writing.end()?;
+        let acked = acked(&written);
+        ensure!(acked.len() > 400 && u64::try_from(acked.len())? == sum.acked, "{sum:?}");
+        ensure!((sum.unknown, sum.refused, sum.sent) == (0, 0, sum.acked), "{sum:?}");
+        let writers = written.iter().filter(|entry| matches!(entry, Entry::Writer { .. })).count();
+        ensure!(writers == 5, "one for each codec, not {writers}");
+
+        let &(writer, partition, last) = acked.keys().next_back().context("there are some")?;
+        reading.until("last record", |entry| {
+        matches!(entry, Entry::Read { span, .. } if (span.writer, span.partition) == (writer, partition)
+            && span.seq + span.count > last)
+    })?;
+        thread::sleep(Duration::from_secs(1));
+        let (_, seen, sum) = reading.end()?;
+        ensure!(read(&seen) == acked, "{} of {} records, {sum:?}", read(&seen).len(), acked.len());
+
+        let history = folder.path().join("back.jsonl");
+        process::run(load(&node)?.args(["read-back", "-t", "orders", "--history"]).arg(&history))?
+            .text()?;
+        ensure!(read(&entries(&history)?) == acked);
+        Ok(())
+    }
 }

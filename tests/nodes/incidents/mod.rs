@@ -190,12 +190,6 @@ fn run(incidents: &[Incident], settings: NodeSettings) -> Result<()> {
 
 #[test]
 #[ignore = "takes minutes: .ci/run runs it"]
-fn all_outlets_name_the_same_cause_for_nodes() -> Result<()> {
-    run(NODES, NodeSettings::default().real_lease())
-}
-
-#[test]
-#[ignore = "takes minutes: .ci/run runs it"]
 fn all_outlets_name_the_same_cause_for_disks() -> Result<()> {
     run(DISKS, NodeSettings::default())
 }
@@ -204,4 +198,15 @@ fn all_outlets_name_the_same_cause_for_disks() -> Result<()> {
 #[ignore = "takes minutes: .ci/run runs it"]
 fn all_outlets_name_the_same_cause_for_clients() -> Result<()> {
     run(CLIENTS, NodeSettings::default())
+}
+
+/// These nodes have the real lease.
+mod timing {
+    use super::*;
+
+    #[test]
+    #[ignore = "takes minutes: .ci/run runs it"]
+    fn all_outlets_name_the_same_cause_for_nodes() -> Result<()> {
+        run(NODES, NodeSettings::default().real_lease())
+    }
 }

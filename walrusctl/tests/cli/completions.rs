@@ -69,24 +69,6 @@ fn check(shell: &str, arguments: &[&str], load: &str) -> Result<()> {
 }
 
 #[test]
-fn bash_completes_commands_and_live_names() -> Result<()> {
-    check("bash", &["--norc", "--noprofile"], "source <(walrusctl completions bash)")
-}
-
-#[test]
-#[ignore = "needs further programs: .ci/run runs it"]
-fn zsh_completes_commands_and_live_names() -> Result<()> {
-    let load = "autoload -U compinit; compinit -u -D; source <(walrusctl completions zsh)";
-    check("zsh", &["-f"], load)
-}
-
-#[test]
-#[ignore = "needs further programs: .ci/run runs it"]
-fn fish_completes_commands_and_live_names() -> Result<()> {
-    check("fish", &["--no-config"], "walrusctl completions fish | source")
-}
-
-#[test]
 fn a_cluster_that_does_not_answer_costs_half_a_second_and_no_word() -> Result<()> {
     // It accepts connections, and that is all.
     let silent = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
@@ -103,4 +85,27 @@ fn a_cluster_that_does_not_answer_costs_half_a_second_and_no_word() -> Result<()
         assert!(out.lines().all(|line| line.starts_with('-')), "{words:?}: {out}");
     }
     Ok(())
+}
+
+/// Names are completed only if the node answers within 400 ms.
+mod timing {
+    use super::*;
+
+    #[test]
+    fn bash_completes_commands_and_live_names() -> Result<()> {
+        check("bash", &["--norc", "--noprofile"], "source <(walrusctl completions bash)")
+    }
+
+    #[test]
+    #[ignore = "needs further programs: .ci/run runs it"]
+    fn zsh_completes_commands_and_live_names() -> Result<()> {
+        let load = "autoload -U compinit; compinit -u -D; source <(walrusctl completions zsh)";
+        check("zsh", &["-f"], load)
+    }
+
+    #[test]
+    #[ignore = "needs further programs: .ci/run runs it"]
+    fn fish_completes_commands_and_live_names() -> Result<()> {
+        check("fish", &["--no-config"], "walrusctl completions fish | source")
+    }
 }

@@ -56,48 +56,6 @@ fn say(client: &mut TextClient, command: &str) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
-fn a_reader_that_holds_a_pruned_segment_is_named_until_it_lets_go() -> Result<()> {
-    let (node, _folder) = node()?;
-    let mut client = TextClient::connect(node.client_address())?;
-    let mut put = |commands: &[&str]| commands.iter().try_for_each(|one| say(&mut client, one));
-    put(&["REGISTER t", "PUT t one", "PUT t two"])?;
-    let held = node.admin().send("POST", "/test/hold/t/0/1/4000", &[], "")?;
-    ensure!(held.status == 202, "{held:?}");
-    // One sealed segment is kept, and then there are two.
-    done(&node, "rollover t --yes --wait")?;
-    put(&["PUT t three"])?;
-    done(&node, "rollover t --yes --wait")?;
-
-    let told = until_gc(&node, "a held segment", |gc| {
-        let holders = gc["held"][0]["holders"].as_array();
-        gc["freed_segments"].as_u64() >= Some(1) && holders.is_some_and(|all| all.len() == 1)
-    })?;
-    let held = &told["held"][0];
-    assert_eq!((&held["topic"], &held["partition"]), (&"t".into(), &0.into()), "{told:#}");
-    assert_eq!((&held["epoch"], &held["base"]), (&1.into(), &0.into()), "{told:#}");
-    let holder = &held["holders"][0];
-    let named = (&holder["purpose"], &holder["whose"]);
-    assert_eq!(named, (&"read".into(), &"a test".into()), "{told:#}");
-    assert!(held["bytes"].as_u64() > Some(0) && held["since_ms"].is_u64(), "{told:#}");
-    assert_eq!(
-        files(&node.data_dir().join("node_1"), ".1.log"),
-        Vec::<PathBuf>::new(),
-        "it is unlinked at once"
-    );
-    let shown = done(&node, "gc status")?;
-    assert!(shown.contains("t/0 epoch 1") && shown.contains("read by a test"), "{shown}");
-
-    until_gc(&node, "the end of it", |gc| gc.get("held").is_none())?;
-    // What goes next is told before it goes.
-    let told = until_gc(&node, "what goes next", |gc| gc["look"]["next"][0].is_object())?;
-    let next = &told["look"]["next"][0];
-    assert_eq!((&next["topic"], &next["epoch"]), (&"t".into(), &2.into()), "{told:#}");
-    assert_eq!(next["lacking_segments"], 1, "{told:#}");
-    Ok(())
-}
-
-#[test]
 fn what_could_not_be_removed_is_told_and_removed_once_it_can_be() -> Result<()> {
     let (node, _folder) = node()?;
     let mut client = TextClient::connect(node.client_address())?;
@@ -123,4 +81,51 @@ fn what_could_not_be_removed_is_told_and_removed_once_it_can_be() -> Result<()> 
     std::fs::remove_dir(&log)?;
     until_gc(&node, "the end of it", |gc| gc.get("leftovers").is_none())?;
     Ok(())
+}
+
+/// Two rolls must end while a reader holds its segment for four seconds.
+mod timing {
+    use super::*;
+
+    #[test]
+    #[ignore = "takes seconds: .ci/run runs it"]
+    fn a_reader_that_holds_a_pruned_segment_is_named_until_it_lets_go() -> Result<()> {
+        let (node, _folder) = node()?;
+        let mut client = TextClient::connect(node.client_address())?;
+        let mut put = |commands: &[&str]| commands.iter().try_for_each(|one| say(&mut client, one));
+        put(&["REGISTER t", "PUT t one", "PUT t two"])?;
+        let held = node.admin().send("POST", "/test/hold/t/0/1/4000", &[], "")?;
+        ensure!(held.status == 202, "{held:?}");
+        // One sealed segment is kept, and then there are two.
+        done(&node, "rollover t --yes --wait")?;
+        put(&["PUT t three"])?;
+        done(&node, "rollover t --yes --wait")?;
+
+        let told = until_gc(&node, "a held segment", |gc| {
+            let holders = gc["held"][0]["holders"].as_array();
+            gc["freed_segments"].as_u64() >= Some(1) && holders.is_some_and(|all| all.len() == 1)
+        })?;
+        let held = &told["held"][0];
+        assert_eq!((&held["topic"], &held["partition"]), (&"t".into(), &0.into()), "{told:#}");
+        assert_eq!((&held["epoch"], &held["base"]), (&1.into(), &0.into()), "{told:#}");
+        let holder = &held["holders"][0];
+        let named = (&holder["purpose"], &holder["whose"]);
+        assert_eq!(named, (&"read".into(), &"a test".into()), "{told:#}");
+        assert!(held["bytes"].as_u64() > Some(0) && held["since_ms"].is_u64(), "{told:#}");
+        assert_eq!(
+            files(&node.data_dir().join("node_1"), ".1.log"),
+            Vec::<PathBuf>::new(),
+            "it is unlinked at once"
+        );
+        let shown = done(&node, "gc status")?;
+        assert!(shown.contains("t/0 epoch 1") && shown.contains("read by a test"), "{shown}");
+
+        until_gc(&node, "the end of it", |gc| gc.get("held").is_none())?;
+        // What goes next is told before it goes.
+        let told = until_gc(&node, "what goes next", |gc| gc["look"]["next"][0].is_object())?;
+        let next = &told["look"]["next"][0];
+        assert_eq!((&next["topic"], &next["epoch"]), (&"t".into(), &2.into()), "{told:#}");
+        assert_eq!(next["lacking_segments"], 1, "{told:#}");
+        Ok(())
+    }
 }

@@ -105,22 +105,6 @@ fn step(at: u64, fault: &Value, on: &Value, lasts: u64) -> Value {
 
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
-fn a_run_with_a_fault_ends_in_a_verdict_and_leaves_its_report() -> Result<()> {
-    let place = Place::new()?;
-    let steps = json!([step(1_000, &json!({ "kind": "kill" }), &json!({ "nodes": [1] }), 500)]);
-    let run = place.run(&playbook(&local(1), 6_000, &steps), "one", &["-o", "json"])?;
-    let verdict = run.json()?;
-    assert_eq!(verdict["outcome"], "pass", "{verdict:#}");
-    let log = fs::read_to_string(place.0.path().join("one/run.jsonl"))?;
-    for line in ["began", "took", "ended", "recovered", "over"] {
-        assert!(log.contains(&format!(r#"{{"{line}""#)), "no {line}: {log}");
-    }
-    assert!(log.contains("n1 ended with signal 9"), "{log}");
-    place.is_clean()
-}
-
-#[test]
-#[ignore = "takes seconds: .ci/run runs it"]
 fn a_run_that_acknowledges_nothing_stops_and_says_why() -> Result<()> {
     let place = Place::new()?;
     let mut book = playbook(&local(1), 120_000, &json!([]));
@@ -248,30 +232,52 @@ fn run_rounds(place: &Place, shown: &str, expect: &str) -> Result<(Outcome, Valu
     Ok((run, result))
 }
 
-#[test]
-#[ignore = "takes seconds: .ci/run runs it"]
-fn a_round_with_transactions_compaction_and_logins_passes_and_reaches_its_pair() -> Result<()> {
-    let (run, result) = run_rounds(&Place::new()?, "acknowledgements of dying", "")?;
-    assert_eq!(run.status, 0, "{result:#}");
-    assert_eq!(result["pairs"], json!([{ "feature": "all", "event": "kill", "reached": 1 }]));
-    assert!(result["seen"]["transactions"].as_u64() > Some(0), "{result:#}");
-    assert!(result["seen"]["keys"].as_u64() > Some(0), "{result:#}");
-    Ok(())
-}
+/// These verdicts depend on what happens within phases of a few seconds.
+mod timing {
+    use super::*;
 
-#[test]
-#[ignore = "takes seconds: .ci/run runs it"]
-fn a_failing_round_prints_its_playbook_and_a_pair_without_evidence_is_not_proven() -> Result<()> {
-    let place = Place::new()?;
-    // No node recovers in a millisecond, and a single one has no followers.
-    let (run, result) = run_rounds(&place, "reads from followers of late", "recovery: 1ms")?;
-    assert_eq!(run.status, 1, "{result:#}");
-    let findings = result["findings"].as_array().context("no findings")?;
-    let codes: Vec<&Value> = findings.iter().map(|finding| &finding["code"]).collect();
-    assert_eq!(codes, [&json!("recovery"), &json!("pair-not-reached")], "{result:#}");
-    let playbook = fs::read_to_string(place.0.path().join("rounds/round-001/playbook.yaml"))?;
-    assert_eq!(result["rounds"][0]["playbook"], playbook);
-    let report = fs::read_to_string(place.0.path().join("rounds/report.txt"))?;
-    assert!(playbook.lines().all(|line| report.contains(line)), "{report}");
-    Ok(())
+    #[test]
+    #[ignore = "takes seconds: .ci/run runs it"]
+    fn a_run_with_a_fault_ends_in_a_verdict_and_leaves_its_report() -> Result<()> {
+        let place = Place::new()?;
+        let steps = json!([step(1_000, &json!({ "kind": "kill" }), &json!({ "nodes": [1] }), 500)]);
+        let run = place.run(&playbook(&local(1), 6_000, &steps), "one", &["-o", "json"])?;
+        let verdict = run.json()?;
+        assert_eq!(verdict["outcome"], "pass", "{verdict:#}");
+        let log = fs::read_to_string(place.0.path().join("one/run.jsonl"))?;
+        for line in ["began", "took", "ended", "recovered", "over"] {
+            assert!(log.contains(&format!(r#"{{"{line}""#)), "no {line}: {log}");
+        }
+        assert!(log.contains("n1 ended with signal 9"), "{log}");
+        place.is_clean()
+    }
+
+    #[test]
+    #[ignore = "takes seconds: .ci/run runs it"]
+    fn a_round_with_transactions_compaction_and_logins_passes_and_reaches_its_pair() -> Result<()> {
+        let (run, result) = run_rounds(&Place::new()?, "acknowledgements of dying", "")?;
+        assert_eq!(run.status, 0, "{result:#}");
+        assert_eq!(result["pairs"], json!([{ "feature": "all", "event": "kill", "reached": 1 }]));
+        assert!(result["seen"]["transactions"].as_u64() > Some(0), "{result:#}");
+        assert!(result["seen"]["keys"].as_u64() > Some(0), "{result:#}");
+        Ok(())
+    }
+
+    #[test]
+    #[ignore = "takes seconds: .ci/run runs it"]
+    fn a_failing_round_prints_its_playbook_and_a_pair_without_evidence_is_not_proven() -> Result<()>
+    {
+        let place = Place::new()?;
+        // No node recovers in a millisecond, and a single one has no followers.
+        let (run, result) = run_rounds(&place, "reads from followers of late", "recovery: 1ms")?;
+        assert_eq!(run.status, 1, "{result:#}");
+        let findings = result["findings"].as_array().context("no findings")?;
+        let codes: Vec<&Value> = findings.iter().map(|finding| &finding["code"]).collect();
+        assert_eq!(codes, [&json!("recovery"), &json!("pair-not-reached")], "{result:#}");
+        let playbook = fs::read_to_string(place.0.path().join("rounds/round-001/playbook.yaml"))?;
+        assert_eq!(result["rounds"][0]["playbook"], playbook);
+        let report = fs::read_to_string(place.0.path().join("rounds/report.txt"))?;
+        assert!(playbook.lines().all(|line| report.contains(line)), "{report}");
+        Ok(())
+    }
 }

@@ -157,32 +157,6 @@ fn an_operator_sees_who_holds_a_record_and_can_release_it() -> Result<()> {
 
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
-fn a_roll_keeps_the_locks_a_move_waits_for_them_and_a_kill_uses_up_no_attempt() -> Result<()> {
-    let folder = folder()?;
-    let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
-    cluster.wait_until_all_vote()?;
-    prepare(cluster.node(1), "")?;
-    let mut member = Member::join(cluster.node(1))?;
-    let first = cluster.leader(1, "t", 0)?;
-    let held = member.takes(0, 1)?;
-    let second = first % 3 + 1;
-    done(cluster.node(1), "rollover t/0 --yes --wait")?;
-    done(cluster.node(1), &format!("segment move-leader t/0 {second} --yes"))?;
-    std::thread::sleep(std::time::Duration::from_millis(700));
-    member.says(&held, Verdict::Accept)?;
-    until("the move", || cluster.leader(1, "t", 0).is_ok_and(|leader| leader == second))?;
-    let released = member.takes(1, 1)?;
-    member.says(&released, Verdict::Release)?;
-    member.takes(1, 2)?;
-    let accepted = member.takes(2, 1)?;
-    member.says(&accepted, Verdict::Accept)?;
-    cluster.node_mut(second).kill()?;
-    member.takes(1, 2)?;
-    member.takes(3, 1).map(drop)
-}
-
-#[test]
-#[ignore = "takes seconds: .ci/run runs it"]
 fn a_restored_queue_delivers_the_records_that_get_the_offsets_of_lost_ones() -> Result<()> {
     let bucket = folder()?;
     let mut old = World::with("bucket: {tail-ms: 0}")?;
@@ -242,4 +216,35 @@ fn a_streams_group_says_why_it_is_not_ready_and_gets_its_internal_topics() -> Re
     gets("internal topics are missing: wide; ")?;
     done(node, "topic create wide --partitions 2")?;
     gets("partitions: [0, 1]")
+}
+
+/// A move waits only two seconds for the acknowledgement of this test.
+mod timing {
+    use super::*;
+
+    #[test]
+    #[ignore = "takes seconds: .ci/run runs it"]
+    fn a_roll_keeps_the_locks_a_move_waits_for_them_and_a_kill_uses_up_no_attempt() -> Result<()> {
+        let folder = folder()?;
+        let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
+        cluster.wait_until_all_vote()?;
+        prepare(cluster.node(1), "")?;
+        let mut member = Member::join(cluster.node(1))?;
+        let first = cluster.leader(1, "t", 0)?;
+        let held = member.takes(0, 1)?;
+        let second = first % 3 + 1;
+        done(cluster.node(1), "rollover t/0 --yes --wait")?;
+        done(cluster.node(1), &format!("segment move-leader t/0 {second} --yes"))?;
+        std::thread::sleep(std::time::Duration::from_millis(700));
+        member.says(&held, Verdict::Accept)?;
+        until("the move", || cluster.leader(1, "t", 0).is_ok_and(|leader| leader == second))?;
+        let released = member.takes(1, 1)?;
+        member.says(&released, Verdict::Release)?;
+        member.takes(1, 2)?;
+        let accepted = member.takes(2, 1)?;
+        member.says(&accepted, Verdict::Accept)?;
+        cluster.node_mut(second).kill()?;
+        member.takes(1, 2)?;
+        member.takes(3, 1).map(drop)
+    }
 }

@@ -1,0 +1,13 @@
+//! Tests that depend on time: their nodes have the real lease, or they must act within a short time.
+//!
+//! On a busy machine they can fail without a fault of the product, so few of them run at once. The
+//! filter `timing::` selects them. It also selects the modules `timing` inside other files, here and
+//! in `walrusctl/tests/cli`, whose tests share helpers with their neighbours.
+
+mod fault_table;
+mod min_insync;
+mod next_leaders;
+mod partitions;
+mod restarts;
+mod slow_disks;
+mod upgrade;
