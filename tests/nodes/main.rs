@@ -24,6 +24,7 @@ mod full_disk;
 mod groups;
 mod groups_lag;
 mod groups_storm;
+mod idle_partitions;
 mod in_sync;
 mod incidents;
 mod interface;
