@@ -7,6 +7,7 @@
 mod features;
 mod imports;
 mod links;
+mod packing;
 mod sizes;
 mod sources;
 mod words;
