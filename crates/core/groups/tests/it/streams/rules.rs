@@ -1,0 +1,275 @@
+use std::collections::BTreeSet;
+
+use walrus_groups::{
+    Answer, GroupError, GroupType, Heartbeat, QueueChange,
+    records::{Record, StoredQueue},
+};
+use walrus_queues::{Saved, Stored};
+use walrus_types::{PartitionIndex, TopicPartition};
+use walrus_wire::streams::{Endpoint, HeartbeatRequest};
+
+use super::shard::{Shard, join};
+
+fn share(
+    shard: &mut Shard,
+    member: usize,
+    epoch: i32,
+    topic: &str,
+) -> Result<BTreeSet<TopicPartition>, GroupError> {
+    let request = Heartbeat {
+        group: "g".into(),
+        member: member.to_string(),
+        epoch,
+        topics: Some([topic.into()].into()),
+        ..Heartbeat::default()
+    };
+    match shard.ask(|it, waiter, at, out| it.share_heartbeat(&request, waiter, at, out)) {
+        Some(Answer::Heartbeat(it)) => it.map(|it| it.assignment.unwrap_or_default()),
+        other => panic!("{other:?}"),
+    }
+}
+
+fn change(shard: &mut Shard, change: &QueueChange) -> Result<Option<Saved>, GroupError> {
+    match shard.ask(|it, waiter, at, out| it.change_queues("g", change.clone(), waiter, at, out)) {
+        Some(Answer::Queues(it)) => it,
+        other => panic!("{other:?}"),
+    }
+}
+
+fn claim() -> QueueChange {
+    QueueChange::Claim {
+        id: TopicPartition::default(),
+        topic: "t".into(),
+        number: 7,
+        epoch: Saved::default().epoch,
+        first: Some(Saved::default()),
+    }
+}
+
+#[test]
+fn each_member_of_a_share_group_gets_partitions_at_once_and_each_partition_equally_many_members() {
+    for (topic, partitions) in [("t1", 1), ("t4", 4), ("t9", 9)] {
+        let mut shard = Shard::new();
+        for members in 1..=20_usize {
+            assert!(!share(&mut shard, members, 0, topic).unwrap().is_empty());
+            let all = |shard: &mut Shard| {
+                Vec::from_iter((1..=members).map(|it| share(shard, it, 0, topic).unwrap()))
+            };
+            let shares = all(&mut shard);
+            let takers = members.div_ceil(partitions);
+            assert_eq!(shares.iter().flatten().count(), takers * partitions);
+            assert!(
+                shares.iter().flatten().all(|id| shares
+                    .iter()
+                    .filter(|it| it.contains(id))
+                    .count()
+                    == takers)
+            );
+            assert!(
+                shares
+                    .iter()
+                    .all(|it| !it.is_empty()
+                        && it.len().abs_diff(takers * partitions / members) <= 1),
+                "{shares:?}"
+            );
+            shard.fail_over(members % 2 == 0);
+            let kept = all(&mut shard)
+                .iter()
+                .zip(&shares)
+                .all(|(new, old)| !new.is_disjoint(old) || old.len() > 1);
+            assert!(kept || takers > 1, "{members} members");
+        }
+    }
+}
+
+#[test]
+fn only_the_first_claim_of_a_queue_needs_its_start() {
+    let shard = &mut Shard::new();
+    let id = TopicPartition::default();
+    let epoch = Saved::default().epoch;
+    let bare = QueueChange::Claim { id, topic: "t".into(), number: 8, epoch, first: None };
+    share(shard, 1, 0, "t1").unwrap();
+    let got = [&bare, &claim(), &bare].map(|it| change(shard, it).unwrap().is_some());
+    assert_eq!(got, [false, true, true]);
+}
+
+/// Lets member 1 join and fetch from partition 0 only.
+fn begin_to_read(shard: &mut Shard, topic: &str) {
+    let id = share(shard, 1, 0, topic).unwrap().pop_first().unwrap();
+    let saved = Saved::default();
+    let epoch = saved.epoch;
+    let claim =
+        QueueChange::Claim { id, topic: topic.into(), number: 7, epoch, first: Some(saved) };
+    change(shard, &claim).unwrap();
+}
+
+/// The partitions that have a queue, each with its start.
+fn starts(shard: &Shard) -> Vec<(i32, i64)> {
+    let mut starts = Vec::new();
+    for (id, queue) in shard.coordinator.queues("g").unwrap() {
+        let PartitionIndex(partition) = id.partition;
+        starts.push((partition, queue.stored.saved.start().0));
+    }
+    starts
+}
+
+#[test]
+fn a_partition_that_is_added_to_a_topic_which_the_group_reads_starts_at_its_first_record() {
+    for (leaves, fails_over) in [(false, false), (true, false), (false, true), (true, true)] {
+        let shard = &mut Shard::new();
+        begin_to_read(shard, "t1");
+        if leaves {
+            share(shard, 1, -1, "t1").unwrap();
+        }
+        if fails_over {
+            shard.fail_over(false);
+        }
+        // The first letter is the id of the topic, so this is the same one with three partitions.
+        share(shard, 1, 0, "t3").unwrap();
+        shard.fail_over(false);
+        assert_eq!(starts(shard), [(0, 0), (1, 0), (2, 0)], "{leaves} {fails_over}");
+    }
+}
+
+#[test]
+fn a_partition_that_existed_when_the_group_began_gets_its_start_at_the_first_fetch() {
+    for (leaves, fails_over) in [(false, false), (true, false), (false, true)] {
+        let shard = &mut Shard::new();
+        begin_to_read(shard, "t3");
+        if leaves {
+            share(shard, 1, -1, "t3").unwrap();
+        }
+        if fails_over {
+            shard.fail_over(false);
+        }
+        share(shard, 2, 0, "t3").unwrap();
+        share(shard, 3, 0, "u3").unwrap();
+        assert_eq!(starts(shard), [(0, 0)], "{leaves} {fails_over}");
+    }
+}
+
+#[test]
+fn a_reset_needs_a_group_without_members_and_ends_the_claim() {
+    let shard = &mut Shard::new();
+    let id = TopicPartition::default();
+    let write = QueueChange::Write { id, claim: 7, serial: 1, saved: Saved::default() };
+    let reset = QueueChange::Reset(vec![(
+        id,
+        StoredQueue { topic: "t".into(), stored: Stored::unclaimed(Saved::default()) },
+    )]);
+    assert_eq!(change(shard, &claim()), Err(GroupError::NotFound));
+    for ending in [reset, QueueChange::Delete([id.topic].into())] {
+        share(shard, 1, 0, "t1").and_then(|_| change(shard, &claim())).unwrap();
+        shard.fail_over(true);
+        assert_eq!(
+            [change(shard, &write), change(shard, &ending)],
+            [Ok(None), Err(GroupError::NonEmpty)]
+        );
+        share(shard, 1, -1, "t1").and_then(|_| change(shard, &ending)).unwrap();
+        shard.fail_over(false);
+        assert_eq!(change(shard, &write), Err(GroupError::ClaimFenced));
+    }
+}
+
+#[test]
+fn a_share_group_never_expires_and_keeps_its_type_until_it_is_deleted() {
+    let shard = &mut Shard::new();
+    let other = Err(GroupError::OtherType(GroupType::Share));
+    share(shard, 1, 0, "t1").unwrap();
+    (shard.at.now.0, shard.at.wall.0) = (1 << 40, 1 << 40);
+    assert_eq!(share(shard, 1, 2, "t1"), Err(GroupError::UnknownMember));
+    shard.ask(|it, _, at, out| it.expire(at, out));
+    assert_eq!([shard.commit("", -1, "t1", 0), shard.beat(&join("p", "a1")).map(drop)], [other; 2]);
+    shard.ask(|it, waiter, at, out| it.delete("g", waiter, at, out));
+    shard.fail_over(false);
+    assert_eq!(shard.commit("", -1, "t1", 0), Ok(()));
+    assert_eq!(share(shard, 1, 0, "t1"), Err(GroupError::OtherType(GroupType::Classic)));
+}
+
+#[test]
+fn an_empty_group_takes_any_topology_and_keeps_its_offsets() {
+    let shard = &mut Shard::new();
+    shard.commit("", -1, "a1", 0).unwrap();
+    shard.beat(&join("p", "a1")).unwrap();
+    assert!(matches!(shard.beat(&join("q", "a1, b1")), Err(GroupError::Invalid(_))));
+    shard
+        .beat(&HeartbeatRequest { epoch: -1, topology: None, shuts_down: true, ..join("p", "a1") })
+        .unwrap();
+    shard.fail_over(false);
+    let response = shard.beat(&join("q", "a1, b1")).unwrap().response;
+    assert_eq!(
+        (response.active.unwrap().len(), response.status, shard.coordinator.offsets("g").count()),
+        (2, Some(vec![]), 1)
+    );
+}
+
+#[test]
+fn a_topology_says_what_keeps_it_from_running() {
+    for (topology, expected) in [
+        ("a3, gone", "1 source topics are missing: gone"),
+        ("a3 b4 =", "2 topics that are joined"),
+        ("a3 +log4", "2 the internal topic log4 has 4 partitions, and needs 3"),
+        ("<s +log, <r >s, a3 b5 >r", "missing: log, r, s [5, 5, 5]"),
+        ("a7 >r, b2 <r = +log", "missing: log, r [2, 2]"),
+        ("a3 <s >r, b4 <r >s", "missing: r, s [3, 4]"),
+        ("<r >s, <s >r", "no source topic leads"),
+        ("a3, a3", "the same id"),
+        ("+log", "lacks a source"),
+    ] {
+        let said = Shard::new().beat(&join("p", topology)).map_or_else(
+            |why| why.to_string(),
+            |it| {
+                assert_eq!(it.response.active, Some(vec![]));
+                let status = &it.response.status.unwrap()[0];
+                format!(
+                    "{} {} {:?}",
+                    status.code,
+                    status.detail,
+                    Vec::from_iter(it.missing.iter().map(|it| it.partitions))
+                )
+            },
+        );
+        assert!(said.contains(expected), "{topology}: {said}");
+    }
+}
+
+#[test]
+fn a_member_commits_with_an_old_epoch_for_a_task_that_it_has_kept_and_never_for_one_that_has_moved()
+{
+    let shard = &mut Shard::new();
+    let endpoint = Some(Endpoint { host: "q".into(), port: 1 });
+    let first = join("p", "a2");
+    let second = HeartbeatRequest { endpoint, ..join("q", "a2") };
+    let [old, waiting, new, _] =
+        [&first, &second, &first, &second].map(|it| shard.beat(it).unwrap().response);
+    assert!(old.epoch < new.epoch && old.endpoints_epoch != new.endpoints_epoch);
+    // Queries know the task before its new member has it.
+    assert_eq!(waiting.endpoints.unwrap()[0].active[0].partitions, [1]);
+    let done = [(old.epoch, 0), (old.epoch, 1), (new.epoch, 1), (new.epoch + 1, 0)]
+        .map(|(epoch, at)| shard.commit("p", epoch, "a2", at).is_ok());
+    assert_eq!(done, [true, false, false, false]);
+}
+
+#[test]
+fn the_stored_bytes_do_not_change() {
+    let mut queues = Shard::new();
+    let mut streams = Shard::new();
+    share(&mut queues, 1, 0, "t1").and_then(|_| change(&mut queues, &claim())).unwrap();
+    streams
+        .beat(&HeartbeatRequest {
+            endpoint: Some(Endpoint::default()),
+            ..join("p", "a1 >r1, b1 <r1 = +log1")
+        })
+        .unwrap();
+    let bytes = queues
+        .log
+        .iter()
+        .chain(&streams.log)
+        .map(Record::encode)
+        .flat_map(|(key, value)| [key, value.unwrap()].concat());
+    assert_eq!(
+        walrus_types::hash::hash_64(&bytes.collect::<Vec<_>>()),
+        13_855_900_864_540_252_962,
+        "a new format needs a new version"
+    );
+}

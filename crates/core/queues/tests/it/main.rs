@@ -1,0 +1,6 @@
+//! The rules of a queue, and a simulation of its members, leaders and coordinator.
+
+#[cfg(test)]
+mod random;
+#[cfg(test)]
+mod rules;
