@@ -69,10 +69,11 @@ pub const fn is(_name: &str) -> bool {
 
 /// Runs the ignored test `caught` of this test program once per planted bug, each with its largest
 /// number of seeds. Every run has a process of its own, because a process can have only one bug.
-/// That test reads [`bug_and_seeds`] and prints `… caught by …`.
+/// `caught` is the full name of the test, with its modules. That test reads [`bug_and_seeds`] and
+/// prints `… caught by …`.
 ///
 /// # Panics
-/// When a bug is not caught.
+/// When a bug is not caught, or the program has no test of that name.
 #[cfg(feature = "planted")]
 #[expect(clippy::print_stdout, reason = "the test run reports which seed caught the bug")]
 pub fn assert_each_is_caught(planted: &[(&str, u64)], caught: &str) {
@@ -86,8 +87,12 @@ pub fn assert_each_is_caught(planted: &[(&str, u64)], caught: &str) {
             .output()
             .expect("a test program can be started");
         let output = String::from_utf8_lossy(&ran.stdout);
-        println!("{}", output.lines().find(|line| line.contains("caught by")).unwrap_or(&output));
         assert!(ran.status.success(), "{bug} is not caught within {seeds_max} seeds: {output}");
+        // A test program also succeeds when no test has the given name.
+        let Some(report) = output.lines().find(|line| line.contains("caught by")) else {
+            panic!("the test {caught} has not run with {bug}: {output}");
+        };
+        println!("{report}");
     }
 }
 
