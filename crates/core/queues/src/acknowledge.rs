@@ -1,90 +1,22 @@
-//! What members and operators do with records that were delivered.
+//! Ends deliveries: by the verdict of a member, by the end of its session, or by a dead letter.
 
 use std::{ops::Range, sync::Arc};
 
 use walrus_types::{Offset, planted};
 
 use crate::{
-    queue::{Now, Queue, Run, State, join},
-    rules::UNFINISHED_MAX,
+    now::Now,
+    queue::{Queue, RECEIPTS_MAX, Receipt},
+    run::{Run, State},
     saved::Cause,
+    verdicts::{Refused, Verdict, Verdicts},
 };
 
-/// Acknowledged ranges that can be repeated.
-const RECENT_MAX: usize = 1_024;
-
-/// With its code in Kafka's protocol.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Verdict {
-    /// The offset has no record.
-    Gap = 0,
-    Accept = 1,
-    Release = 2,
-    Reject = 3,
-    Renew = 4,
-}
-
-/// The acknowledgements of one request for one partition.
-#[derive(Debug, Clone, Default)]
-pub struct Verdicts(Vec<(Range<Offset>, Verdict)>);
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum Refused {
-    #[error(
-        "acknowledgements must ascend, have one known type or one for each offset, and be {UNFINISHED_MAX} ranges at most"
-    )]
-    Malformed,
-    #[error("the member does not hold offset {0}: its lock has ended, or the leader has changed")]
-    NotHeld(Offset),
-    #[error("share.renew.acknowledge.enable of the group is false")]
-    NoRenewal,
-    #[error("offset {0} is neither held nor delayed")]
-    NotLocked(Offset),
-    #[error("offset {0} is not in the log any more, or was never delivered")]
-    Gone(Offset),
-    #[error(
-        "the queue would have more than {UNFINISHED_MAX} unfinished records; let its members work first"
-    )]
-    Full,
-}
-
-impl Verdicts {
-    /// Adds a range as a client has sent it.
-    pub fn push(&mut self, first: Offset, last: Offset, types: &[i8]) -> Result<(), Refused> {
-        use Verdict::{Accept, Gap, Reject, Release, Renew};
-        let least = self.0.last().map_or(Offset::ZERO, |(offsets, _)| offsets.end);
-        if first < least
-            || last < first
-            || last.0 == i64::MAX
-            || types.len() != 1 && types.len() as u64 != last.since(first) + 1
-        {
-            return Err(Refused::Malformed);
-        }
-        for (code, at) in types.iter().zip(first.0..=last.0) {
-            let known =
-                [Gap, Accept, Release, Reject, Renew].into_iter().find(|it| *it as i8 == *code);
-            let verdict = known
-                .filter(|_| self.0.len() <= UNFINISHED_MAX as usize)
-                .ok_or(Refused::Malformed)?;
-            let offsets = Offset(at)..if types.len() == 1 { last.plus(1) } else { Offset(at + 1) };
-            if !self
-                .0
-                .last_mut()
-                .is_some_and(|(before, its)| *its == verdict && join(before, &offsets))
-            {
-                self.0.push((offsets, verdict));
-            }
-        }
-        Ok(())
-    }
-
-    pub fn renews(&self) -> bool {
-        self.0.iter().any(|(_, verdict)| *verdict == Verdict::Renew)
-    }
-}
-
 impl Queue {
-    /// Applies all or nothing.
+    /// Applies all verdicts of a member, or none.
+    ///
+    /// # Errors
+    /// [`Refused::NoRenewal`], [`Refused::NotHeld`].
     pub fn acknowledge(
         &mut self,
         member: &Arc<str>,
@@ -95,109 +27,36 @@ impl Queue {
         if verdicts.renews() && !now.rules.may_renew {
             return Err(Refused::NoRenewal);
         }
-        let checked = verdicts
-            .0
-            .iter()
-            .try_for_each(|(offsets, verdict)| self.check(member, offsets, *verdict));
-        if checked.is_ok() || planted::is("refused-but-applied") {
-            for (offsets, verdict) in &verdicts.0 {
-                for at in self.within(offsets) {
-                    self.apply(at, member, *verdict, now);
-                }
-            }
-            self.tick(now);
+        let permitted = self.permit(member, verdicts);
+        if permitted.is_err() && !planted::is("refused-but-applied") {
+            return permitted;
         }
-        checked
+        for (offsets, verdict) in verdicts.ranges() {
+            for index in self.isolate(offsets) {
+                self.apply(index, member, *verdict, now);
+            }
+        }
+        self.tick(now);
+        permitted
     }
 
-    /// A late acknowledgement counts if nobody has had the record since, and a repeated one succeeds.
-    fn check(
-        &self,
-        member: &Arc<str>,
-        offsets: &Range<Offset>,
-        verdict: Verdict,
-    ) -> Result<(), Refused> {
-        let start = self.runs.first().map_or(self.end, |run| run.offsets.start);
-        let is_renewal = verdict == Verdict::Renew;
-        // As in Kafka, offsets before the start pass. But nobody is promised a lock on them.
-        let mut at = if is_renewal { offsets.start } else { offsets.start.max(start) };
-        while at < offsets.end {
-            let run = self.runs[..self.runs.partition_point(|run| run.offsets.start <= at)].last();
-            let passes_until = match run
-                .filter(|run| at < run.offsets.end)
-                .map(|run| (&run.state, run.offsets.end))
-            {
-                Some((State::Acquired { by, .. }, end)) => (by == member).then_some(end),
-                _ if is_renewal => None,
-                Some((State::Available { last, .. }, end)) => {
-                    (last.as_ref() == Some(member)).then_some(end)
-                }
-                _ => self
-                    .recent
-                    .iter()
-                    .rfind(|(its, by)| its.contains(&at) && by == member)
-                    .map(|(its, _)| its.end),
-            };
-            at = passes_until.ok_or(Refused::NotHeld(at))?;
-        }
-        Ok(())
-    }
-
-    fn apply(&mut self, at: usize, member: &Arc<str>, verdict: Verdict, now: &Now<'_>) {
-        let run = &mut self.runs[at];
-        let totals = &mut self.totals;
-        let records = run.records();
-        match (verdict, &mut run.state) {
-            (Verdict::Renew, State::Acquired { until, .. }) => {
-                *until = now.after(now.rules.lock_ms);
-                return;
-            }
-            (Verdict::Release, State::Acquired { .. }) => {
-                totals.released += records;
-                run.release(now);
-            }
-            (Verdict::Renew | Verdict::Release, _) | (_, State::Archiving(_)) => return,
-            (Verdict::Gap, state) => *state = State::Finished,
-            (Verdict::Accept, state) => {
-                totals.accepted += records;
-                *state = State::Finished;
-            }
-            (Verdict::Reject, state) => {
-                totals.rejected += records;
-                *state = State::Archiving(Cause::Rejected);
-            }
-        }
-        self.serial += u64::from(verdict != Verdict::Accept || !planted::is("accept-not-saved"));
-        if verdict != Verdict::Release || run.count >= now.rules.deliveries_max {
-            if self.recent.len() == RECENT_MAX {
-                self.recent.pop_front();
-            }
-            self.recent.push_back((run.offsets.clone(), Arc::clone(member)));
-        }
-    }
-
-    /// The session of a member has ended.
+    /// Releases all records of a member whose session has ended.
     pub fn release_all(&mut self, member: &Arc<str>, now: &Now<'_>) {
-        for at in 0..self.runs.len() {
-            if self.runs[at].holder() == Some(member) {
-                self.apply(at, member, Verdict::Release, now);
+        for index in 0..self.runs.len() {
+            if self.runs[index].holder() == Some(member) {
+                self.apply(index, member, Verdict::Release, now);
             }
         }
         self.tick(now);
     }
 
-    /// The same by a fault of the broker, which uses up no attempt.
-    pub fn take_back(&mut self, member: &Arc<str>) {
-        for run in self.runs.iter_mut().filter(|run| run.holder() == Some(member)) {
-            *run = Run { count: run.count - 1, ..Run::fresh(run.offsets.clone()) };
-        }
-    }
-
-    /// The dead letters of these records are committed.
+    /// Finishes the records whose dead letters are committed.
     pub fn archive(&mut self, offsets: &[Offset], now: &Now<'_>) {
-        for offset in offsets {
-            let at = self.within(&(*offset..offset.plus(1)));
-            if let [run @ Run { state: State::Archiving(_), .. }] = &mut self.runs[at] {
+        for &offset in offsets {
+            let indexes = self.isolate(&(offset..offset.plus(1)));
+            if let [run] = &mut self.runs[indexes]
+                && run.is_archiving()
+            {
                 run.state = State::Finished;
                 self.totals.letters += 1;
                 self.serial += 1;
@@ -206,38 +65,89 @@ impl Queue {
         self.tick(now);
     }
 
-    /// An operator ends the locks and delays of records. That uses up no attempt. With `revives`,
-    /// finished records start again instead, and others stay as they are.
-    pub fn redeliver(
-        &mut self,
-        offsets: &[Offset],
-        revives: bool,
-        now: &Now<'_>,
-    ) -> Result<(), Refused> {
-        let mut next = Self { recent: [].into(), serial: self.serial + 1, ..self.clone() };
-        for &offset in offsets {
-            if !(now.readable.start..self.end).contains(&offset) {
-                return Err(Refused::Gone(offset));
+    /// Fails at the first offset for which the member may not give its verdict.
+    fn permit(&self, member: &Arc<str>, verdicts: &Verdicts) -> Result<(), Refused> {
+        for (offsets, verdict) in verdicts.ranges() {
+            let mut offset = offsets.start;
+            // As in Kafka, offsets before the start pass. A renewal is the exception, because its
+            // success would promise a lock that does not exist.
+            if *verdict != Verdict::Renew {
+                offset = offset.max(self.start());
             }
-            let fresh = Run::fresh(offset..offset.plus(1));
-            let at = next.within(&fresh.offsets);
-            match (&mut next.runs[at.clone()], revives) {
-                ([], true) => next.runs.insert(at.start, fresh),
-                (_, true) => {}
-                ([run @ Run { state: State::Acquired { .. }, .. }], false) => {
-                    *run = Run { count: run.count - 1, ..fresh }
-                }
-                ([run @ Run { state: State::Available { .. }, .. }], false) => {
-                    run.state = fresh.state;
-                }
-                (_, false) => return Err(Refused::NotLocked(offset)),
+            while offset < offsets.end {
+                let end = self.permitted_until(member, offset, *verdict);
+                offset = end.ok_or(Refused::NotHeld(offset))?;
             }
         }
-        if next.unfinished() > UNFINISHED_MAX.into() {
-            return Err(Refused::Full);
-        }
-        *self = next;
-        self.tick(now);
         Ok(())
+    }
+
+    /// The end of the records from `offset` on for which the member may give this verdict. `None` if
+    /// it may not for `offset` itself.
+    fn permitted_until(
+        &self,
+        member: &Arc<str>,
+        offset: Offset,
+        verdict: Verdict,
+    ) -> Option<Offset> {
+        let run = self.run_at(offset);
+        if let Some(Run { offsets, state: State::Acquired { by, .. }, .. }) = run {
+            return (by == member).then_some(offsets.end);
+        }
+        if verdict == Verdict::Renew {
+            return None;
+        }
+        // A late acknowledgement counts if no other member has had the record since.
+        if let Some(Run { offsets, state: State::Available { last, .. }, .. }) = run {
+            return (last.as_ref() == Some(member)).then_some(offsets.end);
+        }
+        // The record is out of delivery. The member that has caused this may repeat its request.
+        let is_own =
+            |receipt: &&Receipt| receipt.offsets.contains(&offset) && receipt.member == *member;
+        self.receipts.iter().rfind(is_own).map(|receipt| receipt.offsets.end)
+    }
+
+    /// Applies a permitted verdict to the run at `index`.
+    fn apply(&mut self, index: usize, member: &Arc<str>, verdict: Verdict, now: &Now<'_>) {
+        let run = &mut self.runs[index];
+        if run.is_archiving() {
+            // The request is a repeat.
+            return;
+        }
+        match verdict {
+            // Locks are not saved, so the serial stays.
+            Verdict::Renew => return run.renew(now),
+            // The end of the lock, or an earlier request, has released the records already.
+            Verdict::Release if run.holder().is_none() => return,
+            Verdict::Release => {
+                self.totals.released += run.records();
+                run.release(now);
+            }
+            Verdict::Gap => run.state = State::Finished,
+            Verdict::Accept => {
+                self.totals.accepted += run.records();
+                run.state = State::Finished;
+            }
+            Verdict::Reject => {
+                self.totals.rejected += run.records();
+                run.state = State::Archiving(Cause::Rejected);
+            }
+        }
+        if verdict != Verdict::Accept || !planted::is("accept-not-saved") {
+            self.serial += 1;
+        }
+        // A run that stays available remembers its last holder itself.
+        let stays_available = verdict == Verdict::Release && !run.is_exhausted(now);
+        if !stays_available {
+            let offsets = run.offsets.clone();
+            self.keep_receipt(offsets, member);
+        }
+    }
+
+    fn keep_receipt(&mut self, offsets: Range<Offset>, member: &Arc<str>) {
+        if self.receipts.len() == RECEIPTS_MAX {
+            self.receipts.pop_front();
+        }
+        self.receipts.push_back(Receipt { offsets, member: Arc::clone(member) });
     }
 }

@@ -1,58 +1,90 @@
-//! Gives records to a member. The queue names offsets, the caller reads there, and the queue
-//! acquires from what was read. It may have changed in between.
+//! Gives records to a member, in three steps: the queue names offsets, the caller reads the log
+//! there, and the queue acquires from what was read. The queue may have changed in between, so a
+//! read can begin anywhere.
 
 use std::{ops::Range, sync::Arc};
 
 use walrus_types::{Offset, planted};
 
 use crate::{
-    queue::{Now, Queue, Run, State, join},
-    rules::UNFINISHED_MAX,
+    now::Now,
+    queue::Queue,
+    rules::{Rules, UNFINISHED_MAX},
+    run::{Run, State, absorb},
 };
 
 /// What one response can still take, over all its partitions.
 #[derive(Debug, Clone)]
 pub struct Demand {
     pub member: Arc<str>,
+    /// How many more records the member wants.
     pub records: u64,
-    /// Whether `records` also holds within a batch (KIP-1206).
+    /// Whether `records` is an exact limit (KIP-1206). Otherwise it is rounded up to a whole batch.
     pub is_strict: bool,
+    /// Whether the response has records already.
     pub has_some: bool,
 }
 
-/// A part of the log.
+/// A part of the log that the caller has read.
 #[derive(Debug, Clone)]
 pub struct Read {
     pub offsets: Range<Offset>,
-    /// Those that have records for members. Markers, aborted records and holes are between them.
+    /// The batches that have records for members, in their order. The other offsets are gaps:
+    /// markers, aborted records, and offsets without a record.
     pub batches: Vec<Range<Offset>>,
 }
 
+/// Consecutive records that a member has acquired.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Delivery {
     pub offsets: Range<Offset>,
+    /// The number of their deliveries, including this one.
     pub count: u8,
 }
 
-impl Read {
-    /// The end of `records` records from `from` on, or that of the batch with the last of them.
-    fn end_of(&self, from: Offset, records: u64, is_strict: bool) -> Offset {
-        let end = Offset(from.0.saturating_add_unsigned(records));
-        let last = self.batches[..self.batches.partition_point(|it| it.start < end)].last();
-        last.filter(|_| !is_strict && records > 0).map_or(end, |batch| batch.end.max(end))
-    }
+/// How much of a run is delivered at once.
+///
+/// One bad record can crash its worker, and so use up the attempts of all records that came with
+/// it. Therefore records that have failed often come in ever smaller portions, each in a response
+/// of its own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Portion {
+    Whole,
+    /// The records have used up half of their attempts, and at least two.
+    Half,
+    /// The records have one attempt left.
+    Single,
+}
+
+/// One call of [`Queue::acquire`], while it goes through its read.
+struct Acquisition<'a> {
+    read: &'a Read,
+    demand: &'a mut Demand,
+    deliveries: Vec<Delivery>,
+    /// Whether it has records that must be alone in their response: see [`Portion`].
+    is_exclusive: bool,
 }
 
 impl Queue {
-    /// Where to read: for a redelivery, and for new records if that is slow.
+    /// The offsets at which to read, the more urgent one first: that of the oldest record that is
+    /// due, and that of the new records if the window has room. The second one is for a caller
+    /// whose read of the first one is slow.
     pub fn wanted(&self, now: &Now<'_>) -> Vec<Offset> {
-        let old = self.runs.iter().find(|run| run.is_due(now)).map(|run| run.offsets.start);
-        let old = old.filter(|_| !planted::is("released-not-read"));
-        let new = (self.unfinished() < now.rules.window.into()).then_some(self.end);
-        old.into_iter().chain(new).filter(|at| *at < now.readable.end).collect()
+        let mut wanted = Vec::new();
+        if let Some(run) = self.runs.iter().find(|run| run.is_due(now))
+            && run.offsets.start < now.readable.end
+            && !planted::is("released-not-read")
+        {
+            wanted.push(run.offsets.start);
+        }
+        if self.end < now.readable.end && self.unfinished() < now.rules.window.into() {
+            wanted.push(self.end);
+        }
+        wanted
     }
 
-    /// Acquires the lowest available records. `others` members wait, and are left their part.
+    /// Acquires the lowest available records of `read`, and deducts them from `demand`. `others` is
+    /// the number of further members that wait for records: each is left its part of the window.
     pub fn acquire(
         &mut self,
         read: &Read,
@@ -61,115 +93,168 @@ impl Queue {
         now: &Now<'_>,
     ) -> Vec<Delivery> {
         self.tick(now);
-        let end = if planted::is("unreadable-acquired") {
-            read.offsets.end
+        // What exceeds the member's part of this window is kept for its other partitions.
+        let fair_part = now.rules.window.div_ceil(others.saturating_add(1));
+        let excess = demand.records.saturating_sub(fair_part.into());
+        demand.records -= excess;
+
+        let mut acquisition =
+            Acquisition { read, demand, deliveries: Vec::new(), is_exclusive: false };
+        self.go_through_read(&mut acquisition, now);
+        let Acquisition { mut deliveries, is_exclusive, .. } = acquisition;
+
+        if is_exclusive {
+            demand.records = 0;
         } else {
-            read.offsets.end.min(now.readable.end)
-        };
-        let mut spans = read.batches.clone();
-        spans.dedup_by(|next, span| join(span, next));
-        let fair = now.rules.window.div_ceil(others.saturating_add(1));
-        let spare = demand.records.saturating_sub(fair.into());
-        demand.records -= spare;
-        let mut at = read.offsets.start.min(end);
-        let mut given = Vec::new();
-        let mut is_alone = false;
-        for span in spans.into_iter().chain(Some(end..end)) {
-            let span = span.start.clamp(at, end)..span.end.clamp(at, end);
-            self.pass_over(at..span.start);
-            at = span.end;
-            if demand.records == 0 || is_alone {
-                break;
-            }
-            if span.contains(&self.end) {
-                self.admit(read, span.end, demand, now);
-            }
-            is_alone = self.deliver(read, &span, demand, &mut given, now);
+            demand.records += excess;
         }
-        demand.records = if is_alone { 0 } else { demand.records + spare };
-        given
-            .dedup_by(|next, one| next.count == one.count && join(&mut one.offsets, &next.offsets));
+        deliveries.dedup_by(|next, delivery| {
+            next.count == delivery.count && absorb(&mut delivery.offsets, &next.offsets)
+        });
         self.tick(now);
-        given
+        deliveries
     }
 
-    /// Finishes offsets without a record for members.
-    fn pass_over(&mut self, hole: Range<Offset>) {
-        if hole.contains(&self.end)
-            || !hole.is_empty() && hole.start > self.end && planted::is("hole-skips-records")
-        {
-            self.end = hole.end;
+    /// Takes turns between the gaps and the records of the read, until the response is complete.
+    fn go_through_read(&mut self, acquisition: &mut Acquisition<'_>, now: &Now<'_>) {
+        let read = acquisition.read;
+        let mut read_end = read.offsets.end;
+        if !planted::is("unreadable-acquired") {
+            read_end = read_end.min(now.readable.end);
+        }
+        let mut position = read.offsets.start.min(read_end);
+        for span in read.spans() {
+            let span = span.start.clamp(position, read_end)..span.end.clamp(position, read_end);
+            self.finish_gap(position..span.start);
+            if acquisition.is_complete() {
+                return;
+            }
+            if span.contains(&self.end) {
+                self.admit(span.end, acquisition, now);
+            }
+            self.deliver(&span, acquisition, now);
+            position = span.end;
+        }
+        self.finish_gap(position..read_end);
+    }
+
+    /// Finishes offsets that have no record for members.
+    fn finish_gap(&mut self, gap: Range<Offset>) {
+        // The end must not jump to a later gap: the records before that were never delivered.
+        let jumps = planted::is("hole-skips-records") && !gap.is_empty() && gap.start > self.end;
+        if gap.contains(&self.end) || jumps {
+            self.end = gap.end;
             self.serial += 1;
         }
-        for at in self.within(&hole) {
-            if let State::Available { .. } = self.runs[at].state {
-                self.runs[at].state = State::Finished;
+        // Compaction can remove a record that waits for its next delivery.
+        for index in self.isolate(&gap) {
+            if self.runs[index].is_available() {
+                self.runs[index].state = State::Finished;
                 self.serial += 1;
             }
         }
     }
 
-    /// Takes new records before `limit` into the window.
-    fn admit(&mut self, read: &Read, limit: Offset, demand: &Demand, now: &Now<'_>) {
-        let room = |of: u32| u64::from(of).saturating_sub(self.unfinished());
-        let wished =
-            read.end_of(self.end, demand.records.min(room(now.rules.window)), demand.is_strict);
-        let end = wished.min(read.end_of(self.end, room(UNFINISHED_MAX), true)).min(limit);
-        self.runs.extend((end > self.end).then(|| Run::fresh(self.end..end)));
-        self.end = end;
+    /// Takes new records from before `span_end` into the window.
+    fn admit(&mut self, span_end: Offset, acquisition: &Acquisition<'_>, now: &Now<'_>) {
+        let unfinished = self.unfinished();
+        let window_room = u64::from(now.rules.window).saturating_sub(unfinished);
+        let wanted_end = acquisition.end_of(self.end, acquisition.demand.records.min(window_room));
+        // A whole batch may exceed the window, but never the limit of all queues.
+        let room = u64::from(UNFINISHED_MAX).saturating_sub(unfinished);
+        let end = wanted_end.min(exact_end(self.end, room)).min(span_end);
+        if end > self.end {
+            self.runs.push(Run::fresh(self.end..end));
+            self.end = end;
+        }
     }
 
-    /// Returns whether the response must have nothing else. Records that have failed often come in
-    /// halves. Whatever the limit is, a record comes alone at its last attempt, so that one bad
-    /// record takes no others with it.
-    fn deliver(
-        &mut self,
-        read: &Read,
-        span: &Range<Offset>,
-        demand: &mut Demand,
-        given: &mut Vec<Delivery>,
-        now: &Now<'_>,
-    ) -> bool {
-        let limit = now.rules.deliveries_max;
-        for at in self.within(span) {
-            let run = &self.runs[at];
-            let is_last_attempt = run.count >= limit.saturating_sub(1);
-            let is_suspect = is_last_attempt || run.count >= limit.div_ceil(2).max(2);
-            if demand.records == 0 {
-                break;
+    /// Locks the records of `span` that are due, until the response is complete.
+    fn deliver(&mut self, span: &Range<Offset>, acquisition: &mut Acquisition<'_>, now: &Now<'_>) {
+        for index in self.isolate(span) {
+            if acquisition.is_complete() {
+                return;
             }
-            let is_free = run.is_due(now) || run.holder().is_some() && planted::is("held-acquired");
-            if !is_free || is_suspect && demand.has_some {
+            let run = &self.runs[index];
+            let is_stolen = planted::is("held-acquired") && run.holder().is_some();
+            if !run.is_due(now) && !is_stolen {
                 continue;
             }
-            let most = if is_last_attempt {
-                1
-            } else if is_suspect {
-                run.records().div_ceil(2)
-            } else {
-                run.records()
-            };
-            let end = read.end_of(
-                run.offsets.start,
-                most.min(demand.records),
-                demand.is_strict || is_suspect,
-            );
-            // Where this adds a run, the loop ends.
-            self.split(end.min(run.offsets.end));
-            let run = &mut self.runs[at];
-            run.count += 1;
-            run.state = State::Acquired {
-                by: Arc::clone(&demand.member),
-                since: now.uptime,
-                until: now.after(now.rules.lock_ms),
-            };
-            (demand.records, demand.has_some) =
-                (demand.records.saturating_sub(run.records()), true);
-            given.push(Delivery { offsets: run.offsets.clone(), count: run.count });
-            if is_suspect {
-                return true;
+            let portion = Portion::of(run, now.rules);
+            if portion != Portion::Whole && acquisition.demand.has_some {
+                continue;
             }
+            let end = acquisition.end_of_portion(run, portion);
+            // A split shifts the later indexes. That does no harm, because a run is only taken in
+            // part if that completes the response.
+            self.split(end);
+            self.runs[index].lock(&acquisition.demand.member, now);
+            acquisition.add(&self.runs[index], portion);
         }
-        false
     }
+}
+
+impl Read {
+    /// The ranges of offsets that have records, without the borders between batches.
+    fn spans(&self) -> Vec<Range<Offset>> {
+        let mut spans = self.batches.clone();
+        spans.dedup_by(|next, span| absorb(span, next));
+        spans
+    }
+
+    /// Rounds `end` up to the end of the batch that has the offset before it.
+    fn round_up(&self, end: Offset) -> Offset {
+        let begun = self.batches.partition_point(|batch| batch.start < end);
+        self.batches[..begun].last().map_or(end, |batch| batch.end.max(end))
+    }
+}
+
+impl Portion {
+    fn of(run: &Run, rules: &Rules) -> Self {
+        if run.count >= rules.deliveries_max.saturating_sub(1) {
+            Self::Single
+        } else if run.count >= rules.deliveries_max.div_ceil(2).max(2) {
+            Self::Half
+        } else {
+            Self::Whole
+        }
+    }
+}
+
+impl Acquisition<'_> {
+    /// Whether the response takes no further record.
+    const fn is_complete(&self) -> bool {
+        self.demand.records == 0 || self.is_exclusive
+    }
+
+    /// The end of `records` records from `start` on. It is that of a batch unless the demand is strict.
+    fn end_of(&self, start: Offset, records: u64) -> Offset {
+        let end = exact_end(start, records);
+        if self.demand.is_strict || records == 0 { end } else { self.read.round_up(end) }
+    }
+
+    /// The end of the records that the member gets of `run`.
+    fn end_of_portion(&self, run: &Run, portion: Portion) -> Offset {
+        let start = run.offsets.start;
+        let wanted = self.demand.records;
+        let end = match portion {
+            Portion::Whole => self.end_of(start, run.records().min(wanted)),
+            Portion::Half => exact_end(start, run.records().div_ceil(2).min(wanted)),
+            Portion::Single => exact_end(start, 1),
+        };
+        end.min(run.offsets.end)
+    }
+
+    /// Adds a run that was just locked to the response.
+    fn add(&mut self, run: &Run, portion: Portion) {
+        self.demand.records = self.demand.records.saturating_sub(run.records());
+        self.demand.has_some = true;
+        self.deliveries.push(Delivery { offsets: run.offsets.clone(), count: run.count });
+        self.is_exclusive = portion != Portion::Whole;
+    }
+}
+
+/// The end of exactly `records` records from `start` on.
+const fn exact_end(start: Offset, records: u64) -> Offset {
+    Offset(start.0.saturating_add_unsigned(records))
 }

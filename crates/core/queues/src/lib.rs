@@ -9,19 +9,29 @@
 //! ```
 //!
 //! The leader of the partition has the [`Queue`]. The coordinator of the group keeps its [`Saved`]
-//! form in a [`Stored`], which only the leader with the newest claim can change. Both list the
-//! unfinished records alone, so a record that is held for long takes one place and stalls nothing.
+//! form in a [`Stored`], which only the leader with the newest claim can change. Both list only the
+//! unfinished records, so a record that is held for long takes one place and stalls nothing.
+//!
+//! Where to read next: `run.rs` has the states of records, and `queue.rs` what time and retention
+//! do to them. `acquire.rs` gives records to members, and `acknowledge.rs` applies their verdicts.
+//! `redeliver.rs` makes records available again without a verdict.
 
 #![warn(clippy::float_arithmetic)]
 
 mod acknowledge;
 mod acquire;
+mod now;
 mod queue;
+mod redeliver;
 mod rules;
+mod run;
 mod saved;
+mod verdicts;
 
-pub use acknowledge::{Refused, Verdict, Verdicts};
 pub use acquire::{Delivery, Demand, Read};
-pub use queue::{Now, Queue, Run, State};
+pub use now::Now;
+pub use queue::Queue;
 pub use rules::{DELAY_MS_MAX, Isolation, Reset, Rules, UNFINISHED_MAX};
+pub use run::{Run, State};
 pub use saved::{Cause, Fenced, Saved, Stored, Totals};
+pub use verdicts::{Refused, Verdict, Verdicts};

@@ -4,24 +4,30 @@ use std::{fmt, str::FromStr};
 
 use walrus_types::units;
 
-/// The unfinished records of a queue, whatever its configs are and however large a batch is.
+/// The greatest number of unfinished records in the window of a queue, whatever its configs are and
+/// however large a batch is.
 pub const UNFINISHED_MAX: u32 = 20_000;
 /// The delay before a redelivery doubles up to this.
 pub const DELAY_MS_MAX: u32 = 3_600_000;
 
+/// The configs of a share group that concern its queues. They can change between any two events.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rules {
     pub reset: Reset,
     pub isolation: Isolation,
+    /// How long a member holds a record unless it renews the lock.
     pub lock_ms: u32,
+    /// A record is archived when this many of its deliveries have failed.
     pub deliveries_max: u8,
     /// No new record is delivered while this many are unfinished.
     pub window: u32,
+    /// Whether members may renew their locks.
     pub may_renew: bool,
-    /// Before the second delivery.
+    /// The delay before the second delivery of a record. It doubles for each later one.
     pub delay_ms: u32,
-    /// The dead letter topic.
+    /// The name of the dead letter topic, if there is one.
     pub letters: Option<String>,
+    /// Whether a dead letter has a copy of the record's key and value.
     pub letters_have_record: bool,
 }
 
@@ -44,15 +50,15 @@ impl Default for Rules {
 /// Where a new queue starts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reset {
+    /// At the log start offset.
     Earliest,
+    /// At the end of the log.
     Latest,
-    /// This long ago; the text is ISO 8601.
-    Before {
-        ms: u64,
-        text: String,
-    },
+    /// At the first record that is at most `ms` old. `text` is the same duration in ISO 8601.
+    Before { ms: u64, text: String },
 }
 
+/// Which records of transactions the members get.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Isolation {
     Uncommitted,
@@ -63,18 +69,27 @@ impl FromStr for Reset {
     type Err = ();
 
     fn from_str(given: &str) -> Result<Self, ()> {
-        match &*given.to_ascii_uppercase() {
+        match given.to_ascii_uppercase().as_str() {
             "EARLIEST" => Ok(Self::Earliest),
             "LATEST" => Ok(Self::Latest),
             other => {
-                let span = other.strip_prefix("BY_DURATION:P").ok_or(())?;
-                let (days, time) = span.split_once('T').unwrap_or((span, ""));
-                // Before the T, M means months.
-                let ms = units::millis(&[days, time].concat()).filter(|_| !days.contains('M'));
-                Ok(Self::Before { ms: ms.ok_or(())?, text: format!("P{span}") })
+                let duration = other.strip_prefix("BY_DURATION:").ok_or(())?;
+                let ms = iso_duration_ms(duration).ok_or(())?;
+                Ok(Self::Before { ms, text: duration.to_owned() })
             }
         }
     }
+}
+
+/// The length of a duration such as `P1DT12H`.
+fn iso_duration_ms(duration: &str) -> Option<u64> {
+    let parts = duration.strip_prefix('P')?;
+    let (days, time) = parts.split_once('T').unwrap_or((parts, ""));
+    // Before the T, M means months, which have no fixed length.
+    if days.contains('M') {
+        return None;
+    }
+    units::millis(&[days, time].concat())
 }
 
 impl fmt::Display for Reset {
@@ -93,13 +108,16 @@ impl FromStr for Isolation {
     fn from_str(given: &str) -> Result<Self, ()> {
         [Self::Uncommitted, Self::Committed]
             .into_iter()
-            .find(|it| it.to_string().eq_ignore_ascii_case(given))
+            .find(|isolation| isolation.to_string().eq_ignore_ascii_case(given))
             .ok_or(())
     }
 }
 
 impl fmt::Display for Isolation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(if *self == Self::Committed { "read_committed" } else { "read_uncommitted" })
+        f.write_str(match self {
+            Self::Uncommitted => "read_uncommitted",
+            Self::Committed => "read_committed",
+        })
     }
 }

@@ -1,34 +1,45 @@
-//! What outlives a leader. These types are the format of a record of `__consumer_offsets`.
+//! What outlives a leader. These types are the format of a record of `__consumer_offsets`, so their
+//! fields keep their order and their types.
 
 use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 use walrus_types::{Epoch, Offset, TimestampMs, planted};
 
-/// A whole queue, with its acquisitions undone. So the last one counts, and a repeat does no harm.
+/// A whole queue, with its acquisitions undone. Because it is whole, only the last write counts,
+/// and a repeated write does no harm.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Saved {
-    /// Of the open segment. It shows whether records were lost since, whose offsets are used again.
+    /// The epoch of the segment that was open at the time. It shows whether the log was cut since,
+    /// so that offsets of the queue belong to other records.
     pub epoch: Epoch,
+    /// When it was saved.
     pub at: TimestampMs,
-    /// All records from here on are unfinished.
+    /// All records from this offset on are unfinished.
     pub(crate) end: Offset,
+    /// The unfinished records below `end`.
     pub(crate) runs: Vec<SavedRun>,
     pub totals: Totals,
 }
 
+/// Consecutive unfinished records that are alike.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SavedRun {
     pub offsets: Range<Offset>,
+    /// The number of deliveries that have ended.
     pub count: u8,
-    /// After [`Saved::at`].
+    /// How long after [`Saved::at`] the records may be delivered.
     pub due_in_ms: u64,
+    /// Set if the records wait for their dead letters.
     pub archiving: Option<Cause>,
 }
 
+/// Why a record is archived.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Cause {
+    /// A member has rejected it.
     Rejected,
+    /// Its last attempt has failed.
     Exhausted,
 }
 
@@ -36,18 +47,23 @@ pub enum Cause {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Totals {
     pub accepted: u64,
+    /// Records that a member has released, or held when its session ended.
     pub released: u64,
+    /// Records whose lock has run out.
     pub expired: u64,
     pub rejected: u64,
+    /// Records whose last attempt has failed.
     pub exhausted: u64,
+    /// Records whose dead letter is committed.
     pub letters: u64,
     /// Unfinished offsets that the log start offset has passed.
     pub lost: u64,
 }
 
 impl Saved {
-    pub fn starting(end: Offset, epoch: Epoch, at: TimestampMs) -> Self {
-        Self { end, epoch, at, ..Self::default() }
+    /// A new queue, whose first record has the offset `start`.
+    pub fn starting(start: Offset, epoch: Epoch, at: TimestampMs) -> Self {
+        Self { end: start, epoch, at, ..Self::default() }
     }
 
     /// The oldest unfinished offset.
@@ -57,20 +73,27 @@ impl Saved {
 
     /// Where the start would be if records were finished in their order.
     pub fn finished(&self) -> Offset {
-        Offset(self.end.0.saturating_sub_unsigned(self.lag(Offset::ZERO..self.end)))
+        let unfinished = self.lag(Offset::ZERO..self.end);
+        Offset(self.end.0.saturating_sub_unsigned(unfinished))
     }
 
-    /// The unfinished offsets of a log.
+    /// The number of unfinished offsets in `log`.
     pub fn lag(&self, log: Range<Offset>) -> u64 {
-        let all = self.runs.iter().map(|run| run.offsets.clone()).chain(Some(self.end..log.end));
-        all.map(|it| it.end.min(log.end).since(it.start.max(log.start))).sum()
+        let in_log =
+            |offsets: &Range<Offset>| offsets.end.min(log.end).since(offsets.start.max(log.start));
+        let mut lag = in_log(&(self.end..log.end));
+        for run in &self.runs {
+            lag += in_log(&run.offsets);
+        }
+        lag
     }
 
+    /// Whether records wait for their dead letters.
     pub fn owes_letters(&self) -> bool {
         self.runs.iter().any(|run| run.archiving.is_some())
     }
 
-    /// The number of its ranges, which its size follows.
+    /// The number of its runs, on which the size of its record depends.
     pub const fn ranges(&self) -> usize {
         self.runs.len()
     }
@@ -85,19 +108,32 @@ impl Saved {
     }
 }
 
+impl SavedRun {
+    /// Whether the two differ only in their offsets.
+    pub(crate) fn is_like(&self, other: &Self) -> bool {
+        self.count == other.count
+            && self.due_in_ms == other.due_in_ms
+            && self.archiving == other.archiving
+    }
+}
+
 /// A queue at its coordinator.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stored {
     pub saved: Saved,
-    /// Its number, and the epoch of the leader's segment when it was made.
+    /// The newest claim, whose leader alone may write: its number, and the epoch of the leader's
+    /// open segment when it was made.
     claim: Option<(u64, Epoch)>,
+    /// The serial of the last write under that claim.
     serial: u64,
 }
 
+/// A newer claim or a newer write has come first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Fenced;
 
 impl Stored {
+    /// A queue that no leader may write before it has claimed it.
     pub const fn unclaimed(saved: Saved) -> Self {
         Self { saved, claim: None, serial: 0 }
     }
@@ -109,21 +145,31 @@ impl Stored {
 
     /// Ends all earlier claims. The coordinator draws the `number`, so a request that arrives late
     /// revives no claim.
+    ///
+    /// # Errors
+    /// A leader with a newer epoch has claimed the queue.
     pub fn claim(&mut self, number: u64, epoch: Epoch) -> Result<(), Fenced> {
-        if self.claim.is_some_and(|(_, newest)| epoch < newest) {
+        if self.claim.is_some_and(|(_, newest_epoch)| epoch < newest_epoch) {
             return Err(Fenced);
         }
-        (self.claim, self.serial) = (Some((number, epoch)), 0);
+        self.claim = Some((number, epoch));
+        self.serial = 0;
         Ok(())
     }
 
+    /// Replaces the queue by that of the leader with the number `claim`.
+    ///
+    /// # Errors
+    /// The claim has ended, or a later write has overtaken this one.
     pub fn write(&mut self, claim: u64, serial: u64, saved: Saved) -> Result<(), Fenced> {
-        if self.claim_number() != Some(claim) && !planted::is("old-claim-writes")
-            || serial < self.serial
-        {
+        if self.claim_number() != Some(claim) && !planted::is("old-claim-writes") {
             return Err(Fenced);
         }
-        (self.saved, self.serial) = (saved, serial);
+        if serial < self.serial {
+            return Err(Fenced);
+        }
+        self.saved = saved;
+        self.serial = serial;
         Ok(())
     }
 }
