@@ -182,6 +182,11 @@ impl Coordinator {
         Ok(())
     }
 
+    /// How many more offsets and queues the coordinator can store.
+    const fn room(&self) -> usize {
+        OFFSETS_MAX.saturating_sub(self.offsets)
+    }
+
     /// ConsumerGroupHeartbeat. The response is an effect.
     pub fn consumer_heartbeat(
         &mut self,
@@ -284,7 +289,7 @@ impl Coordinator {
         if let Err(error) = self.admit_commit(&commit, at) {
             return out.push(Effect::Answer { waiter, answer: Answer::Commit(Err(error)) });
         }
-        let room = OFFSETS_MAX.saturating_sub(self.offsets);
+        let room = self.room();
         self.with_group(&id, at, out, |group, context| {
             group.commit(commit, transaction, room, waiter, context);
         });
@@ -371,12 +376,16 @@ impl Coordinator {
         let group = append.group.clone();
         let is_committed = outcome == Outcome::Committed;
         if let Change::Ended { waiter, producer, ending } = append.change {
-            let groups = is_committed.then(|| self.in_transactions.remove(&producer)).flatten();
-            for id in groups.unwrap_or_default() {
-                self.with_group(&id, at, out, |group, _| group.offsets.end(producer, ending));
+            if is_committed {
+                for id in self.in_transactions.remove(&producer).unwrap_or_default() {
+                    self.with_group(&id, at, out, |group, _| group.offsets.end(producer, ending));
+                }
             }
             let answer = Answer::Marker(append.change.refusal_for(outcome).map_or(Ok(()), Err));
-            return out.extend(waiter.map(|waiter| Effect::Answer { waiter, answer }));
+            if let Some(waiter) = waiter {
+                out.push(Effect::Answer { waiter, answer });
+            }
+            return;
         }
         if let Change::Committed { transaction: Some(producer), .. } = append.change
             && is_committed

@@ -285,8 +285,8 @@ impl Group {
         if let Some(consumers) = &self.consumers {
             return consumers.is_subscribed(topic);
         }
-        if let Some(streams) = self.typed.as_ref().and_then(Typed::as_streams) {
-            return self.has_consumers() && streams.topology.topics().any(|it| it == topic);
+        if let Some(streams) = self.as_streams() {
+            return self.has_consumers() && streams.topology.topics().any(|name| name == topic);
         }
         match &self.subscribed {
             Some(topics) => topics.contains(topic),

@@ -9,11 +9,15 @@
 //! response, when the record is committed. Waiting requests and session deadlines are in memory
 //! only. A coordinator that is loaded on another node starts with new sessions.
 //!
-//! Where to read next: [`records`] describes the bytes; `coordinator.rs` is the interface;
-//! `group.rs` is one group, its classic rebalance is in `group/`, the consumer protocol in `consumer/`;
-//! share groups are in `share.rs` and Streams groups in `streams/`, both behind `typed.rs`;
-//! `offsets.rs` has the committed offsets;
-//! `in_flight.rs` has the appends whose outcome is not known yet.
+//! Where to read next:
+//!
+//! - [`records`] describes the bytes, and `coordinator.rs` is the interface.
+//! - `group.rs` is one group. Its classic rebalance is in `group/`, and the consumer protocol in
+//!   `consumer/`.
+//! - Share groups are in `share/` and Streams groups in `streams/`. Both keep their members in a
+//!   `roster.rs`, and `typed.rs` treats them alike.
+//! - `offsets.rs` has the committed offsets, and `in_flight.rs` the appends whose outcome is not
+//!   known yet.
 
 #![warn(clippy::wildcard_enum_match_arm, clippy::float_arithmetic)]
 

@@ -147,6 +147,11 @@ pub struct Heartbeat {
 pub type Matching<'a> = &'a (dyn Fn(&str) -> BTreeSet<String> + std::marker::Sync);
 
 impl Heartbeat {
+    /// Whether the member joins with it, for the first time or again.
+    pub(crate) const fn joins(&self) -> bool {
+        self.epoch == 0
+    }
+
     /// Checks what does not depend on the group.
     pub(crate) fn check(&self) -> Result<(), GroupError> {
         self.check_any()?;

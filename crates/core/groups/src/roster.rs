@@ -1,7 +1,11 @@
 //! What share groups and Streams groups have in common: members with epochs and sessions.
+//!
+//! A change takes effect in memory at once, and marks its [`Part`] as unsaved. `group/typed.rs`
+//! writes those parts, and holds the response back until they are committed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use bytes::Bytes;
 use walrus_types::{TimestampMs, UptimeMs};
 
 use crate::{
@@ -12,22 +16,28 @@ use crate::{
     subscription,
 };
 
-/// A change takes effect at once, and marks its part as unsaved.
+/// The members of a group. `M` is what the type of the group stores about each of them.
 #[derive(Debug, Default)]
 pub(crate) struct Roster<M> {
-    /// Rises when members, subscriptions or topics change.
+    /// The group epoch. It rises when members, subscriptions or topics change.
     pub epoch: i32,
-    /// The epoch for which the targets were computed. They are not written.
+    /// The group epoch for which the targets were computed. A target is what a member should have.
+    /// Targets are not written: the next coordinator computes them from what the members have.
     pub target_epoch: i32,
+    /// What is stored of each member, by member id.
     pub seats: BTreeMap<String, Seat<M>>,
-    /// When each member is removed.
-    pub deadlines: BTreeMap<String, UptimeMs>,
+    /// When each member is removed unless it sends a heartbeat.
+    deadlines: BTreeMap<String, UptimeMs>,
+    /// When a member left last. The offsets of an empty group expire from then on.
     pub empty_since: TimestampMs,
+    /// The parts of the group that have changed, and whose records are not written yet.
     pub unsaved: BTreeSet<Part>,
-    looked_at: UptimeMs,
+    /// When the group last looked up its topics.
+    topics_at: UptimeMs,
 }
 
 impl<M: Clone + Default + PartialEq> Roster<M> {
+    /// Applies the record of a member. Without a seat the member is gone.
     pub(crate) fn replay(&mut self, id: String, seat: Option<Box<Seat<M>>>) {
         match seat {
             Some(seat) => self.seats.insert(id, *seat),
@@ -35,70 +45,122 @@ impl<M: Clone + Default + PartialEq> Roster<M> {
         };
     }
 
-    /// All records were read. The sessions start now.
+    /// Starts the sessions after all records were read.
     pub(crate) fn resume(&mut self, session_ms: u32, now: UptimeMs) {
-        let until = UptimeMs(now.0.saturating_add(session_ms.into()));
-        self.deadlines = self.seats.keys().map(|id| (id.clone(), until)).collect();
-        self.epoch = self.seats.values().map(|seat| seat.epoch).fold(self.epoch, i32::max);
+        let deadline = UptimeMs(now.0.saturating_add(session_ms.into()));
+        for (id, seat) in &self.seats {
+            self.deadlines.insert(id.clone(), deadline);
+            // The log can have the record of a member and lack that of its epoch.
+            self.epoch = self.epoch.max(seat.epoch);
+        }
+        // The targets have to be computed again, and may differ from those of the last coordinator.
         self.raise_epoch();
     }
 
+    /// Makes the targets outdated.
     pub(crate) fn raise_epoch(&mut self) {
         self.epoch = self.epoch.saturating_add(1);
         self.unsaved.insert(Part::Epoch);
     }
 
-    /// Whether the topics are to be looked up now.
-    pub(crate) fn looks_again(&mut self, now: UptimeMs) -> bool {
-        let is_due =
-            self.epoch != self.target_epoch || now.since(self.looked_at) >= TOPICS_EVERY_MS;
+    /// Whether the targets belong to the current epoch.
+    pub(crate) const fn has_current_targets(&self) -> bool {
+        self.target_epoch == self.epoch
+    }
+
+    /// Notes that the group computes new targets. If the epoch has not risen since the last ones, it
+    /// rises now, because members learn of new targets by a new epoch.
+    pub(crate) fn begin_new_targets(&mut self) {
+        if self.has_current_targets() {
+            self.raise_epoch();
+        }
+        self.target_epoch = self.epoch;
+    }
+
+    /// Whether the group has to look up its topics now. The caller is taken to do so.
+    pub(crate) fn begin_lookup_if_due(&mut self, now: UptimeMs) -> bool {
+        let is_due = !self.has_current_targets() || now.since(self.topics_at) >= TOPICS_EVERY_MS;
         if is_due {
-            self.looked_at = now;
+            self.topics_at = now;
         }
         is_due
     }
 
-    /// Lets a member join, stay or leave. Returns a copy for [`Roster::put`], unless it has left.
+    /// Lets a member join, stay or leave. Returns a copy of its seat, or `None` if it has left.
+    ///
+    /// The caller completes the copy and has to [`Roster::put`] it, which is when a new member gets
+    /// its seat.
     pub(crate) fn heartbeat(
         &mut self,
         request: &Heartbeat,
         session_ms: u32,
         context: &Context<'_>,
     ) -> Result<Option<Seat<M>>, GroupError> {
-        let Heartbeat { member, epoch, client_id, client_host, rack, .. } = request;
-        let seat = match self.seats.get(member) {
-            None if *epoch != 0 => return Err(GroupError::UnknownMember),
-            None if self.seats.len() >= context.limits.members_max.min(SEATS_MAX) => {
-                return Err(GroupError::GroupFull);
-            }
-            None => {
-                self.raise_epoch();
-                Seat::default()
-            }
-            Some(_) if *epoch < 0 => {
-                self.remove(member, context.at);
-                return Ok(None);
-            }
-            Some(seat) if [0, seat.epoch, seat.previous_epoch].contains(epoch) => seat.clone(),
+        let id = &request.member;
+        if request.epoch < 0 && self.seats.contains_key(id) {
+            self.remove(id, context.at);
+            return Ok(None);
+        }
+        let mut seat = match self.seats.get(id) {
+            Some(seat) if seat.accepts(request.epoch) => seat.clone(),
             Some(_) => return Err(GroupError::FencedEpoch),
+            None => self.admit(request, context)?,
         };
-        self.deadlines.insert(member.clone(), context.after(session_ms.into()));
-        Ok(Some(Seat {
-            client_id: client_id.clone(),
-            client_host: client_host.clone(),
-            rack: rack.clone().or(seat.rack),
-            ..seat
-        }))
+        self.deadlines.insert(id.clone(), context.after(session_ms.into()));
+        seat.client_id.clone_from(&request.client_id);
+        seat.client_host.clone_from(&request.client_host);
+        if request.rack.is_some() {
+            seat.rack.clone_from(&request.rack);
+        }
+        Ok(Some(seat))
     }
 
-    /// Returns whether the member has changed.
-    pub(crate) fn put(&mut self, id: &str, seat: &Seat<M>) -> bool {
-        let is_changed = self.seats.get(id) != Some(seat);
-        if is_changed {
+    /// An empty seat for a member that the group does not know.
+    fn admit(&mut self, request: &Heartbeat, context: &Context<'_>) -> Result<Seat<M>, GroupError> {
+        if !request.joins() {
+            return Err(GroupError::UnknownMember);
+        }
+        if self.seats.len() >= context.limits.members_max.min(SEATS_MAX) {
+            return Err(GroupError::GroupFull);
+        }
+        self.raise_epoch();
+        Ok(Seat::default())
+    }
+
+    /// Stores the seat of a member. Most heartbeats change nothing, and those write no record.
+    pub(crate) fn put(&mut self, id: &str, seat: &Seat<M>) {
+        if self.seats.get(id) != Some(seat) {
             self.seats.insert(id.to_owned(), seat.clone());
             self.unsaved.insert(Part::Member(id.to_owned()));
         }
-        is_changed
+    }
+
+    /// Removes a member at `limit` at the latest, unless a later heartbeat renews its session.
+    pub(crate) fn shorten_session(&mut self, id: &str, limit: UptimeMs) {
+        if let Some(deadline) = self.deadlines.get_mut(id) {
+            *deadline = limit.min(*deadline);
+        }
+    }
+
+    /// When the next session ends.
+    pub(crate) fn deadline(&self) -> Option<UptimeMs> {
+        self.deadlines.values().min().copied()
+    }
+
+    /// Removes the members whose session is over.
+    pub(crate) fn tick(&mut self, at: At) {
+        let over = self.deadlines.iter().filter(|(_, deadline)| **deadline <= at.now);
+        let ids: Vec<String> = over.map(|(id, _)| id.clone()).collect();
+        for id in ids {
+            self.remove(&id, at);
+        }
+    }
+
+    pub(crate) fn remove_all(&mut self, at: At) {
+        let ids: Vec<String> = self.seats.keys().cloned().collect();
+        for id in ids {
+            self.remove(&id, at);
+        }
     }
 
     fn remove(&mut self, id: &str, at: At) {
@@ -109,40 +171,45 @@ impl<M: Clone + Default + PartialEq> Roster<M> {
         self.raise_epoch();
     }
 
-    pub(crate) fn remove_all(&mut self, at: At) {
-        for id in self.seats.keys().cloned().collect::<Vec<_>>() {
-            self.remove(&id, at);
-        }
+    /// What the record of a member has: its seat, or `None` if it is gone.
+    pub(crate) fn seat_for_record(&self, id: &str) -> Option<Box<Seat<M>>> {
+        self.seats.get(id).cloned().map(Box::new)
     }
 
-    pub(crate) fn tick(&mut self, at: At) {
-        let over = self.deadlines.iter().filter(|(_, until)| **until <= at.now);
-        for id in over.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
-            self.remove(&id, at);
-        }
+    /// The parts of all members.
+    pub(crate) fn member_parts(&self) -> impl Iterator<Item = Part> {
+        self.seats.keys().cloned().map(Part::Member)
     }
 
-    /// In the form of a classic group. `reads` gives the partitions of a member.
+    /// The members in the form of a classic group. `partitions_of` gives what a member reads, by topic.
     pub(crate) fn described<'a>(
         &self,
-        reads: impl Fn(&M) -> Vec<(&'a str, Vec<i32>)>,
+        partitions_of: impl Fn(&M) -> Vec<(&'a str, Vec<i32>)>,
     ) -> Vec<DescribedMember> {
         let members = self.seats.iter().map(|(id, seat)| DescribedMember {
             member: id.clone(),
             instance: None,
             client_id: seat.client_id.clone(),
             client_host: seat.client_host.clone(),
-            metadata: bytes::Bytes::new(),
-            assignment: subscription::assignment(&reads(&seat.own)),
+            metadata: Bytes::new(),
+            assignment: subscription::assignment(&partitions_of(&seat.own)),
         });
         members.collect()
     }
 }
 
 impl<M> Seat<M> {
+    /// Whether the member may send this epoch. With 0 it joins again, and it sends its previous
+    /// epoch if it has missed a response.
+    const fn accepts(&self, epoch: i32) -> bool {
+        epoch == 0 || epoch == self.epoch || epoch == self.previous_epoch
+    }
+
+    /// Gives the member this epoch.
     pub(crate) const fn advance_to(&mut self, epoch: i32) {
         if self.epoch != epoch {
-            (self.previous_epoch, self.epoch) = (self.epoch, epoch);
+            self.previous_epoch = self.epoch;
+            self.epoch = epoch;
         }
     }
 }

@@ -7,15 +7,16 @@ use walrus_wire::streams::{DescribedGroup, HeartbeatRequest};
 
 use super::{Coordinator, check_group_name};
 use crate::{
-    Answer, At, DescribedSharers, Effect, GroupError, GroupType, Heartbeat, OFFSETS_MAX,
-    QueueChange, Waiter,
+    Answer, At, DescribedSharers, Effect, GroupError, GroupType, Heartbeat, QueueChange, Waiter,
     group::Group,
     records::StoredQueue,
-    streams,
-    typed::{self, Typed},
+    share::{self, ShareGroup},
+    streams::{self, StreamsGroup},
+    typed::Typed,
 };
 
 impl Coordinator {
+    /// ShareGroupHeartbeat.
     pub fn share_heartbeat(
         &mut self,
         request: &Heartbeat,
@@ -23,30 +24,20 @@ impl Coordinator {
         at: At,
         out: &mut Vec<Effect>,
     ) {
-        let joins = request.epoch == 0;
-        let lacks_topics = joins && request.topics.as_ref().is_none_or(|it| it.is_empty());
-        let checked = if lacks_topics {
-            Err(GroupError::Invalid("a member that joins names its topics"))
-        } else {
-            request.check_any()
-        };
-        if let Err(why) = self.admit_heartbeat(request, checked, at) {
-            return out.push(Effect::Answer { waiter, answer: Answer::Heartbeat(Err(why)) });
+        if let Err(error) = self.admit_heartbeat(request, share::validate(request), at) {
+            return out.push(Effect::Answer { waiter, answer: Answer::Heartbeat(Err(error)) });
         }
-        let room = OFFSETS_MAX.saturating_sub(self.offsets);
+        let room = self.room();
         self.with_group(&request.group, at, out, |group, context| {
-            let done = group
-                .open_as(GroupType::Share, joins, context)
-                .and_then(|()| typed::share(&mut group.typed).heartbeat(request, room, context));
-            group.save_typed(
-                Some(&request.member),
-                Some((waiter, Answer::Heartbeat(done))),
-                context,
-            );
+            let result = group
+                .open_as(GroupType::Share, request.joins(), context)
+                .and_then(|()| Typed::share_in(&mut group.typed).heartbeat(request, room, context));
+            let answer = Answer::Heartbeat(result);
+            group.save_and_answer_member(&request.member, waiter, answer, context);
         });
     }
 
-    /// `client` is the id and the host of the client.
+    /// StreamsGroupHeartbeat.
     pub fn streams_heartbeat(
         &mut self,
         request: &HeartbeatRequest,
@@ -55,7 +46,7 @@ impl Coordinator {
         at: At,
         out: &mut Vec<Effect>,
     ) {
-        let who = Heartbeat {
+        let common = Heartbeat {
             group: request.group.clone(),
             member: request.member.clone(),
             epoch: request.epoch,
@@ -64,20 +55,22 @@ impl Coordinator {
             client_host,
             ..Heartbeat::default()
         };
-        if let Err(why) =
-            self.admit_heartbeat(&who, streams::check(request).and(who.check_any()), at)
-        {
-            return out.push(Effect::Answer { waiter, answer: Answer::Streams(Err(why)) });
+        let validated = streams::validate(request).and(common.check_any());
+        if let Err(error) = self.admit_heartbeat(&common, validated, at) {
+            return out.push(Effect::Answer { waiter, answer: Answer::Streams(Err(error)) });
         }
-        self.with_group(&who.group, at, out, |group, context| {
-            let done = group
-                .open_as(GroupType::Streams, who.epoch == 0, context)
-                .and_then(|()| typed::streams(&mut group.typed).heartbeat(&who, request, context));
-            group.save_typed(Some(&who.member), Some((waiter, Answer::Streams(done))), context);
+        self.with_group(&request.group, at, out, |group, context| {
+            let result =
+                group.open_as(GroupType::Streams, common.joins(), context).and_then(|()| {
+                    Typed::streams_in(&mut group.typed).heartbeat(&common, request, context)
+                });
+            let answer = Answer::Streams(result);
+            group.save_and_answer_member(&request.member, waiter, answer, context);
         });
     }
 
-    /// The caller has checked that the partitions exist.
+    /// Claims, writes, resets or deletes queues of a share group. The caller has checked that the
+    /// partitions exist.
     pub fn change_queues(
         &mut self,
         group: &str,
@@ -86,62 +79,96 @@ impl Coordinator {
         at: At,
         out: &mut Vec<Effect>,
     ) {
-        let admitted = if self.in_flight.is_full() {
-            Err(GroupError::Busy)
-        } else if self.groups.contains_key(group) {
-            Ok(())
-        } else if matches!(&change, QueueChange::Reset(queues) if !queues.is_empty()) {
-            check_group_name(group).and_then(|()| self.make(group, at))
-        } else {
-            Err(GroupError::NotFound)
-        };
-        if let Err(why) = admitted {
-            return out.push(Effect::Answer { waiter, answer: Answer::Queues(Err(why)) });
+        if let Err(error) = self.admit_queue_change(group, &change, at) {
+            return out.push(Effect::Answer { waiter, answer: Answer::Queues(Err(error)) });
         }
-        let room = OFFSETS_MAX.saturating_sub(self.offsets);
+        let room = self.room();
         self.with_group(group, at, out, |group, context| {
-            let done = group
-                .open_as(GroupType::Share, true, context)
-                .and_then(|()| typed::share(&mut group.typed).change(change, room));
-            group.save_typed(None, Some((waiter, Answer::Queues(done))), context);
+            // A reset can create the group, as a member does that joins.
+            let joins = true;
+            let result = group
+                .open_as(GroupType::Share, joins, context)
+                .and_then(|()| Typed::share_in(&mut group.typed).change_queues(change, room));
+            group.save_and_answer(waiter, Answer::Queues(result), context);
         });
     }
 
-    /// Tells the members of a Streams group and operators why internal topics are still missing.
+    /// Creates the group if a reset gives it its first queues.
+    fn admit_queue_change(
+        &mut self,
+        group: &str,
+        change: &QueueChange,
+        at: At,
+    ) -> Result<(), GroupError> {
+        if self.in_flight.is_full() {
+            return Err(GroupError::Busy);
+        }
+        if self.groups.contains_key(group) {
+            return Ok(());
+        }
+        let adds_queues = matches!(change, QueueChange::Reset(queues) if !queues.is_empty());
+        if !adds_queues {
+            return Err(GroupError::NotFound);
+        }
+        check_group_name(group)?;
+        self.make(group, at)
+    }
+
+    /// Notes why the missing internal topics of a Streams group were not created. Its members and
+    /// operators get that as a part of its status.
     pub fn note_not_created(&mut self, group: &str, why: String) {
-        if let Some(Typed::Streams(it)) =
-            self.groups.get_mut(group).and_then(|it| it.typed.as_mut())
+        if let Some(group) = self.groups.get_mut(group)
+            && let Some(Typed::Streams(streams)) = &mut group.typed
         {
-            it.not_created = Some(why);
+            streams.not_created = Some(why);
         }
     }
 
+    /// The type of a group, if it exists.
     pub fn kind(&self, group: &str) -> Option<GroupType> {
         self.groups.get(group).map(Group::kind)
     }
 
+    /// The queues of a share group.
+    ///
+    /// # Errors
+    /// [`GroupError::NotFound`], [`GroupError::OtherType`].
     pub fn queues(
         &self,
         group: &str,
     ) -> Result<&BTreeMap<TopicPartition, StoredQueue>, GroupError> {
-        Ok(&self.typed(group, Typed::as_share)?.queues)
+        Ok(&self.share_group(group)?.queues)
     }
 
+    /// ShareGroupDescribe, for one group.
+    ///
+    /// # Errors
+    /// [`GroupError::NotFound`], [`GroupError::OtherType`].
     pub fn describe_share(&self, group: &str) -> Result<DescribedSharers, GroupError> {
-        Ok(self.typed(group, Typed::as_share)?.described())
+        Ok(self.share_group(group)?.described())
     }
 
+    /// StreamsGroupDescribe, for one group.
+    ///
+    /// # Errors
+    /// [`GroupError::NotFound`], [`GroupError::OtherType`].
     pub fn describe_streams(&self, group: &str) -> Result<DescribedGroup, GroupError> {
-        Ok(self.typed(group, Typed::as_streams)?.described())
+        Ok(self.streams_group(group)?.described())
     }
 
     /// Why a Streams group gets no tasks.
     pub fn obstacle(&self, group: &str) -> Option<String> {
-        Some(self.typed(group, Typed::as_streams).ok()?.obstacle()?.detail)
+        let status = self.streams_group(group).ok()?.obstacle()?;
+        Some(status.detail)
     }
 
-    fn typed<T>(&self, group: &str, pick: fn(&Typed) -> Option<&T>) -> Result<&T, GroupError> {
-        let group = self.groups.get(group).ok_or(GroupError::NotFound)?;
-        group.typed.as_ref().and_then(pick).ok_or(GroupError::OtherType(group.kind()))
+    fn share_group(&self, id: &str) -> Result<&ShareGroup, GroupError> {
+        let group = self.groups.get(id).ok_or(GroupError::NotFound)?;
+        group.as_share().ok_or(GroupError::OtherType(group.kind()))
+    }
+
+    fn streams_group(&self, id: &str) -> Result<&StreamsGroup, GroupError> {
+        let group = self.groups.get(id).ok_or(GroupError::NotFound)?;
+        group.as_streams().ok_or(GroupError::OtherType(group.kind()))
     }
 }

@@ -56,12 +56,13 @@ impl Group {
             let verdict = self.check_offset(&new, room, context);
             results.push(verdict);
             if verdict.is_ok() {
-                let NewOffset { topic, partition, offset, leader_epoch, metadata } = new;
+                let NewOffset { topic, partition, mut offset, leader_epoch, metadata } = new;
                 let committed_at = wall;
-                let known = planted::is("old-offset-committed")
-                    .then(|| self.offsets.get(&topic, partition))
-                    .flatten();
-                let offset = known.map_or(offset, |known| known.offset);
+                if planted::is("old-offset-committed")
+                    && let Some(known) = self.offsets.get(&topic, partition)
+                {
+                    offset = known.offset;
+                }
                 let mut offset = CommittedOffset {
                     offset,
                     leader_epoch,
@@ -118,18 +119,12 @@ impl Group {
         if is_anonymous {
             return if in_transaction { Ok(()) } else { Err(GroupError::UnknownMember) };
         }
-        let of_streams = self
-            .typed
-            .as_ref()
-            .and_then(Typed::as_streams)
-            .map(|it| it.check_commit(identity, offsets));
-        if let Some(checked) =
-            of_streams.or_else(|| Some(self.consumers.as_ref()?.check_commit(identity, offsets)))
-        {
-            let is_old = |why| in_transaction && why == GroupError::StaleEpoch;
-            // Producers know only the classic error.
-            return checked
-                .map_err(|why| if is_old(why) { GroupError::IllegalGeneration } else { why });
+        if let Some(checked) = self.check_member_epoch(identity, offsets) {
+            if in_transaction && checked == Err(GroupError::StaleEpoch) {
+                // Producers know only the classic error.
+                return Err(GroupError::IllegalGeneration);
+            }
+            return checked;
         }
         self.check_member(identity.member, identity.instance)?;
         if identity.generation != self.generation && !planted::is("old-generation-commits") {
@@ -140,6 +135,18 @@ impl Group {
             return Err(GroupError::Rebalancing);
         }
         Ok(())
+    }
+
+    /// Checks a commit in a group whose members have epochs of their own. `None` for a classic group.
+    fn check_member_epoch(
+        &self,
+        identity: Identity<'_>,
+        offsets: &[NewOffset],
+    ) -> Option<Result<(), GroupError>> {
+        if let Some(streams) = self.as_streams() {
+            return Some(streams.check_commit(identity, offsets));
+        }
+        Some(self.consumers.as_ref()?.check_commit(identity, offsets))
     }
 
     pub(super) fn is_without_members(&self) -> bool {

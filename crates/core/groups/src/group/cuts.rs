@@ -46,8 +46,8 @@ impl Group {
             return pass;
         }
         if let Some(Typed::Share(share)) = &mut self.typed {
-            share.obey_cuts(context.topics);
-            self.save_typed(None, None, context);
+            share.follow_cuts(context.topics);
+            self.save_typed(context);
         }
         for (named, pending) in self.offsets.pending_mut() {
             pass.misleads_members |= follow_cuts(pending, named, context.topics);
@@ -98,7 +98,7 @@ impl Group {
     pub(crate) fn dismiss_members(&mut self, context: &mut Context<'_>) {
         if let Some(Typed::Streams(streams)) = &mut self.typed {
             streams.roster.remove_all(context.at);
-            self.save_typed(None, None, context);
+            self.save_typed(context);
         } else if let Some(consumers) = &mut self.consumers {
             consumers.remove_all(context.at.wall);
             self.save(None, context);

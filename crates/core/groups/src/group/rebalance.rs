@@ -161,7 +161,7 @@ impl Group {
     pub(crate) fn tick(&mut self, context: &mut Context<'_>) {
         if let Some(typed) = &mut self.typed {
             typed.tick(context.at);
-            return self.save_typed(None, None, context);
+            return self.save_typed(context);
         }
         if let Some(consumers) = &mut self.consumers {
             consumers.tick(context.at);

@@ -1,6 +1,5 @@
 //! Takes the positions in a deleted topic away from a group, and gives them back after an undelete.
 
-use walrus_queues::Stored;
 use walrus_types::{PartitionIndex, TimestampMs, TopicPartition};
 
 use super::{
@@ -10,7 +9,7 @@ use super::{
 use crate::{
     in_flight::{Change, Context},
     offsets::{IsGone, NO_LEADER_EPOCH, NamedPartition},
-    records::{Record, StoredQueue},
+    records::Record,
     shelf::{Position, Shelved},
     topics::UndeletedTopic,
     typed::Typed,
@@ -24,12 +23,13 @@ impl Group {
         }
         if let Some(Typed::Share(share)) = &mut self.typed {
             let topics = context.topics;
-            let queues = share.forget(|id, name| topics.find(name).is_none_or(|now| now.id != id));
+            let queues =
+                share.remove_queues(|id, name| topics.find(name).is_none_or(|now| now.id != id));
             let positions = queues.into_iter().map(|(id, queue)| {
                 ((queue.topic, id.partition.0), Position::Queue(queue.stored.saved))
             });
             self.shelve(positions.collect(), context);
-            return self.save_typed(None, None, context);
+            return self.save_typed(context);
         }
         let mut positions = Vec::new();
         for (topic, partition, offset) in self.offsets.iter() {
@@ -96,9 +96,8 @@ impl Group {
                 Position::Queue(saved) => {
                     let id =
                         TopicPartition { topic: topic.shape.id, partition: PartitionIndex(old.1) };
-                    let queue = StoredQueue { topic: new.0, stored: Stored::unclaimed(saved) };
                     if let Some(Typed::Share(share)) = &mut self.typed {
-                        share.bring_back(id, queue);
+                        share.add_if_missing(id, new.0, saved);
                     }
                 }
             }
@@ -106,7 +105,7 @@ impl Group {
             records.push(self.shelf_record(&old));
         }
         // First, so that a queue is in the log before its copy on the shelf is deleted there.
-        self.save_typed(None, None, context);
+        self.save_typed(context);
         self.append_followed(records, context);
         pass
     }

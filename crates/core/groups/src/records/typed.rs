@@ -18,47 +18,66 @@ use walrus_wire::streams::{Endpoint, KeyValue, Topology};
 pub(super) const KIND: i16 = 1000;
 const VERSION: i16 = 0;
 
-/// Each replaces the earlier ones about its [`Part`]. `None` deletes that.
+/// A record of a share group or a Streams group. It replaces the earlier ones about its [`Part`].
+/// `None` deletes a member or a queue.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TypedRecord {
+    /// The group epoch of a share group.
     ShareEpoch(i32),
+    /// A member of a share group, by its id.
     Sharer(String, Option<Box<Seat<Sharer>>>),
+    /// The queue of a share group in a partition.
     Queue(TopicPartition, Option<StoredQueue>),
-    StreamsEpoch { epoch: i32, empty_since: TimestampMs, shut_down_by: Option<String> },
+    /// The group epoch of a Streams group, with what else concerns the whole group.
+    StreamsEpoch {
+        epoch: i32,
+        /// When a member left last.
+        empty_since: TimestampMs,
+        /// The member that has asked the application to shut down.
+        shut_down_by: Option<String>,
+    },
+    /// The topology of a Streams group.
     Topology(Topology),
+    /// A member of a Streams group, by its id.
     Thread(String, Option<Box<Seat<Thread>>>),
 }
 
-/// What a record is about.
+/// The part of a group that a record is about. The records of one append have this order.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Part {
     Epoch,
     Topology,
+    /// The member with this id.
     Member(String),
     Queue(TopicPartition),
 }
 
+/// A queue in the records of its group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredQueue {
+    /// The name of its topic, which is still needed when the topic and its id are gone.
     pub topic: String,
     pub stored: Stored,
 }
 
-/// A member, with what its type of group adds.
+/// What a group stores about a member.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Seat<M> {
+    /// The member epoch: the last group epoch whose target the member has begun to take.
     pub epoch: i32,
-    /// A member that has missed a response still sends this one.
+    /// A member that has missed a response still sends this epoch.
     pub previous_epoch: i32,
     pub rack: Option<String>,
     pub client_id: String,
     pub client_host: String,
+    /// What the type of the group adds: a [`Sharer`] or a [`Thread`].
     pub own: M,
 }
 
 /// A member of a share group.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sharer {
+    /// The names of the topics to which it is subscribed.
     pub topics: BTreeSet<String>,
     pub assigned: BTreeSet<TopicPartition>,
 }
@@ -66,27 +85,35 @@ pub struct Sharer {
 /// A member of a Streams group.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Thread {
+    /// The id of its process. The threads of a process share one directory for the state of tasks.
     pub process: String,
+    /// Where its process serves interactive queries.
     pub endpoint: Option<Endpoint>,
     pub tags: Vec<KeyValue>,
+    /// How long it may take to give up tasks.
     pub rebalance_timeout_ms: u32,
-    /// Each with the member epoch that gave it.
+    /// Its tasks, each with its role and the member epoch that gave it.
     pub assigned: BTreeMap<Task, (Role, i32)>,
-    /// Those that it has to give up before its next epoch.
+    /// The tasks that it has to give up before it gets its next epoch, in the same form.
     pub revoking: BTreeMap<Task, (Role, i32)>,
 }
 
-/// Ordered by partition first, so that any stretch of tasks mixes the subtopologies.
+/// The work of one subtopology on one partition of each of its input topics.
+///
+/// Tasks are ordered by partition first, so that any stretch of them mixes the subtopologies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Task {
     pub partition: i32,
-    /// Its index in the topology.
+    /// The index of the subtopology in the topology.
     pub subtopology: usize,
 }
 
+/// What a thread does for a task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Role {
+    /// It processes the records.
     Active,
+    /// It keeps a copy of the task's state, so that it can take over quickly.
     Standby,
 }
 

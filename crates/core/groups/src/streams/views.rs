@@ -4,147 +4,169 @@ use std::collections::BTreeMap;
 
 use walrus_types::hash::hash_64;
 use walrus_wire::streams::{
-    Assignment, DescribedGroup, DescribedMember, DescribedSubtopology, DescribedTopology,
-    EndpointPartitions, Partitions, Status, Subtopology, TaskIds,
+    Assignment, DescribedGroup, DescribedMember, DescribedSubtopology, DescribedTopology, Endpoint,
+    EndpointPartitions, InternalTopic, Partitions, Subtopology, TaskIds,
 };
 
-use super::{StreamsGroup, assignor::Tasks};
+use super::{Endpoints, StreamsGroup, assignor::Tasks};
 use crate::{
     State,
-    records::{Role, Thread},
+    records::{Role, Seat, Thread},
 };
-
-// Codes of a status.
-const SHUTDOWN: i8 = 4;
-const DELAYED: i8 = 5;
 
 impl StreamsGroup {
     pub(crate) fn state(&self) -> State {
         if self.roster.seats.is_empty() {
-            State::Empty
-        } else if self.layout.obstacle.is_some() {
-            State::NotReady
-        } else if self.roster.epoch != self.roster.target_epoch || self.delayed_until.is_some() {
-            State::Assigning
-        } else if self.roster.seats.iter().all(|(id, seat)| self.is_at_target(id, seat)) {
-            State::Stable
-        } else {
-            State::Reconciling
+            return State::Empty;
         }
-    }
-
-    /// Why it is not ready, or was not when its last member left.
-    pub(crate) fn obstacle(&self) -> Option<Status> {
-        let mut status = self.layout.obstacle.clone()?;
-        status.detail.extend(self.not_created.iter().map(|why| format!("; {why}")));
-        Some(status)
-    }
-
-    pub(super) fn status(&self) -> Vec<Status> {
-        let ends = self.shut_down_by.as_ref().map(|id| Status {
-            code: SHUTDOWN,
-            detail: format!("member {id} has asked the application to shut down"),
-        });
-        let waits = self.delayed_until.map(|_| Status {
-            code: DELAYED,
-            detail: "the group waits streams.initial.rebalance.delay.ms for more members".into(),
-        });
-        [self.obstacle(), ends, waits].into_iter().flatten().collect()
-    }
-
-    fn by_subtopology(&self, tasks: &Tasks, role: Role) -> Vec<(&Subtopology, Vec<i32>)> {
-        let mut all: BTreeMap<usize, Vec<i32>> = BTreeMap::new();
-        for (task, _) in tasks.iter().filter(|(_, its)| **its == role) {
-            all.entry(task.subtopology).or_default().push(task.partition);
+        if self.layout.obstacle.is_some() {
+            return State::NotReady;
         }
-        all.into_iter()
-            .filter_map(|(at, partitions)| Some((self.topology.subtopologies.get(at)?, partitions)))
-            .collect()
+        if !self.roster.has_current_targets() || self.delayed_until.is_some() {
+            return State::Assigning;
+        }
+        if self.roster.seats.iter().any(|(id, seat)| !self.is_at_target(id, seat)) {
+            return State::Reconciling;
+        }
+        State::Stable
     }
 
+    /// Tasks in the form of Kafka's messages.
     pub(super) fn assignment(&self, tasks: &Tasks) -> Assignment {
-        let of = |role| {
-            self.by_subtopology(tasks, role)
-                .into_iter()
-                .map(|(it, partitions)| TaskIds { subtopology: it.id.clone(), partitions })
-                .collect()
-        };
-        Assignment { active: of(Role::Active), standby: of(Role::Standby), warmup: Vec::new() }
+        Assignment {
+            active: self.task_ids(tasks, Role::Active),
+            standby: self.task_ids(tasks, Role::Standby),
+            warmup: Vec::new(),
+        }
     }
 
-    fn inputs(&self, tasks: &Tasks, role: Role) -> Vec<(&str, Vec<i32>)> {
-        let mut all = Vec::new();
-        for (part, partitions) in self.by_subtopology(tasks, role) {
-            for name in part.inputs() {
-                let exists =
-                    |at: &i32| self.layout.partitions.get(name).is_some_and(|count| at < count);
-                all.push((&**name, partitions.iter().copied().filter(exists).collect()));
+    fn task_ids(&self, tasks: &Tasks, role: Role) -> Vec<TaskIds> {
+        let mut task_ids = Vec::new();
+        for (subtopology, partitions) in self.by_subtopology(tasks, role) {
+            task_ids.push(TaskIds { subtopology: subtopology.id.clone(), partitions });
+        }
+        task_ids
+    }
+
+    /// The partitions that a member reads, by topic.
+    pub(crate) fn partitions_of(&self, member: &Thread) -> Vec<(&str, Vec<i32>)> {
+        self.input_partitions(&member.tasks(), Role::Active)
+    }
+
+    /// The input partitions of the tasks with this role, by topic.
+    fn input_partitions(&self, tasks: &Tasks, role: Role) -> Vec<(&str, Vec<i32>)> {
+        let mut by_topic = Vec::new();
+        for (subtopology, partitions) in self.by_subtopology(tasks, role) {
+            for name in subtopology.inputs() {
+                // An input can have fewer partitions than its subtopology has tasks.
+                let count = self.layout.partitions.get(name).copied();
+                let exists = |partition: &i32| count.is_some_and(|count| *partition < count);
+                let existing = partitions.iter().copied().filter(exists).collect();
+                by_topic.push((name.as_str(), existing));
             }
         }
-        all
+        by_topic
     }
 
-    pub(crate) fn reads(&self, member: &Thread) -> Vec<(&str, Vec<i32>)> {
-        self.inputs(&member.roles(), Role::Active)
-    }
-
-    /// For interactive queries. The epoch is a hash of the list, so it holds across coordinators.
-    /// It has the targets, because Streams counts the partitions of a topic in it: without a task that
-    /// is on its way to another member, keys would lead to wrong hosts.
-    pub(super) fn list_endpoints(&self) -> (i32, Vec<EndpointPartitions>) {
-        let mut tasks: BTreeMap<_, Tasks> = BTreeMap::new();
-        for (seat, target) in self.roster.seats.values().zip(self.targets.values()) {
-            if let Some(endpoint) = &seat.own.endpoint {
-                tasks.entry(endpoint.clone()).or_default().extend(target);
+    /// The partitions of the tasks with this role, by subtopology.
+    fn by_subtopology(&self, tasks: &Tasks, role: Role) -> Vec<(&Subtopology, Vec<i32>)> {
+        let mut by_index: BTreeMap<usize, Vec<i32>> = BTreeMap::new();
+        for (task, task_role) in tasks {
+            if *task_role == role {
+                by_index.entry(task.subtopology).or_default().push(task.partition);
             }
         }
-        let hash =
-            hash_64(&postcard::to_stdvec(&(&tasks, &self.layout.partitions)).expect("plain data"));
-        let all = tasks.into_iter().map(|(endpoint, tasks)| {
-            let of = |role| {
-                self.inputs(&tasks, role)
-                    .into_iter()
-                    .map(|(topic, partitions)| Partitions { topic: topic.to_owned(), partitions })
-                    .collect()
-            };
-            EndpointPartitions { endpoint, active: of(Role::Active), standby: of(Role::Standby) }
-        });
-        (i32::try_from(hash >> 33).expect("31 bits").max(1), all.collect())
+        let mut by_subtopology = Vec::new();
+        for (index, partitions) in by_index {
+            // The tasks of a loaded member need not belong to the loaded topology.
+            if let Some(subtopology) = self.topology.subtopologies.get(index) {
+                by_subtopology.push((subtopology, partitions));
+            }
+        }
+        by_subtopology
     }
 
+    /// Lists the partitions of each endpoint, for interactive queries.
+    ///
+    /// The list follows the targets, and not what the members have. Streams counts the partitions of
+    /// a topic in it, so without a task that is on its way, keys would lead to wrong hosts.
+    pub(super) fn list_endpoints(&self) -> Endpoints {
+        let mut tasks_by_endpoint: BTreeMap<Endpoint, Tasks> = BTreeMap::new();
+        for (id, seat) in &self.roster.seats {
+            if let Some(endpoint) = &seat.own.endpoint
+                && let Some(target) = self.targets.get(id)
+            {
+                tasks_by_endpoint.entry(endpoint.clone()).or_default().extend(target);
+            }
+        }
+        let epoch = self.endpoints_epoch(&tasks_by_endpoint);
+        let mut list = Vec::new();
+        for (endpoint, tasks) in tasks_by_endpoint {
+            let active = self.served_partitions(&tasks, Role::Active);
+            let standby = self.served_partitions(&tasks, Role::Standby);
+            list.push(EndpointPartitions { endpoint, active, standby });
+        }
+        Endpoints { epoch, list }
+    }
+
+    /// The epoch is a hash of what the list is made from, so every coordinator finds the same one
+    /// without a record. It is positive, which the epoch of a member without a list is not.
+    fn endpoints_epoch(&self, tasks_by_endpoint: &BTreeMap<Endpoint, Tasks>) -> i32 {
+        let contents = (tasks_by_endpoint, &self.layout.partitions);
+        let hash = hash_64(&postcard::to_stdvec(&contents).expect("plain data"));
+        i32::try_from(hash >> 33).expect("31 bits").max(1)
+    }
+
+    fn served_partitions(&self, tasks: &Tasks, role: Role) -> Vec<Partitions> {
+        let by_topic = self.input_partitions(tasks, role).into_iter();
+        by_topic.map(|(topic, partitions)| Partitions { topic: topic.into(), partitions }).collect()
+    }
+
+    /// The group for StreamsGroupDescribe. The caller adds its name.
     pub(crate) fn described(&self) -> DescribedGroup {
-        let sized = |topics: &[_]| topics.iter().map(|it| self.layout.sized(it)).collect();
-        let parts = self.topology.subtopologies.iter().map(|it| DescribedSubtopology {
-            id: it.id.clone(),
-            sources: it.sources.clone(),
-            repartition_sinks: it.repartition_sinks.clone(),
-            changelogs: sized(&it.changelogs),
-            repartition_sources: sized(&it.repartition_sources),
-        });
-        let members = self.roster.seats.clone().into_iter().map(|(member, seat)| DescribedMember {
-            assigned: self.assignment(&seat.own.roles()),
-            target: self.targets.get(&member).map(|it| self.assignment(it)).unwrap_or_default(),
-            member,
-            epoch: seat.epoch,
-            rack: seat.rack,
-            client_id: seat.client_id,
-            client_host: seat.client_host,
-            topology_epoch: self.topology.epoch,
-            process: seat.own.process,
-            endpoint: seat.own.endpoint,
-            tags: seat.own.tags,
-            ..DescribedMember::default()
-        });
+        let members = self.roster.seats.iter().map(|(id, seat)| self.described_member(id, seat));
         DescribedGroup {
             state: self.state().name().to_owned(),
             epoch: self.roster.epoch,
             target_epoch: self.roster.target_epoch,
-            topology: Some(DescribedTopology {
-                epoch: self.topology.epoch,
-                subtopologies: Some(parts.collect()),
-            }),
+            topology: Some(self.described_topology()),
             members: members.collect(),
             ..DescribedGroup::default()
+        }
+    }
+
+    fn described_topology(&self) -> DescribedTopology {
+        let sized = |topics: &[InternalTopic]| -> Vec<InternalTopic> {
+            topics.iter().map(|topic| self.layout.sized(topic)).collect()
+        };
+        let mut subtopologies = Vec::new();
+        for subtopology in &self.topology.subtopologies {
+            subtopologies.push(DescribedSubtopology {
+                id: subtopology.id.clone(),
+                sources: subtopology.sources.clone(),
+                repartition_sinks: subtopology.repartition_sinks.clone(),
+                changelogs: sized(&subtopology.changelogs),
+                repartition_sources: sized(&subtopology.repartition_sources),
+            });
+        }
+        DescribedTopology { epoch: self.topology.epoch, subtopologies: Some(subtopologies) }
+    }
+
+    fn described_member(&self, id: &str, seat: &Seat<Thread>) -> DescribedMember {
+        let thread = &seat.own;
+        DescribedMember {
+            member: id.to_owned(),
+            epoch: seat.epoch,
+            rack: seat.rack.clone(),
+            client_id: seat.client_id.clone(),
+            client_host: seat.client_host.clone(),
+            topology_epoch: self.topology.epoch,
+            process: thread.process.clone(),
+            endpoint: thread.endpoint.clone(),
+            tags: thread.tags.clone(),
+            assigned: self.assignment(&thread.tasks()),
+            target: self.targets.get(id).map(|target| self.assignment(target)).unwrap_or_default(),
+            ..DescribedMember::default()
         }
     }
 }
