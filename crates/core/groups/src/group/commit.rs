@@ -2,7 +2,7 @@
 
 use walrus_types::{TimestampMs, marker::Producer, planted};
 
-use super::{Group, Phase, cuts::follow_cuts};
+use super::{Group, Phase};
 use crate::{
     CURSOR_PREFIX, GroupType,
     effects::{Answer, Outcome, Waiter},
@@ -72,7 +72,7 @@ impl Group {
                     committed_in: None,
                 };
                 let named = (topic, partition);
-                follow_cuts(&mut offset, &named, context.topics);
+                offset.follow_cuts(&named, context.topics);
                 offsets.push((named, offset));
             }
         }

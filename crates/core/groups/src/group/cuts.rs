@@ -4,9 +4,11 @@
 //! beyond it would make the group skip them. Each position has an epoch, which shows which cuts came
 //! after it, so the rule can be applied any number of times.
 
+use walrus_types::Offset;
+
 use super::{Group, Phase};
 use crate::{
-    in_flight::Context,
+    in_flight::{Change, Context},
     offsets::{CommittedOffset, NamedPartition},
     records::Record,
     topics::Topics,
@@ -15,75 +17,122 @@ use crate::{
 
 /// What a pass over the positions of a group has found.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Pass {
-    /// Members may be reading at offsets that mean other records now.
+pub(crate) struct Findings {
+    /// Members may be reading at offsets that mean other records now, so they have to join again.
     pub(crate) misleads_members: bool,
     /// Some records cannot be written yet, so the pass has to be repeated.
     pub(crate) is_unfinished: bool,
 }
 
-/// Lowers `offset` to the cuts that came after it, and notes that it has seen them. Returns whether
-/// its consumer may be beyond a cut.
-pub(super) fn follow_cuts(
-    offset: &mut CommittedOffset,
-    (topic, partition): &NamedPartition,
-    topics: &dyn Topics,
-) -> bool {
-    let cut = offset.epoch().and_then(|epoch| topics.lost_from(topic, *partition, epoch));
-    // A client that sends no leader epochs cannot notice that it has read beyond a cut.
-    let is_unaware = offset.committed_in.is_some();
-    let is_misled = cut.is_some_and(|cut| offset.lower_to(cut) || is_unaware);
-    if is_misled || offset.epoch().is_none() {
-        offset.committed_in = topics.open_epoch(topic, *partition);
+impl Findings {
+    /// What this pass or the other one has found.
+    pub(crate) const fn or(self, other: Self) -> Self {
+        Self {
+            misleads_members: self.misleads_members || other.misleads_members,
+            is_unfinished: self.is_unfinished || other.is_unfinished,
+        }
     }
-    is_misled
+}
+
+impl CommittedOffset {
+    /// Lowers the offset to the cuts that came after it, and notes that it has seen them. Returns
+    /// whether its consumer may be beyond a cut.
+    pub(super) fn follow_cuts(&mut self, named: &NamedPartition, cluster: &dyn Topics) -> bool {
+        let (topic, partition) = named;
+        let mut is_misled = false;
+        if let Some(cut) = self.later_cut(topic, *partition, cluster) {
+            let was_beyond = self.lower_to(cut);
+            // A client that sends no leader epochs cannot notice that it has read beyond a cut,
+            // even if its last commit lies before it.
+            let sends_no_epochs = self.committed_in.is_some();
+            is_misled = was_beyond || sends_no_epochs;
+        }
+        // With the current epoch, the offset is only compared with later cuts.
+        if is_misled || self.epoch().is_none() {
+            self.committed_in = cluster.open_epoch(topic, *partition);
+        }
+        is_misled
+    }
+
+    /// The lowest cut of its partition that came after the commit.
+    fn later_cut(&self, topic: &str, partition: i32, cluster: &dyn Topics) -> Option<Offset> {
+        cluster.lost_from(topic, partition, self.epoch()?)
+    }
 }
 
 impl Group {
-    pub(crate) fn obey_cuts(&mut self, context: &mut Context<'_>) -> Pass {
-        let mut pass = Pass::default();
+    /// Takes all offsets and queues of the group back to the cuts of their partitions.
+    pub(crate) fn follow_cuts(&mut self, context: &mut Context<'_>) -> Findings {
         if self.phase == Phase::Dead {
-            return pass;
+            return Findings::default();
         }
         if let Some(Typed::Share(share)) = &mut self.typed {
             share.follow_cuts(context.topics);
             self.save_typed(context);
         }
-        for (named, pending) in self.offsets.pending_mut() {
-            pass.misleads_members |= follow_cuts(pending, named, context.topics);
-        }
-        let mut records = Vec::new();
-        for (named, mut offset) in self.offsets_before_cuts(context.topics) {
-            let before = offset.clone();
-            if !follow_cuts(&mut offset, &named, context.topics) {
-                continue;
-            }
-            pass.misleads_members = true;
-            if self.is_changing(&named, context) {
-                // The old epoch stays, so that the next pass finds the offset again.
-                offset = CommittedOffset { offset: offset.offset, ..before };
-                pass.is_unfinished = true;
-            } else {
-                let key = self.key(named.clone());
-                records.push(Record::Offset { key, value: Some(offset.clone()) });
-            }
-            self.offsets.put(named, offset);
-        }
-        self.append_followed(records, context);
-        pass
+        let of_pending = self.lower_pending_offsets(context.topics);
+        let of_committed = self.lower_committed_offsets(context);
+        of_pending.or(of_committed)
     }
 
-    fn offsets_before_cuts(&self, topics: &dyn Topics) -> Vec<(NamedPartition, CommittedOffset)> {
+    /// Lowers the offsets of open transactions. This happens only in memory, because a record for
+    /// them would have to be part of their transaction.
+    fn lower_pending_offsets(&mut self, cluster: &dyn Topics) -> Findings {
+        let mut findings = Findings::default();
+        for (named, pending) in self.offsets.pending_mut() {
+            findings.misleads_members |= pending.follow_cuts(named, cluster);
+        }
+        findings
+    }
+
+    fn lower_committed_offsets(&mut self, context: &mut Context<'_>) -> Findings {
+        let mut findings = Findings::default();
+        let mut records = Vec::new();
+        for (named, old) in self.offsets_with_later_cuts(context.topics) {
+            let mut new = old.clone();
+            if !new.follow_cuts(&named, context.topics) {
+                continue;
+            }
+            findings.misleads_members = true;
+            if self.is_changing(&named, context) {
+                // Clients get the lower offset at once. It keeps its old epoch, so that the next
+                // pass finds it again and writes its record.
+                self.offsets.put(named, CommittedOffset { offset: new.offset, ..old });
+                findings.is_unfinished = true;
+            } else {
+                records.push(self.put_offset(named, new));
+            }
+        }
+        self.append_followed(records, context);
+        findings
+    }
+
+    /// Copies of the committed offsets whose partition was cut after their commit.
+    fn offsets_with_later_cuts(
+        &self,
+        cluster: &dyn Topics,
+    ) -> Vec<(NamedPartition, CommittedOffset)> {
         let mut found = Vec::new();
         for (topic, partition, offset) in self.offsets.iter() {
-            if offset
-                .epoch()
-                .is_some_and(|epoch| topics.lost_from(topic, partition, epoch).is_some())
-            {
+            if offset.later_cut(topic, partition, cluster).is_some() {
                 found.push(((topic.to_owned(), partition), offset.clone()));
             }
         }
         found
+    }
+
+    /// Sets a committed offset at once, and returns its record for [`Group::append_followed`].
+    pub(super) fn put_offset(&mut self, named: NamedPartition, offset: CommittedOffset) -> Record {
+        let record = Record::Offset { key: self.key(named.clone()), value: Some(offset.clone()) };
+        self.offsets.put(named, offset);
+        record
+    }
+
+    /// Writes the records of positions that have changed in memory already. No client waits for them.
+    pub(super) fn append_followed(&mut self, records: Vec<Record>, context: &mut Context<'_>) {
+        if !records.is_empty() && self.phase != Phase::Dead {
+            self.append(context, Change::Followed, records);
+        }
     }
 
     /// Whether a record for this offset would overwrite a later change in the log: one that is in
@@ -103,7 +152,8 @@ impl Group {
             consumers.remove_all(context.at.wall);
             self.save(None, context);
         } else if !self.members.is_empty() {
-            for id in self.members.keys().cloned().collect::<Vec<_>>() {
+            let ids: Vec<String> = self.members.keys().cloned().collect();
+            for id in ids {
                 self.remove(&id, context);
             }
             self.member_left(context);
