@@ -7,27 +7,41 @@ use walrus_types::{Offset, TimestampMs};
 /// Beyond this number, neighbouring samples are joined. The result then errs towards older.
 const SAMPLES_MAX: usize = 32;
 
-/// The high watermarks that the bucket has not reached, each with the time when it was first seen.
+/// The high watermarks of a partition that the bucket has not reached, oldest first.
 #[derive(Debug, Default)]
-pub struct Exposure(VecDeque<(Offset, TimestampMs)>);
+pub struct Exposure(VecDeque<Sample>);
+
+/// The records between the previous sample and `end` were first seen committed at the time `at`.
+#[derive(Debug, Clone, Copy)]
+struct Sample {
+    end: Offset,
+    at: TimestampMs,
+}
 
 impl Exposure {
     /// The partition had the high watermark `end` at the time `at`.
     pub fn committed(&mut self, end: Offset, at: TimestampMs) {
-        if self.0.back().is_some_and(|(known, _)| *known >= end) {
+        if self.0.back().is_some_and(|newest| newest.end >= end) {
             return;
         }
         if self.0.len() == SAMPLES_MAX {
-            let pairs = self.0.make_contiguous().chunks_exact(2);
-            self.0 = pairs.map(|pair| (pair[1].0, pair[0].1)).collect();
+            self.join_pairs();
         }
-        self.0.push_back((end, at));
+        self.0.push_back(Sample { end, at });
+    }
+
+    /// Halves the number of samples. The records of each pair get the time of its older sample.
+    fn join_pairs(&mut self) {
+        let pairs = self.0.make_contiguous().chunks_exact(2);
+        self.0 = pairs.map(|pair| Sample { end: pair[1].end, at: pair[0].at }).collect();
     }
 
     /// The time of the oldest record from `stored` on; `None` if the bucket has all.
     pub fn since(&mut self, stored: Offset) -> Option<TimestampMs> {
-        while self.0.pop_front_if(|(end, _)| *end <= stored).is_some() {}
-        self.0.front().map(|(_, at)| *at)
+        while self.0.front().is_some_and(|oldest| oldest.end <= stored) {
+            self.0.pop_front();
+        }
+        self.0.front().map(|oldest| oldest.at)
     }
 }
 

@@ -20,6 +20,7 @@ const MAGIC: [u8; 4] = *b"WLB\x01";
 #[error("{0}")]
 pub struct Damage(pub &'static str);
 
+/// The footer with this value.
 pub fn encode(value: &impl Serialize) -> Vec<u8> {
     let mut bytes = postcard::to_stdvec(value).expect("plain data can always be encoded");
     let length = u32::try_from(bytes.len()).expect("a state has a limit");
@@ -33,16 +34,16 @@ pub fn encode(value: &impl Serialize) -> Vec<u8> {
 /// # Errors
 /// They are not a footer of this version.
 pub fn length(end: &[u8]) -> Result<usize, Damage> {
-    match end.last_chunk::<FIXED_BYTES>() {
-        Some([a, b, c, d, _, _, _, _, magic @ ..]) if *magic == MAGIC => {
-            let value_bytes = u32::from_le_bytes([*a, *b, *c, *d]) as usize;
-            if value_bytes > VALUE_BYTES_MAX {
-                return Err(Damage("the length of its index is damaged"));
-            }
-            Ok(value_bytes + FIXED_BYTES)
-        }
-        _ => Err(Damage("its end is damaged, or of a later version of Walrus")),
+    let unknown = Damage("its end is damaged, or of a later version of Walrus");
+    let fixed = end.last_chunk::<FIXED_BYTES>().ok_or(unknown)?;
+    if !fixed.ends_with(&MAGIC) {
+        return Err(unknown);
     }
+    let value_bytes = u32::from_le_bytes(*fixed.first_chunk().ok_or(unknown)?) as usize;
+    if value_bytes > VALUE_BYTES_MAX {
+        return Err(Damage("the length of its index is damaged"));
+    }
+    Ok(value_bytes + FIXED_BYTES)
 }
 
 /// Decodes the footer with which `end` ends.
@@ -51,10 +52,13 @@ pub fn length(end: &[u8]) -> Result<usize, Damage> {
 /// It is damaged or incomplete.
 pub fn decode<T: DeserializeOwned>(end: &[u8]) -> Result<T, Damage> {
     let damage = Damage("its index is damaged");
-    let footer = &end[end.len().checked_sub(length(end)?).ok_or(damage)?..];
-    let (value, fixed) = footer.split_at(footer.len() - FIXED_BYTES);
-    let is_intact = fixed[4..8] == crc32c(value).to_le_bytes();
-    is_intact.then(|| postcard::from_bytes(value).ok()).flatten().ok_or(damage)
+    let start = end.len().checked_sub(length(end)?).ok_or(damage)?;
+    let (value, fixed) = end[start..].split_at(end.len() - start - FIXED_BYTES);
+    let stored_crc = &fixed[4..8];
+    if stored_crc != crc32c(value).to_le_bytes() {
+        return Err(damage);
+    }
+    postcard::from_bytes(value).map_err(|_undecodable| damage)
 }
 
 #[cfg(test)]

@@ -1,10 +1,11 @@
-//! Decides what goes to the bucket, what leaves it, and what a restore gets back. No clock, no
-//! sockets, no files: `crates/node/broker/src/backup` and `crates/node/operator/src/bucket` carry it out.
+//! Decides what goes to the bucket, what leaves it, and what a restore gets back. It has no clock,
+//! no sockets and no files: `crates/node/broker/src/backup` and `crates/node/operator/src/bucket`
+//! carry the decisions out.
 //!
-//! [`names`] has the layout of the bucket, [`object`] and [`tail`] the formats. [`upload`] decides
-//! which node uploads a segment, [`sweep`] what is deleted, [`restore`] what comes back,
-//! [`follow`] what a read-only cluster takes over, and [`exposure`] how old the records are that only
-//! nodes have.
+//! [`names`] has the layout of the bucket. [`object`], [`tail`], [`manifest`] and [`footer`] have the
+//! formats. [`upload`] decides which node uploads a segment, [`sweep`] what is deleted, [`restore`]
+//! what comes back, and [`follow`] what a read-only cluster takes over. [`exposure`] tells how old
+//! the records are that only nodes have.
 
 pub mod exposure;
 pub mod follow;

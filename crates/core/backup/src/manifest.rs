@@ -14,13 +14,14 @@ use crate::{
 /// A manifest that is to be written.
 #[derive(Debug)]
 pub struct Manifest {
+    /// The entry that replaces the listed ones in the chain.
     pub entry: Archived,
     pub name: ObjectName,
     pub bytes: Vec<u8>,
 }
 
 impl Manifest {
-    /// Those that shorten a chain now.
+    /// The manifests by which a chain can be shortened.
     pub fn due(
         metadata: &Metadata,
         id: TopicPartition,
@@ -50,7 +51,10 @@ pub fn decode(name: ObjectName, bytes: &[u8]) -> Result<Vec<Archived>, Damage> {
         return Err(Damage("it has another digest"));
     }
     let listed: Vec<Archived> = footer::decode(bytes)?;
-    (listed.len() == FOLDED).then_some(listed).ok_or(Damage("it is no manifest"))
+    if listed.len() != FOLDED {
+        return Err(Damage("it is no manifest"));
+    }
+    Ok(listed)
 }
 
 /// The entries that should be unfolded now: the oldest one, or all if the topic's compaction or
@@ -65,7 +69,7 @@ pub fn to_unfold(chain: &Chain, needs_all: bool) -> impl Iterator<Item = Segment
 pub struct Manifests(BTreeMap<ObjectName, Vec<(Archived, Object)>>);
 
 impl Manifests {
-    /// Adds one of partition `id`, and returns the manifests that it lists.
+    /// Adds a manifest of the partition `id`. Returns the names of the manifests that it lists.
     pub fn add(
         &mut self,
         metadata: &Metadata,
@@ -73,26 +77,29 @@ impl Manifests {
         name: ObjectName,
         listed: &[Archived],
     ) -> Vec<ObjectName> {
-        let with_object = |one: &Archived| {
-            Some((
-                *one,
-                Object::in_chain(metadata, id, metadata.partition(id)?, one.key, &one.sealed())?,
-            ))
+        let with_object = |entry: &Archived| {
+            let chain = metadata.partition(id)?;
+            let object = Object::in_chain(metadata, id, chain, entry.key, &entry.sealed())?;
+            Some((*entry, object))
         };
         let listed = self.0.entry(name).or_insert(listed.iter().filter_map(with_object).collect());
         listed.iter().map(|(_, object)| object.name).filter(ObjectName::is_manifest).collect()
     }
 
+    /// The entries of a manifest, if it was read.
     pub fn listed(&self, name: &ObjectName) -> Option<Vec<Archived>> {
-        Some(self.0.get(name)?.iter().map(|(one, _)| *one).collect())
+        Some(self.0.get(name)?.iter().map(|(entry, _)| *entry).collect())
     }
 
     /// `object`, and all that it lists, as far as the manifests were read.
     pub fn with_listed(&self, object: Object) -> impl Iterator<Item = Object> {
-        let mut left = vec![object];
+        let mut stack = vec![object];
         std::iter::from_fn(move || {
-            let next = left.pop()?;
-            left.extend(self.0.get(&next.name).into_iter().flatten().rev().map(|(_, it)| *it));
+            let next = stack.pop()?;
+            if let Some(listed) = self.0.get(&next.name) {
+                // The oldest entry goes on top, so that objects come in the order of their offsets.
+                stack.extend(listed.iter().rev().map(|(_, object)| *object));
+            }
             Some(next)
         })
     }

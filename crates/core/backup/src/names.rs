@@ -10,7 +10,7 @@
 //!  <cluster id>/purged/<topic id>          the objects of this deleted topic must go now
 //! ```
 //!
-//! The name of a segment says its records, so any replica may upload it, twice or late.
+//! The name of a segment determines its records, so any replica may upload it, twice or late.
 
 use std::{collections::BTreeSet, fmt};
 
@@ -19,7 +19,7 @@ use walrus_types::{
     ClusterId, Epoch, Offset, PartitionIndex, SegmentId, TopicId, TopicPartition, planted,
 };
 
-/// In the name of a manifest, which is otherwise that of its first segment.
+/// The revision in the name of a manifest. The rest of that name is like that of its first segment.
 const MANIFEST_REVISION: u32 = u32::MAX;
 
 /// The parts of a cluster's folder.
@@ -33,6 +33,7 @@ pub enum Area {
 }
 
 impl Area {
+    /// The start of the names in this area of a cluster's folder.
     pub fn of(self, folder: ClusterId) -> String {
         let name = match self {
             Self::Claims => "claims",
@@ -57,12 +58,20 @@ pub fn alive(folder: ClusterId) -> String {
 
 /// The folders in which the objects of a chain can be.
 pub fn folders_of(metadata: &Metadata, id: TopicPartition, chain: &Chain) -> BTreeSet<String> {
-    let areas =
-        metadata.bucket().into_iter().flat_map(|it| &it.folders).map(|it| Area::Segments.of(*it));
-    let topics = || chain.inherited().iter().map(|one| one.topic).chain([id.topic]);
-    areas
-        .flat_map(|area| topics().map(move |topic| format!("{area}/{topic}/{}", id.partition)))
-        .collect()
+    let mut folders = BTreeSet::new();
+    let Some(bucket) = metadata.bucket() else { return folders };
+    for cluster in &bucket.folders {
+        let area = Area::Segments.of(*cluster);
+        for topic in owners(id, chain) {
+            folders.insert(format!("{area}/{topic}/{}", id.partition));
+        }
+    }
+    folders
+}
+
+/// The topics under whose ids the objects of a chain can be: its earlier owners, and its own.
+pub(crate) fn owners(id: TopicPartition, chain: &Chain) -> impl Iterator<Item = TopicId> {
+    chain.inherited().iter().map(|inherited| inherited.topic).chain([id.topic])
 }
 
 /// The part of a name after its last slash.
@@ -73,8 +82,9 @@ pub fn last_part(name: &str) -> &str {
 /// The name of a segment's object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ObjectName {
+    /// The cluster that uploaded it.
     pub folder: ClusterId,
-    /// With the topic id of the owner that uploaded it.
+    /// The segment, with the id of the topic that owned it at the upload.
     pub segment: SegmentId,
     pub digest: Digest,
 }
@@ -95,7 +105,7 @@ impl ObjectName {
         let Some(chain) = metadata.partition(id) else { return false };
         match chain.segment_at(base) {
             Some(Link::Sealed(_, sealed)) if sealed.is_folded() => self.may_be_listed(id, chain),
-            _ => Object::of(metadata, self.segment).is_some_and(|it| it.name == *self),
+            _ => Object::of(metadata, self.segment).is_some_and(|object| object.name == *self),
         }
     }
 
@@ -154,7 +164,7 @@ impl Object {
         Self::in_chain(metadata, id.partition, chain, key, chain.sealed().get(&key)?)
     }
 
-    /// That of the entry which has `offset`.
+    /// The object of the entry that has `offset`.
     pub fn at(
         metadata: &Metadata,
         id: TopicPartition,
@@ -165,6 +175,7 @@ impl Object {
         Self::in_chain(metadata, id, chain, key, sealed)
     }
 
+    /// The object of an entry of `chain`. `None` if the entry is not in the bucket.
     pub fn in_chain(
         metadata: &Metadata,
         id: TopicPartition,
@@ -180,12 +191,12 @@ impl Object {
         Some(Self { name, end: sealed.end, bytes: sealed.bytes })
     }
 
-    /// All that the metadata records, each with the segment that names it.
+    /// All objects that the metadata records, each with the segment that names it.
     pub fn all(metadata: &Metadata) -> impl Iterator<Item = (SegmentId, Self)> {
         metadata.partitions().flat_map(|(id, chain)| Self::all_in(metadata, id, chain))
     }
 
-    /// The same for one chain.
+    /// The objects that one chain records, each with the segment that names it.
     pub fn all_in(
         metadata: &Metadata,
         id: TopicPartition,

@@ -27,9 +27,9 @@ pub const INDEX_INTERVAL_BYTES: u64 = 64 << 10;
 /// What follows the batches.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Footer {
-    /// For people who have only the object.
+    /// The name of the topic, for people who have only the object.
     pub topic: String,
-    /// Its `folder` is 0.
+    /// The segment as a chain would record it, but with the `folder` 0.
     pub segment: Archived,
     pub index: Index,
     /// The producer state at the end of the segment.
@@ -43,17 +43,16 @@ impl Footer {
     /// It is damaged, or belongs to another object.
     pub fn decode(name: ObjectName, end: &[u8]) -> Result<Self, Damage> {
         let footer: Self = footer::decode(end)?;
-        let Archived { key, end, bytes, digest, .. } = footer.segment;
-        let Index { entries, bytes: indexed } = &footer.index;
-        let positions = || entries.iter().map(|entry| entry.position).chain([bytes]);
-        let steps = 1..=BATCH_BYTES_MAX as u64 + INDEX_INTERVAL_BYTES;
-        let fits = (key, digest, bytes) == (name.segment.into(), name.digest, *indexed)
-            && key.base < end
-            && entries.first().is_some_and(|first| (first.offset, first.position) == (key.base, 0))
-            && positions()
-                .zip(positions().skip(1))
-                .all(|(a, b)| steps.contains(&b.saturating_sub(a)));
-        fits.then_some(footer).ok_or(Damage("its index belongs to another segment"))
+        if !footer.belongs_to(name) {
+            return Err(Damage("its index belongs to another segment"));
+        }
+        Ok(footer)
+    }
+
+    fn belongs_to(&self, name: ObjectName) -> bool {
+        let Archived { key, end, bytes, digest, .. } = self.segment;
+        let is_named = key == name.segment.into() && digest == name.digest;
+        is_named && key.base < end && self.index.covers(key.base, bytes)
     }
 }
 
@@ -66,18 +65,20 @@ struct Entry {
     max_before: TimestampMs,
 }
 
-/// Where batches begin. It has an entry for position 0.
+/// Where some of the batches begin. It has an entry for position 0.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Index {
     entries: Vec<Entry>,
+    /// The length of all batches.
     bytes: u64,
 }
 
 /// The whole batches around an offset.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Located {
+    /// The positions of the chunk that has the offset.
     pub chunk: Range<u64>,
-    /// A part of the chunk.
+    /// The positions of the wanted batches, within the chunk.
     pub part: Range<u64>,
     /// The first offset of the part.
     pub offset: Offset,
@@ -107,10 +108,25 @@ impl Index {
         self.last(|entry| entry.max_before < at).offset
     }
 
+    /// Whether it can be the index of `bytes` bytes of batches from the offset `base` on. An index
+    /// comes from the bucket, so no read may rely on it before this holds.
+    fn covers(&self, base: Offset, bytes: u64) -> bool {
+        let Some(first) = self.entries.first() else { return false };
+        if self.bytes != bytes || first.offset != base || first.position != 0 {
+            return false;
+        }
+        let possible = 1..=BATCH_BYTES_MAX as u64 + INDEX_INTERVAL_BYTES;
+        let starts = self.entries.iter().map(|entry| entry.position);
+        let ends = starts.clone().skip(1).chain([bytes]);
+        starts.zip(ends).all(|(start, end)| possible.contains(&end.saturating_sub(start)))
+    }
+
+    /// The last entry for which `holds` is true, or else the first one.
     fn last(&self, holds: impl Fn(&Entry) -> bool) -> Entry {
         self.entries[self.entries.partition_point(holds).saturating_sub(1)]
     }
 
+    /// The position of the first entry from `position` on, or else the end.
     fn first_from(&self, position: u64) -> u64 {
         let at = self.entries.partition_point(|entry| entry.position < position);
         self.entries.get(at).map_or(self.bytes, |entry| entry.position)
@@ -122,12 +138,14 @@ impl Index {
 /// # Errors
 /// It is damaged or incomplete.
 pub fn checked(bytes: &[u8], offset: Offset, epoch: Epoch) -> Result<BatchHeader, Damage> {
-    let header = BatchHeader::parse(bytes).ok();
-    let whole = header.and_then(|header| batch::check_crc(bytes.get(..header.batch_bytes)?).ok());
-    let fits = |header: &BatchHeader| {
-        header.base_offset == offset && header.end() > offset && header.epoch == epoch
-    };
-    whole.filter(fits).ok_or(Damage("a batch is damaged"))
+    let damage = Damage("a batch is damaged");
+    let length = BatchHeader::parse(bytes).map_err(|_unreadable| damage)?.batch_bytes;
+    let whole = bytes.get(..length).ok_or(damage)?;
+    let header = batch::check_crc(whole).map_err(|_mismatch| damage)?;
+    if header.base_offset != offset || header.end() <= offset || header.epoch != epoch {
+        return Err(damage);
+    }
+    Ok(header)
 }
 
 /// The batches of `offsets` in `bytes`, which begin at `offset`: at least one, and no more than
@@ -154,8 +172,10 @@ pub fn select(
         if is_too_much && !taken.is_empty() {
             return Ok((taken, offset));
         }
-        (taken.end, offset) = (taken.end + header.batch_bytes, header.end());
+        taken.end += header.batch_bytes;
+        offset = header.end();
         if offset <= offsets.start {
+            // The batch lies before the wanted offsets.
             taken.start = taken.end;
         }
     }
@@ -166,14 +186,20 @@ pub struct Summary {
     epoch: Epoch,
     hasher: Hasher,
     index: Index,
+    /// The offset after the last batch.
     end: Offset,
     max_timestamp: TimestampMs,
 }
 
 impl Summary {
     pub fn new(SegmentId { base, epoch, .. }: SegmentId) -> Self {
-        let (hasher, index) = Default::default();
-        Self { epoch, hasher, index, end: base, max_timestamp: TimestampMs::NONE }
+        Self {
+            epoch,
+            hasher: Hasher::default(),
+            index: Index::default(),
+            end: base,
+            max_timestamp: TimestampMs::NONE,
+        }
     }
 
     /// Adds whole batches.
@@ -192,7 +218,8 @@ impl Summary {
             }
             *bytes += header.batch_bytes as u64;
             self.max_timestamp = self.max_timestamp.max(header.max_timestamp);
-            (self.end, batches) = (header.end(), &batches[header.batch_bytes..]);
+            self.end = header.end();
+            batches = &batches[header.batch_bytes..];
         }
         Ok(())
     }
@@ -218,10 +245,13 @@ impl Summary {
     /// # Errors
     /// They are not.
     pub fn index_of(self, segment: &Archived) -> Result<Index, Damage> {
-        let found = (self.end, self.bytes(), self.digest());
-        let is_same = found == (segment.end, segment.bytes, segment.digest)
-            || planted::is("digest-not-compared");
-        is_same.then_some(self.index).ok_or(Damage("its batches have another digest"))
+        let is_same = self.end == segment.end
+            && self.bytes() == segment.bytes
+            && self.digest() == segment.digest;
+        if !is_same && !planted::is("digest-not-compared") {
+            return Err(Damage("its batches have another digest"));
+        }
+        Ok(self.index)
     }
 }
 
@@ -309,7 +339,7 @@ mod tests {
 
     #[test]
     fn a_flipped_bit_in_any_field_ends_a_read_before_its_batch() {
-        let log = segment().0;
+        let (log, _) = segment();
         let first = BatchHeader::parse(&log).unwrap().batch_bytes;
         for at in [7, 11, 15, 16, 18, 30, 70] {
             let mut flipped = log[..1 << 20].to_vec();

@@ -1,6 +1,6 @@
 //! Decides what a partition gets back from the bucket, for a restore, a fork or an undelete.
 //!
-//! The chain begins with the segments of a snapshot, goes on with objects that were uploaded after
+//! The chain begins with the segments of a snapshot, continues with objects that were uploaded after
 //! it, and ends with what the tails have of the next segment. It ends before the first gap.
 //! `revisions.rs` has the rules for compacted segments.
 
@@ -27,14 +27,15 @@ use crate::{
 pub struct Holdings {
     /// All objects of segments and manifests, with their sizes.
     pub objects: BTreeMap<ObjectName, u64>,
+    /// The manifests that were read.
     pub manifests: Manifests,
-    /// The footers of those that [`Holdings::unknown`] lists.
+    /// The footers of the objects that [`Holdings::unknown`] lists.
     pub described: BTreeMap<ObjectName, Archived>,
     /// The pieces of each partition, with the number of their tail.
     pub pieces: BTreeMap<TopicPartition, Vec<(usize, Piece)>>,
     /// Objects that were listed and cannot be read. They only show which offsets have existed.
     pub damaged: BTreeSet<ObjectName>,
-    /// The same for tails, by their numbers.
+    /// Pieces that cannot be read, each with the number of its tail.
     pub damaged_pieces: Vec<(usize, Piece)>,
 }
 
@@ -43,6 +44,7 @@ pub struct Holdings {
 pub struct Plan {
     pub id: TopicPartition,
     pub log_start: Offset,
+    /// The entries of the chain that have objects, in order.
     pub sealed: Vec<Archived>,
     /// The last segment of `sealed`, which a manifest may list. Its footer has the producer state.
     pub last: Option<Object>,
@@ -54,7 +56,15 @@ pub struct Plan {
     pub seen: (Offset, Epoch),
     /// Whether compaction may have removed records in favour of later ones that the plan lacks.
     pub may_lack_keys: bool,
+    /// The earlier owners of the snapshot's chain.
     inherited: Vec<Inherited>,
+}
+
+/// The search for the objects of one partition of a snapshot.
+struct Search<'a> {
+    holdings: &'a Holdings,
+    snapshot: &'a Metadata,
+    id: TopicPartition,
 }
 
 impl Holdings {
@@ -65,10 +75,10 @@ impl Holdings {
         id: TopicPartition,
         chain: &Chain,
     ) -> Vec<ObjectName> {
-        let chain = &self.around_gaps(snapshot, id, chain);
-        let lacks =
-            |(key, _): &(&SegmentKey, _)| self.recorded(snapshot, id, chain, **key).is_none();
-        let gap = chain.sealed().iter().find(lacks).map_or(chain.open().key, |(key, _)| *key).base;
+        let search = Search { holdings: self, snapshot, id };
+        let chain = &search.unfold_around_gaps(chain);
+        let gap = search.first_gap(chain);
+        // Compaction has relied on records beyond the gap, so older revisions may have to do.
         let needs_older = compacted_against(chain).is_some_and(|against| gap < against);
         let may_be_taken = |name: &ObjectName| {
             let base = name.segment.base;
@@ -80,11 +90,11 @@ impl Holdings {
                 && Object::of(snapshot, name.segment).is_none_or(|known| known.name != *name)
         };
         let first = chain.sealed().first().map_or(chain.open().key, |(key, _)| *key);
-        let later = self.objects.range(first_name(snapshot, id, first.base)..);
-        let own = later.map(|(name, _)| *name).take_while(|name| is_of(name, snapshot, id));
-        own.filter(may_be_taken).filter(is_unknown).collect()
+        let names = search.own_from(&self.objects, first.base).map(|(name, _)| *name);
+        names.filter(may_be_taken).filter(is_unknown).collect()
     }
 
+    /// What the partition gets back, whose chain in the snapshot is `chain`.
     pub fn plan(&self, snapshot: &Metadata, id: TopicPartition, chain: &Chain) -> Plan {
         self.plan_along(snapshot, id, chain, chain)
     }
@@ -92,10 +102,11 @@ impl Holdings {
     /// Whether a compacted segment of the snapshot is missing. An earlier snapshot may then show
     /// which older revisions belong together: see [`Holdings::plan_along`].
     pub fn lacks_compacted(&self, snapshot: &Metadata, id: TopicPartition, chain: &Chain) -> bool {
+        let search = Search { holdings: self, snapshot, id };
         let mut compacted = chain.sealed().iter().filter(|(key, _)| key.revision > 0);
         compacted.any(|(key, _)| {
-            let found = self.candidates(snapshot, id, chain, chain, key.base);
-            !found.iter().any(|one| one.key == *key)
+            let candidates = search.candidates(chain, chain, key.base);
+            !candidates.iter().any(|candidate| candidate.key == *key)
         })
     }
 
@@ -107,94 +118,109 @@ impl Holdings {
         chain: &Chain,
         known: &Chain,
     ) -> Plan {
-        let chain = &self.around_gaps(snapshot, id, chain);
-        let mut best = self.walk(snapshot, id, chain, known, Preference::Known);
+        let search = Search { holdings: self, snapshot, id };
+        let chain = &search.unfold_around_gaps(chain);
+        let mut best = search.plan(chain, known, Preference::Known);
         for preference in [Preference::Oldest, Preference::Newest] {
             if best.missing(chain).is_empty() {
                 break;
             }
-            let other = self.walk(snapshot, id, chain, known, preference);
+            let other = search.plan(chain, known, preference);
             if other.is_better_than(&best) {
                 best = other;
             }
         }
         best
     }
+}
 
+impl Search<'_> {
     /// Takes one segment after the other, and then the tail.
-    fn walk(
-        &self,
-        snapshot: &Metadata,
-        id: TopicPartition,
-        chain: &Chain,
-        known: &Chain,
-        preference: Preference,
-    ) -> Plan {
-        let candidates = |at: Offset| self.candidates(snapshot, id, chain, known, at);
-        // Without its oldest segments the log begins later.
-        let mut bases = chain.chain().map(|link| link.key().base);
-        let start = bases.find(|base| !candidates(*base).is_empty());
-        let start = start.unwrap_or(chain.open().key.base);
-        let mut revisions = Revisions::new(known, preference);
-        let mut sealed = Vec::new();
-        let mut end = start;
-        let mut epoch = None;
-        loop {
-            let mut found = candidates(end);
-            found.retain(|one| Some(one.key.epoch) > epoch && revisions.allows(one.key));
-            let Some(next) = found.into_iter().min_by_key(|one| revisions.rank(one.key)) else {
-                break;
-            };
-            revisions.take(next.key);
-            end = next.end;
-            epoch = Some(next.key.epoch);
-            sealed.push(next);
-        }
-        let mut pieces = self.pieces.get(&id).cloned().unwrap_or_default();
-        pieces.retain(|(_, piece)| !is_given_up(chain, piece.segment.into(), piece.to));
-        pieces.retain(|piece| !self.damaged_pieces.contains(piece));
-        let mut tail = tail(&pieces, end, epoch);
+    fn plan(&self, chain: &Chain, known: &Chain, preference: Preference) -> Plan {
+        let start = self.first_readable(chain, known);
+        let mut sealed = self.segments_from(start, chain, known, preference);
+        let sealed_end = sealed.last().map_or(start, |last| last.end);
+        let sealed_epoch = sealed.last().map(|last| last.key.epoch);
+        let mut tail = tail(&self.usable_pieces(chain), sealed_end, sealed_epoch);
+
         let log_start = chain.log_start().max(start);
-        end = tail.last().map_or(end, |(_, last)| last.to).max(log_start);
-        sealed.retain(|one| one.end > log_start);
+        let end = tail.last().map_or(sealed_end, |(_, last)| last.to).max(log_start);
+        sealed.retain(|segment| segment.end > log_start);
         sealed.shrink_to_fit();
         if end == log_start {
             tail.clear();
         }
-        let seen = self.seen(snapshot, id, chain, start..end);
-        let last = sealed.last().and_then(|one| object_of(snapshot, id, chain, one));
-        let last = last.and_then(|entry| self.manifests.with_listed(entry).last());
-        let may_lack_keys = sealed.iter().any(|one| one.key.revision > 0) && {
-            // Nothing says how far a run has read that is newer than the snapshot.
-            let is_newer = |one: &Archived| one.key.revision > revision_at(chain, one.key.base);
-            let against = if sealed.iter().any(is_newer) { None } else { compacted_against(chain) };
-            end < against.unwrap_or(seen.0)
-        };
-        let inherited = chain.inherited().to_vec();
-        Plan { id, log_start, sealed, last, tail, end, seen, may_lack_keys, inherited }
+        let (seen_end, seen_epoch) = self.seen(chain, start..end);
+        Plan {
+            id: self.id,
+            log_start,
+            last: self.last_segment(chain, &sealed),
+            may_lack_keys: may_lack_keys(chain, &sealed, end, seen_end),
+            sealed,
+            tail,
+            end,
+            seen: (seen_end, seen_epoch),
+            inherited: chain.inherited().to_vec(),
+        }
     }
 
-    /// The greatest end and epoch of which the bucket has a trace.
-    fn seen(
+    /// Where the restored log can begin. Without its oldest segments that is later than in the chain.
+    fn first_readable(&self, chain: &Chain, known: &Chain) -> Offset {
+        let mut bases = chain.chain().map(|link| link.key().base);
+        let first = bases.find(|base| !self.candidates(chain, known, *base).is_empty());
+        first.unwrap_or(chain.open().key.base)
+    }
+
+    /// The entries that follow each other from `start` to the first gap.
+    fn segments_from(
         &self,
-        snapshot: &Metadata,
-        id: TopicPartition,
+        start: Offset,
         chain: &Chain,
-        taken: Range<Offset>,
-    ) -> (Offset, Epoch) {
+        known: &Chain,
+        preference: Preference,
+    ) -> Vec<Archived> {
+        let mut revisions = Revisions::new(known, preference);
+        let mut taken: Vec<Archived> = Vec::new();
+        loop {
+            let end = taken.last().map_or(start, |last| last.end);
+            let epoch = taken.last().map(|last| last.key.epoch);
+            let mut candidates = self.candidates(chain, known, end);
+            candidates.retain(|next| Some(next.key.epoch) > epoch && revisions.allows(next.key));
+            let best = candidates.into_iter().min_by_key(|next| revisions.rank(next.key));
+            let Some(next) = best else { return taken };
+            revisions.take(next.key);
+            taken.push(next);
+        }
+    }
+
+    /// The pieces of the partition that can be read, and whose records were not given up.
+    fn usable_pieces(&self, chain: &Chain) -> Vec<(usize, Piece)> {
+        let mut pieces = self.holdings.pieces.get(&self.id).cloned().unwrap_or_default();
+        pieces.retain(|(_, piece)| !is_given_up(chain, piece.segment.into(), piece.to));
+        pieces.retain(|piece| !self.holdings.damaged_pieces.contains(piece));
+        pieces
+    }
+
+    /// The object of the last segment of these entries. The last entry may be a manifest.
+    fn last_segment(&self, chain: &Chain, entries: &[Archived]) -> Option<Object> {
+        let object = object_of(self.snapshot, self.id, chain, entries.last()?)?;
+        self.holdings.manifests.with_listed(object).last()
+    }
+
+    /// The greatest end and epoch of which the bucket has a trace. `taken` is what the plan has.
+    fn seen(&self, chain: &Chain, taken: Range<Offset>) -> (Offset, Epoch) {
         let mut end = chain.open().key.base.max(taken.end);
         let mut epoch = chain.open().key.epoch;
-        let later = self.described.range(first_name(snapshot, id, taken.start)..);
-        for (_, one) in later.take_while(|(name, _)| is_of(name, snapshot, id)) {
-            end = end.max(one.end);
-            epoch = epoch.max(one.key.epoch);
+        for (_, segment) in self.own_from(&self.holdings.described, taken.start) {
+            end = end.max(segment.end);
+            epoch = epoch.max(segment.key.epoch);
         }
         // Without its footer, an object only shows that its first offset has existed.
-        for name in self.damaged.iter().filter(|name| is_of(name, snapshot, id)) {
+        for name in self.holdings.damaged.iter().filter(|name| self.is_own(name)) {
             end = end.max(name.segment.base.plus(1));
             epoch = epoch.max(name.segment.epoch);
         }
-        for (_, piece) in self.pieces.get(&id).into_iter().flatten() {
+        for (_, piece) in self.holdings.pieces.get(&self.id).into_iter().flatten() {
             // Records that an operator has given up are not missing.
             if !is_given_up(chain, piece.segment.into(), piece.to) {
                 end = end.max(piece.to);
@@ -204,69 +230,101 @@ impl Holdings {
         (end, epoch)
     }
 
-    /// The chain, with each entry unfolded of which an object is missing.
-    fn around_gaps(&self, snapshot: &Metadata, id: TopicPartition, chain: &Chain) -> Chain {
-        let with_gap = |chain: &Chain| {
-            let mut folded = chain.remote().filter(|(key, it)| {
-                it.is_folded() && self.recorded(snapshot, id, chain, **key).is_none()
-            });
-            folded.find_map(|(key, it)| {
-                self.manifests.listed(&Object::in_chain(snapshot, id, chain, *key, it)?.name)
-            })
-        };
+    /// The first offset of `chain` for which the snapshot records no object that is there.
+    fn first_gap(&self, chain: &Chain) -> Offset {
+        let mut keys = chain.sealed().iter().map(|(key, _)| *key);
+        let lacking = keys.find(|key| self.recorded(chain, *key).is_none());
+        lacking.unwrap_or(chain.open().key).base
+    }
+
+    /// The chain, with each entry unfolded of which an object is missing. So that object costs only
+    /// its own offsets, and not all those of its manifest.
+    fn unfold_around_gaps(&self, chain: &Chain) -> Chain {
         let mut chain = chain.clone();
-        while with_gap(&chain).and_then(|listed| chain.unfold(&listed)).is_some() {}
+        while let Some(listed) = self.first_manifest_with_gap(&chain) {
+            if chain.unfold(&listed).is_none() {
+                break;
+            }
+        }
         chain
     }
 
-    /// An entry of the snapshot, if all its objects are there.
-    fn recorded(
-        &self,
-        snapshot: &Metadata,
-        id: TopicPartition,
-        chain: &Chain,
-        key: SegmentKey,
-    ) -> Option<Archived> {
-        let sealed = chain.sealed().get(&key)?;
-        let object = Object::in_chain(snapshot, id, chain, key, sealed)?;
-        let is_there = |Object { name, bytes, .. }| {
-            !self.damaged.contains(&name)
-                && self.objects.get(&name).is_some_and(|size| *size > bytes || name.is_manifest())
-        };
-        self.manifests.with_listed(object).all(is_there).then_some(sealed.archived(key)?)
+    /// The entries of the first manifest that was read and of which an object is missing.
+    fn first_manifest_with_gap(&self, chain: &Chain) -> Option<Vec<Archived>> {
+        for (key, sealed) in chain.remote() {
+            if sealed.is_folded()
+                && self.recorded(chain, *key).is_none()
+                && let Some(object) = Object::in_chain(self.snapshot, self.id, chain, *key, sealed)
+                && let Some(listed) = self.holdings.manifests.listed(&object.name)
+            {
+                return Some(listed);
+            }
+        }
+        None
     }
 
-    /// The entries that begin at `at` and can be read. Those of the snapshot come first.
-    fn candidates(
-        &self,
-        snapshot: &Metadata,
-        id: TopicPartition,
-        chain: &Chain,
-        known: &Chain,
-        at: Offset,
-    ) -> Vec<Archived> {
-        let key_in = |chain: &Chain| {
-            chain.segment_at(at).map(|link| link.key()).filter(|key| key.base == at)
-        };
-        let current = key_in(chain);
-        let mut others = Vec::new();
-        if let Some(key) = key_in(known).filter(|key| Some(*key) != current) {
-            others.extend(self.recorded(snapshot, id, known, key));
+    /// An entry of `chain`, if all its objects are there.
+    fn recorded(&self, chain: &Chain, key: SegmentKey) -> Option<Archived> {
+        let sealed = chain.sealed().get(&key)?;
+        let object = Object::in_chain(self.snapshot, self.id, chain, key, sealed)?;
+        if !self.holdings.manifests.with_listed(object).all(|object| self.is_there(&object)) {
+            return None;
         }
-        let folder = snapshot.bucket().map_or(0, |bucket| bucket.own_number());
-        for (name, one) in self.described.range(first_name(snapshot, id, at)..) {
-            if !is_of(name, snapshot, id) || name.segment.base != at {
+        sealed.archived(key)
+    }
+
+    fn is_there(&self, object: &Object) -> bool {
+        let Some(&size) = self.holdings.objects.get(&object.name) else { return false };
+        // The object of a segment has a footer after its batches. A manifest has no batches.
+        let is_complete = size > object.bytes || object.name.is_manifest();
+        is_complete && !self.holdings.damaged.contains(&object.name)
+    }
+
+    /// The entries that begin at `base` and can be read. Those of the snapshot come first.
+    fn candidates(&self, chain: &Chain, known: &Chain, base: Offset) -> Vec<Archived> {
+        let current = key_at(chain, base);
+        let mut others = Vec::new();
+        if let Some(key) = key_at(known, base)
+            && Some(key) != current
+            && let Some(earlier) = self.recorded(known, key)
+        {
+            others.push(earlier);
+        }
+        let folder = self.snapshot.bucket().map_or(0, |bucket| bucket.own_number());
+        for (name, segment) in self.own_from(&self.holdings.described, base) {
+            if name.segment.base != base {
                 break;
             }
-            if !self.damaged.contains(name) {
-                others.push(Archived { folder, ..*one });
+            if !self.holdings.damaged.contains(name) {
+                others.push(Archived { folder, ..*segment });
             }
         }
-        others.retain(|one| !is_given_up(chain, one.key, one.end));
-        others.sort_by_key(|one| (Some(one.key) != current, Reverse(one.key.epoch)));
-        let recorded = current.and_then(|key| self.recorded(snapshot, id, chain, key));
+        others.retain(|other| !is_given_up(chain, other.key, other.end));
+        others.sort_by_key(|other| (Some(other.key) != current, Reverse(other.key.epoch)));
+        let recorded = current.and_then(|key| self.recorded(chain, key));
         recorded.into_iter().chain(others).collect()
     }
+
+    /// What `objects` has of this partition in the snapshot's own folder, from the offset `base` on.
+    fn own_from<'m, T>(
+        &self,
+        objects: &'m BTreeMap<ObjectName, T>,
+        base: Offset,
+    ) -> impl Iterator<Item = (&'m ObjectName, &'m T)> {
+        let first = ObjectName::first(self.snapshot.cluster().unwrap_or_default(), self.id, base);
+        objects.range(first..).take_while(|(name, _)| self.is_own(name))
+    }
+
+    /// Whether the cluster of the snapshot has uploaded the object for this partition.
+    fn is_own(&self, name: &ObjectName) -> bool {
+        Some(name.folder) == self.snapshot.cluster() && name.segment.partition == self.id
+    }
+}
+
+/// The key of the entry that begins exactly at `base`.
+fn key_at(chain: &Chain, base: Offset) -> Option<SegmentKey> {
+    let key = chain.segment_at(base)?.key();
+    (key.base == base).then_some(key)
 }
 
 fn object_of(
@@ -278,32 +336,39 @@ fn object_of(
     Object::in_chain(snapshot, id, chain, entry.key, &entry.sealed())
 }
 
+/// Whether compaction may have removed records of `sealed` in favour of ones from `end` on.
+fn may_lack_keys(chain: &Chain, sealed: &[Archived], end: Offset, seen_end: Offset) -> bool {
+    if sealed.iter().all(|segment| segment.key.revision == 0) {
+        return false;
+    }
+    // Nothing says how far a run has read that is newer than the snapshot.
+    let is_newer = |segment: &Archived| segment.key.revision > revision_at(chain, segment.key.base);
+    if sealed.iter().any(is_newer) {
+        return end < seen_end;
+    }
+    end < compacted_against(chain).unwrap_or(seen_end)
+}
+
 /// Whether a lossy seal, a recovery or a link has given some of these offsets to other records.
 fn is_given_up(chain: &Chain, key: SegmentKey, end: Offset) -> bool {
     // A mirror has the id of a deleted one, and the offsets from before a rewind.
     let is_older = chain.linked().is_some()
-        && chain.segment_at(key.base).is_some_and(|it| key.epoch < it.key().epoch);
+        && chain.segment_at(key.base).is_some_and(|link| key.epoch < link.key().epoch);
     is_older || chain.lost_from(key.epoch).is_some_and(|from| end > from)
 }
 
-/// The least name in the snapshot's own folder for a segment from `base` on.
-fn first_name(snapshot: &Metadata, id: TopicPartition, base: Offset) -> ObjectName {
-    ObjectName::first(snapshot.cluster().unwrap_or_default(), id, base)
-}
-
-fn is_of(name: &ObjectName, snapshot: &Metadata, id: TopicPartition) -> bool {
-    Some(name.folder) == snapshot.cluster() && name.segment.partition == id
-}
-
-/// The pieces that follow each other from `base` on, of the newest segment that begins there.
+/// The pieces that follow each other from `base` on, of the newest segment that begins there. Its
+/// epoch has to be above `after`.
 fn tail(pieces: &[(usize, Piece)], base: Offset, after: Option<Epoch>) -> Vec<(usize, Piece)> {
     let segments = pieces.iter().map(|(_, piece)| piece.segment);
-    let segment = segments.filter(|one| one.base == base && Some(one.epoch) > after).max();
-    let mut of_it: Vec<_> = pieces.iter().filter(|(_, one)| Some(one.segment) == segment).collect();
-    of_it.sort_by_key(|(_, piece)| piece.from);
+    let newest =
+        segments.filter(|segment| segment.base == base && Some(segment.epoch) > after).max();
+    let mut of_newest: Vec<_> =
+        pieces.iter().filter(|(_, piece)| Some(piece.segment) == newest).collect();
+    of_newest.sort_by_key(|(_, piece)| piece.from);
     let mut taken = Vec::new();
     let mut end = base;
-    for (number, piece) in of_it {
+    for (number, piece) in of_newest {
         if (piece.from..piece.to).contains(&end) {
             end = piece.to;
             taken.push((*number, *piece));
@@ -332,7 +397,7 @@ impl Adoption {
 impl Plan {
     /// The size of its batches.
     pub fn bytes(&self) -> u64 {
-        let sealed: u64 = self.sealed.iter().map(|one| one.bytes).sum();
+        let sealed: u64 = self.sealed.iter().map(|segment| segment.bytes).sum();
         let tail: u64 = self.tail.iter().map(|(_, piece)| piece.bytes).sum();
         sealed + tail
     }
@@ -344,7 +409,8 @@ impl Plan {
 
     /// The offsets that are known to have existed and do not come back.
     pub fn missing(&self, chain: &Chain) -> Vec<Range<Offset>> {
-        let mut missing = vec![chain.log_start()..self.log_start, self.end..self.seen.0];
+        let (seen_end, _) = self.seen;
+        let mut missing = vec![chain.log_start()..self.log_start, self.end..seen_end];
         missing.retain(|offsets| !offsets.is_empty());
         missing
     }
@@ -360,19 +426,22 @@ impl Plan {
         assert_eq!(tail.is_some(), !self.tail.is_empty(), "{}: the pieces make a segment", self.id);
         let named_end = tail.map_or(self.end, |tail| tail.key.base);
         let sealed: Vec<_> = self.sealed.iter().copied().chain(tail).collect();
-        let earlier = self.inherited.iter().map(|one| Inherited {
-            end: one.end.min(self.end),
-            named_end: one.named_end.min(named_end),
-            ..*one
+        // The earlier owners keep only the offsets that come back.
+        let mut inherited = self.inherited.clone();
+        for earlier in &mut inherited {
+            earlier.end = earlier.end.min(self.end);
+            earlier.named_end = earlier.named_end.min(named_end);
+        }
+        inherited.push(Inherited {
+            end: self.end,
+            topic: self.id.topic,
+            named_end,
+            revision_max: sealed.iter().map(|segment| segment.key.revision).max().unwrap_or(0),
+            restore: how.restore,
         });
-        let revision_max = sealed.iter().map(|one| one.key.revision).max().unwrap_or(0);
-        let end = self.end;
-        let topic = self.id.topic;
-        let restore = how.restore;
-        let inherited = earlier.chain([Inherited { end, topic, named_end, revision_max, restore }]);
-        let log_start = self.log_start;
-        let open = (end, how.epoch_after(self.seen.1));
-        AdoptedChain { log_start, sealed, open, inherited: inherited.collect() }
+        let (_, seen_epoch) = self.seen;
+        let open = (self.end, how.epoch_after(seen_epoch));
+        AdoptedChain { log_start: self.log_start, sealed, open, inherited }
     }
 }
 

@@ -22,6 +22,7 @@ pub(crate) struct Revisions<'a> {
     /// A chain that the partition once had.
     known: &'a Chain,
     preference: Preference,
+    /// The least revision among the segments that were taken.
     least: u32,
     /// The least revision among the segments that `known` has already replaced.
     least_replaced: u32,
@@ -32,6 +33,7 @@ impl<'a> Revisions<'a> {
         Self { known, preference, least: u32::MAX, least_replaced: u32::MAX }
     }
 
+    /// Whether `next` may follow the segments that were taken.
     pub(crate) fn allows(&self, next: SegmentKey) -> bool {
         // A run leaves a segment alone if nothing in it goes. The bucket cannot tell that from a
         // revision which is lost or was never uploaded: only a chain can.
@@ -50,6 +52,7 @@ impl<'a> Revisions<'a> {
         }
     }
 
+    /// Notes that the restored chain continues with `next`.
     pub(crate) fn take(&mut self, next: SegmentKey) {
         self.least = self.least.min(next.revision);
         if next.revision < revision_at(self.known, next.base) {
@@ -68,7 +71,8 @@ pub(crate) fn revision_at(chain: &Chain, offset: Offset) -> u32 {
 pub(crate) fn compacted_against(chain: &Chain) -> Option<Offset> {
     let (_, last) = chain.sealed().iter().filter(|(key, _)| key.revision > 0).last()?;
     // Compaction reads no segment before the bucket has it.
-    let waiting = chain.sealed().iter().find(|(key, one)| one.folder == 0 && key.revision == 0);
+    let waiting =
+        chain.sealed().iter().find(|(key, sealed)| sealed.folder == 0 && key.revision == 0);
     let uploaded_to = waiting.map_or(chain.open().key.base, |(key, _)| key.base);
     Some(uploaded_to.max(last.end).max(chain.cleaned().to))
 }

@@ -13,9 +13,10 @@ use std::{
 use walrus_metadata::{Chain, Metadata, Segment as Link};
 use walrus_types::{Offset, TimestampMs, TopicId, TopicPartition, planted};
 
-use crate::names::{Object, ObjectName};
+use crate::names::{Object, ObjectName, owners};
 
-/// Beyond the first of this many parts of the window, one snapshot of each part stays.
+/// The window is divided into this many parts. All snapshots of the newest part stay, and one of each
+/// other part.
 const PARTS: i64 = 24;
 
 /// The time for which deleted records can be restored.
@@ -26,6 +27,7 @@ pub struct Window {
 }
 
 impl Window {
+    /// Whether a restore to the time `at` is possible.
     pub const fn has(self, at: TimestampMs) -> bool {
         self.now.0.saturating_sub(at.0) <= self.length_ms
     }
@@ -33,17 +35,38 @@ impl Window {
     /// The indexes of the snapshots that go. `written` has their times, oldest first. The newest one
     /// before the window stays, because a restore to the window's start begins with it.
     pub fn old_snapshots(self, written: &[TimestampMs]) -> Vec<usize> {
+        let mut old = Vec::new();
+        for (index, pair) in written.windows(2).enumerate() {
+            let at = pair[0];
+            let next = pair[1];
+            // The oldest snapshot is never thinned out, so the window keeps its start.
+            let is_thinned_out = index > 0 && self.has(at) && self.are_in_one_old_part(at, next);
+            if !self.has(next) || is_thinned_out {
+                old.push(index);
+            }
+        }
+        old
+    }
+
+    /// Whether two times are in the same part of the window, which is not the newest one.
+    fn are_in_one_old_part(self, earlier: TimestampMs, later: TimestampMs) -> bool {
         let part_ms = (self.length_ms / PARTS).max(1);
-        let goes = |(index, (at, next)): &(usize, (TimestampMs, TimestampMs))| {
-            let is_old = self.now.0.saturating_sub(next.0) > part_ms;
-            let is_inside = *index > 0 && self.has(*at);
-            !self.has(*next) || (is_inside && is_old && at.0 / part_ms == next.0 / part_ms)
-        };
-        let pairs = written.iter().copied().zip(written.iter().copied().skip(1));
-        pairs.enumerate().filter(goes).map(|(index, _)| index).collect()
+        let is_old = self.now.0.saturating_sub(later.0) > part_ms;
+        is_old && earlier.0 / part_ms == later.0 / part_ms
     }
 }
 
+/// What names an object, and so keeps it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Keeper {
+    /// A snapshot in the bucket. It does not keep the objects of a purged topic.
+    Snapshot,
+    /// The current metadata.
+    Cluster,
+}
+
+/// One round of deletions. It begins with all objects that are old enough, and keeps those that a
+/// snapshot or the current metadata needs.
 #[derive(Debug, Default)]
 pub struct Sweep {
     /// The objects that may go, each with whether its topic was purged.
@@ -53,20 +76,23 @@ pub struct Sweep {
 }
 
 impl Sweep {
-    /// `oldest_snapshot` is the time of the oldest one in the bucket.
+    /// `objects` has the time of each upload, and `oldest_snapshot` that of the oldest snapshot in
+    /// the bucket.
     pub fn new(
         objects: impl Iterator<Item = (ObjectName, TimestampMs)>,
         window: Window,
         oldest_snapshot: TimestampMs,
         purged: &BTreeSet<TopicId>,
     ) -> Self {
-        let may_go = |(name, at): (ObjectName, TimestampMs)| {
+        let mut sweep = Self::default();
+        for (name, at) in objects {
             let is_purged = purged.contains(&name.segment.partition.topic);
             let is_young = window.has(at) || at >= oldest_snapshot;
-            (is_purged || !is_young || planted::is("young-objects-swept"))
-                .then_some((name, is_purged))
-        };
-        Self { objects: objects.filter_map(may_go).collect(), seen: Metadata::default() }
+            if is_purged || !is_young || planted::is("young-objects-swept") {
+                sweep.objects.insert(name, is_purged);
+            }
+        }
+        sweep
     }
 
     /// Whether a snapshot could still keep an object.
@@ -77,7 +103,7 @@ impl Sweep {
     /// Keeps what a snapshot in the bucket has, unless it is purged.
     pub fn keep_of_snapshot(&mut self, snapshot: &Metadata) {
         for (id, chain) in snapshot.partitions() {
-            self.keep(snapshot, id, chain, false);
+            self.keep(snapshot, id, chain, Keeper::Snapshot);
         }
     }
 
@@ -85,27 +111,33 @@ impl Sweep {
     pub fn take(&mut self, current: &Metadata, count: usize) -> Vec<ObjectName> {
         let seen = std::mem::replace(&mut self.seen, current.clone());
         for (id, chain) in current.partitions() {
+            // An unchanged chain has kept its objects in an earlier call.
             if !seen.partition(id).is_some_and(|old| Arc::ptr_eq(old, chain)) {
-                self.keep(current, id, chain, true);
+                self.keep(current, id, chain, Keeper::Cluster);
             }
         }
         std::iter::from_fn(|| self.objects.pop_first()).take(count).map(|(name, _)| name).collect()
     }
 
-    fn keep(&mut self, metadata: &Metadata, id: TopicPartition, chain: &Chain, also_purged: bool) {
+    /// Takes the objects that a chain needs out of the sweep.
+    fn keep(&mut self, metadata: &Metadata, id: TopicPartition, chain: &Chain, keeper: Keeper) {
+        let Some(bucket) = metadata.bucket() else { return };
         let start = chain.chain().next().map_or(Offset::ZERO, |first| first.key().base);
-        for folder in metadata.bucket().iter().flat_map(|bucket| &bucket.folders) {
-            for topic in chain.inherited().iter().map(|one| one.topic).chain([id.topic]) {
-                let from = |base| ObjectName::first(*folder, TopicPartition { topic, ..id }, base);
-                let stays = |name: &ObjectName, is_purged: &mut bool| {
-                    (also_purged || !*is_purged) && is_needed(metadata, id, chain, name)
-                };
-                self.objects.extract_if(from(start)..from(Offset(i64::MAX)), stays).for_each(drop);
+        let stays = |name: &ObjectName, is_purged: &mut bool| {
+            (keeper == Keeper::Cluster || !*is_purged) && is_needed(metadata, id, chain, name)
+        };
+        for &folder in &bucket.folders {
+            for topic in owners(id, chain) {
+                let owner = TopicPartition { topic, ..id };
+                let first = ObjectName::first(folder, owner, start);
+                let end = ObjectName::first(folder, owner, Offset(i64::MAX));
+                self.objects.extract_if(first..end, stays).for_each(drop);
             }
         }
     }
 }
 
+/// Whether the chain records an object, or may do so later.
 fn is_needed(metadata: &Metadata, id: TopicPartition, chain: &Chain, name: &ObjectName) -> bool {
     let Some(link) = chain.segment_at(name.segment.base) else { return false };
     if let Link::Sealed(key, sealed) = link {
@@ -113,7 +145,8 @@ fn is_needed(metadata: &Metadata, id: TopicPartition, chain: &Chain, name: &Obje
         if sealed.is_folded() || name.is_manifest() {
             return name.may_be_listed(id, chain);
         }
-        if Object::in_chain(metadata, id, chain, key, sealed).is_some_and(|it| it.name == *name) {
+        let recorded = Object::in_chain(metadata, id, chain, key, sealed);
+        if recorded.is_some_and(|object| object.name == *name) {
             return true;
         }
     }

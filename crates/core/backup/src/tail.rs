@@ -13,9 +13,11 @@ pub const TAIL_BYTES_MAX: u64 = 64 << 20;
 pub struct Piece {
     pub segment: SegmentId,
     pub leader: NodeId,
+    /// The offset of its first record.
     pub from: Offset,
+    /// The offset after its last record.
     pub to: Offset,
-    /// Its place in the object.
+    /// Where its bytes begin in the object.
     pub position: u64,
     pub bytes: u64,
 }

@@ -19,12 +19,14 @@ pub fn turn(
         return None;
     }
     let place = |replica: ReplicaId| {
+        // The hash gives each segment another order, so that the followers share the uploads.
         let numbers = [id.partition.partition.0, id.epoch.0, replica.node.0].map(i32::to_le_bytes);
         let spread = hash_128(numbers.as_flattened());
         (replica.node == chain.open().leader.node, spread)
     };
-    let serves = |one: &&ReplicaId| metadata.node(one.node).is_some_and(|node| node.state.serves());
-    let before = sealed.replicas.iter().filter(serves).filter(|one| place(**one) < place(me));
+    let serves =
+        |replica: &&ReplicaId| metadata.node(replica.node).is_some_and(|node| node.state.serves());
+    let before = sealed.replicas.iter().filter(serves).filter(|other| place(**other) < place(me));
     u32::try_from(before.count()).ok()
 }
 

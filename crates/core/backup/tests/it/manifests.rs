@@ -82,7 +82,8 @@ impl World {
 
     /// Deletes all that the current metadata does not need.
     fn sweep(&mut self) {
-        let all = self.segments.keys().chain(self.manifests.keys()).map(|it| (*it, TimestampMs(0)));
+        let all =
+            self.segments.keys().chain(self.manifests.keys()).map(|name| (*name, TimestampMs(0)));
         let mut sweep = Sweep::new(all, Window { now: NOW, length_ms: 1 }, NOW, &BTreeSet::new());
         for name in sweep.take(&self.metadata, usize::MAX) {
             assert!(!name.is_recorded_in(&self.metadata), "{name}");
@@ -147,7 +148,7 @@ fn run(seed: u64) -> Reached {
             5 => world.sweep(),
             _ => world.settle(),
         }
-        if world.chain().sealed().first().is_some_and(|(_, it)| it.reason.depth() > 1) {
+        if world.chain().sealed().first().is_some_and(|(_, first)| first.reason.depth() > 1) {
             reached.count("retention in a manifest of manifests");
         }
         world.check_all_segments_are_found();

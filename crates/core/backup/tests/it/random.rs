@@ -88,7 +88,10 @@ impl World {
                     self.reached.count("uploaded twice");
                 }
                 self.twin.insert(name, (self.now, one));
-                self.answers.extend(Some(name).filter(|_| !self.chance.one_in(4)));
+                let is_lost = self.chance.one_in(4);
+                if !is_lost {
+                    self.answers.push(name);
+                }
             }
             7 | 8 => {
                 let ObjectName { segment, digest, .. } = take(&mut self.chance, &mut self.answers)?;
@@ -131,7 +134,7 @@ impl World {
                     (theirs.log_start(), theirs.bucket_end())
                 );
             }
-            let Some(old) = before.partition(id).map(|it| it.open().key) else { continue };
+            let Some(old) = before.partition(id).map(|chain| chain.open().key) else { continue };
             assert_eq!(open.base.cmp(&old.base), open.epoch.cmp(&old.epoch), "{old:?}, {open:?}");
             if open.base > old.base {
                 self.reached.count("followed");
@@ -213,7 +216,8 @@ fn plans(snapshot: &Metadata, objects: &Objects, at: TimestampMs) -> Vec<Plan> {
 
 /// A new cluster of one node, and the restore that gives it these topics.
 fn empty(topics: Vec<AdoptedTopic>, read_only: Option<ReadOnly>) -> (Metadata, Restore) {
-    let (mut new, Command::Register(mut node)) = (Metadata::default(), register(1, 1)) else {
+    let mut new = Metadata::default();
+    let Command::Register(mut node) = register(1, 1) else {
         unreachable!("it registers a node");
     };
     node.cluster = ClusterId::default();
