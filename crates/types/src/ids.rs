@@ -269,8 +269,13 @@ impl FromStr for OperationId {
     type Err = ParseIdError;
 
     fn from_str(given: &str) -> Result<Self, ParseIdError> {
-        let digits = given.bytes().all(|byte| byte.is_ascii_digit());
-        given.parse().ok().filter(|_| digits).map(Self).ok_or_else(|| ParseIdError {
+        // `parse` alone would also accept a sign.
+        if given.bytes().all(|byte| byte.is_ascii_digit())
+            && let Ok(number) = given.parse()
+        {
+            return Ok(Self(number));
+        }
+        Err(ParseIdError {
             given: given.into(),
             what: "operation id",
             expected: "use a number that walrusctl op list shows",
@@ -304,7 +309,10 @@ impl FromStr for PlanId {
     fn from_str(given: &str) -> Result<Self, ParseIdError> {
         let fits =
             given.len() == Self::DIGITS && given.bytes().all(|byte| byte.is_ascii_hexdigit());
-        u64::from_str_radix(given, 16).ok().filter(|_| fits).map(Self).ok_or_else(|| ParseIdError {
+        if fits && let Ok(number) = u64::from_str_radix(given, 16) {
+            return Ok(Self(number));
+        }
+        Err(ParseIdError {
             given: given.chars().take(40).collect(),
             what: "plan id",
             expected: "use the 12 hex digits that --dry-run shows",

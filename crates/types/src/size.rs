@@ -13,7 +13,9 @@ impl fmt::Display for Size {
         let mut rest = 0;
         let mut unit = 0;
         while whole >= 1024 && unit + 1 < UNITS.len() {
-            (rest, whole, unit) = (whole % 1024, whole / 1024, unit + 1);
+            rest = whole % 1024;
+            whole /= 1024;
+            unit += 1;
         }
         f.pad(&if unit == 0 || whole >= 100 {
             format!("{whole} {}", UNITS[unit])

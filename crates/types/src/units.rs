@@ -39,7 +39,8 @@ pub fn millis(given: &str) -> Option<u64> {
                 Duration::try_from_secs_f64(rounded_ms / 1e3).ok()?.as_millis().try_into().ok()?
             }
         };
-        (sum, rest) = (sum.checked_add(ms)?, after.trim_start());
+        sum = sum.checked_add(ms)?;
+        rest = after.trim_start();
         if rest.is_empty() {
             return Some(sum);
         }

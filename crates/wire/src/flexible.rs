@@ -55,14 +55,14 @@ macro_rules! fixed {
 }
 
 fixed! {
-    bool: |[byte]| byte != 0, |it| [u8::from(it)];
+    bool: |[byte]| byte != 0, |flag| [u8::from(flag)];
     i8: Self::from_be_bytes, Self::to_be_bytes;
     i16: Self::from_be_bytes, Self::to_be_bytes;
     u16: Self::from_be_bytes, Self::to_be_bytes;
     i32: Self::from_be_bytes, Self::to_be_bytes;
     i64: Self::from_be_bytes, Self::to_be_bytes;
-    Offset: |bytes| Self(i64::from_be_bytes(bytes)), |it: Self| it.0.to_be_bytes();
-    TopicId: Self::from_bytes, |it: Self| it.0.into_bytes();
+    Offset: |bytes| Self(i64::from_be_bytes(bytes)), |offset: Self| offset.0.to_be_bytes();
+    TopicId: Self::from_bytes, |id: Self| id.0.into_bytes();
 }
 
 impl Field for String {
@@ -99,8 +99,8 @@ impl<T: Field> Field for Vec<T> {
     }
     fn write(&self, out: &mut Pieces, version: i16) {
         out.last.varint(self.len() + 1);
-        for it in self {
-            it.write(out, version);
+        for element in self {
+            element.write(out, version);
         }
     }
 }
@@ -138,9 +138,10 @@ macro_rules! structs {
             impl Field for $name {
                 const IS_STRUCT: bool = true;
                 fn read(from: &mut Reader<'_>, version: i16) -> Result<Self, DecodeError> {
-                    let mut it = Self::default();
-                    $($(if version >= $since)? { it.$field = Field::read(from, version)?; })+
-                    from.tags().map(|()| it)
+                    let mut value = Self::default();
+                    $($(if version >= $since)? { value.$field = Field::read(from, version)?; })+
+                    from.tags()?;
+                    Ok(value)
                 }
                 fn write(&self, out: &mut Pieces, version: i16) {
                     $($(if version >= $since)? { self.$field.write(out, version); })+

@@ -124,8 +124,9 @@ structs! {
 impl Topology {
     /// Every topic that it names, some of them twice.
     pub fn topics(&self) -> impl Iterator<Item = &String> {
-        self.subtopologies.iter().flat_map(|it| {
-            it.inputs().chain(&it.repartition_sinks).chain(it.changelogs.iter().map(|it| &it.name))
+        self.subtopologies.iter().flat_map(|subtopology| {
+            let changelogs = subtopology.changelogs.iter().map(|changelog| &changelog.name);
+            subtopology.inputs().chain(&subtopology.repartition_sinks).chain(changelogs)
         })
     }
 }
@@ -133,6 +134,6 @@ impl Topology {
 impl Subtopology {
     /// The topics that its tasks read.
     pub fn inputs(&self) -> impl Iterator<Item = &String> {
-        self.sources.iter().chain(self.repartition_sources.iter().map(|it| &it.name))
+        self.sources.iter().chain(self.repartition_sources.iter().map(|topic| &topic.name))
     }
 }

@@ -134,10 +134,11 @@ impl Marking {
             if record.offset < std::mem::replace(&mut next, record.offset.plus(1)) {
                 return Err(CompactionError::Unordered(header.base_offset));
             }
-            // Records without a key are from before the topic was compacted. Kafka drops them too.
-            let Some(key) = record.key.filter(|_| record.offset >= self.log_start) else {
+            if record.offset < self.log_start {
                 continue;
-            };
+            }
+            // Records without a key are from before the topic was compacted. Kafka drops them too.
+            let Some(key) = record.key else { continue };
             let kind = match record.value {
                 Some(_) => VALUE,
                 None if record.offset < self.tombstones_expired_to => EXPIRED,

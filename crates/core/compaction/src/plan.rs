@@ -167,7 +167,9 @@ pub fn groups(plan: &Plan, chain: &Chain, marked: &Marked, joining: Joining) -> 
                 ) && range.len() < CHANGES_PER_COMMAND_MAX
                     && !chain.is_lost_between(plan.inputs[at - 1].0, *key) =>
             {
-                (range.end, *sum, *is_changed) = (at + 1, *sum + bytes, true);
+                range.end = at + 1;
+                *sum += bytes;
+                *is_changed = true;
             }
             Some(_) | None => {
                 groups.push((at..at + 1, bytes, kept < all || counted.has_transactions));

@@ -104,7 +104,9 @@ impl Sorter {
             let Reverse((entry, at)) = *head;
             match next(&mut runs[at])? {
                 Some(following) => *head = Reverse((following, at)),
-                None => drop(PeekMut::pop(head)),
+                None => {
+                    PeekMut::pop(head);
+                }
             }
             if let Some(before) = greatest.replace(entry).filter(|before| before[..2] != entry[..2])
             {

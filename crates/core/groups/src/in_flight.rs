@@ -85,13 +85,15 @@ impl Change {
                 let of_heartbeat =
                     if error == GroupError::TimedOut { GroupError::NotAvailable } else { error };
                 match &mut answer {
-                    Answer::Join(it) => *it = Err(JoinRefusal { error, member: String::new() }),
-                    Answer::Heartbeat(it) => *it = Err(of_heartbeat),
-                    Answer::Streams(it) => *it = Err(of_heartbeat),
-                    Answer::Queues(it) => *it = Err(error),
-                    Answer::Sync(it) => *it = Err(error),
-                    Answer::Commit(it) | Answer::DeleteOffsets(it) => *it = Err(error),
-                    Answer::DeleteGroup(it) | Answer::Marker(it) => *it = Err(error),
+                    Answer::Join(result) => {
+                        *result = Err(JoinRefusal { error, member: String::new() });
+                    }
+                    Answer::Heartbeat(result) => *result = Err(of_heartbeat),
+                    Answer::Streams(result) => *result = Err(of_heartbeat),
+                    Answer::Queues(result) => *result = Err(error),
+                    Answer::Sync(result) => *result = Err(error),
+                    Answer::Commit(result) | Answer::DeleteOffsets(result) => *result = Err(error),
+                    Answer::DeleteGroup(result) | Answer::Marker(result) => *result = Err(error),
                 }
                 Some((waiter, answer))
             }
@@ -235,7 +237,10 @@ impl InFlight {
 
     /// Whether an append commits or deletes this offset of the group.
     pub(crate) fn changes_offset(&self, group: &str, named: &NamedPartition) -> bool {
-        let deletes = |append: &PendingAppend| matches!(&append.change, Change::Forgotten { partitions, .. } if partitions.contains(named));
+        let deletes = |append: &PendingAppend| {
+            let Change::Forgotten { partitions, .. } = &append.change else { return false };
+            partitions.contains(named)
+        };
         self.partitions_of(group).any(|committed| committed == named)
             || self.queue.iter().any(|append| append.group == group && deletes(append))
     }

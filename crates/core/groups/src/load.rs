@@ -50,11 +50,14 @@ impl Loader {
             }
             Record::Group { group, value } => {
                 let group = self.groups.entry(group).or_default();
-                (group.value, group.consumers, group.typed) = (value, None, None);
+                group.value = value;
+                group.consumers = None;
+                group.typed = None;
             }
             Record::Consumer { group, record } => {
                 let group = self.groups.entry(group).or_default();
-                (group.value, group.typed) = (None, None);
+                group.value = None;
+                group.typed = None;
                 group
                     .consumers
                     .get_or_insert(Consumers::after(0, TimestampMs::NONE))
@@ -62,7 +65,8 @@ impl Loader {
             }
             Record::Typed { group, record } => {
                 let group = self.groups.entry(group).or_default();
-                (group.value, group.consumers) = (None, None);
+                group.value = None;
+                group.consumers = None;
                 Typed::replay(&mut group.typed, record);
             }
             Record::Shelved { key, value } => {

@@ -7,10 +7,13 @@ use crate::{
 
 impl Group {
     pub(crate) fn state(&self) -> State {
-        if let Some(consumers) = self.consumers.as_ref().filter(|_| self.phase != Phase::Dead) {
+        if self.phase == Phase::Dead {
+            return State::Dead;
+        }
+        if let Some(consumers) = &self.consumers {
             return consumers.state();
         }
-        if let Some(typed) = self.typed.as_ref().filter(|_| self.phase != Phase::Dead) {
+        if let Some(typed) = &self.typed {
             return typed.state();
         }
         match self.phase {
@@ -23,18 +26,11 @@ impl Group {
     }
 
     pub(crate) fn listed(&self) -> Listed {
-        Listed {
-            group: self.id.clone(),
-            protocol_type: self
-                .typed
-                .as_ref()
-                .map(|it| it.kind().name())
-                .or(self.protocol_type.as_deref())
-                .unwrap_or_default()
-                .to_owned(),
-            state: self.state(),
-            kind: self.kind(),
-        }
+        let protocol_type = match &self.typed {
+            Some(typed) => typed.kind().name().to_owned(),
+            None => self.protocol_type.clone().unwrap_or_default(),
+        };
+        Listed { group: self.id.clone(), protocol_type, state: self.state(), kind: self.kind() }
     }
 
     pub(crate) fn described(&self) -> Described {
@@ -45,7 +41,7 @@ impl Group {
             return typed.described();
         }
         let state = self.state();
-        let protocol = self.protocol.clone().filter(|_| state == State::Stable);
+        let protocol = if state == State::Stable { self.protocol.clone() } else { None };
         let members = self.members.values().map(|member| DescribedMember {
             member: member.id.clone(),
             instance: member.instance.clone(),

@@ -47,8 +47,10 @@ impl Sent {
             return None;
         }
         // librdkafka adds newer records to a retry, so only the first one stays the same.
-        let records = batch.get(HEADER_BYTES..).filter(|_| header.codec() == Ok(Codec::None));
-        let checksum = records.map_or(header.crc, |records| crc32c(first_record(records)));
+        let checksum = match batch.get(HEADER_BYTES..) {
+            Some(records) if header.codec() == Ok(Codec::None) => crc32c(first_record(records)),
+            Some(_) | None => header.crc,
+        };
         Some(Self { request, acks, beginning: (header.base_timestamp, checksum) })
     }
 }

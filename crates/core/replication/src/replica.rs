@@ -271,7 +271,8 @@ impl ReplicaSegment {
             "everything below {} is durable, so the log cannot end at {end}",
             self.durable
         );
-        (self.end, self.sum) = (end, sum);
+        self.end = end;
+        self.sum = sum;
         self.from_leader = self.from_leader.min(end);
         if let Some(producers) = &mut self.producers {
             producers.undo_from(end);
@@ -297,7 +298,7 @@ impl ReplicaSegment {
         self.before_last = None;
         self.update_producers();
         self.check();
-        let answer = Some(self.position()).filter(|_| self.state == State::Open);
+        let answer = if self.state == State::Open { Some(self.position()) } else { None };
         Flushed { answer, finish: self.finish_if_whole() }
     }
 

@@ -235,9 +235,11 @@ impl Security {
     /// The role of a user, in any spelling of a subject.
     pub fn role(&self, name: &str) -> Option<Role> {
         let is_same = |other: &str| one_spelling(other) == one_spelling(name);
-        let in_any =
-            || self.users.iter().find_map(|(other, user)| user.role.filter(|_| is_same(other)));
-        self.users.get(name).and_then(|user| user.role).or_else(in_any)
+        if let Some(role) = self.users.get(name).and_then(|user| user.role) {
+            return Some(role);
+        }
+        let mut with_role = self.users.iter().filter_map(|(other, user)| Some((other, user.role?)));
+        with_role.find(|(other, _)| is_same(other)).map(|(_, role)| role)
     }
 
     /// The role of a certificate whose organisation gives it the role `issued`.

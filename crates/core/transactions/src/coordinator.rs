@@ -422,12 +422,18 @@ impl Coordinator {
         if self.ids.len() < IDS_MAX {
             return Ok(());
         }
-        let mut oldest = BinaryHeap::with_capacity(EVICTED_MAX);
-        for (id, one) in self.list().filter(|(_, one)| !one.state.is_open()) {
+        let mut oldest: BinaryHeap<(TimestampMs, _)> = BinaryHeap::with_capacity(EVICTED_MAX);
+        for (id, transaction) in self.list() {
+            if transaction.state.is_open() {
+                continue;
+            }
+            let used_at = transaction.updated_at;
             if oldest.len() < EVICTED_MAX {
-                oldest.push((one.updated_at, id));
-            } else if let Some(mut newest) = oldest.peek_mut().filter(|it| one.updated_at < it.0) {
-                *newest = (one.updated_at, id);
+                oldest.push((used_at, id));
+            } else if let Some(mut newest) = oldest.peek_mut()
+                && used_at < newest.0
+            {
+                *newest = (used_at, id);
             }
         }
         let &(last_used_at, _) = oldest.peek().ok_or(TransactionError::TooManyIds)?;

@@ -188,7 +188,8 @@ impl Transaction {
         if self.producer.epoch == EPOCH_SPENT {
             self.next_id = Some(unused.ok_or(TransactionError::NeedsProducerId)?);
             if !self.state.is_open() {
-                (self.producer, self.next_id) = (self.next_producer(), None);
+                self.producer = self.next_producer();
+                self.next_id = None;
             }
         }
         Ok(self)

@@ -79,8 +79,9 @@ pub fn build_batch_in(records: &[NewRecord<'_>], transaction: Option<Producer>) 
     let mut header =
         BatchHeader { base_timestamp: base, max_timestamp: max, ..batch::plain_header(count) };
     if let Some(Producer { id, epoch }) = transaction {
-        (header.attributes, header.producer_id, header.producer_epoch) =
-            (batch::TRANSACTIONAL, id, epoch);
+        header.attributes = batch::TRANSACTIONAL;
+        header.producer_id = id;
+        header.producer_epoch = epoch;
     }
     batch::build(&header, &body)
 }

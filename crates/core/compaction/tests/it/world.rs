@@ -52,8 +52,16 @@ impl World {
         let keys = [4, 30, 1_000][chance.index(3)];
         let mut metadata = cluster(1, 1);
         upgrade(&mut metadata);
-        let (files, log, written_at, reached) = Default::default();
-        Self { chance, now: NOW, keys, metadata, files, log, written_at, reached }
+        Self {
+            chance,
+            now: NOW,
+            keys,
+            metadata,
+            files: BTreeMap::new(),
+            log: Log::default(),
+            written_at: BTreeMap::new(),
+            reached: Reached::default(),
+        }
     }
 
     fn chain(&self) -> &Chain {

@@ -30,8 +30,11 @@ impl Rate {
         if amount == 0 {
             return Some(0);
         }
+        if self.amount == 0 {
+            return None;
+        }
         let ms = u128::from(amount) * u128::from(self.over_ms);
-        let ms = ms.div_ceil(u128::from((self.amount > 0).then_some(self.amount)?));
+        let ms = ms.div_ceil(u128::from(self.amount));
         Some(u64::try_from(ms).unwrap_or(u64::MAX))
     }
 

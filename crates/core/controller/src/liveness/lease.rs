@@ -54,7 +54,10 @@ impl NodeLease {
 
     /// The sending time of the newest message whose response extends the lease on `partition`.
     fn newest(&self, partition: &PartitionLease, now: UptimeMs) -> Option<UptimeMs> {
-        self.sent.max(partition.quorum_sent(now)).filter(|_| !self.fenced)
+        if self.fenced {
+            return None;
+        }
+        self.sent.max(partition.quorum_sent(now))
     }
 
     fn lasts_from(&self, sent: UptimeMs) -> UptimeMs {

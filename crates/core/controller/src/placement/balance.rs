@@ -123,7 +123,9 @@ struct Plan<'a> {
 impl Plan<'_> {
     fn count(&mut self) {
         for node in self.nodes.iter_mut() {
-            (node.leases, node.held, node.traffic) = (0, 0, 0);
+            node.leases = 0;
+            node.held = 0;
+            node.traffic = 0;
         }
         for segment in &self.segments {
             if !segment.rotates() {
@@ -351,7 +353,8 @@ impl Plan<'_> {
 
     /// The replicas with which `to` can lead a segment.
     fn step_to(&self, at: usize, to: NodeId) -> Option<Step> {
-        let replicas: Vec<NodeId> = self.segments[at].replicas.iter().map(|it| it.node).collect();
+        let replicas: Vec<NodeId> =
+            self.segments[at].replicas.iter().map(|replica| replica.node).collect();
         if replicas.contains(&to) {
             Some(Step { at, replicas, left: None })
         } else {

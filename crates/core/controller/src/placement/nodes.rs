@@ -162,11 +162,12 @@ impl Nodes {
     /// while a node of `set` is down: it may return, or is replaced anyway.
     pub fn better_racks<'a>(&'a self, set: &'a [NodeId]) -> impl Iterator<Item = &'a Node> {
         let all_run = set.iter().all(|id| self.is_alive(*id));
-        let beside = set.iter().filter(|_| all_run).map(|id| self.same_rack(*id, set));
+        let beside = set.iter().map(|id| self.same_rack(*id, set));
+        let most = if all_run { beside.max() } else { None };
         let is_better = move |most, node: &Node| {
             node.takes_segments() && !set.contains(&node.id) && self.same_rack(node.id, set) < most
         };
-        let most = beside.max().filter(|most| *most > 0).into_iter();
+        let most = most.filter(|most| *most > 0).into_iter();
         most.flat_map(move |most| self.iter().filter(move |node| is_better(most, node)))
     }
 

@@ -31,8 +31,10 @@ pub(super) fn choose(nodes: &Nodes, request: &Request<'_>, load: &Load) -> (Vec<
 
 /// The leader, if it has to be its own successor.
 pub(super) fn own_successor(request: &Request<'_>) -> Option<NodeId> {
-    let lost = request.occasion == Occasion::Planned(RollReason::QuorumLost);
-    request.previous.filter(|_| lost).map(|previous| previous.leader)
+    if request.occasion != Occasion::Planned(RollReason::QuorumLost) {
+        return None;
+    }
+    request.previous.map(|previous| previous.leader)
 }
 
 struct Draft<'a> {

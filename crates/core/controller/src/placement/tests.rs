@@ -93,7 +93,7 @@ fn answer(
         partition: PartitionIndex(0),
         target,
         min_insync,
-        previous: Some(previous).filter(|_| !before.is_empty()),
+        previous: if before.is_empty() { None } else { Some(previous) },
         policy,
         occasion,
         salt: 1,

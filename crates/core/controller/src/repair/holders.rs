@@ -106,13 +106,19 @@ impl Holders {
     pub fn relief(&self, replicas: &[ReplicaId], wish: Wish<'_>) -> Option<(NodeId, Vec<&Node>)> {
         let set = self.counted(replicas);
         let is_settled = set.len() == wish.target && wish.assigned.is_empty();
-        self.nodes.relief(&set).filter(|_| is_settled)
+        if !is_settled {
+            return None;
+        }
+        self.nodes.relief(&set)
     }
 
     /// The nodes of which one should get a copy now.
     pub(super) fn targets(&self, replicas: &[ReplicaId], wish: Wish<'_>) -> Vec<&Node> {
         let needed = self.needed(replicas, wish);
-        self.relief(replicas, wish).filter(|_| needed.is_empty()).map_or(needed, |(_, to)| to)
+        if !needed.is_empty() {
+            return needed;
+        }
+        self.relief(replicas, wish).map(|(_, to)| to).unwrap_or_default()
     }
 
     fn needed(&self, replicas: &[ReplicaId], wish: Wish<'_>) -> Vec<&Node> {
@@ -155,7 +161,7 @@ impl Holders {
         let at_hand: Vec<ReplicaId> =
             all.iter().copied().filter(|one| self.is_at_hand(*one)).collect();
         let is_spare = at_hand.len() > target.max(1) && assigned.is_empty();
-        let replaced = is_spare.then(|| self.replaced_by(new, &at_hand)).flatten();
+        let replaced = if is_spare { self.replaced_by(new, &at_hand) } else { None };
         let stays = |replica: &ReplicaId| match self.worth(*replica) {
             Worth::Counts => Some(*replica) != replaced,
             Worth::Leaving => at_hand.len() < target.max(1),

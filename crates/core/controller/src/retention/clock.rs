@@ -96,7 +96,8 @@ impl RetentionClock {
     /// Checks both clocks. Call this regularly.
     pub fn look(&mut self, wall: TimestampMs, now: UptimeMs) -> Option<Change> {
         let passed = i64::try_from(now.since(self.at)).unwrap_or(i64::MAX);
-        (self.at, self.wall) = (now, wall);
+        self.at = now;
+        self.wall = wall;
         let Some(before) = self.steady else {
             self.steady = Some(wall).filter(|wall| is_plausible(*wall));
             return None;
@@ -116,7 +117,8 @@ impl RetentionClock {
         let catches_up_by = if has_just_started { passed.max(SLACK_MS) } else { passed };
         if (-SLACK_MS..=catches_up_by).contains(&ahead) {
             // The normal case: both clocks agree.
-            (self.steady, self.behind_since) = (Some(wall), None);
+            self.steady = Some(wall);
+            self.behind_since = None;
             self.ahead_max_ms = JUMP_MAX_MS;
         } else if ahead > 0 {
             self.steady = Some(TimestampMs(steady.saturating_add(passed)));
@@ -133,7 +135,8 @@ impl RetentionClock {
         let is_settled = now < self.unconfirmed_until || now.since(since) >= SETTLED_MS;
         // An implausible time does not replace a known one.
         if is_settled && is_plausible(wall) {
-            (self.steady, self.behind_since) = (Some(wall), None);
+            self.steady = Some(wall);
+            self.behind_since = None;
             self.ahead_max_ms = JUMP_MAX_MS;
         }
     }
@@ -169,7 +172,10 @@ impl RetentionClock {
 
     /// Another node sent its [known](Self::known) time.
     pub fn heard(&mut self, other: TimestampMs) {
-        let Some(steady) = self.steady.filter(|_| is_plausible(other)) else { return };
+        let Some(steady) = self.steady else { return };
+        if !is_plausible(other) {
+            return;
+        }
         let is_wrong =
             self.at < self.unconfirmed_until && steady.0.saturating_sub(other.0) > JUMP_MAX_MS;
         self.unconfirmed_until = UptimeMs(0);

@@ -98,7 +98,9 @@ fn balance(targets: &mut Targets, topics: &BTreeSet<TopicId>, readers: &[usize])
     let mut takers = loads(targets, readers.iter().copied());
     let mut givers = takers.clone();
     let mut moved = 0;
-    while let (Some((most, from)), Some(&(least, to))) = (givers.pop_last(), takers.first()) {
+    while let Some((most, from)) = givers.pop_last()
+        && let Some(&(least, to)) = takers.first()
+    {
         if most <= least + 1 {
             break;
         }

@@ -68,7 +68,9 @@ impl Consumers {
             ));
             has.retain(|partition| !group.owners.contains_key(partition));
             let mut member = Consumer::default();
-            (member.value, member.epoch, member.previous_epoch) = (value, generation, generation);
+            member.value = value;
+            member.epoch = generation;
+            member.previous_epoch = generation;
             member.assigned = has.iter().map(|partition| (*partition, generation)).collect();
             member.target = has;
             member.renew(0, context.at.now);
@@ -143,7 +145,10 @@ impl Consumers {
         join: &Join,
         context: &Context<'_>,
     ) -> Result<Joined, GroupError> {
-        let protocol = self.shared(&join.protocols, id).filter(|_| join.protocol_type == CONSUMER);
+        if join.protocol_type != CONSUMER {
+            return Err(GroupError::InconsistentProtocol);
+        }
+        let protocol = self.shared(&join.protocols, id);
         let protocol = protocol.ok_or(GroupError::InconsistentProtocol)?.to_owned();
         let (value, has) =
             value_of(&Member::new(id.to_owned(), join, context.at.now), context.topics)?;
@@ -217,7 +222,10 @@ impl Consumers {
     ) -> Result<(), GroupError> {
         let of_instance =
             leaver.instance.as_ref().and_then(|instance| self.instances.get(instance));
-        let id = of_instance.filter(|_| leaver.member.is_empty()).unwrap_or(&leaver.member).clone();
+        let id = match of_instance {
+            Some(id) if leaver.member.is_empty() => id.clone(),
+            Some(_) | None => leaver.member.clone(),
+        };
         self.known(&id, leaver.instance.as_deref())?;
         self.remove(&id, wall);
         Ok(())

@@ -75,7 +75,8 @@ impl Consumers {
                 }
                 self.unsaved.insert(former.clone());
                 let mut member = self.take(&former).expect("it is a member");
-                (member.epoch, member.previous_epoch) = (0, 0);
+                member.epoch = 0;
+                member.previous_epoch = 0;
                 member
             }
             None if self
@@ -116,7 +117,8 @@ impl Consumers {
             return self.remove(id, context.at.wall);
         }
         let mut member = self.take(id).expect("it was checked");
-        (member.epoch, member.revoking) = (AWAY, BTreeMap::new());
+        member.epoch = AWAY;
+        member.revoking = BTreeMap::new();
         // Its next epoch has nothing to do with those so far.
         member.assigned.values_mut().for_each(|given| *given = 0);
         member.renew(context.limits.consumer_session_ms, context.at.now);

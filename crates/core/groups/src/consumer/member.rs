@@ -32,8 +32,10 @@ impl Consumer {
     pub(super) fn restore(&mut self, value: &AssignmentValue) {
         let given =
             |all: &BTreeSet<TopicPartition>| all.iter().map(|one| (*one, value.epoch)).collect();
-        (self.epoch, self.previous_epoch) = (value.epoch, value.previous_epoch);
-        (self.assigned, self.revoking) = (given(&value.assigned), given(&value.revoking));
+        self.epoch = value.epoch;
+        self.previous_epoch = value.previous_epoch;
+        self.assigned = given(&value.assigned);
+        self.revoking = given(&value.revoking);
         self.target = value.assigned.clone();
     }
 
@@ -91,13 +93,16 @@ impl Consumer {
         }
         self.revoke_by = None;
         let assigned = mem::take(&mut self.assigned).into_iter();
-        (self.assigned, self.revoking) = assigned.partition(|(one, _)| self.target.contains(one));
+        let (kept, revoked) = assigned.partition(|(partition, _)| self.target.contains(partition));
+        self.assigned = kept;
+        self.revoking = revoked;
         if self.revoking.keys().any(may_read) {
             return;
         }
         self.revoking.clear();
         if self.epoch != target_epoch {
-            (self.previous_epoch, self.epoch) = (self.epoch, target_epoch);
+            self.previous_epoch = self.epoch;
+            self.epoch = target_epoch;
         }
         for partition in self.target.iter().filter(|one| is_free(one)) {
             self.assigned.entry(*partition).or_insert(target_epoch);

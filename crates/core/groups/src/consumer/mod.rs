@@ -89,7 +89,8 @@ impl Consumers {
     pub(crate) fn replay(&mut self, record: ConsumerRecord) {
         match record {
             ConsumerRecord::Epoch { epoch, empty_since } => {
-                (self.epoch, self.empty_since) = (epoch, empty_since);
+                self.epoch = epoch;
+                self.empty_since = empty_since;
             }
             ConsumerRecord::Member { member, value: Some(value) } => {
                 self.members.entry(member).or_default().value = value;
@@ -222,7 +223,7 @@ impl Consumers {
                     before.get(pattern).is_none_or(|(_, at)| now.since(*at) >= PATTERNS_EVERY_MS);
                 match matching {
                     Some(matching) if is_due => {
-                        drop(self.matched.insert(pattern.clone(), (matching(pattern), now)));
+                        self.matched.insert(pattern.clone(), (matching(pattern), now));
                     }
                     // A target without these topics would take them from their members.
                     None if !before.contains_key(pattern) => return,
@@ -240,13 +241,15 @@ impl Consumers {
             if (found != self.topics || is_matched_anew) && self.epoch == self.target_epoch {
                 self.raise_epoch();
             }
-            (self.topics, self.topics_at) = (found, Some(now));
+            self.topics = found;
+            self.topics_at = Some(now);
         }
         let may = self.members.len() <= SMALL_GROUP
             || self.target_at.is_none_or(|at| now.since(at) >= TARGET_EVERY_MS);
         if self.target_epoch != self.epoch && may {
             self.compute_targets();
-            (self.target_epoch, self.target_at) = (self.epoch, Some(now));
+            self.target_epoch = self.epoch;
+            self.target_at = Some(now);
         }
     }
 
@@ -287,9 +290,16 @@ impl Consumers {
         if ids.is_empty() {
             return (Vec::new(), ids);
         }
-        let epoch = std::mem::take(&mut self.is_epoch_unsaved).then(|| self.epoch_record());
-        let records = epoch.into_iter().chain(ids.iter().flat_map(|id| self.records_of(id)));
-        (records.map(|record| Record::Consumer { group: group.to_owned(), record }).collect(), ids)
+        let of_group = |record| Record::Consumer { group: group.to_owned(), record };
+        let mut records = Vec::new();
+        if self.is_epoch_unsaved {
+            self.is_epoch_unsaved = false;
+            records.push(of_group(self.epoch_record()));
+        }
+        for id in &ids {
+            records.extend(self.records_of(id).map(of_group));
+        }
+        (records, ids)
     }
 
     /// The records of these members are not in the log, so they are written with the next change.

@@ -80,8 +80,10 @@ impl Group {
     }
 
     fn replace_members(&mut self, mut next: Self) {
-        (next.in_flight, next.timer) = (self.in_flight, self.timer);
-        (next.offsets, next.consumers) = (std::mem::take(&mut self.offsets), self.consumers.take());
+        next.in_flight = self.in_flight;
+        next.timer = self.timer;
+        next.offsets = std::mem::take(&mut self.offsets);
+        next.consumers = self.consumers.take();
         next.shelf = std::mem::take(&mut self.shelf);
         *self = next;
     }

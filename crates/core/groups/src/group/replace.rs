@@ -85,7 +85,10 @@ impl Group {
         }
         // In any other phase the member waits for the next generation, or has left.
         let is_of_now = matches!(self.phase, Phase::Stable { .. }) && self.generation == generation;
-        let Some(member) = self.members.get_mut(&id).filter(|_| is_of_now) else { return };
+        if !is_of_now {
+            return;
+        }
+        let Some(member) = self.members.get_mut(&id) else { return };
         let waiter = member.joining.take();
         member.renew_session(context.at.now);
         if outcome == Outcome::Committed {

@@ -235,11 +235,9 @@ impl AssignmentValue {
             let mut all = BTreeSet::new();
             rest.array(|rest| {
                 let topic = TopicId::from_bytes(rest.fixed()?);
-                all.extend(
-                    rest.array(Reader::i32)?
-                        .into_iter()
-                        .map(|index| TopicPartition { topic, partition: PartitionIndex(index) }),
-                );
+                for index in rest.array(Reader::i32)? {
+                    all.insert(TopicPartition { topic, partition: PartitionIndex(index) });
+                }
                 rest.tags()
             })?;
             Ok::<_, DecodeError>(all)

@@ -95,7 +95,9 @@ impl World {
         } else if let Some((id, records)) = self.appends.pop_front_if(|_| self.chance.one_in(2)) {
             let outcome =
                 if self.fault(40, "refused") { Outcome::Refused } else { Outcome::Committed };
-            self.log.extend(records.into_iter().filter(|_| outcome == Outcome::Committed));
+            if outcome == Outcome::Committed {
+                self.log.extend(records);
+            }
             self.coordinator.appended(id, outcome, at(self.now), &mut out);
         }
         self.carry_out(out);
@@ -113,10 +115,15 @@ impl World {
             return;
         }
         if member.is_leaving {
-            (member.epoch, member.given, member.reads) = (-1, None, BTreeSet::new());
+            member.epoch = -1;
+            member.given = None;
+            member.reads = BTreeSet::new();
         }
         let given = member.given.take_if(|_| self.chance.one_in(3));
-        let has_changed = given.map(|given| member.reads = given).is_some();
+        let has_changed = given.is_some();
+        if let Some(given) = given {
+            member.reads = given;
+        }
         let request = Heartbeat {
             group: "g".into(),
             member: member.id.to_string(),
@@ -150,10 +157,13 @@ impl World {
                 if self.fault(20, "lost") { Err(GroupError::NotAvailable) } else { answer };
             let which = self.members.iter().position(|one| one.waits_for == Some(waiter)).unwrap();
             let member = &mut self.members[which];
-            (member.waits_for, member.is_known) = (None, answer.is_ok());
+            member.waits_for = None;
+            member.is_known = answer.is_ok();
             match answer {
                 Err(GroupError::NotAvailable | GroupError::NotCoordinator) => {}
-                _ if member.epoch == -1 => drop(self.members.remove(which)),
+                _ if member.epoch == -1 => {
+                    self.members.remove(which);
+                }
                 // It has missed two responses in a row, and joins again without partitions.
                 Err(GroupError::FencedEpoch) => {
                     *member = Member { id: member.id, ..Member::default() }
@@ -171,11 +181,18 @@ impl World {
 }
 
 fn run(seed: u64) -> Reached {
-    let (log, appends, members, reached) = Default::default();
     let chance = Chance::seeded(seed);
     let coordinator = load(&[], 0, &mut Vec::new());
-    let mut world =
-        World { chance, now: 0, coordinator, log, appends, members, has_faults: true, reached };
+    let mut world = World {
+        chance,
+        now: 0,
+        coordinator,
+        log: Vec::new(),
+        appends: VecDeque::new(),
+        members: Vec::new(),
+        has_faults: true,
+        reached: Reached::default(),
+    };
     // A member whose leave was lost stays until its session is over.
     for step in 0..2_300 {
         world.has_faults = step < 1_000;

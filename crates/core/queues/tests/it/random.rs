@@ -3,7 +3,9 @@
 
 use std::{collections::BTreeSet, ops::Range, sync::Arc};
 
-use walrus_queues::{Demand, Now, Queue, Read, Rules, Saved, State, Stored, Verdict, Verdicts};
+use walrus_queues::{
+    Delivery, Demand, Now, Queue, Read, Rules, Saved, State, Stored, Verdict, Verdicts,
+};
 use walrus_testing::seeds::{self, Reached};
 use walrus_types::{Epoch, Offset, TimestampMs, UptimeMs, chance::Chance};
 
@@ -17,20 +19,30 @@ enum Fate {
     Done,
 }
 
-/// Each with its delivery count.
+/// The fate of each record, with its delivery count.
 type Array = Vec<(Fate, u8)>;
+
+/// A write of the queue, with the array that it should equal.
+struct Write {
+    claim: u64,
+    serial: u64,
+    saved: Saved,
+    array: Array,
+}
 
 struct World<'a> {
     chance: Chance,
     now: Now<'a>,
-    /// Those with records.
+    /// The batches that have records.
     batches: Vec<Range<Offset>>,
     queue: Queue,
     array: Array,
     claim: u64,
-    stored: (Stored, Array),
-    /// Each with its claim and serial.
-    writes: Vec<(u64, u64, Saved, Array)>,
+    /// What the coordinator has, and the same as an array.
+    stored: Stored,
+    stored_array: Array,
+    /// The writes that are on their way to the coordinator.
+    writes: Vec<Write>,
     /// The serial that the leader knows to be stored, and finished offsets that wait for theirs.
     saved: u64,
     unanswered: Vec<(u64, usize)>,
@@ -113,41 +125,33 @@ impl World<'_> {
         let batches = self
             .batches
             .iter()
-            .filter(|it| it.end > from && it.start < offsets.end)
+            .filter(|batch| batch.end > from && batch.start < offsets.end)
             .cloned()
             .collect();
         let records = self.chance.between(1, 12);
         let is_strict = self.chance.one_in(2);
         let mut demand = Demand { member: name(member), records, is_strict, has_some: false };
         let given = self.queue.acquire(&Read { offsets, batches }, &mut demand, 0, &self.now);
-        assert!(
-            !is_strict
-                || given.iter().flat_map(|it| indexes(&it.offsets)).count() as u64 <= records
-        );
-        for one in given {
-            for at in indexes(&one.offsets) {
-                let (fate, count) = self.array[at];
+        let given_records = given.iter().flat_map(|delivery| indexes(&delivery.offsets)).count();
+        assert!(!is_strict || given_records as u64 <= records);
+        let held = self.held_by(member);
+        for Delivery { offsets, count } in given {
+            for at in indexes(&offsets) {
+                let (fate, before) = self.array[at];
                 assert!(!self.answered.contains(&at), "1: offset {at} was acknowledged");
                 assert!(!matches!(fate, Fate::Held { .. }), "2: offset {at} is held");
-                assert!(
-                    fate == Fate::Free && self.now.readable.contains(&offset(at)),
-                    "6: offset {at} is not readable"
-                );
-                assert!(
-                    one.count == count + 1,
-                    "5: offset {at} has count {} after {count}",
-                    one.count
-                );
-                self.array[at] = (
-                    Fate::Held {
-                        by: member,
-                        until: self.now.uptime.0 + u64::from(self.now.rules.lock_ms),
-                    },
-                    one.count,
-                );
+                let is_readable = fate == Fate::Free && self.now.readable.contains(&offset(at));
+                assert!(is_readable, "6: offset {at} is not readable");
+                assert!(count == before + 1, "5: offset {at} has count {count} after {before}");
+                self.array[at] = (held, count);
             }
-            self.delivered.push((member, one.offsets));
+            self.delivered.push((member, offsets));
         }
+    }
+
+    /// The fate of a record whose lock begins now.
+    fn held_by(&self, member: u64) -> Fate {
+        Fate::Held { by: member, until: self.now.uptime.0 + u64::from(self.now.rules.lock_ms) }
     }
 
     fn acknowledge(&mut self, has_faults: bool) {
@@ -173,13 +177,8 @@ impl World<'_> {
             .collect();
         let mut verdicts = Verdicts::default();
         let before = self.queue.runs().to_vec();
-        verdicts
-            .push(
-                offsets.start,
-                offsets.end.plus(-1),
-                &each.iter().map(|it| *it as i8).collect::<Vec<_>>(),
-            )
-            .unwrap();
+        let codes: Vec<i8> = each.iter().map(|verdict| *verdict as i8).collect();
+        verdicts.push(offsets.start, offsets.end.plus(-1), &codes).unwrap();
         let is_own = |fate: Fate| matches!(fate, Fate::Held { by, .. } if by == member);
         if self.queue.acknowledge(&name(member), &verdicts, &self.now).is_err() {
             assert!(self.queue.runs() == before, "8: a refusal has changed {offsets:?}");
@@ -189,6 +188,7 @@ impl World<'_> {
             );
             return self.reached.count("refused");
         }
+        let renewed = self.held_by(member);
         for (at, verdict) in indexes(&offsets).zip(each) {
             let fate = &mut self.array[at].0;
             assert!(
@@ -203,20 +203,17 @@ impl World<'_> {
                 (Verdict::Accept | Verdict::Gap, _) => Fate::Done,
                 (Verdict::Reject, _) => Fate::Owed,
                 (Verdict::Release, _) => Fate::Free,
-                (Verdict::Renew, _) => Fate::Held {
-                    by: member,
-                    until: self.now.uptime.0 + u64::from(self.now.rules.lock_ms),
-                },
+                (Verdict::Renew, _) => renewed,
             };
-            self.unanswered.extend(
-                matches!(verdict, Verdict::Accept | Verdict::Reject)
-                    .then_some((self.queue.serial(), at)),
-            );
+            if matches!(verdict, Verdict::Accept | Verdict::Reject) {
+                self.unanswered.push((self.queue.serial(), at));
+            }
         }
     }
 
     fn letter(&mut self) {
-        let Some(run) = self.queue.runs().iter().find(|it| matches!(it.state, State::Archiving(_)))
+        let Some(run) =
+            self.queue.runs().iter().find(|run| matches!(run.state, State::Archiving(_)))
         else {
             return;
         };
@@ -230,12 +227,12 @@ impl World<'_> {
             let undone = self.array.iter().map(|&(fate, count)| {
                 if let Fate::Held { .. } = fate { (Fate::Free, count - 1) } else { (fate, count) }
             });
-            self.writes.push((
-                self.claim,
-                self.queue.serial(),
-                self.queue.save(&self.now),
-                undone.collect(),
-            ));
+            self.writes.push(Write {
+                claim: self.claim,
+                serial: self.queue.serial(),
+                saved: self.queue.save(&self.now),
+                array: undone.collect(),
+            });
         }
     }
 
@@ -243,11 +240,11 @@ impl World<'_> {
         if self.writes.is_empty() {
             return;
         }
-        let (claim, serial, saved, array) =
+        let Write { claim, serial, saved, array } =
             self.writes.swap_remove(self.chance.index(self.writes.len()));
-        let before = self.stored.0.saved.start();
+        let before = self.stored.saved.start();
         let start = saved.start();
-        if self.stored.0.write(claim, serial, saved).is_err() {
+        if self.stored.write(claim, serial, saved).is_err() {
             return self.reached.count("fenced");
         }
         assert!(claim == self.claim, "7: claim {claim} is over");
@@ -255,7 +252,7 @@ impl World<'_> {
             before <= start && indexes(&(before..start)).all(|at| array[at].0 == Fate::Done),
             "4: the start went from {before} to {start}"
         );
-        self.stored.1 = array;
+        self.stored_array = array;
         // Otherwise the response is lost.
         if !self.chance.one_in(4) {
             self.saved = serial;
@@ -266,11 +263,13 @@ impl World<'_> {
         let answered = self.unanswered.drain(..).filter(|(serial, _)| *serial <= self.saved);
         self.answered.extend(answered.map(|(_, at)| at));
         let old = self.now.epoch;
-        (self.claim, self.saved, self.now.epoch) = (self.claim + 1, 0, old.next());
-        self.stored.0.claim(self.claim, self.now.epoch).unwrap();
-        assert!(self.stored.0.claim(0, old).is_err(), "7: the leader of {old} has claimed it");
-        (self.queue, self.array) =
-            (Queue::load(&self.stored.0.saved, &self.now), self.stored.1.clone());
+        self.claim += 1;
+        self.saved = 0;
+        self.now.epoch = old.next();
+        self.stored.claim(self.claim, self.now.epoch).unwrap();
+        assert!(self.stored.claim(0, old).is_err(), "7: the leader of {old} has claimed it");
+        self.queue = Queue::load(&self.stored.saved, &self.now);
+        self.array = self.stored_array.clone();
     }
 }
 
@@ -290,7 +289,9 @@ fn run(seed: u64) -> Reached {
     while array.len() < OFFSETS {
         let end = (array.len() + 1 + usize::from(below(7))).min(OFFSETS);
         let is_hole = below(4) == 0;
-        batches.extend((!is_hole).then_some(offset(array.len())..offset(end)));
+        if !is_hole {
+            batches.push(offset(array.len())..offset(end));
+        }
         array.resize(end, (if is_hole { Fate::Done } else { Fate::Free }, 0));
     }
     let now = Now {
@@ -301,28 +302,29 @@ fn run(seed: u64) -> Reached {
         epoch: Epoch(1),
     };
     let queue = Queue::load(&Saved::default(), &now);
-    let stored = (Stored::unclaimed(Saved::default()), array.clone());
-    let (writes, unanswered, answered, delivered, reached) = Default::default();
     let mut world = World {
         chance,
         now,
         batches,
         queue,
+        stored: Stored::unclaimed(Saved::default()),
+        stored_array: array.clone(),
         array,
         claim: 0,
-        stored,
-        writes,
+        writes: Vec::new(),
         saved: 0,
-        unanswered,
-        answered,
-        delivered,
-        reached,
+        unanswered: Vec::new(),
+        answered: BTreeSet::new(),
+        delivered: Vec::new(),
+        reached: Reached::default(),
     };
     world.fail_over();
-    (0..400).for_each(|_| world.step(true));
+    for _ in 0..400 {
+        world.step(true);
+    }
     let is_worked_off = (0..20_000).any(|_| {
         world.step(false);
-        world.stored.0.saved.start() == offset(OFFSETS)
+        world.stored.saved.start() == offset(OFFSETS)
     });
     assert!(is_worked_off, "10: {:?} stay", world.queue.runs().first());
     world.reached

@@ -18,13 +18,13 @@ fn play(rules: &Rules, steps: &str) {
     let mut queue = Queue::load(&Saved::default(), &now);
     let read = Read {
         offsets: now.readable.clone(),
-        batches: (0..10).map(|it| Offset(it * 100)..Offset(it * 100 + 100)).collect(),
+        batches: (0..10).map(|batch| Offset(batch * 100)..Offset(batch * 100 + 100)).collect(),
     };
     for step in steps.split(',').map(str::trim) {
         let (does, expected) = step.split_once(" > ").unwrap_or((step, ""));
-        let words: Vec<&str> = does.split([' ', '.']).filter(|it| !it.is_empty()).collect();
+        let words: Vec<&str> = does.split([' ', '.']).filter(|word| !word.is_empty()).collect();
         let member = words[0].into();
-        let number = |at: usize| words.get(at).map_or(0, |it| it.parse::<i64>().unwrap());
+        let number = |at: usize| words.get(at).map_or(0, |word| word.parse::<i64>().unwrap());
         let first = Offset(number(2));
         let mut said = Vec::new();
         let mut acknowledge = |verdict: Verdict| {
@@ -42,7 +42,8 @@ fn play(rules: &Rules, steps: &str) {
                 Ok(())
             }
             "is" => {
-                (now.uptime, now.wall) = (UptimeMs(first.0.unsigned_abs()), TimestampMs(first.0));
+                now.uptime = UptimeMs(first.0.unsigned_abs());
+                now.wall = TimestampMs(first.0);
                 Ok(())
             }
             "keeps" => {
@@ -59,15 +60,15 @@ fn play(rules: &Rules, steps: &str) {
                     has_some: false,
                 };
                 let given = queue.acquire(&read, &mut demand, number(4).try_into().unwrap(), &now);
-                said.extend(
-                    given
-                        .iter()
-                        .map(|it| format!("{}..{}#{}", it.offsets.start, it.offsets.end, it.count)),
-                );
+                for Delivery { offsets, count } in given {
+                    said.push(format!("{}..{}#{count}", offsets.start, offsets.end));
+                }
                 Ok(())
             }
         };
-        said.extend(done.err().map(|_| "refused".to_owned()));
+        if done.is_err() {
+            said.push("refused".to_owned());
+        }
         assert_eq!(said.join(" "), expected, "{step}");
     }
 }

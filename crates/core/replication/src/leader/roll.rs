@@ -19,8 +19,9 @@ impl PartitionLeader {
         let age_ms = now.since(first_append?);
         let due = self.limits.roll.reached(bytes, entries, age_ms);
         let is_full = self.producers.transactions().aborted_count() >= ABORTED_PER_SEGMENT_MAX;
-        let due = due.or(is_full.then_some(RollReason::Entries));
-        due.filter(|_| self.phase == Phase::Open && self.bucket.has_token(now))
+        let reason = due.or(is_full.then_some(RollReason::Entries))?;
+        let may_roll = self.phase == Phase::Open && self.bucket.has_token(now);
+        may_roll.then_some(reason)
     }
 
     /// Starts a roll: appends are parked from now on. Returns the proposal if everything is

@@ -107,7 +107,8 @@ impl Transactions {
         if let Some(current) = current.filter(|current| given < *current) {
             return Err(SequenceError::InvalidEpoch { given, current });
         }
-        if let (Some(marker), Some(last)) = (header.marker, last)
+        if let Some(marker) = header.marker
+            && let Some(last) = last
             && marker.coordinator_epoch < last.coordinator_epoch
             && !planted::is("old-coordinator-accepted")
         {
@@ -233,8 +234,10 @@ impl Transactions {
     /// Everything below is committed and belongs to no undecided transaction.
     #[must_use]
     pub fn last_stable(&self, high_watermark: Offset) -> Offset {
-        let undecided = self.unstable.first().filter(|_| !planted::is("open-transaction-served"));
-        undecided.map_or(high_watermark, |first| high_watermark.min(*first))
+        if planted::is("open-transaction-served") {
+            return high_watermark;
+        }
+        self.unstable.first().map_or(high_watermark, |first| high_watermark.min(*first))
     }
 
     /// The first offset of the oldest open transaction.

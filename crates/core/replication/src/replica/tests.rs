@@ -478,7 +478,8 @@ fn answers_carry_the_newest_message_that_was_accepted() {
         sent_at: UptimeMs(50),
     };
     replica.append(&append, &batch("10+4", 3), &fences, APPLIED).unwrap();
-    (append.stream, append.sent_at) = (3, UptimeMs(40)); // overtaken
+    append.stream = 3;
+    append.sent_at = UptimeMs(40); // overtaken
     replica.ask(&append, &fences, APPLIED).unwrap();
     append.sent_at = UptimeMs(90);
     append.epoch = Epoch(4); // refused, so it does not show whether the leader is fenced

@@ -157,7 +157,8 @@ impl Peer {
         now: UptimeMs,
     ) -> bool {
         if self.durable == prev_end {
-            (self.caught_up_at, self.milestone) = (now, (end, now));
+            self.caught_up_at = now;
+            self.milestone = (end, now);
         }
         if self.feed != Feed::Tail {
             return false;
@@ -282,7 +283,8 @@ impl Peer {
 
     /// A message with the high watermark was sent.
     pub(super) fn sent(&mut self, high_watermark: Offset, now: UptimeMs) {
-        (self.high_watermark_sent, self.last_sent_at) = (high_watermark, now);
+        self.high_watermark_sent = high_watermark;
+        self.last_sent_at = now;
     }
 
     /// Whether it is connected and accepts batches, as far as the leader knows.
@@ -318,7 +320,9 @@ impl Peer {
         let Self { window, unanswered, next, durable, .. } = self;
         let sum: u64 = window.iter().map(|sent| sent.bytes).sum();
         debug_assert_eq!(sum, *unanswered, "{:?}", self.replica);
-        if let (Some(first), Some(last)) = (window.front(), window.back()) {
+        if let Some(first) = window.front()
+            && let Some(last) = window.back()
+        {
             let before = unanswered - last.bytes;
             assert!(before <= limits.window_bytes, "{before} bytes were unanswered already");
             assert!(first.end > *durable, "{} is answered up to {durable}", first.end);

@@ -451,7 +451,8 @@ impl World {
         assert_eq!(node.table.end(), end, "a deposed leader undoes what the seal cut");
         node.cut(end);
         let newest = epoch.next() == Epoch(i32::try_from(self.seals.len()).unwrap() + 1);
-        node.follows = Some(epoch.next()).filter(|_| newest && next_members.contains(&shell.node));
+        let follows = newest && next_members.contains(&shell.node);
+        node.follows = follows.then_some(epoch.next());
         self.answer_waiting(at);
         // What waited or was parked is answered NOT_LEADER_OR_FOLLOWER.
         let gone = self.shells.swap_remove(at);

@@ -32,8 +32,14 @@ impl Play {
     fn new() -> Self {
         let at = At { now: UptimeMs(0), wall: TimestampMs(0) };
         let coordinator = Loader::default().finish(1_000, Some(0), at, &mut Vec::new());
-        let (log, connections) = Default::default();
-        Self { coordinator, log, now: 0, process: 0, connections, connection: None }
+        Self {
+            coordinator,
+            log: Vec::new(),
+            now: 0,
+            process: 0,
+            connections: Vec::new(),
+            connection: None,
+        }
     }
 
     fn at(&self) -> At {
@@ -132,7 +138,9 @@ fn rule(start: &str, cases: &[(&str, &str)]) {
     for ((script, expected), moves) in cases.iter().flat_map(|case| [(case, false), (case, true)]) {
         let mut play = Play::new();
         let mut last = String::new();
-        start.split(", ").for_each(|step| drop(play.step(step)));
+        for step in start.split(", ") {
+            play.step(step);
+        }
         for step in script.split(", ") {
             if moves {
                 play.step("move");

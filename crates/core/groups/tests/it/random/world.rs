@@ -299,9 +299,10 @@ impl World {
         let mut out = Vec::new();
         let pending = Pending { sent, is_stale };
         let direct = self.request(is_old, &pending.sent, waiter, name, now, &mut out);
-        match direct {
-            Some(answer) => self.answers.push((pending.sent, answer)),
-            None => drop(self.pending.insert(waiter, pending)),
+        if let Some(answer) = direct {
+            self.answers.push((pending.sent, answer));
+        } else {
+            self.pending.insert(waiter, pending);
         }
         self.carry_out(is_old, out);
     }
@@ -524,9 +525,9 @@ impl World {
         for record in &self.history {
             if let Record::Offset { key, value } = record {
                 match value {
-                    Some(value) => drop(log.insert(key.partition, value.offset)),
-                    None => drop(log.remove(&key.partition)),
-                }
+                    Some(value) => log.insert(key.partition, value.offset),
+                    None => log.remove(&key.partition),
+                };
             }
         }
         let offsets = self.leader.coordinator.offsets(GROUP);

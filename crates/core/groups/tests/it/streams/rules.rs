@@ -1,3 +1,5 @@
+//! The rules of share groups and Streams groups.
+
 use std::collections::BTreeSet;
 
 use walrus_groups::{
@@ -23,15 +25,21 @@ fn share(
         topics: Some([topic.into()].into()),
         ..Heartbeat::default()
     };
-    match shard.ask(|it, waiter, at, out| it.share_heartbeat(&request, waiter, at, out)) {
-        Some(Answer::Heartbeat(it)) => it.map(|it| it.assignment.unwrap_or_default()),
+    match shard
+        .ask(|coordinator, waiter, at, out| coordinator.share_heartbeat(&request, waiter, at, out))
+    {
+        Some(Answer::Heartbeat(result)) => {
+            result.map(|response| response.assignment.unwrap_or_default())
+        }
         other => panic!("{other:?}"),
     }
 }
 
 fn change(shard: &mut Shard, change: &QueueChange) -> Result<Option<Saved>, GroupError> {
-    match shard.ask(|it, waiter, at, out| it.change_queues("g", change.clone(), waiter, at, out)) {
-        Some(Answer::Queues(it)) => it,
+    match shard.ask(|coordinator, waiter, at, out| {
+        coordinator.change_queues("g", change.clone(), waiter, at, out);
+    }) {
+        Some(Answer::Queues(result)) => result,
         other => panic!("{other:?}"),
     }
 }
@@ -53,25 +61,18 @@ fn each_member_of_a_share_group_gets_partitions_at_once_and_each_partition_equal
         for members in 1..=20_usize {
             assert!(!share(&mut shard, members, 0, topic).unwrap().is_empty());
             let all = |shard: &mut Shard| {
-                Vec::from_iter((1..=members).map(|it| share(shard, it, 0, topic).unwrap()))
+                Vec::from_iter((1..=members).map(|member| share(shard, member, 0, topic).unwrap()))
             };
             let shares = all(&mut shard);
             let takers = members.div_ceil(partitions);
             assert_eq!(shares.iter().flatten().count(), takers * partitions);
-            assert!(
-                shares.iter().flatten().all(|id| shares
-                    .iter()
-                    .filter(|it| it.contains(id))
-                    .count()
-                    == takers)
-            );
-            assert!(
-                shares
-                    .iter()
-                    .all(|it| !it.is_empty()
-                        && it.len().abs_diff(takers * partitions / members) <= 1),
-                "{shares:?}"
-            );
+            for id in shares.iter().flatten() {
+                assert_eq!(shares.iter().filter(|share| share.contains(id)).count(), takers);
+            }
+            let even = takers * partitions / members;
+            for share in &shares {
+                assert!(!share.is_empty() && share.len().abs_diff(even) <= 1, "{shares:?}");
+            }
             shard.fail_over(members % 2 == 0);
             let kept = all(&mut shard)
                 .iter()
@@ -89,7 +90,7 @@ fn only_the_first_claim_of_a_queue_needs_its_start() {
     let epoch = Saved::default().epoch;
     let bare = QueueChange::Claim { id, topic: "t".into(), number: 8, epoch, first: None };
     share(shard, 1, 0, "t1").unwrap();
-    let got = [&bare, &claim(), &bare].map(|it| change(shard, it).unwrap().is_some());
+    let got = [&bare, &claim(), &bare].map(|claim| change(shard, claim).unwrap().is_some());
     assert_eq!(got, [false, true, true]);
 }
 
@@ -176,11 +177,12 @@ fn a_share_group_never_expires_and_keeps_its_type_until_it_is_deleted() {
     let shard = &mut Shard::new();
     let other = Err(GroupError::OtherType(GroupType::Share));
     share(shard, 1, 0, "t1").unwrap();
-    (shard.at.now.0, shard.at.wall.0) = (1 << 40, 1 << 40);
+    shard.at.now.0 = 1 << 40;
+    shard.at.wall.0 = 1 << 40;
     assert_eq!(share(shard, 1, 2, "t1"), Err(GroupError::UnknownMember));
-    shard.ask(|it, _, at, out| it.expire(at, out));
+    shard.ask(|coordinator, _, at, out| coordinator.expire(at, out));
     assert_eq!([shard.commit("", -1, "t1", 0), shard.beat(&join("p", "a1")).map(drop)], [other; 2]);
-    shard.ask(|it, waiter, at, out| it.delete("g", waiter, at, out));
+    shard.ask(|coordinator, waiter, at, out| coordinator.delete("g", waiter, at, out));
     shard.fail_over(false);
     assert_eq!(shard.commit("", -1, "t1", 0), Ok(()));
     assert_eq!(share(shard, 1, 0, "t1"), Err(GroupError::OtherType(GroupType::Classic)));
@@ -216,19 +218,15 @@ fn a_topology_says_what_keeps_it_from_running() {
         ("a3, a3", "the same id"),
         ("+log", "lacks a source"),
     ] {
-        let said = Shard::new().beat(&join("p", topology)).map_or_else(
-            |why| why.to_string(),
-            |it| {
-                assert_eq!(it.response.active, Some(vec![]));
-                let status = &it.response.status.unwrap()[0];
-                format!(
-                    "{} {} {:?}",
-                    status.code,
-                    status.detail,
-                    Vec::from_iter(it.missing.iter().map(|it| it.partitions))
-                )
-            },
-        );
+        let said = match Shard::new().beat(&join("p", topology)) {
+            Err(why) => why.to_string(),
+            Ok(tasked) => {
+                assert_eq!(tasked.response.active, Some(vec![]));
+                let status = &tasked.response.status.unwrap()[0];
+                let sizes: Vec<i32> = tasked.missing.iter().map(|topic| topic.partitions).collect();
+                format!("{} {} {sizes:?}", status.code, status.detail)
+            }
+        };
         assert!(said.contains(expected), "{topology}: {said}");
     }
 }
@@ -241,7 +239,7 @@ fn a_member_commits_with_an_old_epoch_for_a_task_that_it_has_kept_and_never_for_
     let first = join("p", "a2");
     let second = HeartbeatRequest { endpoint, ..join("q", "a2") };
     let [old, waiting, new, _] =
-        [&first, &second, &first, &second].map(|it| shard.beat(it).unwrap().response);
+        [&first, &second, &first, &second].map(|request| shard.beat(request).unwrap().response);
     assert!(old.epoch < new.epoch && old.endpoints_epoch != new.endpoints_epoch);
     // Queries know the task before its new member has it.
     assert_eq!(waiting.endpoints.unwrap()[0].active[0].partitions, [1]);

@@ -46,13 +46,14 @@ impl Shard {
         }
     }
 
+    /// Another node loads the log, or the snapshot that a rewrite of the log leaves.
     pub(crate) fn fail_over(&mut self, after_rewrite: bool) {
-        *self = Self::load(
-            if after_rewrite { self.coordinator.snapshot().collect() } else { self.log.clone() },
-            self.at,
-        );
+        let log =
+            if after_rewrite { self.coordinator.snapshot().collect() } else { self.log.clone() };
+        *self = Self::load(log, self.at);
     }
 
+    /// Runs an event and carries out its effects. Returns the last response.
     pub(crate) fn ask(
         &mut self,
         event: impl FnOnce(&mut Coordinator, Waiter, At, &mut Vec<Effect>),
@@ -65,8 +66,9 @@ impl Shard {
             match out.remove(0) {
                 Effect::Answer { answer, .. } => last = Some(answer),
                 Effect::Append { id, records } => {
-                    self.log
-                        .extend(records.into_iter().filter(|_| self.outcome == Outcome::Committed));
+                    if self.outcome == Outcome::Committed {
+                        self.log.extend(records);
+                    }
                     self.coordinator.appended(id, self.outcome, self.at, &mut out);
                 }
             }
@@ -75,10 +77,10 @@ impl Shard {
     }
 
     pub(crate) fn beat(&mut self, request: &HeartbeatRequest) -> Result<Box<Tasked>, GroupError> {
-        match self.ask(|it, waiter, at, out| {
-            it.streams_heartbeat(request, Default::default(), waiter, at, out);
+        match self.ask(|coordinator, waiter, at, out| {
+            coordinator.streams_heartbeat(request, Default::default(), waiter, at, out);
         }) {
-            Some(Answer::Streams(it)) => it,
+            Some(Answer::Streams(result)) => result,
             other => panic!("{other:?}"),
         }
     }
@@ -105,8 +107,8 @@ impl Shard {
             retention_ms: None,
             offsets,
         };
-        match self.ask(|it, waiter, at, out| it.commit(commit, waiter, at, out)) {
-            Some(Answer::Commit(it)) => it.map(drop),
+        match self.ask(|coordinator, waiter, at, out| coordinator.commit(commit, waiter, at, out)) {
+            Some(Answer::Commit(result)) => result.map(drop),
             other => panic!("{other:?}"),
         }
     }

@@ -61,7 +61,8 @@ impl Client {
         if self.is_waiting && matches!(self.step, Step::Send(_)) && chance.one_in(2) {
             self.step = Step::End(Ending::Abort, true);
         }
-        (self.is_waiting, self.from.connection) = (true, connection);
+        self.is_waiting = true;
+        self.from.connection = connection;
         let Self { from, producer, .. } = *self;
         let request = match self.step {
             Step::Stopped => return None,

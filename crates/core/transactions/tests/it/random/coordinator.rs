@@ -33,9 +33,15 @@ fn named(partition: usize) -> [(String, i32); 1] {
 impl Shard {
     pub(crate) fn new(log: Vec<Record>, at: At) -> Self {
         let decider = Loader::default().finish(u32::MAX, None, at, &mut Vec::new());
-        let (uncommitted, held, marking) = Default::default();
-        let mut shard =
-            Self { decider, epoch: 0, log, uncommitted, held, marking, next_producer: 100 };
+        let mut shard = Self {
+            decider,
+            epoch: 0,
+            log,
+            uncommitted: VecDeque::new(),
+            held: Vec::new(),
+            marking: BTreeMap::new(),
+            next_producer: 100,
+        };
         shard.move_on(0, at);
         shard
     }
@@ -51,7 +57,9 @@ impl Shard {
         // A process has the coordinator twice in a row. Some are not allowed to record connections.
         let process = Some(u64::from(self.epoch.unsigned_abs() / 2)).filter(|one| one % 4 != 3);
         self.decider = loader.finish(u32::MAX, process, at, &mut out);
-        (self.epoch, self.held, self.marking) = (self.epoch + 1, Vec::new(), BTreeMap::new());
+        self.epoch += 1;
+        self.held = Vec::new();
+        self.marking = BTreeMap::new();
         self.log = self.decider.snapshot().collect();
         self.carry_out(out);
     }

@@ -53,19 +53,15 @@ fn index(offset: Offset) -> usize {
 
 impl Partition {
     pub(crate) fn new() -> Self {
-        let (log, sealed, held, read) = Default::default();
-        let base = Offset::ZERO;
-        let stable = Offset::ZERO;
-        let position = Offset::ZERO;
         Self {
             leader: lead(0, ProducerTable::default()),
-            log,
-            sealed,
-            base,
-            held,
-            stable,
-            position,
-            read,
+            log: Vec::new(),
+            sealed: Vec::new(),
+            base: Offset::ZERO,
+            held: Vec::new(),
+            stable: Offset::ZERO,
+            position: Offset::ZERO,
+            read: Vec::new(),
         }
     }
 
@@ -91,7 +87,9 @@ impl Partition {
             (replayed.open(), replayed.last_markers())
         );
         self.sealed.push((self.base, end, known.clone()));
-        (self.leader, self.base, self.held) = (lead(self.epoch() + 1, table), end, Vec::new());
+        self.leader = lead(self.epoch() + 1, table);
+        self.base = end;
+        self.held = Vec::new();
     }
 
     /// Commits everything, and returns the responses that waited.
@@ -173,7 +171,7 @@ impl Partition {
         let is_late = self.leader.is_late_marker(order.producer.id, order.serial);
         // A marker that is refused has a newer one before it.
         let is_done = is_late || self.append(header, None, Message::Marked(order)).is_err();
-        is_done.then_some(Message::Marked(order)).into_iter().collect()
+        if is_done { vec![Message::Marked(order)] } else { Vec::new() }
     }
 
     /// Fetches up to `most` offsets of one segment, and drops aborted records as Kafka's clients do.
@@ -196,14 +194,17 @@ impl Partition {
             lists.map(|one| (one.first, one.producer)).collect();
         let mut aborted = BTreeSet::new();
         for (header, value) in &self.log[index(from)..index(to)] {
-            aborted.extend(
-                listed.extract_if(..=header.base_offset, |_, _| true).map(|(_, producer)| producer),
-            );
+            for (_, producer) in listed.extract_if(..=header.base_offset, |_, _| true) {
+                aborted.insert(producer);
+            }
             if header.marker.is_some_and(|marker| marker.ending == Ending::Abort) {
                 aborted.remove(&header.producer_id);
             }
-            let value = value.filter(|_| !aborted.contains(&header.producer_id));
-            self.read.extend(value.map(|value| (header.base_offset, value)));
+            if let Some(value) = value
+                && !aborted.contains(&header.producer_id)
+            {
+                self.read.push((header.base_offset, *value));
+            }
         }
         self.position = to;
         index(to) == self.log.len()

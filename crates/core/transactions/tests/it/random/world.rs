@@ -57,20 +57,19 @@ impl World {
             history: History::default(),
         };
         let log = vec![Record { transactional_id: IDS[0].to_owned(), value: Some(nearly_spent) }];
-        let (network, clients, attempts, told, reached) = Default::default();
         let partitions = (0..PARTITIONS).map(|_| Partition::new()).collect();
         let shard = Shard::new(log, at(0));
         Self {
             chance,
             now: 0,
-            network,
-            clients,
-            attempts,
+            network: Vec::new(),
+            clients: Vec::new(),
+            attempts: Vec::new(),
             shard,
             partitions,
-            told,
+            told: BTreeMap::new(),
             is_healed: false,
-            reached,
+            reached: Reached::default(),
         }
     }
 

@@ -37,9 +37,14 @@ pub(super) fn shown(assignment: Bytes) -> String {
     if assignment.first() != Some(&0) {
         return String::from_utf8_lossy(&assignment).into_owned();
     }
-    let (member, client_id, client_host, metadata) = Default::default();
-    let member =
-        DescribedMember { member, instance: None, client_id, client_host, metadata, assignment };
+    let member = DescribedMember {
+        member: String::new(),
+        instance: None,
+        client_id: String::new(),
+        client_host: String::new(),
+        metadata: Bytes::new(),
+        assignment,
+    };
     member
         .partitions()
         .iter()
