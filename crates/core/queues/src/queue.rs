@@ -49,6 +49,7 @@ pub(crate) struct Receipt {
 impl Queue {
     /// The queue of a new leader. No member holds a record.
     pub fn load(saved: &Saved, now: &Now<'_>) -> Self {
+        let saved = saved.repaired();
         let age_ms = u64::try_from(now.wall.0.saturating_sub(saved.at.0)).unwrap_or(0);
         Self {
             end: saved.end,

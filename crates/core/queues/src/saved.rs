@@ -6,6 +6,8 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 use walrus_types::{Epoch, Offset, TimestampMs, planted};
 
+use crate::rules::UNFINISHED_MAX;
+
 /// A whole queue, with its acquisitions undone. Because it is whole, only the last write counts,
 /// and a repeated write does no harm.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -83,7 +85,7 @@ impl Saved {
             |offsets: &Range<Offset>| offsets.end.min(log.end).since(offsets.start.max(log.start));
         let mut lag = in_log(&(self.end..log.end));
         for run in &self.runs {
-            lag += in_log(&run.offsets);
+            lag = lag.saturating_add(in_log(&run.offsets));
         }
         lag
     }
@@ -105,6 +107,48 @@ impl Saved {
             run.offsets.end = run.offsets.end.min(from);
             !run.offsets.is_empty()
         });
+    }
+
+    /// A copy that meets the invariants of a queue. The bytes come from a disk or from another node,
+    /// so they can be anything. What a queue has saved stays as it is. Of a damaged one no unfinished
+    /// record is skipped, but finished ones may be delivered again.
+    pub(crate) fn repaired(&self) -> Self {
+        let mut sorted = self.runs.clone();
+        sorted.sort_by_key(|run| run.offsets.start);
+        let mut end = self.end.max(Offset::ZERO);
+        let mut room = u64::from(UNFINISHED_MAX);
+        let mut runs: Vec<SavedRun> = Vec::new();
+        for run in sorted {
+            let previous_end = runs.last().map_or(Offset::ZERO, |previous| previous.offsets.end);
+            let start = run.offsets.start.max(previous_end);
+            let room_end = Offset(start.0.saturating_add_unsigned(room));
+            if run.offsets.end > room_end {
+                // The records that have no room count as never delivered.
+                end = end.min(room_end);
+            }
+            let offsets = start..run.offsets.end.min(end);
+            if !offsets.is_empty() {
+                room -= offsets.end.since(offsets.start);
+                runs.push(SavedRun { offsets, ..run });
+            }
+        }
+        Self { epoch: self.epoch, at: self.at, end, runs, totals: self.totals.repaired() }
+    }
+}
+
+impl Totals {
+    /// A copy to which all offsets of a log can still be added without an overflow.
+    fn repaired(self) -> Self {
+        let bounded = |total: u64| total.min(u64::MAX / 2);
+        Self {
+            accepted: bounded(self.accepted),
+            released: bounded(self.released),
+            expired: bounded(self.expired),
+            rejected: bounded(self.rejected),
+            exhausted: bounded(self.exhausted),
+            letters: bounded(self.letters),
+            lost: bounded(self.lost),
+        }
     }
 }
 
@@ -171,5 +215,67 @@ impl Stored {
         self.saved = saved;
         self.serial = serial;
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use walrus_types::UptimeMs;
+
+    use super::*;
+    use crate::{Now, Queue, Rules};
+
+    fn saved(runs: &[(i64, i64)], end: i64) -> Saved {
+        let run = |&(start, end): &(i64, i64)| SavedRun {
+            offsets: Offset(start)..Offset(end),
+            count: 1,
+            due_in_ms: 0,
+            archiving: None,
+        };
+        Saved { end: Offset(end), runs: runs.iter().map(run).collect(), ..Saved::default() }
+    }
+
+    /// What a leader saves after it has loaded `saved`, in a log that begins at `log_start`.
+    fn reloaded(saved: &Saved, log_start: i64) -> Saved {
+        let rules = Rules::default();
+        let now = Now {
+            uptime: UptimeMs(0),
+            wall: saved.at,
+            rules: &rules,
+            readable: Offset(log_start)..Offset(i64::MAX),
+            epoch: saved.epoch,
+        };
+        let mut queue = Queue::load(saved, &now);
+        queue.tick(&now);
+        queue.save(&now)
+    }
+
+    #[test]
+    fn a_damaged_queue_is_loaded_without_skipping_a_record() {
+        for (why, given, expected) in [
+            ("sound", saved(&[(1, 3), (5, 6)], 9), saved(&[(1, 3), (5, 6)], 9)),
+            ("just full", saved(&[(0, 20_000)], 30_000), saved(&[(0, 20_000)], 30_000)),
+            ("unsorted", saved(&[(5, 6), (1, 3)], 9), saved(&[(1, 3), (5, 6)], 9)),
+            ("overlapping", saved(&[(1, 4), (2, 3), (3, 6)], 9), saved(&[(1, 6)], 9)),
+            ("empty", saved(&[(2, 2), (7, 4)], 9), saved(&[], 9)),
+            ("past the end", saved(&[(7, 12), (15, 16)], 9), saved(&[(7, 9)], 9)),
+            ("negative", saved(&[(i64::MIN, 2)], 9), saved(&[(0, 2)], 9)),
+            ("a negative end", saved(&[(1, 2)], i64::MIN), saved(&[], 0)),
+            (
+                "too many records",
+                saved(&[(0, 1), (10, 50_000), (60_000, 60_001)], 70_000),
+                saved(&[(0, 1), (10, 20_009)], 20_009),
+            ),
+        ] {
+            assert_eq!(reloaded(&given, 0), expected, "{why}");
+        }
+    }
+
+    #[test]
+    fn damaged_numbers_do_not_overflow() {
+        let mut damaged = saved(&[(0, i64::MAX); 3], i64::MAX);
+        damaged.totals.lost = u64::MAX;
+        assert_eq!(damaged.lag(Offset::ZERO..Offset(i64::MAX)), u64::MAX);
+        assert_eq!(reloaded(&damaged, 50_000).start(), Offset(50_000));
     }
 }
