@@ -158,8 +158,12 @@ impl Group {
         group.generation = value.generation;
         group.protocol.clone_from(&value.protocol);
         let protocol = value.protocol.as_deref().unwrap_or_default();
-        for one in &value.members {
-            let member = Member::restored(one, protocol, now);
+        for stored in &value.members {
+            // A damaged record can list a member twice, with two instance ids.
+            if group.members.contains_key(&stored.member) {
+                continue;
+            }
+            let member = Member::restored(stored, protocol, now);
             if let Some(instance) = &member.instance {
                 group.instances.insert(instance.clone(), member.id.clone());
             }

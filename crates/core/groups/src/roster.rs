@@ -48,6 +48,8 @@ impl<M: Clone + Default + PartialEq> Roster<M> {
     /// Starts the sessions after all records were read.
     pub(crate) fn resume(&mut self, session_ms: u32, now: UptimeMs) {
         let deadline = UptimeMs(now.0.saturating_add(session_ms.into()));
+        // Only a damaged record has a negative epoch. A member that sent it back would leave.
+        self.epoch = self.epoch.max(0);
         for (id, seat) in &self.seats {
             self.deadlines.insert(id.clone(), deadline);
             // The log can have the record of a member and lack that of its epoch.

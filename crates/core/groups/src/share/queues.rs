@@ -202,7 +202,7 @@ impl ShareGroup {
         }
         for seat in self.roster.seats.values() {
             for id in seat.own.assigned.range(last_queue..).take_while(|id| id.topic == topic.id) {
-                known = known.max(id.partition.0 + 1);
+                known = known.max(id.partition.0.saturating_add(1));
             }
         }
         usize::try_from(known).ok()

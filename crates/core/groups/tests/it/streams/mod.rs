@@ -1,5 +1,6 @@
 //! Streams groups and share groups at their coordinator.
 
+mod damage;
 mod random;
 mod rules;
 mod shard;
