@@ -166,6 +166,7 @@ impl Queue {
         if end > self.end {
             self.runs.push(Run::fresh(self.end..end));
             self.end = end;
+            self.check_run(self.runs.len() - 1);
         }
     }
 
@@ -189,6 +190,7 @@ impl Queue {
             // part if that completes the response.
             self.split(end);
             self.runs[index].lock(&acquisition.demand.member, now);
+            self.check_run(index);
             acquisition.add(&self.runs[index], portion);
         }
     }

@@ -16,6 +16,7 @@ use walrus_types::{Offset, UptimeMs, planted};
 
 use crate::{
     now::Now,
+    rules::UNFINISHED_MAX,
     run::{Run, State, absorb},
     saved::{Cause, Saved, SavedRun, Totals},
 };
@@ -25,6 +26,10 @@ use crate::{
 pub(crate) const RECEIPTS_MAX: usize = 1_024;
 
 /// One share group on one partition, as the partition's leader knows it.
+///
+/// Invariants between events: the runs are not empty, ascend, do not overlap, and lie below `end`;
+/// none is finished; a run with a holder has had a delivery; together they have at most
+/// [`UNFINISHED_MAX`] records; there are at most 1,024 receipts.
 #[derive(Debug, Clone)]
 pub struct Queue {
     /// No record from this offset on has been delivered.
@@ -51,13 +56,15 @@ impl Queue {
     pub fn load(saved: &Saved, now: &Now<'_>) -> Self {
         let saved = saved.repaired();
         let age_ms = u64::try_from(now.wall.0.saturating_sub(saved.at.0)).unwrap_or(0);
-        Self {
+        let queue = Self {
             end: saved.end,
             runs: saved.runs.iter().map(|run| Run::load(run, age_ms, now)).collect(),
             totals: saved.totals,
             serial: 0,
             receipts: VecDeque::new(),
-        }
+        };
+        queue.check();
+        queue
     }
 
     /// What the coordinator stores. Acquisitions are left out, so the failure of a broker uses up
@@ -120,9 +127,7 @@ impl Queue {
         }
         self.runs.retain(|run| run.state != State::Finished);
         self.runs.dedup_by(|next, run| run.absorb(next));
-        let borders = self.runs.iter().flat_map(|run| [run.offsets.start, run.offsets.end]);
-        debug_assert!(borders.chain([self.end]).is_sorted());
-        debug_assert!(self.unfinished() <= crate::UNFINISHED_MAX.into());
+        self.check_after_event();
     }
 
     /// Skips the deleted records that were never delivered. Afterwards each run is either deleted
@@ -166,8 +171,55 @@ impl Queue {
             let second_part = Run { offsets: offset..run.offsets.end, ..run.clone() };
             run.offsets.end = offset;
             self.runs.insert(index, second_part);
+            self.check_run(index);
         }
         index
+    }
+
+    /// Asserts all invariants. Debug builds do this after every event, and so does the simulation.
+    ///
+    /// # Panics
+    /// When one is broken.
+    pub fn check(&self) {
+        self.check_cheaply();
+        for (index, run) in self.runs.iter().enumerate() {
+            self.check_run(index);
+            assert!(run.state != State::Finished, "{run:?} is finished and still there");
+        }
+        let unfinished = self.unfinished();
+        assert!(unfinished <= UNFINISHED_MAX.into(), "{unfinished} records are unfinished");
+    }
+
+    pub(crate) fn check_after_event(&self) {
+        if cfg!(debug_assertions) {
+            self.check();
+        } else {
+            self.check_cheaply();
+        }
+    }
+
+    /// Asserts what takes constant time.
+    fn check_cheaply(&self) {
+        let receipts = self.receipts.len();
+        assert!(receipts <= RECEIPTS_MAX, "{receipts} receipts are kept");
+        if let Some(last) = self.runs.len().checked_sub(1) {
+            self.check_run(last);
+        }
+    }
+
+    /// Asserts that a run is sound, and fits between its neighbours. All builds do this for each run
+    /// that an event adds or locks.
+    pub(crate) fn check_run(&self, index: usize) {
+        let run = &self.runs[index];
+        assert!(!run.offsets.is_empty(), "{run:?} is empty");
+        assert!(run.offsets.end <= self.end, "{run:?} is past the end {}", self.end);
+        assert!(run.holder().is_none() || run.count > 0, "{run:?} is held without a delivery");
+        if let Some(previous) = self.runs[..index].last() {
+            assert!(previous.offsets.end <= run.offsets.start, "{previous:?} reaches into {run:?}");
+        }
+        if let Some(next) = self.runs.get(index + 1) {
+            assert!(run.offsets.end <= next.offsets.start, "{run:?} reaches into {next:?}");
+        }
     }
 }
 
@@ -185,4 +237,77 @@ fn give_up_if_undeliverable(run: &mut Run, totals: &mut Totals, now: &Now<'_>) {
 /// Whether an archived record has to wait for a dead letter.
 fn writes_letters(now: &Now<'_>) -> bool {
     now.rules.letters.is_some() && !planted::is("archived-before-letter")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::panic::catch_unwind;
+
+    use super::*;
+
+    type Damage = fn(&mut Queue);
+
+    /// Offsets 0 and 1 are available, and 5 and 6 are held.
+    fn sound() -> Queue {
+        let state = State::Acquired { by: "a".into(), since: UptimeMs(0), until: UptimeMs(9) };
+        let held = Run { offsets: Offset(5)..Offset(7), count: 1, state };
+        Queue {
+            end: Offset(9),
+            runs: vec![Run::fresh(Offset(0)..Offset(2)), held],
+            totals: Totals::default(),
+            serial: 0,
+            receipts: VecDeque::new(),
+        }
+    }
+
+    /// Asserts that `check` passes the sound queue, and fails with `expected` for a damaged one.
+    #[track_caller]
+    fn assert_caught(check: fn(&Queue), damage: Damage, expected: &str) {
+        let mut queue = sound();
+        check(&queue);
+        damage(&mut queue);
+        let failure = catch_unwind(|| check(&queue)).expect_err(expected);
+        let message = failure.downcast_ref::<String>().unwrap();
+        assert!(message.contains(expected), "{message}");
+    }
+
+    #[test]
+    fn release_builds_catch_a_broken_last_run_and_too_many_receipts() {
+        let too_many_receipts: Damage = |queue| {
+            let receipt = Receipt { offsets: Offset(2)..Offset(3), member: "a".into() };
+            queue.receipts.resize(RECEIPTS_MAX + 1, receipt);
+        };
+        let cases: [(Damage, &str); 5] = [
+            (|queue| queue.runs[1].offsets.end = Offset(5), "is empty"),
+            (|queue| queue.end = Offset(6), "is past the end"),
+            (|queue| queue.runs[1].count = 0, "is held without a delivery"),
+            (|queue| queue.runs.reverse(), "reaches into"),
+            (too_many_receipts, "receipts are kept"),
+        ];
+        for (damage, expected) in cases {
+            assert_caught(Queue::check_cheaply, damage, expected);
+        }
+    }
+
+    #[test]
+    fn the_check_of_a_run_sees_the_next_one() {
+        let overlap: Damage = |queue| queue.runs[0].offsets.end = Offset(6);
+        assert_caught(|queue| queue.check_run(0), overlap, "reaches into");
+    }
+
+    #[test]
+    fn the_whole_check_catches_any_broken_run_and_too_many_records() {
+        let too_many_records: Damage = |queue| {
+            queue.end = Offset(i64::from(UNFINISHED_MAX) + 4);
+            queue.runs[1].offsets.end = queue.end;
+        };
+        let cases: [(Damage, &str); 3] = [
+            (|queue| queue.runs[0].offsets.end = Offset(0), "is empty"),
+            (|queue| queue.runs[0].state = State::Finished, "is finished"),
+            (too_many_records, "20001 records are unfinished"),
+        ];
+        for (damage, expected) in cases {
+            assert_caught(Queue::check, damage, expected);
+        }
+    }
 }

@@ -20,6 +20,7 @@ impl Queue {
                 run.undo_delivery();
             }
         }
+        self.check_after_event();
     }
 
     /// Ends the locks and delays of these records, for an operator. With `revives` the finished
@@ -61,6 +62,7 @@ impl Queue {
         let indexes = self.isolate(&record);
         if indexes.is_empty() {
             self.runs.insert(indexes.start, Run::fresh(record));
+            self.check_run(indexes.start);
         }
     }
 

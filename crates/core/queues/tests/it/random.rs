@@ -90,6 +90,7 @@ impl World<'_> {
         }
         self.now.wall = TimestampMs(self.now.uptime.0.cast_signed());
         self.queue.tick(&self.now);
+        self.queue.check();
         self.compare();
     }
 
