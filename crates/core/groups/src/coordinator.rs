@@ -5,6 +5,7 @@
 //! or when the outcome of an append cannot be known, it calls [`Coordinator::resign`] and loads a
 //! new coordinator from the log. And it calls [`Coordinator::tick`] at [`Coordinator::deadline`].
 
+mod check;
 mod cuts;
 mod typed;
 
@@ -34,7 +35,7 @@ use crate::{
     topics::Topics,
 };
 
-/// Invariants: `offsets` is the total of all groups; a group's `timer` is in `timers`.
+/// Invariants: `offsets` is the total of all groups; `timers` has exactly the `timer` of each group.
 #[derive(Debug)]
 pub struct Coordinator {
     limits: GroupLimits,
@@ -106,9 +107,7 @@ impl Coordinator {
         };
         let done = act(group, &mut context);
         self.offsets = self.offsets - before + group.positions();
-        if cfg!(debug_assertions) {
-            group.check_invariants();
-        }
+        group.check_after_event();
         if group.is_vacant() {
             self.remove(id);
         } else {

@@ -16,6 +16,7 @@
 //! `group/shelf.rs` keep them right when a log is cut, deleted or brought back. A group with the consumer protocol
 //! stays in the phase `Empty`: see `group/consumer.rs`.
 
+mod check;
 mod commit;
 mod consumer;
 mod cuts;
@@ -85,7 +86,9 @@ struct PendingMember {
 }
 
 /// Invariants: `leader`, the values of `instances` and `unsynced` are members; `Empty` and `Dead`
-/// have no members; `Completing` and `Stable` have a `protocol`.
+/// have no members; `Completing` and `Stable` have a `protocol` and a `leader`; only in `Completing`
+/// does a member wait for its assignment; of `members`, `consumers` and `typed`, one at most is in use.
+/// `group/check.rs` asserts them.
 #[derive(Debug)]
 pub(crate) struct Group {
     pub(crate) id: String,
@@ -241,7 +244,7 @@ impl Group {
     }
 
     /// Checks that the request comes from a member of the current generation.
-    fn check(&self, identity: Identity<'_>) -> Result<(), GroupError> {
+    fn check_generation(&self, identity: Identity<'_>) -> Result<(), GroupError> {
         if self.phase == Phase::Dead {
             return Err(GroupError::NotAvailable);
         }
@@ -348,28 +351,6 @@ impl Group {
 
     pub(crate) fn leader(&self) -> Option<&str> {
         self.leader.as_deref()
-    }
-
-    /// Asserts the invariants between events.
-    pub(crate) fn check_invariants(&self) {
-        let is_member = |id: &String| self.members.contains_key(id);
-        assert!(self.leader.iter().all(is_member), "{}: the leader is not a member", self.id);
-        assert!(
-            self.instances.values().all(is_member),
-            "{}: an instance id has no member",
-            self.id
-        );
-        assert!(self.unsynced.iter().all(is_member), "{}: a removed member has to sync", self.id);
-        match self.phase {
-            Phase::Empty | Phase::Dead => assert!(self.members.is_empty(), "{}", self.id),
-            Phase::Completing { .. } | Phase::Stable { .. } => {
-                assert!(self.protocol.is_some() && self.leader.is_some(), "{}", self.id);
-            }
-            Phase::Preparing { .. } => {}
-        }
-        let syncing = self.members.values().any(|member| member.syncing.is_some());
-        let completing = matches!(self.phase, Phase::Completing { .. });
-        assert!(completing || !syncing, "{}: waits for an assignment in {:?}", self.id, self.phase);
     }
 }
 

@@ -9,6 +9,10 @@
 //! response, when the record is committed. Waiting requests and session deadlines are in memory
 //! only. A coordinator that is loaded on another node starts with new sessions.
 //!
+//! The state asserts its invariants after every event. Release builds run each `check_cheaply`,
+//! which makes no pass over members. Debug builds and simulations run each whole `check`. Loaded
+//! records can say anything, so an invariant is only what loading and the events establish themselves.
+//!
 //! Where to read next:
 //!
 //! - [`records`] describes the bytes, and `coordinator.rs` is the interface.
@@ -84,7 +88,26 @@ pub fn partition_of(group: &str, partitions: i32) -> i32 {
 
 #[cfg(test)]
 mod tests {
+    use std::panic::{AssertUnwindSafe, catch_unwind};
+
     use super::*;
+
+    /// Breaks an invariant of some state.
+    pub(crate) type Damage<T> = fn(&mut T);
+
+    /// Asserts that `check` passes the `sound` state, and fails after each damage with its text.
+    #[track_caller]
+    pub(crate) fn assert_caught<T>(sound: fn() -> T, check: fn(&T), cases: &[(Damage<T>, &str)]) {
+        for (damage, expected) in cases {
+            let mut state = sound();
+            check(&state);
+            damage(&mut state);
+            let failure = catch_unwind(AssertUnwindSafe(|| check(&state))).expect_err(expected);
+            let formatted = failure.downcast_ref::<String>().map(String::as_str);
+            let message = formatted.or(failure.downcast_ref::<&str>().copied()).unwrap();
+            assert!(message.contains(expected), "{message}");
+        }
+    }
 
     #[test]
     fn a_group_is_hashed_as_java_does() {

@@ -159,4 +159,36 @@ impl Offsets {
             partitions.iter().map(move |(partition, offset)| (topic.as_str(), *partition, offset))
         })
     }
+
+    /// Asserts the invariant.
+    pub(crate) fn check(&self) {
+        let mut count = 0;
+        for (topic, partitions) in &self.topics {
+            assert!(!partitions.is_empty(), "the topic {topic} is listed without offsets");
+            count += partitions.len();
+        }
+        assert!(count == self.count, "{count} offsets are counted as {}", self.count);
+        for (named, pending) in &self.pending {
+            assert!(!pending.is_empty(), "{named:?} is listed without a transaction");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::assert_caught;
+
+    #[test]
+    fn the_check_catches_a_wrong_count_and_empty_entries() {
+        assert_caught(
+            Offsets::default,
+            Offsets::check,
+            &[
+                (|offsets| offsets.count = 1, "0 offsets are counted as 1"),
+                (|offsets| offsets.topics = [("t".into(), [].into())].into(), "without offsets"),
+                (|offsets| offsets.pending = [(("t".into(), 0), vec![])].into(), "a transaction"),
+            ],
+        );
+    }
 }

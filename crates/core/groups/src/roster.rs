@@ -17,6 +17,9 @@ use crate::{
 };
 
 /// The members of a group. `M` is what the type of the group stores about each of them.
+///
+/// Invariants between events: `target_epoch <= epoch`; no member epoch is above `epoch`; `seats` and
+/// `deadlines` have the same members.
 #[derive(Debug, Default)]
 pub(crate) struct Roster<M> {
     /// The group epoch. It rises when members, subscriptions or topics change.
@@ -134,6 +137,7 @@ impl<M: Clone + Default + PartialEq> Roster<M> {
         if self.seats.get(id) != Some(seat) {
             self.seats.insert(id.to_owned(), seat.clone());
             self.unsaved.insert(Part::Member(id.to_owned()));
+            self.check_seat(id, seat);
         }
     }
 
@@ -198,6 +202,34 @@ impl<M: Clone + Default + PartialEq> Roster<M> {
         });
         members.collect()
     }
+
+    /// Asserts all invariants.
+    pub(crate) fn check(&self) {
+        self.check_cheaply();
+        for (id, seat) in &self.seats {
+            self.check_seat(id, seat);
+        }
+    }
+
+    /// Asserts what takes constant time.
+    pub(crate) fn check_cheaply(&self) {
+        let Self { epoch, target_epoch, .. } = self;
+        assert!(target_epoch <= epoch, "the targets have epoch {target_epoch}, the group {epoch}");
+        let members = self.seats.len();
+        let sessions = self.deadlines.len();
+        assert!(members == sessions, "{members} members have {sessions} sessions");
+    }
+
+    /// All builds assert this for each seat that changes.
+    fn check_seat(&self, id: &str, seat: &Seat<M>) {
+        assert!(self.deadlines.contains_key(id), "member {id} has no session");
+        assert!(
+            seat.epoch <= self.epoch,
+            "member {id} has epoch {}, the group {}",
+            seat.epoch,
+            self.epoch
+        );
+    }
 }
 
 impl<M> Seat<M> {
@@ -213,5 +245,49 @@ impl<M> Seat<M> {
             self.previous_epoch = self.epoch;
             self.epoch = epoch;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::assert_caught;
+
+    /// A loaded roster with the member `a`. The group epoch is 4.
+    fn sound() -> Roster<()> {
+        let mut roster = Roster::default();
+        roster.replay("a".into(), Some(Box::new(Seat { epoch: 3, ..Seat::default() })));
+        roster.resume(1_000, UptimeMs(0));
+        roster
+    }
+
+    #[test]
+    fn release_builds_catch_targets_from_the_future_and_a_lost_session() {
+        assert_caught(
+            sound,
+            Roster::check_cheaply,
+            &[
+                (|roster| roster.target_epoch = 5, "the targets have epoch 5"),
+                (|roster| roster.deadlines.clear(), "1 members have 0 sessions"),
+            ],
+        );
+    }
+
+    #[test]
+    fn the_whole_check_catches_any_broken_seat() {
+        assert_caught(
+            sound,
+            Roster::check,
+            &[
+                (|roster| roster.epoch = 2, "member a has epoch 3"),
+                (|roster| roster.deadlines = [("b".into(), UptimeMs(0))].into(), "has no session"),
+            ],
+        );
+    }
+
+    #[test]
+    #[should_panic(expected = "member a has epoch 5")]
+    fn a_seat_is_checked_when_it_changes() {
+        sound().put("a", &Seat { epoch: 5, ..Seat::default() });
     }
 }

@@ -180,4 +180,20 @@ impl Typed {
             },
         }
     }
+
+    /// Asserts all invariants.
+    pub(crate) fn check(&self) {
+        match self {
+            Self::Share(share) => share.check(),
+            Self::Streams(streams) => streams.check(),
+        }
+    }
+
+    /// Asserts what takes constant time.
+    pub(crate) fn check_cheaply(&self) {
+        match self {
+            Self::Share(share) => share.check_cheaply(),
+            Self::Streams(streams) => streams.check_cheaply(),
+        }
+    }
 }

@@ -40,8 +40,12 @@ const PATTERNS_EVERY_MS: u64 = 4_000;
 const SMALL_GROUP: usize = 32;
 const TARGET_EVERY_MS: u64 = 500;
 
-/// Invariants: `owners` has every partition that a member has or is giving up; `instances` has the
-/// static members; `deadlines` has one entry for each member.
+/// Invariants: `target_epoch <= epoch`; `deadlines` has one entry for each member; each entry of
+/// `owners` names a member that has the partition or is giving it up; each entry of `instances` names
+/// the member with that instance id.
+///
+/// These two maps have all partitions and static members, unless the loaded records gave one to two
+/// members.
 #[derive(Debug)]
 pub(crate) struct Consumers {
     /// Rises when members, subscriptions or topics change.
@@ -335,5 +339,81 @@ impl Consumers {
                 value: member.map(Consumer::assignment),
             },
         ]
+    }
+
+    /// Asserts all invariants.
+    pub(crate) fn check(&self) {
+        self.check_cheaply();
+        for (deadline, id) in &self.deadlines {
+            let own = self.members.get(id).map(Consumer::deadline);
+            assert!(
+                own == Some(*deadline),
+                "member {id} has the deadline {own:?}, not {deadline:?}"
+            );
+        }
+        for (partition, id) in &self.owners {
+            let owns = self.members.get(id).is_some_and(|member| {
+                member.assigned.contains_key(partition) || member.revoking.contains_key(partition)
+            });
+            assert!(owns, "member {id} does not own {partition}");
+        }
+        for (instance, id) in &self.instances {
+            let own = self.members.get(id).and_then(|member| member.value.instance.as_ref());
+            assert!(own == Some(instance), "member {id} is not the instance {instance}");
+        }
+    }
+
+    /// Asserts what takes constant time.
+    pub(crate) fn check_cheaply(&self) {
+        let Self { epoch, target_epoch, .. } = self;
+        assert!(target_epoch <= epoch, "the targets have epoch {target_epoch}, the group {epoch}");
+        let members = self.members.len();
+        let deadlines = self.deadlines.len();
+        assert!(members == deadlines, "{members} members have {deadlines} deadlines");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::assert_caught;
+
+    /// The static member `a` has one partition.
+    fn sound() -> Consumers {
+        let mut member = Consumer::default();
+        member.value.instance = Some("i".into());
+        member.assigned.insert(TopicPartition::default(), 1);
+        let mut consumers = Consumers::after(1, TimestampMs(0));
+        consumers.insert("a".into(), member);
+        consumers
+    }
+
+    fn member(consumers: &mut Consumers) -> &mut Consumer {
+        consumers.members.get_mut("a").unwrap()
+    }
+
+    #[test]
+    fn release_builds_catch_targets_from_the_future_and_a_lost_deadline() {
+        assert_caught(
+            sound,
+            Consumers::check_cheaply,
+            &[
+                (|group| group.target_epoch = 2, "the targets have epoch 2"),
+                (|group| group.deadlines.clear(), "1 members have 0 deadlines"),
+            ],
+        );
+    }
+
+    #[test]
+    fn the_whole_check_catches_a_member_that_has_changed_without_the_maps() {
+        assert_caught(
+            sound,
+            Consumers::check,
+            &[
+                (|group| member(group).renew(1_000, UptimeMs(0)), "has the deadline"),
+                (|group| member(group).assigned.clear(), "does not own"),
+                (|group| member(group).value.instance = None, "is not the instance"),
+            ],
+        );
     }
 }

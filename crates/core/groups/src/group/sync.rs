@@ -53,7 +53,7 @@ impl Group {
     }
 
     fn check_sync(&self, sync: &Sync) -> Result<(), GroupError> {
-        self.check(sync.identity())?;
+        self.check_generation(sync.identity())?;
         let differs = |said: &Option<String>, is: &Option<String>| said.is_some() && said != is;
         if differs(&sync.protocol_type, &self.protocol_type)
             || differs(&sync.protocol, &self.protocol)
@@ -142,7 +142,7 @@ impl Group {
         if let Some(consumers) = &mut self.consumers {
             return consumers.classic_heartbeat(identity, now);
         }
-        self.check(identity)?;
+        self.check_generation(identity)?;
         let member = self.members.get_mut(identity.member).expect("it was checked");
         member.renew_session(now);
         match self.phase {

@@ -22,6 +22,8 @@ use crate::{
 };
 
 /// A share group at its coordinator.
+///
+/// Invariant: the targets together have exactly the partitions of `topics`.
 #[derive(Debug, Default)]
 pub(crate) struct ShareGroup {
     pub roster: Roster<Sharer>,
@@ -170,5 +172,60 @@ impl ShareGroup {
             target_epoch: self.roster.target_epoch,
             members: self.roster.seats.clone(),
         }
+    }
+
+    /// Asserts all invariants.
+    pub(crate) fn check(&self) {
+        self.roster.check();
+        let existing: BTreeSet<TopicPartition> =
+            self.topics.values().copied().flat_map(partitions).collect();
+        let targeted: BTreeSet<TopicPartition> = self.targets.values().flatten().copied().collect();
+        let unread = existing.difference(&targeted).next();
+        assert!(unread.is_none(), "no target has {unread:?}");
+        let unknown = targeted.difference(&existing).next();
+        assert!(unknown.is_none(), "a target has {unknown:?}, which no member subscribes to");
+    }
+
+    /// Asserts what takes constant time.
+    pub(crate) fn check_cheaply(&self) {
+        self.roster.check_cheaply();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use walrus_types::TopicId;
+
+    use super::*;
+    use crate::tests::assert_caught;
+
+    fn sound() -> ShareGroup {
+        let topic = TopicShape { id: TopicId::from_bytes([1; 16]), partitions: 2 };
+        ShareGroup {
+            topics: [("t".into(), topic)].into(),
+            targets: [("a".into(), partitions(topic).collect())].into(),
+            ..ShareGroup::default()
+        }
+    }
+
+    #[test]
+    fn release_builds_catch_a_broken_roster() {
+        assert_caught(
+            sound,
+            ShareGroup::check_cheaply,
+            &[(|group| group.roster.target_epoch = 1, "the targets have epoch 1")],
+        );
+    }
+
+    #[test]
+    fn the_whole_check_catches_targets_that_differ_from_the_topics() {
+        assert_caught(
+            sound,
+            ShareGroup::check,
+            &[
+                (|group| group.targets.clear(), "no target has"),
+                (|group| group.topics.clear(), "which no member subscribes to"),
+            ],
+        );
     }
 }

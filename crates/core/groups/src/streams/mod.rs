@@ -31,11 +31,18 @@ use self::{
 };
 use crate::{
     in_flight::Context,
-    records::{Part, Task, Thread, TypedRecord},
+    records::{Part, Role, Task, Thread, TypedRecord},
     roster::Roster,
 };
 
 /// A Streams group at its coordinator. Only `roster`, `topology` and `shut_down_by` are written.
+///
+/// Invariants: a layout with an obstacle has no tasks; the targets have only tasks of the layout,
+/// and each is active in one target at most.
+///
+/// The same does not hold for the tasks that the members have. After a refused append the log can
+/// show a task at its old thread and at its new one, and a thread can name another process at any
+/// time. The simulation checks what the threads really run.
 #[derive(Debug, Default)]
 pub(crate) struct StreamsGroup {
     pub roster: Roster<Thread>,
@@ -129,5 +136,71 @@ impl StreamsGroup {
             }
             Part::Queue(_) => None,
         }
+    }
+
+    /// Asserts all invariants.
+    pub(crate) fn check(&self) {
+        self.check_cheaply();
+        self.roster.check();
+        let mut active = BTreeSet::new();
+        for (task, role) in self.targets.values().flatten() {
+            assert!(self.layout.tasks.contains(task), "a target has the unknown {task:?}");
+            if *role == Role::Active {
+                assert!(active.insert(task), "{task:?} is active in two targets");
+            }
+        }
+    }
+
+    /// Asserts what takes constant time.
+    pub(crate) fn check_cheaply(&self) {
+        self.roster.check_cheaply();
+        if let Some(obstacle) = &self.layout.obstacle {
+            assert!(self.layout.tasks.is_empty(), "there are tasks although {obstacle}");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{layout::Obstacle, *};
+    use crate::tests::{Damage, assert_caught};
+
+    const TASK: Task = Task { partition: 0, subtopology: 0 };
+
+    /// The only task is active at `a`, and has a standby at `b`.
+    fn sound() -> StreamsGroup {
+        let target = |id: &str, role| (id.to_owned(), Tasks::from([(TASK, role)]));
+        StreamsGroup {
+            layout: Layout { tasks: [TASK].into(), ..Layout::default() },
+            targets: [target("a", Role::Active), target("b", Role::Standby)].into(),
+            ..StreamsGroup::default()
+        }
+    }
+
+    #[test]
+    fn release_builds_catch_tasks_beside_an_obstacle_and_a_broken_roster() {
+        assert_caught(
+            sound,
+            StreamsGroup::check_cheaply,
+            &[
+                (|group| group.layout.obstacle = Some(Obstacle::TooManyTasks), "there are tasks"),
+                (|group| group.roster.target_epoch = 1, "the targets have epoch 1"),
+            ],
+        );
+    }
+
+    #[test]
+    fn the_whole_check_catches_broken_targets() {
+        let active_twice: Damage<StreamsGroup> = |group| {
+            group.targets.insert("b".into(), [(TASK, Role::Active)].into());
+        };
+        assert_caught(
+            sound,
+            StreamsGroup::check,
+            &[
+                (|group| group.layout.tasks.clear(), "a target has the unknown"),
+                (active_twice, "is active in two targets"),
+            ],
+        );
     }
 }

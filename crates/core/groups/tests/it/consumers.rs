@@ -101,6 +101,7 @@ impl World {
             self.coordinator.appended(id, outcome, at(self.now), &mut out);
         }
         self.carry_out(out);
+        self.coordinator.check();
         let read: Vec<_> = self.members.iter().flat_map(|member| &member.reads).collect();
         assert_eq!(
             read.iter().collect::<BTreeSet<_>>().len(),

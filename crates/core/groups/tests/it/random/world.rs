@@ -138,6 +138,7 @@ impl World {
             98 => self.client_fault(),
             _ => {}
         }
+        self.leader.coordinator.check();
         self.check_offsets();
     }
 

@@ -73,6 +73,7 @@ impl Shard {
                 }
             }
         }
+        self.coordinator.check();
         last
     }
 
