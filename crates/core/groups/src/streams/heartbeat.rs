@@ -119,9 +119,8 @@ impl StreamsGroup {
 
     /// The tasks that the sender of a request runs. Those of unknown subtopologies are left out.
     fn running(&self, request: &HeartbeatRequest) -> Running {
-        let (Some(active), Some(standby)) = (&request.active, &request.standby) else {
-            return Running::Unknown;
-        };
+        let Some(active) = &request.active else { return Running::Unknown };
+        let Some(standby) = &request.standby else { return Running::Unknown };
         let ids = self.topology.subtopologies.iter().map(|subtopology| &subtopology.id);
         let indexes: BTreeMap<&String, usize> = ids.zip(0..).collect();
         let mut tasks = BTreeSet::new();

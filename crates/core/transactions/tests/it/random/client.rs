@@ -99,7 +99,8 @@ impl Client {
             return;
         }
         if let Some(next) = result.ok().flatten().filter(|next| *next != self.producer) {
-            (self.producer, self.sequences) = (next, [0; PARTITIONS]);
+            self.producer = next;
+            self.sequences = [0; PARTITIONS];
         }
         self.step = match (self.step, result) {
             (step, Err(TransactionError::Concurrent)) => step,
