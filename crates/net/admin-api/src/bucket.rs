@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use walrus_types::{NodeId, Offset, PartitionIndex, TimestampMs};
 
-use crate::{ApiError, cut::PlannedCut, document::Kind};
+use crate::{ApiError, cut::PlannedCut, kind};
 
 /// Topics in the view of one node, at most.
 pub const EXPOSED_MAX: usize = 100;
@@ -32,9 +32,7 @@ pub struct BucketStatus {
     pub nodes: Vec<NodeBucket>,
 }
 
-impl Kind for BucketStatus {
-    const KIND: &'static str = "BucketStatus";
-}
+kind!(BucketStatus, "BucketStatus");
 
 /// Segments with their size.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
@@ -220,9 +218,7 @@ pub struct BucketTask {
     pub error: Option<ApiError>,
 }
 
-impl Kind for BucketTask {
-    const KIND: &'static str = "BucketTask";
-}
+kind!(BucketTask, "BucketTask");
 
 /// What a restore or a fork gets back.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]

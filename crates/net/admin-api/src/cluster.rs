@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 use walrus_types::{BrokerEpoch, NodeId, StorageId, limits::VOTERS_MAX};
 
 use crate::{
-    document::Kind, features::first_level, finding::Finding, gc::RetentionPause, node::Node,
+    features::first_level, finding::Finding, gc::RetentionPause, kind, node::Node,
     scrub::DamagedSegment, transaction::HangingTransaction,
 };
 
@@ -75,9 +75,7 @@ pub struct SelfStatus {
     pub troubles: Vec<Finding>,
 }
 
-impl Kind for SelfStatus {
-    const KIND: &'static str = "Self";
-}
+kind!(SelfStatus, "Self");
 
 /// `GET /healthz` and `GET /readyz`: the state of the node, without a login.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -89,9 +87,7 @@ pub struct Readiness {
     pub reason: Option<String>,
 }
 
-impl Kind for Readiness {
-    const KIND: &'static str = "Readiness";
-}
+kind!(Readiness, "Readiness");
 
 /// The identity of a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -221,9 +217,7 @@ pub struct ClusterStatus {
     pub feature_level: u16,
 }
 
-impl Kind for ClusterStatus {
-    const KIND: &'static str = "ClusterStatus";
-}
+kind!(ClusterStatus, "ClusterStatus");
 
 impl ClusterStatus {
     /// Nodes that were not removed.
@@ -260,6 +254,4 @@ pub struct FormAnswer {
     pub cluster: Option<String>,
 }
 
-impl Kind for FormAnswer {
-    const KIND: &'static str = "Form";
-}
+kind!(FormAnswer, "Form");

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use walrus_types::NodeId;
 
-use crate::{document::Kind, group::Missing};
+use crate::{group::Missing, kind};
 
 /// Connections in one page, at most.
 pub const CLIENTS_PAGE_MAX: usize = 1_000;
@@ -29,9 +29,7 @@ pub struct ClientList {
     pub usage: Vec<crate::usage::ClientUsage>,
 }
 
-impl Kind for ClientList {
-    const KIND: &'static str = "ClientList";
-}
+kind!(ClientList, "ClientList");
 
 /// A client connection.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

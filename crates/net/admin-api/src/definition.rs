@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use walrus_types::NodeId;
 
-use crate::{document::Kind, group::Missing, in_shell, security::Rule};
+use crate::{group::Missing, in_shell, kind, security::Rule};
 
 /// The name in a quota for each user, client id or address without a quota of its own.
 pub const DEFAULT_NAME: &str = "<default>";
@@ -34,9 +34,7 @@ pub struct Definition {
     pub left_out: Vec<String>,
 }
 
-impl Kind for Definition {
-    const KIND: &'static str = "Definition";
-}
+kind!(Definition, "Definition");
 
 /// A topic. A missing number is the default for a new topic, and stays as it is for another one.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -116,9 +114,7 @@ pub struct SettingList {
     pub missing: Vec<Missing>,
 }
 
-impl Kind for SettingList {
-    const KIND: &'static str = "SettingList";
-}
+kind!(SettingList, "SettingList");
 
 /// The value of a setting on some nodes.
 #[derive(

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use walrus_types::NodeId;
 
-use crate::Kind;
+use crate::kind;
 
 /// The most disks of one node.
 pub const DISKS_MAX: usize = 64;
@@ -115,10 +115,5 @@ pub struct DiskChanged {
     pub cuts: Vec<crate::cut::PlannedCut>,
 }
 
-impl Kind for DiskList {
-    const KIND: &'static str = "DiskList";
-}
-
-impl Kind for DiskChanged {
-    const KIND: &'static str = "DiskChanged";
-}
+kind!(DiskList, "DiskList");
+kind!(DiskChanged, "DiskChanged");

@@ -11,6 +11,18 @@ pub trait Kind {
     const KIND: &'static str;
 }
 
+/// Implements [`Kind`] for a document: `kind!(GroupStatus, "Group");`.
+///
+/// The name is spelled out because clients check it, so it must stay when the type is renamed.
+#[macro_export]
+macro_rules! kind {
+    ($document:ty, $name:literal) => {
+        impl $crate::Kind for $document {
+            const KIND: &'static str = $name;
+        }
+    };
+}
+
 /// A document in its envelope, as it is sent.
 #[derive(Debug, Serialize)]
 pub struct Document<'a, T> {

@@ -10,8 +10,7 @@ use walrus_types::{NodeId, Offset, PartitionIndex};
 use crate::{
     ApiError,
     definition::{QuotaEntity, TopicDefinition, UserDefinition},
-    document::Kind,
-    in_shell,
+    in_shell, kind,
     plan::Danger,
     security::Rule,
 };
@@ -252,9 +251,7 @@ pub struct EditPlan {
     pub losses: BTreeMap<String, RecordLoss>,
 }
 
-impl Kind for EditPlan {
-    const KIND: &'static str = "EditPlan";
-}
+kind!(EditPlan, "EditPlan");
 
 /// Deleted records of a topic. They are counted as offsets, with transaction markers and gaps.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -273,6 +270,4 @@ pub struct Edited {
     pub changes: Vec<String>,
 }
 
-impl Kind for Edited {
-    const KIND: &'static str = "Edited";
-}
+kind!(Edited, "Edited");

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use walrus_types::NodeId;
 
-use crate::document::Kind;
+use crate::kind;
 
 /// The level of versions that report none.
 #[must_use]
@@ -30,9 +30,7 @@ pub struct ClusterFeatures {
     pub nodes: Vec<NodeFeatures>,
 }
 
-impl Kind for ClusterFeatures {
-    const KIND: &'static str = "ClusterFeatures";
-}
+kind!(ClusterFeatures, "ClusterFeatures");
 
 /// The version of a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use walrus_types::{Epoch, NodeId, Offset, PartitionIndex, TimestampMs};
 
-use crate::{compaction::CompactionView, document::Kind};
+use crate::{compaction::CompactionView, kind};
 
 /// Segments in [`GcView::held`], at most. `held_more` counts the others.
 pub const HELD_MAX: usize = 64;
@@ -112,9 +112,7 @@ pub struct Resumed {
     pub pause: Option<RetentionPause>,
 }
 
-impl Kind for Resumed {
-    const KIND: &'static str = "RetentionResumed";
-}
+kind!(Resumed, "RetentionResumed");
 
 /// A segment that was removed from its partition and that something still uses.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -268,9 +266,7 @@ pub struct GcStatus {
     pub items: Vec<NodeGc>,
 }
 
-impl Kind for GcStatus {
-    const KIND: &'static str = "GcStatus";
-}
+kind!(GcStatus, "GcStatus");
 
 /// Segment deletion and disk space of one node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

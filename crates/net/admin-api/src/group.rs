@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use walrus_types::{NodeId, Offset, PartitionIndex, TimestampMs};
 
-use crate::{document::Kind, finding::Finding, queue::QueueStatus, transaction::Hold};
+use crate::{finding::Finding, kind, queue::QueueStatus, transaction::Hold};
 
 /// Groups in one page, at most.
 pub const GROUPS_PAGE_MAX: usize = 1_000;
@@ -77,9 +77,7 @@ pub struct GroupList {
     pub missing: Vec<Missing>,
 }
 
-impl Kind for GroupList {
-    const KIND: &'static str = "GroupList";
-}
+kind!(GroupList, "GroupList");
 
 /// A member of a group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -218,9 +216,7 @@ pub struct GroupStatus {
     pub not_ready: Option<String>,
 }
 
-impl Kind for GroupStatus {
-    const KIND: &'static str = "Group";
-}
+kind!(GroupStatus, "Group");
 
 impl GroupStatus {
     pub fn is_share_group(&self) -> bool {

@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 use walrus_types::NodeId;
 
 pub use crate::finding::{Finding, Severity, count};
-use crate::{cluster::SelfStatus, document::Kind, gc::RetentionPause};
+use crate::{cluster::SelfStatus, gc::RetentionPause, kind};
 
 /// The health of the cluster in one word.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -111,6 +111,4 @@ pub struct ClusterHealth {
     pub troubles: Vec<Finding>,
 }
 
-impl Kind for ClusterHealth {
-    const KIND: &'static str = "ClusterHealth";
-}
+kind!(ClusterHealth, "ClusterHealth");

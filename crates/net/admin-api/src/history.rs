@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use walrus_types::TimestampMs;
 
-use crate::document::Kind;
+use crate::kind;
 
 /// `GET /v1/self/history`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -13,9 +13,7 @@ pub struct History {
     pub parts: Vec<TimestampMs>,
 }
 
-impl Kind for History {
-    const KIND: &'static str = "History";
-}
+kind!(History, "History");
 
 /// `GET /v1/self/history/{part}`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -24,9 +22,7 @@ pub struct HistoryPart {
     pub recording_base64: String,
 }
 
-impl Kind for HistoryPart {
-    const KIND: &'static str = "HistoryPart";
-}
+kind!(HistoryPart, "HistoryPart");
 
 /// `GET /v1/self/diagnostics`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -37,6 +33,4 @@ pub struct Diagnostics {
     pub log: String,
 }
 
-impl Kind for Diagnostics {
-    const KIND: &'static str = "Diagnostics";
-}
+kind!(Diagnostics, "Diagnostics");

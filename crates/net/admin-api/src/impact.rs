@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use walrus_types::NodeId;
 
-use crate::document::Kind;
+use crate::kind;
 
 /// `GET /v1/impact`. The lists have one sentence for each kind of trouble.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -20,6 +20,4 @@ pub struct NodeImpact {
     pub notes: Vec<String>,
 }
 
-impl Kind for NodeImpact {
-    const KIND: &'static str = "NodeImpact";
-}
+kind!(NodeImpact, "NodeImpact");

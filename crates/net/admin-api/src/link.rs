@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use walrus_types::{Offset, TimestampMs};
 
-use crate::{Kind, finding::Finding, group::Missing};
+use crate::{finding::Finding, group::Missing, kind};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LinkList {
@@ -197,10 +197,5 @@ pub struct LinkPlan {
     pub is_done: bool,
 }
 
-impl Kind for LinkList {
-    const KIND: &'static str = "LinkList";
-}
-
-impl Kind for LinkPlan {
-    const KIND: &'static str = "LinkPlan";
-}
+kind!(LinkList, "LinkList");
+kind!(LinkPlan, "LinkPlan");

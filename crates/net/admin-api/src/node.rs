@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use walrus_types::{BrokerEpoch, NodeId, StorageId};
 
-use crate::document::Kind;
+use crate::kind;
 
 /// The state of a node in the metadata.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -132,9 +132,7 @@ pub struct NodeList {
     pub items: Vec<Node>,
 }
 
-impl Kind for NodeList {
-    const KIND: &'static str = "NodeList";
-}
+kind!(NodeList, "NodeList");
 
 /// A change of a node's state by an operator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

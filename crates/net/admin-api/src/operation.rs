@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use walrus_types::{OperationId, PlanId, TimestampMs};
 
-use crate::{document::Kind, error::ApiError};
+use crate::{error::ApiError, kind};
 
 /// The state of an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -77,9 +77,7 @@ impl Operation {
     }
 }
 
-impl Kind for Operation {
-    const KIND: &'static str = "Operation";
-}
+kind!(Operation, "Operation");
 
 /// `GET /v1/operations`: running operations and the last finished ones, newest first.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -89,9 +87,7 @@ pub struct OperationList {
     pub items: Vec<Operation>,
 }
 
-impl Kind for OperationList {
-    const KIND: &'static str = "OperationList";
-}
+kind!(OperationList, "OperationList");
 
 /// `POST /v1/operations/{operation}/cancel`. Steps that were done are not undone. A node that was
 /// being drained becomes active again.

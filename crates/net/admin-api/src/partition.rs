@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use walrus_types::{Epoch, NodeId, Offset, PartitionIndex, TimestampMs};
 
-use crate::document::Kind;
+use crate::kind;
 
 /// Partitions in one page, at most.
 pub const PAGE_MAX: usize = 1_000;
@@ -44,9 +44,7 @@ pub struct PartitionList {
     pub next: Option<String>,
 }
 
-impl Kind for PartitionList {
-    const KIND: &'static str = "PartitionList";
-}
+kind!(PartitionList, "PartitionList");
 
 /// A segment of a partition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -130,9 +128,7 @@ pub struct Gap {
     pub to: Offset,
 }
 
-impl Kind for Chain {
-    const KIND: &'static str = "SegmentChain";
-}
+kind!(Chain, "SegmentChain");
 
 /// Failing partitions in a document, at most.
 pub const FAILING_LISTED_MAX: usize = 100;

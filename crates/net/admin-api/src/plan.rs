@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use walrus_types::{NodeId, PartitionIndex, PlanId, TimestampMs};
 
-use crate::{cut::PlannedCut, document::Kind, error::ApiError};
+use crate::{cut::PlannedCut, error::ApiError, kind};
 
 /// How long a plan can be run after it was made. Running it checks it again.
 pub const PLAN_LIVES_MS: u64 = 300_000;
@@ -247,9 +247,7 @@ pub struct Plan {
     pub command: String,
 }
 
-impl Kind for Plan {
-    const KIND: &'static str = "Plan";
-}
+kind!(Plan, "Plan");
 
 /// The effects of a plan in numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]

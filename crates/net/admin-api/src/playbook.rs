@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use walrus_types::{NodeId, TimestampMs};
 
-use crate::document::Kind;
+use crate::kind;
 
 /// Runs that a node keeps. The oldest finished ones are dropped first.
 pub const RUNS_MAX: usize = 100;
@@ -220,13 +220,8 @@ pub struct PlaybookList {
     pub items: Vec<PlaybookRun>,
 }
 
-impl Kind for PlaybookRun {
-    const KIND: &'static str = "PlaybookRun";
-}
-
-impl Kind for PlaybookList {
-    const KIND: &'static str = "PlaybookList";
-}
+kind!(PlaybookRun, "PlaybookRun");
+kind!(PlaybookList, "PlaybookList");
 
 impl PlaybookRun {
     /// Shortens a report to the limits of a node, so that a long report is not rejected.

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use walrus_types::{Offset, PartitionIndex};
 
-use crate::{document::Kind, finding::lasting};
+use crate::{finding::lasting, kind};
 
 /// How the headers of a dead letter begin.
 pub const LETTER_HEADER: &str = "__dlq.errors.";
@@ -71,9 +71,7 @@ pub struct Redelivery {
     pub finished: bool,
 }
 
-impl Kind for Redelivery {
-    const KIND: &'static str = "Redelivery";
-}
+kind!(Redelivery, "Redelivery");
 
 impl QueueStatus {
     pub const fn totals(&self) -> [(&'static str, u64); 7] {

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use walrus_types::{NodeId, StorageId};
 
-use crate::document::Kind;
+use crate::kind;
 
 /// A node of the metadata quorum.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -53,6 +53,4 @@ pub struct RaftStatus {
     pub silent_ms: Option<u64>,
 }
 
-impl Kind for RaftStatus {
-    const KIND: &'static str = "RaftStatus";
-}
+kind!(RaftStatus, "RaftStatus");

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::{Kind, edit::Edit};
+use crate::{edit::Edit, kind};
 
 /// `POST /v1/schemas`: a request of the registry's REST API, with the login of the admin port.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -24,9 +24,7 @@ pub struct RegistryResponse {
     pub body: String,
 }
 
-impl Kind for RegistryResponse {
-    const KIND: &'static str = "RegistryResponse";
-}
+kind!(RegistryResponse, "RegistryResponse");
 
 /// By subject. The config of the registry has the empty name, and that of a context `:.NAME:`.
 pub type Subjects = BTreeMap<String, SubjectDefinition>;

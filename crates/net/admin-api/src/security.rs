@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 use walrus_types::AclName;
 use walrus_types::TimestampMs;
 
-use crate::document::Kind;
+use crate::kind;
 
 /// `GET /v1/users`: users with a password or a role. Users who log in with a certificate are listed
 /// only if they have a role.
@@ -19,9 +19,7 @@ pub struct UserList {
     pub tls: bool,
 }
 
-impl Kind for UserList {
-    const KIND: &'static str = "UserList";
-}
+kind!(UserList, "UserList");
 
 /// A user.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -35,9 +33,7 @@ pub struct User {
     pub role: Option<String>,
 }
 
-impl Kind for User {
-    const KIND: &'static str = "User";
-}
+kind!(User, "User");
 
 /// Creates or changes a user. What is missing stays as it is.
 #[derive(Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
@@ -114,9 +110,7 @@ pub struct RuleList {
     pub items: Vec<Rule>,
 }
 
-impl Kind for RuleList {
-    const KIND: &'static str = "RuleList";
-}
+kind!(RuleList, "RuleList");
 
 /// Adds and removes rules.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
@@ -137,9 +131,7 @@ pub struct RulesChanged {
     pub removed: u64,
 }
 
-impl Kind for RulesChanged {
-    const KIND: &'static str = "RulesChanged";
-}
+kind!(RulesChanged, "RulesChanged");
 
 /// Asks whether somebody may do something.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -165,9 +157,7 @@ pub struct RuleDecision {
     pub rule: Option<Rule>,
 }
 
-impl Kind for RuleDecision {
-    const KIND: &'static str = "RuleDecision";
-}
+kind!(RuleDecision, "RuleDecision");
 
 /// `GET /v1/tokens`: tokens of the admin API, without their secrets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -175,9 +165,7 @@ pub struct TokenList {
     pub items: Vec<Token>,
 }
 
-impl Kind for TokenList {
-    const KIND: &'static str = "TokenList";
-}
+kind!(TokenList, "TokenList");
 
 /// A token.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -198,9 +186,7 @@ impl fmt::Debug for Token {
     }
 }
 
-impl Kind for Token {
-    const KIND: &'static str = "Token";
-}
+kind!(Token, "Token");
 
 /// Creates a token, or replaces the one with this name.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -221,9 +207,7 @@ pub struct RevocationList {
     pub subjects: Vec<String>,
 }
 
-impl Kind for RevocationList {
-    const KIND: &'static str = "RevocationList";
-}
+kind!(RevocationList, "RevocationList");
 
 /// Revokes a certificate, or takes that back.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

@@ -14,9 +14,9 @@ pub use crate::gc::DiskView;
 use crate::{
     bucket::BucketView,
     cluster::{MetadataQuorum, SelfStatus},
-    document::Kind,
     gc::GcView,
     health::{ClusterHealth, NodeCheck},
+    kind,
     node::{Addresses, Node},
     operation::Operation,
     scrub::ScrubView,
@@ -66,9 +66,7 @@ pub struct Snapshot {
     pub every_ms: Option<u64>,
 }
 
-impl Kind for Snapshot {
-    const KIND: &'static str = "Snapshot";
-}
+kind!(Snapshot, "Snapshot");
 
 impl Snapshot {
     /// Merges this response into the `known` snapshot. `None` if `known` is not the version that
@@ -266,9 +264,7 @@ impl NodeStats {
     }
 }
 
-impl Kind for NodeStatsList {
-    const KIND: &'static str = "VitalsList";
-}
+kind!(NodeStatsList, "VitalsList");
 
 /// The last stats of one node.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -389,9 +385,7 @@ impl Busy {
     }
 }
 
-impl Kind for NodeStats {
-    const KIND: &'static str = "Vitals";
-}
+kind!(NodeStats, "Vitals");
 
 /// The metadata quorum (Raft) as one node sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use walrus_types::{NodeId, Offset, PartitionIndex, TimestampMs};
 
-use crate::{document::Kind, group::Missing, schema::InvalidRecords, snapshot::Keeps, usage::Flow};
+use crate::{group::Missing, kind, schema::InvalidRecords, snapshot::Keeps, usage::Flow};
 
 /// Topics in one page, at most.
 pub const TOPICS_PAGE_MAX: usize = 10_000;
@@ -23,9 +23,7 @@ pub struct TopicList {
     pub missing: Vec<Missing>,
 }
 
-impl Kind for TopicList {
-    const KIND: &'static str = "TopicStatusList";
-}
+kind!(TopicList, "TopicStatusList");
 
 impl TopicList {
     pub fn get(&self, topic: &str) -> Option<&TopicStatus> {
@@ -70,9 +68,7 @@ pub struct TopicStatus {
     pub items: Vec<PartitionStatus>,
 }
 
-impl Kind for TopicStatus {
-    const KIND: &'static str = "TopicStatus";
-}
+kind!(TopicStatus, "TopicStatus");
 
 /// How far a group is behind.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

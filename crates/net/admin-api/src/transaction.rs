@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use walrus_types::{NodeId, Offset, PartitionIndex, TimestampMs};
 
-use crate::{document::Kind, group::Missing};
+use crate::{group::Missing, kind};
 
 /// Transactions in one page, at most.
 pub const TRANSACTIONS_PAGE_MAX: usize = 1_000;
@@ -27,9 +27,7 @@ pub struct TransactionList {
     pub missing: Vec<Missing>,
 }
 
-impl Kind for TransactionList {
-    const KIND: &'static str = "TransactionList";
-}
+kind!(TransactionList, "TransactionList");
 
 /// `GET /v1/transactions/{id}`: a transactional id, from its coordinator.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -55,9 +53,7 @@ pub struct TransactionStatus {
     pub partitions_more: u64,
 }
 
-impl Kind for TransactionStatus {
-    const KIND: &'static str = "Transaction";
-}
+kind!(TransactionStatus, "Transaction");
 
 /// A transaction that is open in a partition, and not at any coordinator. `read_committed` consumers
 /// get nothing from its first offset on.
@@ -72,9 +68,7 @@ pub struct HangingTransaction {
     pub for_ms: u64,
 }
 
-impl Kind for HangingTransaction {
-    const KIND: &'static str = "HangingTransaction";
-}
+kind!(HangingTransaction, "HangingTransaction");
 
 /// `POST /v1/transactions/{id}/abort`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

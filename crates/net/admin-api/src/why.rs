@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::{document::Kind, finding::Finding};
+use crate::{finding::Finding, kind};
 
 /// `GET /v1/why/{kind}/{name}`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -14,9 +14,7 @@ pub struct Why {
     pub evidence: Vec<String>,
 }
 
-impl Kind for Why {
-    const KIND: &'static str = "Why";
-}
+kind!(Why, "Why");
 
 impl Why {
     pub const fn new(cause: Finding, evidence: Vec<String>) -> Self {

@@ -20,7 +20,7 @@ use utoipa::ToSchema;
 use walrus_types::{BrokerEpoch, Epoch, NodeId, Offset, PartitionIndex, TimestampMs};
 
 pub use self::{fold::Folded, repeats::Repeats};
-use crate::{document::Kind, escape::printable};
+use crate::{escape::printable, kind};
 
 /// Events in one page, at most. A page may exceed this to end with a complete metadata version.
 pub const EVENTS_PAGE_MAX: usize = 1_000;
@@ -262,9 +262,7 @@ pub struct EventList {
     pub next: Option<u64>,
 }
 
-impl Kind for EventList {
-    const KIND: &'static str = "EventList";
-}
+kind!(EventList, "EventList");
 
 #[cfg(test)]
 mod tests {

@@ -2,7 +2,7 @@ use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpListener,
 };
-use walrus_admin_api::{ApiError, Code, Document, ErrorDocument, operation::CancelRequest};
+use walrus_admin_api::{ApiError, Code, Document, ErrorDocument, kind, operation::CancelRequest};
 
 use super::*;
 
@@ -11,9 +11,7 @@ struct Answered {
     from: NodeId,
 }
 
-impl Kind for Answered {
-    const KIND: &'static str = "Answered";
-}
+kind!(Answered, "Answered");
 
 /// A node that sends one of `answers` on each connection and closes its port after the last.
 async fn node(answers: Vec<(u16, String)>) -> Endpoint {
