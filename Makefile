@@ -70,7 +70,8 @@ PLAYBOOKS ?= smoke logs rollover resilience recovery stress multi-topic groups f
 SOAK_LONG_DURATION_SEC ?= 1200
 
 # Crates whose tests hold pages of docs/ against the code.
-DOCUMENTED = walrus-config walrus-wire walrus-frontend walrus-operator walrus-playbook walrusd walrusctl walrus-tui
+DOCUMENTED = walrus-config walrus-wire walrus-admin-api walrus-frontend walrus-operator walrus-playbook \
+	walrusd walrusctl walrus-tui
 
 .PHONY: help test docs all-tests soak-tests soak-test-long cluster-bootstrap cluster-up cluster-down \
 	cluster-restart cluster-logs cluster-clean cluster-status cluster-hotjoin cluster-hotleave \

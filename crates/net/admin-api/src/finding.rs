@@ -1,11 +1,16 @@
 //! A finding: one sentence about a node, a topic, a group or a client, with the next step.
 
+mod codes;
+#[cfg(test)]
+mod page;
+
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use walrus_types::{NodeId, Offset, PartitionIndex};
 
+pub use self::codes::{CodeDescription, FindingCode, Section};
 use crate::escape::{escape, in_shell};
 
 /// The severity of a finding.
@@ -119,7 +124,7 @@ impl Object {
     }
 
     /// A finding whose sentence begins with its name.
-    pub fn says(&self, severity: Severity, code: &str, rest: impl fmt::Display) -> Finding {
+    pub fn says(&self, severity: Severity, code: FindingCode, rest: impl fmt::Display) -> Finding {
         finding(severity, code, &self.name, format!("{} {rest}", self.name))
             .about(Some(self.clone()))
     }
@@ -133,32 +138,48 @@ impl Finding {
     pub fn about(self, object: Option<Object>) -> Self {
         Self { object, ..self }
     }
+
+    /// Its code, or `None` if a newer node has sent one that this version does not know.
+    pub fn known_code(&self) -> Option<FindingCode> {
+        FindingCode::find(&self.code)
+    }
+
+    /// Whether it is about a link. The prefix decides, so that codes of newer nodes count too.
+    pub fn is_about_link(&self) -> bool {
+        self.code.starts_with("link_") || self.code.starts_with("source_")
+    }
 }
 
-pub fn critical(code: &str, subject: impl fmt::Display, message: impl Into<String>) -> Finding {
+pub fn critical(
+    code: FindingCode,
+    subject: impl fmt::Display,
+    message: impl Into<String>,
+) -> Finding {
     finding(Severity::Critical, code, subject, message)
 }
 
-pub fn warning(code: &str, subject: impl fmt::Display, message: impl Into<String>) -> Finding {
+pub fn warning(
+    code: FindingCode,
+    subject: impl fmt::Display,
+    message: impl Into<String>,
+) -> Finding {
     finding(Severity::Warning, code, subject, message)
 }
 
-pub fn note(code: &str, subject: impl fmt::Display, message: impl Into<String>) -> Finding {
+pub fn note(code: FindingCode, subject: impl fmt::Display, message: impl Into<String>) -> Finding {
     finding(Severity::Note, code, subject, message)
 }
 
 pub fn finding(
     severity: Severity,
-    code: &str,
+    code: FindingCode,
     subject: impl fmt::Display,
     message: impl Into<String>,
 ) -> Finding {
-    let code = code.to_owned();
-    let subject = subject.to_string();
     Finding {
         severity,
-        code,
-        subject,
+        code: code.into(),
+        subject: subject.to_string(),
         message: message.into(),
         next: None,
         object: None,
@@ -188,4 +209,31 @@ pub struct RecordAt {
     pub topic: String,
     pub partition: PartitionIndex,
     pub offset: Offset,
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_code_is_sent_as_its_name() {
+        let sent = serde_json::to_value(critical(FindingCode::QuorumLost, "cluster", "m")).unwrap();
+        let expected = json!({"severity": "critical", "code": "quorum_lost", "subject": "cluster",
+            "message": "m"});
+        assert_eq!(sent, expected);
+        let read: Finding = serde_json::from_value(sent).unwrap();
+        assert_eq!(read.known_code(), Some(FindingCode::QuorumLost));
+    }
+
+    #[test]
+    fn a_code_of_a_newer_node_is_read_and_passed_on_unchanged() {
+        let sent = json!({"severity": "warning", "code": "link_on_fire", "subject": "n1",
+            "message": "m", "caused_by": "rack_on_fire"});
+        let read: Finding = serde_json::from_value(sent.clone()).unwrap();
+        assert_eq!(read.known_code(), None);
+        assert!(read.is_about_link());
+        assert_eq!(serde_json::to_value(read).unwrap(), sent);
+    }
 }

@@ -29,6 +29,7 @@ pub mod health;
 pub mod history;
 pub mod impact;
 pub mod link;
+mod names;
 pub mod node;
 pub mod operation;
 pub mod partition;

@@ -124,6 +124,13 @@ pub struct Node {
     pub stale_ms: Option<u64>,
 }
 
+impl Node {
+    /// Whether the node is a voter of the metadata quorum.
+    pub fn is_voter(&self) -> bool {
+        self.raft.as_ref().is_some_and(|raft| raft.votes)
+    }
+}
+
 /// `GET /v1/nodes`: all nodes, including removed ones, ordered by id.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NodeList {

@@ -2,6 +2,7 @@
 
 use walrus_admin_api::{
     disk::DiskState,
+    finding::FindingCode,
     snapshot::{NodeEntry, Snapshot},
 };
 
@@ -129,15 +130,11 @@ fn node(row: &NodeRow<'_>) -> Vec<Cell> {
     let written = |rate: Rate| rate.logged_bytes + rate.direct_bytes;
     let writing = row.rate().filter(|rate| written(*rate) > 0.0);
     let bound = store.writes.zip(row.rate()).and_then(|(writes, rate)| bound::of(writes, rate));
-    let findings = row
-        .app
-        .model
-        .seen()
-        .and_then(|seen| seen.health.as_ref())
-        .map_or(&[][..], |it| &it.findings);
-    let is_slow = findings
-        .iter()
-        .any(|it| it.code == "disk_slow" && it.subject == row.entry.node.node.to_string());
+    let health = row.app.model.seen().and_then(|seen| seen.health.as_ref());
+    let node = row.entry.node.node.to_string();
+    let mut findings = health.iter().flat_map(|health| &health.findings);
+    let is_slow =
+        findings.any(|finding| finding.code == FindingCode::DiskSlow && finding.subject == node);
     let bound = if is_slow { Some("device") } else { bound };
     let flushed = row.rate().filter(|rate| rate.flushes > 0.0);
     let state = match &row.entry.vitals {

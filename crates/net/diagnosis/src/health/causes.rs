@@ -2,56 +2,97 @@
 
 use std::cmp::Reverse;
 
-use walrus_admin_api::{cluster::ClusterStatus, finding::Finding};
+use walrus_admin_api::{
+    cluster::{AffectedTopics, ClusterStatus},
+    finding::{Finding, FindingCode},
+    node::Node,
+};
 
-/// A node does not run, or cannot be reached. The first of these about a node explains the others.
-const DOWN: [&str; 4] = ["node_failed", "node_fenced", "node_unreachable", "node_not_ready"];
+/// These codes say that a node does not run or cannot be reached. If a node has several of them, the
+/// first one in this order explains the others.
+const DOWN: [FindingCode; 4] = [
+    FindingCode::NodeFailed,
+    FindingCode::NodeFenced,
+    FindingCode::NodeUnreachable,
+    FindingCode::NodeNotReady,
+];
 
-/// The cause with the worst consequences comes first.
+/// A finding with those that it explains.
+struct Incident {
+    cause: Finding,
+    effects: Vec<Finding>,
+}
+
+/// The cause with the worst consequences comes first. All sorts are stable, so findings of equal
+/// rank keep their order.
 pub(super) fn ordered(status: &ClusterStatus, mut findings: Vec<Finding>) -> Vec<Finding> {
-    // Possible causes first. All sorts here are stable.
-    findings.sort_by_key(|one| {
-        (
-            one.code != "quorum_lost",
-            DOWN.iter().position(|code| *code == one.code).unwrap_or(DOWN.len()),
-        )
-    });
-    let mut groups: Vec<Vec<Finding>> = Vec::new();
+    // A finding can only be explained by an earlier one, so the possible causes must come first.
+    findings.sort_by_key(rank_as_cause);
+    let mut incidents: Vec<Incident> = Vec::new();
     for finding in findings {
-        match groups.iter_mut().find(|group| explains(status, &group[0], &finding)) {
-            Some(group) => {
-                group.push(Finding { caused_by: Some(group[0].code.clone()), ..finding });
+        match incidents.iter_mut().find(|incident| explains(status, &incident.cause, &finding)) {
+            Some(incident) => {
+                let caused_by = Some(incident.cause.code.clone());
+                incident.effects.push(Finding { caused_by, ..finding });
             }
-            None => groups.push(vec![finding]),
+            None => incidents.push(Incident { cause: finding, effects: Vec::new() }),
         }
     }
-    for group in &mut groups {
-        group[1..].sort_by_key(|one| Reverse(one.severity));
+    incidents.sort_by_key(|Incident { cause, effects }| {
+        Reverse(effects.iter().map(|effect| effect.severity).fold(cause.severity, Ord::max))
+    });
+    let mut ordered = Vec::new();
+    for Incident { cause, mut effects } in incidents {
+        effects.sort_by_key(|effect| Reverse(effect.severity));
+        ordered.push(cause);
+        ordered.extend(effects);
     }
-    groups.sort_by_key(|group| Reverse(group.iter().map(|one| one.severity).max()));
-    groups.concat()
+    ordered
+}
+
+/// A lost quorum comes first, then the nodes that are down, then everything else.
+fn rank_as_cause(finding: &Finding) -> usize {
+    if finding.code == FindingCode::QuorumLost {
+        return 0;
+    }
+    1 + DOWN.iter().position(|code| finding.code == *code).unwrap_or(DOWN.len())
+}
+
+fn is_down(finding: &Finding) -> bool {
+    DOWN.iter().any(|code| finding.code == *code)
 }
 
 fn explains(status: &ClusterStatus, cause: &Finding, effect: &Finding) -> bool {
-    let affected = &status.affected;
-    let places = match effect.code.as_str() {
-        "leaderless" => Some(&affected.leaderless),
-        "below_min_insync" => Some(&affected.below_min_insync),
-        "unreachable" => Some(&affected.unreachable),
-        "short_of_copies" => Some(&affected.repairable),
-        _ => None,
-    };
-    let is_down = |finding: &Finding| DOWN.contains(&finding.code.as_str());
-    if cause.code == "quorum_lost" {
-        return is_down(effect) || places.is_some() || effect.code == "partition_failing";
+    let affected = affected_topics(status, effect);
+    if cause.code == FindingCode::QuorumLost {
+        return is_down(effect)
+            || affected.is_some()
+            || effect.code == FindingCode::PartitionFailing;
     }
-    let Some(node) = cause.subject.parse().ok().filter(|_| is_down(cause)) else { return false };
-    match effect.code.as_str() {
-        "quorum_at_edge" | "no_controller" => {
-            status.node(node).and_then(|it| it.raft.as_ref()).is_some_and(|raft| raft.votes)
+    if !is_down(cause) {
+        return false;
+    }
+    let Ok(node) = cause.subject.parse() else { return false };
+    if is_down(effect) {
+        return effect.subject == cause.subject;
+    }
+    match effect.known_code() {
+        Some(FindingCode::QuorumAtEdge | FindingCode::NoController) => {
+            status.node(node).is_some_and(Node::is_voter)
         }
-        "below_target" => true,
-        _ if is_down(effect) => effect.subject == cause.subject,
-        _ => places.is_some_and(|places| places.nodes.contains(&node)),
+        Some(FindingCode::BelowTarget) => true,
+        _ => affected.is_some_and(|affected| affected.nodes.contains(&node)),
+    }
+}
+
+/// The topics and nodes of a finding about segments that miss the replicas of particular nodes.
+fn affected_topics<'a>(status: &'a ClusterStatus, finding: &Finding) -> Option<&'a AffectedTopics> {
+    let affected = &status.affected;
+    match finding.known_code()? {
+        FindingCode::Leaderless => Some(&affected.leaderless),
+        FindingCode::BelowMinInsync => Some(&affected.below_min_insync),
+        FindingCode::Unreachable => Some(&affected.unreachable),
+        FindingCode::ShortOfCopies => Some(&affected.repairable),
+        _ => None,
     }
 }

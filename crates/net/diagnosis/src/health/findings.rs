@@ -11,7 +11,7 @@ use walrus_types::{
 use super::{Finding, NodeCheck, Relayed, racks, segments};
 use walrus_admin_api::{
     cluster::{ClusterStatus, SelfStatus},
-    finding::{Object, critical, lasting, millis, note, warning},
+    finding::{FindingCode, Object, critical, lasting, millis, note, warning},
     gc::RetentionPause,
     node::{Node, NodeState},
     partition::FailingPartition,
@@ -55,7 +55,7 @@ pub(super) fn of(status: &ClusterStatus, checks: &[NodeCheck]) -> Vec<Finding> {
     }
     if status.members().count() == 1 {
         let what = "the cluster has one node: no record has a second replica";
-        findings.push(note("one_node", "cluster", what).next(ADD_NODE));
+        findings.push(note(FindingCode::OneNode, "cluster", what).next(ADD_NODE));
     }
     findings.extend(of_upgrade(status, checks));
     findings
@@ -76,7 +76,7 @@ fn of_upgrade(status: &ClusterStatus, checks: &[NodeCheck]) -> Option<Finding> {
         );
         let next =
             "when no node has to return to its old version: walrusctl cluster upgrade finish";
-        note("upgrade_not_finished", "cluster", what).next(next)
+        note(FindingCode::UpgradeNotFinished, "cluster", what).next(next)
     })
 }
 
@@ -89,7 +89,7 @@ fn of_state(node: &Node, lacks_voters: bool) -> Vec<Finding> {
             let what = format!(
                 "{id} is fenced: it stopped, or the controller could not reach it for too long"
             );
-            found.push(warning("node_fenced", id, what).next(start([id])));
+            found.push(warning(FindingCode::NodeFenced, id, what).next(start([id])));
         }
         NodeState::Draining => {
             let state = if node.holding.open == 0 {
@@ -99,12 +99,13 @@ fn of_state(node: &Node, lacks_voters: bool) -> Vec<Finding> {
             };
             let what = format!("{id} is {state}");
             let next = format!("to cancel this: walrusctl node undrain {}", id.0);
-            found.push(note("node_draining", id, what).next(next));
+            found.push(note(FindingCode::NodeDraining, id, what).next(next));
         }
         NodeState::Active if node.leaders_drained => {
             let next = format!("after its maintenance: walrusctl node undrain {}", id.0);
             found.push(
-                note("leaders_drained", id, format!("{id} gets no partition leaders")).next(next),
+                note(FindingCode::LeadersDrained, id, format!("{id} gets no partition leaders"))
+                    .next(next),
             );
         }
         NodeState::Active | NodeState::Removed => {}
@@ -113,7 +114,7 @@ fn of_state(node: &Node, lacks_voters: bool) -> Vec<Finding> {
     if learns && node.state == NodeState::Active && lacks_voters {
         let what = format!("{id} is not yet a voter of the metadata quorum");
         let next = "wait: it becomes a voter when it has caught up (walrusctl raft status)";
-        found.push(warning("awaits_vote", id, what).next(next));
+        found.push(warning(FindingCode::AwaitsVote, id, what).next(next));
     }
     found
 }
@@ -159,7 +160,7 @@ fn unreachable(id: NodeId, check: &NodeCheck) -> Finding {
     let others = relayed.map(|(by, why)| format!("; {by} cannot reach it either: {why}"));
     let what = format!("{id} does not respond at {admin}: {why}{}", others.unwrap_or_default());
     let next = format!("check that walrusd runs on {id} and that {admin} is reachable");
-    warning("node_unreachable", id, what).next(next)
+    warning(FindingCode::NodeUnreachable, id, what).next(next)
 }
 
 /// Nodes that another node reaches, but not the program that runs this check. Their addresses may
@@ -182,7 +183,7 @@ fn of_reach(status: &ClusterStatus, checks: &[NodeCheck]) -> Option<Finding> {
     );
     let next = "no action needed; to check every node from here, give addresses that this machine \
                 can reach: walrusctl --endpoint, or WALRUS_ENDPOINTS";
-    Some(note("node_hidden", "cluster", what).next(next))
+    Some(note(FindingCode::NodeHidden, "cluster", what).next(next))
 }
 
 /// Critical until other nodes lead the partitions of the node with the full disk.
@@ -191,9 +192,9 @@ fn full_disk(node: &Node, others_have_room: bool) -> Finding {
     let what = format!("the disk of {id} is full up to its reserve");
     let next = format!("give the disk of {id} more space, or remove other files from it");
     let found = if others_have_room && node.holding.leads == 0 {
-        warning("disk_full", id, format!("{what}: other nodes lead its partitions"))
+        warning(FindingCode::DiskFull, id, format!("{what}: other nodes lead its partitions"))
     } else {
-        critical("disk_full", id, format!("{what}: it rejects produce requests"))
+        critical(FindingCode::DiskFull, id, format!("{what}: it rejects produce requests"))
     };
     found.next(next)
 }
@@ -204,7 +205,7 @@ fn slow_disk(id: NodeId, us: u64) -> Finding {
         "check the device and what else uses it; to move its partitions away: walrusctl node drain {}",
         id.0
     );
-    warning("disk_slow", id, what).next(next)
+    warning(FindingCode::DiskSlow, id, what).next(next)
 }
 
 fn not_ready(id: NodeId, answer: &SelfStatus) -> Option<Finding> {
@@ -218,15 +219,15 @@ fn not_ready(id: NodeId, answer: &SelfStatus) -> Option<Finding> {
             let next = format!(
                 "read the log of {id}, solve the problem that it names, and start walrusd again"
             );
-            warning("node_failed", id, what).next(next)
+            warning(FindingCode::NodeFailed, id, what).next(next)
         }
         "draining" => {
             let next = format!("wait until it has stopped, then start walrusd on {id} again");
-            warning("node_not_ready", id, what).next(next)
+            warning(FindingCode::NodeNotReady, id, what).next(next)
         }
-        "no_quorum" => warning("node_not_ready", id, what)
+        "no_quorum" => warning(FindingCode::NodeNotReady, id, what)
             .next("check the other nodes, and the network between the peer ports"),
-        _ => warning("node_not_ready", id, what).next("wait: it is starting"),
+        _ => warning(FindingCode::NodeNotReady, id, what).next("wait: it is starting"),
     })
 }
 
@@ -239,7 +240,10 @@ fn hanging(id: NodeId, all: &[HangingTransaction]) -> Option<Finding> {
         "a transaction hangs in {topic}/{partition}{more}: read_committed consumers get no records \
          from offset {first_offset} on"
     );
-    Some(critical("transaction_hangs", id, what).next("see its producer: walrusctl txn list"))
+    Some(
+        critical(FindingCode::TransactionHangs, id, what)
+            .next("see its producer: walrusctl txn list"),
+    )
 }
 
 /// Damage that the scrubber could not heal.
@@ -261,13 +265,13 @@ fn damaged(id: NodeId, all: &[DamagedSegment], kind: DamageKind) -> Option<Findi
             );
             let next =
                 "start the other replicas: the node heals the segment as soon as one answers";
-            critical("segment_damaged", id, what).next(next)
+            critical(FindingCode::SegmentDamaged, id, what).next(next)
         }
         DamageKind::ProducerState => {
             let what = format!("{state} is damaged on the disk of {id} and not healed yet: {why}");
             let next = "start the other replicas, or let the node reach the bucket: it heals the \
                         state as soon as one of them answers";
-            warning("producer_state_damaged", id, what).next(next)
+            warning(FindingCode::ProducerStateDamaged, id, what).next(next)
         }
         DamageKind::ProducerStateLost => {
             let what = format!(
@@ -276,7 +280,7 @@ fn damaged(id: NodeId, all: &[DamagedSegment], kind: DamageKind) -> Option<Findi
             );
             let next = "check the disk (smartctl, dmesg); the partition goes on, and this finding \
                         ends after an hour or with a restart of the node";
-            warning("producer_state_lost", id, what).next(next)
+            warning(FindingCode::ProducerStateLost, id, what).next(next)
         }
     })
 }
@@ -292,38 +296,40 @@ fn failing(id: NodeId, all: &[FailingPartition]) -> Option<Finding> {
          for good: docs/cuts.md",
         id.0
     );
-    Some(critical("partition_failing", id, what).next(next))
+    Some(critical(FindingCode::PartitionFailing, id, what).next(next))
 }
 
 /// The partition grows, and old values stay readable.
 fn no_compaction(id: NodeId, what: &str) -> Finding {
-    warning("compaction_failing", id, format!("{id} cannot compact {what}"))
+    warning(FindingCode::CompactionFailing, id, format!("{id} cannot compact {what}"))
         .next("check the replica or the disk that the message names; all: walrusctl gc status")
 }
 
 /// Records that no client gets any more stay readable for whoever has the disk.
 fn no_erasure(id: NodeId, why: &str) -> Finding {
     let what = format!("{id} cannot erase deleted records in its write-ahead log: {why}");
-    warning("erasure_failing", id, what)
+    warning(FindingCode::ErasureFailing, id, what)
         .next("check the disk; on ZFS or with snapshots, make room; the node tries again by itself")
 }
 
 /// New records stay on the nodes, and tiered topics fill their disks.
 fn no_uploads(id: NodeId, why: &str) -> Finding {
     let what = format!("{id} cannot use the bucket: {why}");
-    warning("bucket_failing", id, what).next("see what is at risk: walrusctl bucket status")
+    warning(FindingCode::BucketFailing, id, what)
+        .next("see what is at risk: walrusctl bucket status")
 }
 
 /// The severity is a note, because scripts start the restore when `cluster health --wait` returns OK.
 fn not_restored(id: NodeId) -> Finding {
     let what = format!("{id} was started with --await-restore and serves no clients yet");
-    note("awaits_restore", id, what).next("restore it from its bucket: walrusctl cluster restore")
+    note(FindingCode::AwaitsRestore, id, what)
+        .next("restore it from its bucket: walrusctl cluster restore")
 }
 
 /// Logins fail as soon as the identity provider signs with a new key.
 fn no_keys(id: NodeId, why: &str) -> Finding {
     let what = format!("{id} cannot read oauth.key-set and refuses tokens with a new key: {why}");
-    warning("key_set_unreadable", id, what)
+    warning(FindingCode::KeySetUnreadable, id, what)
         .next("check the file or the identity provider; the node tries again by itself")
 }
 
@@ -336,11 +342,11 @@ fn expiring(id: NodeId, days: u64) -> Option<Finding> {
             let what = format!(
                 "a certificate of {id} has expired, or does within a day: then nobody can connect to it"
             );
-            Some(critical("certificate_expired", id, what).next(next))
+            Some(critical(FindingCode::CertificateExpired, id, what).next(next))
         }
         1..=CERTIFICATE_DAYS_MIN => {
             let what = format!("a certificate of {id} expires in {days} days");
-            Some(warning("certificate_expires", id, what).next(next))
+            Some(warning(FindingCode::CertificateExpires, id, what).next(next))
         }
         _ => None,
     }
@@ -349,7 +355,7 @@ fn expiring(id: NodeId, days: u64) -> Option<Finding> {
 /// New certificate files that are worse than those in use.
 fn unfit(id: NodeId, why: &str) -> Finding {
     let what = format!("{id} cannot use its new certificates and keeps the earlier ones: {why}");
-    warning("certificate_unusable", id, what).next(
+    warning(FindingCode::CertificateUnusable, id, what).next(
         "correct the files in its --tls-dir before it restarts: a start takes them as they are",
     )
 }
@@ -365,7 +371,7 @@ fn paused(id: NodeId, pause: &RetentionPause) -> Finding {
     );
     let next = "correct the clock, and retention continues by itself; if the clock is right: \
                 walrusctl gc resume";
-    warning("retention_paused", id, what).next(next)
+    warning(FindingCode::RetentionPaused, id, what).next(next)
 }
 
 fn of_quorum(status: &ClusterStatus, checks: &[NodeCheck]) -> Option<Finding> {
@@ -392,7 +398,7 @@ fn of_quorum(status: &ClusterStatus, checks: &[NodeCheck]) -> Option<Finding> {
             names.join(", ")
         );
         return Some(
-            critical("quorum_lost", "cluster", what)
+            critical(FindingCode::QuorumLost, "cluster", what)
                 .about(gone.first().copied().map(Object::node))
                 .next(start_or(gone, "walrusd recover --help")),
         );
@@ -404,7 +410,7 @@ fn of_quorum(status: &ClusterStatus, checks: &[NodeCheck]) -> Option<Finding> {
             format!("no quorum has answered {me} for {silent}: no client can write or read there");
         let next =
             "check that a majority of the voters runs, and the network between their peer ports";
-        return Some(critical("quorum_lost", "cluster", what).next(next));
+        return Some(critical(FindingCode::QuorumLost, "cluster", what).next(next));
     }
     // Followers keep the leases alive during an election.
     if group.leader.is_none() {
@@ -413,16 +419,16 @@ fn of_quorum(status: &ClusterStatus, checks: &[NodeCheck]) -> Option<Finding> {
             status.answered_by
         );
         let next = "check that a majority of the voters runs: walrusctl raft status";
-        return Some(warning("no_controller", "cluster", what).next(next));
+        return Some(warning(FindingCode::NoController, "cluster", what).next(next));
     }
     if live == quorum && live < voters {
         let what =
             format!("{runs}, {quorum} are needed: after one more failure nothing can change");
-        return Some(warning("quorum_at_edge", "cluster", what).next(start(gone)));
+        return Some(warning(FindingCode::QuorumAtEdge, "cluster", what).next(start(gone)));
     }
     (voters == 2).then(|| {
         let what = "the metadata quorum has two voters and needs both";
-        note("two_voters", "cluster", what).next(ADD_NODE)
+        note(FindingCode::TwoVoters, "cluster", what).next(ADD_NODE)
     })
 }
 

@@ -2,7 +2,7 @@
 
 use walrus_types::{NodeId, size::Size};
 
-use walrus_admin_api::finding::{Finding, note, warning};
+use walrus_admin_api::finding::{Finding, FindingCode, note, warning};
 
 /// A limit is a finding from this share on.
 const PERCENT: u64 = 80;
@@ -59,51 +59,51 @@ impl Limit {
     }
 
     /// The code, what is counted, and the next step.
-    const fn words(self) -> (&'static str, &'static str, &'static str) {
+    const fn words(self) -> (FindingCode, &'static str, &'static str) {
         match self {
             Self::Partitions => (
-                "partitions_near_limit",
+                FindingCode::PartitionsNearLimit,
                 "partitions",
                 "at the limit no topic can be created; find unused ones: walrusctl topic list",
             ),
             Self::NodeIds => (
-                "node_ids_near_limit",
+                FindingCode::NodeIdsNearLimit,
                 "node ids",
                 "at the limit no new id can join; give new nodes the ids of removed ones",
             ),
             Self::Metadata => (
-                "metadata_near_limit",
+                FindingCode::MetadataNearLimit,
                 "of metadata",
                 "at the limit no node can join or return; make fewer segments with a larger \
                  segment.bytes or segment.ms",
             ),
             Self::SchemaVersions | Self::SchemaBytes => (
-                "schemas_near_limit",
+                FindingCode::SchemasNearLimit,
                 if matches!(self, Self::SchemaBytes) { "of schemas" } else { "schema versions" },
                 "at the limit no schema can be registered; walrusctl schema delete --permanent",
             ),
             Self::Connections(_) => (
-                "connections_near_limit",
+                FindingCode::ConnectionsNearLimit,
                 "client connections",
                 "at the limit clients are refused; raise client.connections-max and send SIGHUP",
             ),
             Self::OpenFiles(_) => (
-                "files_near_limit",
+                FindingCode::FilesNearLimit,
                 "open files",
                 "at the limit clients and writes wait; raise it (ulimit -n, LimitNOFILE)",
             ),
             Self::Groups(_) => (
-                "groups_near_limit",
+                FindingCode::GroupsNearLimit,
                 "groups in one coordinator",
                 "at the limit new groups are refused; find unused ones: walrusctl group list",
             ),
             Self::TransactionalIds(_) => (
-                "transactional_ids_near_limit",
+                FindingCode::TransactionalIdsNearLimit,
                 "transactional ids in one coordinator",
                 "at the limit unused ids expire early; let applications keep their ids",
             ),
             Self::Producers(_) => (
-                "producers_near_limit",
+                FindingCode::ProducersNearLimit,
                 "producer ids in one partition",
                 "at the limit the oldest are forgotten, and their retries can be duplicates; let \
                  applications keep their producers",

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::{Finding, count};
 use walrus_admin_api::{
     cluster::ClusterStatus,
-    finding::{note, warning},
+    finding::{FindingCode, note, warning},
 };
 
 /// From this level on the controller gives up voters to outlive a rack.
@@ -29,7 +29,7 @@ pub(super) fn of(status: &ClusterStatus) -> Vec<Finding> {
     let of_quorum = needed.map(|(rack, here)| {
         let what =
             format!("rack {rack} has {here} of the {all} voters: its loss would stop the cluster");
-        let code = "rack_has_quorum";
+        let code = FindingCode::RackHasQuorum;
         if voters.len() < 3 {
             note(code, "cluster", what).next("add a node in a third rack: walrusd --rack")
         } else if status.feature_level < FEWER_VOTERS_LEVEL {
@@ -42,7 +42,7 @@ pub(super) fn of(status: &ClusterStatus) -> Vec<Finding> {
     let worst = status.affected.needing_rack.iter().max_by_key(|(_, partitions)| **partitions);
     let of_partitions = worst.map(|(rack, partitions)| {
         let what = format!("the loss of rack {rack} would stop {}", count(partitions, "partition"));
-        note("rack_has_partitions", "cluster", what)
+        note(FindingCode::RackHasPartitions, "cluster", what)
             .next("give their topics three replicas, in three racks")
     });
     of_quorum.into_iter().chain(of_partitions).collect()

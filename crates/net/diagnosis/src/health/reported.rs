@@ -5,15 +5,19 @@ use walrus_types::NodeId;
 use walrus_admin_api::{
     bucket::UnreadableSegment,
     disk::{DiskState, NodeDisk},
-    finding::{Finding, critical, warning},
+    finding::{Finding, FindingCode, critical, warning},
     topic::listed,
 };
 
 /// `why` ends with the next step.
 pub fn certificate_refused(id: NodeId, why: &str) -> Finding {
     let (why, next) = why.split_once("; next: ").unwrap_or((why, "replace it"));
-    warning("certificate_refused", id, format!("{id} uses a certificate that others refuse: {why}"))
-        .next(next)
+    warning(
+        FindingCode::CertificateRefused,
+        id,
+        format!("{id} uses a certificate that others refuse: {why}"),
+    )
+    .next(next)
 }
 
 /// Nodes in service to which `id` cannot open a connection, each with the cause.
@@ -23,12 +27,12 @@ pub fn peers_unreachable(id: NodeId, others: &[(NodeId, &str)]) -> Option<Findin
     let what = format!("{id} cannot connect to {}: {why}", names.join(", "));
     let next = "restart no node before this is solved; check the network between the peer ports, \
                 and peer.pem and node-ca.pem of these nodes";
-    Some(warning("peer_unreachable", id, what).next(next))
+    Some(warning(FindingCode::PeerUnreachable, id, what).next(next))
 }
 
 /// The worst first.
 pub fn unreadable(id: NodeId, all: &[UnreadableSegment]) -> Option<Finding> {
-    const CODE: &str = "bucket_segment_unreadable";
+    const CODE: FindingCode = FindingCode::BucketSegmentUnreadable;
     let first = all.first()?;
     let more = if all.len() > 1 { format!(" (and {} more)", all.len() - 1) } else { String::new() };
     let what = format!("{first}{more}");
@@ -49,21 +53,21 @@ pub fn disk(id: NodeId, disk: &NodeDisk) -> Option<Finding> {
     let why = disk.problem.as_deref();
     Some(match (disk.state, why) {
         (DiskState::Failed, why) => warning(
-            "disk_failed",
+            FindingCode::DiskFailed,
             id,
             format!("{id} runs without its disk {path}: {}", why.unwrap_or("it has failed")),
         )
         .next(format!(
             "if it works again: walrusctl disk add {id} PATH; else: walrusctl disk remove {id} PATH"
         )),
-        (DiskState::Draining, Some(why)) => {
-            warning("disk_drain_stuck", id, format!("{id} cannot empty its disk {path}: {why}"))
-                .next(format!(
-                    "add a disk or make room; to end the drain: walrusctl disk add {id} PATH"
-                ))
-        }
+        (DiskState::Draining, Some(why)) => warning(
+            FindingCode::DiskDrainStuck,
+            id,
+            format!("{id} cannot empty its disk {path}: {why}"),
+        )
+        .next(format!("add a disk or make room; to end the drain: walrusctl disk add {id} PATH")),
         (DiskState::Full, _) => warning(
-            "one_disk_full",
+            FindingCode::OneDiskFull,
             id,
             format!("the disk {path} of {id} is full; its other disks take the new segments"),
         )
@@ -80,7 +84,7 @@ pub fn records_on_lost_disk(id: NodeId, partitions: &[String]) -> Option<Finding
     );
     let next = "bring the disk back with walrusctl disk add; if it is lost for good: walrusctl disk remove \
                 --accept-data-loss. Consumers then pass the gap, from feature level 4 on";
-    (!partitions.is_empty()).then(|| critical("records_on_lost_disk", id, what).next(next))
+    (!partitions.is_empty()).then(|| critical(FindingCode::RecordsOnLostDisk, id, what).next(next))
 }
 
 /// The settings of `id` name folders that it does not use.
@@ -88,12 +92,12 @@ pub fn disks_unused(id: NodeId) -> Finding {
     let what = format!(
         "{id} does not use storage.more-data-dirs and storage.wal-dir: they need feature level 3 at its start"
     );
-    warning("disks_unused", id, what)
+    warning(FindingCode::DisksUnused, id, what)
         .next("walrusctl cluster upgrade finish, then restart the node")
 }
 
 pub fn invalid_records(topic: &str, client: &str, why: &str) -> Finding {
     let what = format!("records of {client} fail the schema validation of {topic}: {why}");
-    walrus_admin_api::finding::note("invalid_records", topic, what)
+    walrus_admin_api::finding::note(FindingCode::InvalidRecords, topic, what)
         .next(format!("walrusctl topic describe {topic} counts them by client"))
 }

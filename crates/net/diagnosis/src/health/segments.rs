@@ -8,7 +8,7 @@ use super::{
 };
 use walrus_admin_api::{
     cluster::{AffectedTopics, ClusterStatus},
-    finding::{ObjectKind, finding},
+    finding::{FindingCode, ObjectKind, finding},
     node::NodeState,
 };
 
@@ -17,7 +17,7 @@ struct Row<'a> {
     number: u64,
     places: &'a AffectedTopics,
     severity: Severity,
-    code: &'static str,
+    code: FindingCode,
     /// The noun, and the sentence for one and for several.
     words: [&'static str; 3],
     next: String,
@@ -42,7 +42,7 @@ fn unusable(status: &ClusterStatus) -> [Row<'_>; 3] {
             number: segments.leaderless,
             places: &affected.leaderless,
             severity: Severity::Critical,
-            code: "leaderless",
+            code: FindingCode::Leaderless,
             words: [
                 "partition",
                 "has no leader: clients cannot use it",
@@ -54,7 +54,7 @@ fn unusable(status: &ClusterStatus) -> [Row<'_>; 3] {
             number: segments.below_min_insync,
             places: &affected.below_min_insync,
             severity: Severity::Critical,
-            code: "below_min_insync",
+            code: FindingCode::BelowMinInsync,
             words: [
                 "partition",
                 "has fewer live replicas than min.insync.replicas: acks=all is rejected",
@@ -66,7 +66,7 @@ fn unusable(status: &ClusterStatus) -> [Row<'_>; 3] {
             number: segments.unreachable,
             places: &affected.unreachable,
             severity: Severity::Critical,
-            code: "unreachable",
+            code: FindingCode::Unreachable,
             words: [
                 "segment",
                 "has no replica on a running node: its records cannot be read",
@@ -87,7 +87,7 @@ fn short_of_copies(status: &ClusterStatus) -> [Row<'_>; 4] {
             number: segments.losses,
             places: &affected.losses,
             severity: Severity::Warning,
-            code: "loss",
+            code: FindingCode::Loss,
             words: [
                 "segment",
                 "was sealed without enough replicas and may lack acknowledged records",
@@ -99,7 +99,7 @@ fn short_of_copies(status: &ClusterStatus) -> [Row<'_>; 4] {
             number: segments.repairable,
             places: &affected.repairable,
             severity: Severity::Warning,
-            code: "short_of_copies",
+            code: FindingCode::ShortOfCopies,
             words: ["segment", "is under-replicated", "are under-replicated"],
             next: match &affected.repairable.nodes[..] {
                 [] => "wait: the missing replicas are being copied".to_owned(),
@@ -114,7 +114,7 @@ fn short_of_copies(status: &ClusterStatus) -> [Row<'_>; 4] {
             number: segments.crowded,
             places: &affected.crowded,
             severity: Severity::Warning,
-            code: "rack_crowded",
+            code: FindingCode::RackCrowded,
             words: [
                 "segment",
                 "has too many of its replicas in one rack",
@@ -128,7 +128,7 @@ fn short_of_copies(status: &ClusterStatus) -> [Row<'_>; 4] {
                 .saturating_sub(segments.repairable.saturating_add(segments.unreachable)),
             places: &affected.below_target,
             severity: Severity::Note,
-            code: "below_target",
+            code: FindingCode::BelowTarget,
             words: [
                 "segment",
                 "has fewer replicas than its topic asks for: there are too few nodes",

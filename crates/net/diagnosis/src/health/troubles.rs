@@ -9,7 +9,7 @@ use std::{
 use walrus_types::NodeId;
 
 use walrus_admin_api::{
-    finding::{Finding, Object, ObjectKind, Severity, lasting, note, warning},
+    finding::{Finding, FindingCode, Object, ObjectKind, Severity, lasting, note, warning},
     in_shell,
     topic::listed,
     transaction::Hold,
@@ -30,7 +30,8 @@ pub fn merged(mut all: Vec<Finding>) -> Vec<Finding> {
     if all.len() > TROUBLES_MAX {
         let more = format!("and at least {} more", all.split_off(TROUBLES_MAX).len());
         all.push(
-            note("more", "cluster", more).next("walrusctl group list, client list and txn list"),
+            note(FindingCode::More, "cluster", more)
+                .next("walrusctl group list, client list and txn list"),
         );
     }
     all
@@ -38,7 +39,11 @@ pub fn merged(mut all: Vec<Finding>) -> Vec<Finding> {
 
 pub fn throttled(client: &str, quota: &str) -> Finding {
     let what = format!("is throttled by its quota {quota}");
-    let found = ObjectKind::Client.named(client).says(Severity::Warning, "client_throttled", what);
+    let found = ObjectKind::Client.named(client).says(
+        Severity::Warning,
+        FindingCode::ClientThrottled,
+        what,
+    );
     found.next("slow the client down, or raise the quota: walrusctl quota list")
 }
 
@@ -56,27 +61,28 @@ pub fn settings_differ(
         |value| format!("all nodes use {value}, which deletes least"),
     );
     let what = format!("{key} is {}: {effect}", each.collect::<Vec<_>>().join(" and "));
-    warning("settings_differ", key, what)
+    warning(FindingCode::SettingsDiffer, key, what)
         .next(format!("give the cluster one value: walrusctl config set {key}=VALUE"))
 }
 
 pub fn disk_filling(node: NodeId, full_in_ms: u64) -> Option<Finding> {
     let what = format!("the disk of {node} will be full in {} at this rate", lasting(full_in_ms));
     let next = "give it more space, or shorten a retention: walrusctl topic list shows the sizes";
-    (full_in_ms < SOON_MS)
-        .then(|| warning("disk_filling", node, what).about(Some(Object::node(node))).next(next))
+    (full_in_ms < SOON_MS).then(|| {
+        warning(FindingCode::DiskFilling, node, what).about(Some(Object::node(node))).next(next)
+    })
 }
 
 pub fn no_history(node: NodeId, why: &str) -> Finding {
-    note("history_failing", node, format!("{node} cannot write its history: {why}"))
+    note(FindingCode::HistoryFailing, node, format!("{node} cannot write its history: {why}"))
         .next("check the folder history in its data directory")
 }
 
 pub fn holding(hold: &Hold) -> Option<Finding> {
     let place = format!("{}/{}", hold.topic, hold.partition);
     let what = format!("read_committed consumers of {place} wait for {}", transaction(hold));
-    let found =
-        note("transaction_holds", hold.id.as_ref().unwrap_or(&place), what).next(ending(hold));
+    let found = note(FindingCode::TransactionHolds, hold.id.as_ref().unwrap_or(&place), what)
+        .next(ending(hold));
     (hold.for_ms >= HOLD_MS_MIN).then(|| found.about(Some(ObjectKind::Partition.named(place))))
 }
 

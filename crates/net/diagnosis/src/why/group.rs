@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use walrus_admin_api::{
     finding::{
-        Finding, Object, ObjectKind, RecordAt,
+        Finding, FindingCode, Object, ObjectKind, RecordAt,
         Severity::{Note, Warning},
         count, lasting,
     },
@@ -85,7 +85,7 @@ fn of_type(object: &Object, status: &GroupStatus) -> Option<Finding> {
             if has_members { (Warning, "is") } else { (Note, "has no members, and was") };
         return Some(
             object
-                .says(severity, "group_not_ready", format!("{is} not ready: {why}"))
+                .says(severity, FindingCode::GroupNotReady, format!("{is} not ready: {why}"))
                 .next("create or correct these topics"),
         );
     }
@@ -93,7 +93,11 @@ fn of_type(object: &Object, status: &GroupStatus) -> Option<Finding> {
     if let Some(why) = queues().find_map(|(_, it)| it.letters_stalled.as_ref()) {
         return Some(
             object
-                .says(Warning, "queue_letters_stalled", format!("cannot write dead letters: {why}"))
+                .says(
+                    Warning,
+                    FindingCode::QueueLettersStalled,
+                    format!("cannot write dead letters: {why}"),
+                )
                 .next("remove the cause; the records wait until then"),
         );
     }
@@ -105,7 +109,7 @@ fn of_type(object: &Object, status: &GroupStatus) -> Option<Finding> {
         lag.topic, lag.partition
     );
     Some(
-        object.says(Warning, "queue_full", what).next(format!(
+        object.says(Warning, FindingCode::QueueFull, what).next(format!(
             "see who holds them: walrusctl group get {}",
             in_shell(&status.group.group)
         )),
@@ -135,7 +139,7 @@ fn obstacle(
             who.unwrap_or_default()
         );
         let next = "look for restarts in the logs of its clients, and for work that exceeds max.poll.interval.ms";
-        return Some(object.says(Warning, "group_rebalancing", what).next(next));
+        return Some(object.says(Warning, FindingCode::GroupRebalancing, what).next(next));
     }
     // Consumers that assign partitions themselves commit without being members.
     let commits = |one: &PartitionLag| {
@@ -143,12 +147,16 @@ fn obstacle(
     };
     if status.group.members == 0 && !status.items.iter().any(commits) {
         let what = format!("has no members; its lag is {}", behind(status));
-        return Some(object.says(Note, "group_no_members", what).next("start its consumers"));
+        return Some(
+            object.says(Note, FindingCode::GroupNoMembers, what).next("start its consumers"),
+        );
     }
     let worst = worst?;
     if let Some(hold) = &worst.held_by {
         let what = format!("waits for {}", troubles::transaction(hold));
-        return Some(object.says(Warning, "group_held", what).next(troubles::ending(hold)));
+        return Some(
+            object.says(Warning, FindingCode::GroupHeld, what).next(troubles::ending(hold)),
+        );
     }
     let throttled = status
         .member_list
@@ -159,7 +167,7 @@ fn obstacle(
         let what = format!("falls behind: its client {client} is throttled by {quota}");
         return Some(
             object
-                .says(Warning, "group_throttled", what)
+                .says(Warning, FindingCode::GroupThrottled, what)
                 .next(ObjectKind::Client.named(client).command()),
         );
     }
@@ -170,7 +178,7 @@ fn obstacle(
         format!("is stuck at offset {offset} of {topic}/{partition}, for {}", lasting(stuck_ms));
     let next =
         format!("see the record: walrusctl consume {topic} -p {partition} --from {offset} -n 1");
-    Some(object.says(Warning, "group_stuck", what).next(next))
+    Some(object.says(Warning, FindingCode::GroupStuck, what).next(next))
 }
 
 /// How a group does that can read.
@@ -187,7 +195,7 @@ fn pace(object: &Object, status: &GroupStatus, now: TimestampMs) -> Finding {
             "make its consumers faster, or add partitions and consumers".to_owned()
         };
         let what = format!("reads too slowly: its lag of {} grows", behind(status));
-        return object.says(Warning, "group_slow", what).next(next);
+        return object.says(Warning, FindingCode::GroupSlow, what).next(next);
     }
     let is = |state| {
         items.iter().find(|one| {
@@ -196,17 +204,20 @@ fn pace(object: &Object, status: &GroupStatus, now: TimestampMs) -> Finding {
     };
     let place = |one: &PartitionLag| format!("{}/{}", one.topic, one.partition);
     let (code, what) = if let Some(one) = is(ReadState::Unknown) {
-        ("group_unknown", format!("has an unknown lag in {}", place(one)))
+        (FindingCode::GroupUnknown, format!("has an unknown lag in {}", place(one)))
     } else if (items.len() as u64) < group.partitions {
-        ("group_unknown", "has more partitions than its coordinator measures".to_owned())
+        (FindingCode::GroupUnknown, "has more partitions than its coordinator measures".to_owned())
     } else if let Some(one) = is(ReadState::PastEnd) {
-        ("group_past_end", format!("has committed an offset beyond the end of {}", place(one)))
+        (
+            FindingCode::GroupPastEnd,
+            format!("has committed an offset beyond the end of {}", place(one)),
+        )
     } else if let Some(one) = is(ReadState::NoCommit) {
-        ("group_no_commit", format!("has committed no offset for {}", place(one)))
+        (FindingCode::GroupNoCommit, format!("has committed no offset for {}", place(one)))
     } else if items.iter().any(|one| delay_ms(one, now) >= DELAY_MS_MIN) {
-        ("group_behind", format!("is behind by {}", behind(status)))
+        (FindingCode::GroupBehind, format!("is behind by {}", behind(status)))
     } else {
-        return object.says(Note, "group_up_to_date", "is up to date");
+        return object.says(Note, FindingCode::GroupUpToDate, "is up to date");
     };
     object.says(Note, code, what).next(details)
 }

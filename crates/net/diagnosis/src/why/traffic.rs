@@ -2,7 +2,7 @@
 
 use walrus_admin_api::{
     finding::{
-        Finding, Object, ObjectKind,
+        Finding, FindingCode, Object, ObjectKind,
         Severity::{Critical, Note, Warning},
         count, lasting, millis,
     },
@@ -36,14 +36,17 @@ pub fn client(name: &str, usage: &[ClientUsage], health: &ClusterHealth) -> Why 
     } else if let Some((node, error)) =
         usage.iter().find_map(|one| Some((one.node, one.error.as_ref()?)))
     {
-        let found =
-            object.says(Warning, "client_errors", format!("gets errors from {node}: {error}"));
+        let found = object.says(
+            Warning,
+            FindingCode::ClientErrors,
+            format!("gets errors from {node}: {error}"),
+        );
         found.next("docs/kafka-errors.md has the cause of each error")
     } else if let Some((node, timing)) = timings.max_by_key(|(_, it)| it.mean_us) {
         waits(&object, node, timing, health)
     } else {
         object
-            .says(Note, "idle", "has sent no Produce and no Fetch for 10 s")
+            .says(Note, FindingCode::Idle, "has sent no Produce and no Fetch for 10 s")
             .next("walrusctl client list")
     };
     Why::new(cause, evidence)
@@ -52,7 +55,11 @@ pub fn client(name: &str, usage: &[ClientUsage], health: &ClusterHealth) -> Why 
 fn waits(object: &Object, node: NodeId, timing: &Timing, health: &ClusterHealth) -> Finding {
     let longest = timing.stages_us.iter().max_by_key(|(_, us)| **us);
     let Some((stage, us)) = longest.filter(|_| timing.mean_us >= SLOW_US) else {
-        return object.says(Note, "ok", format!("is served in {}", millis(timing.mean_us)));
+        return object.says(
+            Note,
+            FindingCode::Ok,
+            format!("is served in {}", millis(timing.mean_us)),
+        );
     };
     let mut what = format!(
         "waits {}: {} for the {} of {node}",
@@ -61,13 +68,15 @@ fn waits(object: &Object, node: NodeId, timing: &Timing, health: &ClusterHealth)
         stage.name()
     );
     let mut culprit = Object::node(node);
-    let slow =
-        health.findings.iter().find(|one| one.code == "disk_slow" && one.subject != culprit.name);
+    let slow = health
+        .findings
+        .iter()
+        .find(|one| one.code == FindingCode::DiskSlow && one.subject != culprit.name);
     if let Some(slow) = slow.filter(|_| *stage == Stage::Followers) {
         what = format!("{what}; {}", slow.message);
         culprit.name.clone_from(&slow.subject);
     }
-    object.says(Warning, "client_waits", what).next(culprit.command())
+    object.says(Warning, FindingCode::ClientWaits, what).next(culprit.command())
 }
 
 fn figures<'a>(now: &'a Usage, minutes: &'a Usage) -> impl Iterator<Item = String> + 'a {
@@ -86,11 +95,11 @@ pub fn node(entry: &NodeEntry, usage: Option<&[Usage; 2]>, health: &ClusterHealt
     let well = || match usage {
         Some(_) => object.says(
             Note,
-            "ok",
+            FindingCode::Ok,
             format!("serves clients and leads {}", count(holding.leads, "partition")),
         ),
         None => object
-            .says(Warning, "unknown", "has not reported its figures")
+            .says(Warning, FindingCode::Unknown, "has not reported its figures")
             .next("walrusctl cluster health"),
     };
     let cause = found.next().unwrap_or_else(well);
@@ -101,7 +110,10 @@ pub fn node(entry: &NodeEntry, usage: Option<&[Usage; 2]>, health: &ClusterHealt
     ));
     if entry.node.state.serves() {
         let is_needed = |one: &Finding| {
-            matches!(one.code.as_str(), "quorum_at_edge" | "two_voters" | "one_node")
+            matches!(
+                one.known_code(),
+                Some(FindingCode::QuorumAtEdge | FindingCode::TwoVoters | FindingCode::OneNode)
+            )
         };
         let votes = entry.node.raft.as_ref().is_some_and(|raft| raft.votes);
         let quorum =
@@ -145,24 +157,28 @@ fn wrong(
         health
             .findings
             .iter()
-            .any(|one| one.code == "node_fenced" && one.subject == node.to_string())
+            .any(|one| one.code == FindingCode::NodeFenced && one.subject == node.to_string())
     };
     let unusable = entries.iter().find_map(|entry| {
         let object = ObjectKind::Partition.named(format!("{}/{}", status.topic, entry.partition));
         let leader = entry.leader;
         let live = entry.members.len() - entry.members.iter().filter(is_down).count();
         let found = if !entry.leader_serves {
-            object.says(Critical, "leaderless", format!("has no leader: {leader} is down"))
+            object.says(
+                Critical,
+                FindingCode::Leaderless,
+                format!("has no leader: {leader} is down"),
+            )
         } else if live < min_insync {
             let what = format!(
                 "rejects acks=all: it has {}, and min.insync.replicas is {min_insync}",
                 count(live, "live replica")
             );
-            object.says(Critical, "below_min_insync", what)
+            object.says(Critical, FindingCode::BelowMinInsync, what)
         } else if status.partition(entry.partition).is_none() {
             object.says(
                 Warning,
-                "unknown",
+                FindingCode::Unknown,
                 format!("is in an unknown state: its leader {leader} does not report it"),
             )
         } else {
@@ -183,7 +199,9 @@ fn wrong(
     });
     unusable
         .into_iter()
-        .chain(others.filter(|one| one.severity > Note || one.code == "transaction_holds"))
+        .chain(
+            others.filter(|one| one.severity > Note || one.code == FindingCode::TransactionHolds),
+        )
         .collect()
 }
 
@@ -197,11 +215,13 @@ fn explained(
     let cause = wrong.next().unwrap_or_else(|| {
         if now.errors() > 0.0 {
             let what = format!("returns {:.1} errors/s", now.errors());
-            object.says(Warning, "errors", what).next("see which: walrusctl why client NAME")
+            object
+                .says(Warning, FindingCode::Errors, what)
+                .next("see which: walrusctl why client NAME")
         } else {
             object.says(
                 Note,
-                "ok",
+                FindingCode::Ok,
                 format!("is available and takes {:.1} records/s", now.records_in),
             )
         }

@@ -1,0 +1,405 @@
+//! The codes of findings, each with its severity, its meaning and its remedy.
+//!
+//! The tables of `docs/health.md` and `docs/why.md` are written from this file, so its texts are
+//! Markdown. The rules that decide when a code applies are in `crates/net/diagnosis`.
+
+use crate::names::names;
+
+/// Where findings with a code are reported.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Section {
+    /// Among the `findings` of the health check, which decide the verdict.
+    Verdict,
+    /// Among the `troubles` beside the verdict.
+    Trouble,
+    /// As the cause of a group's lag. A warning is also listed among the troubles.
+    Group,
+    /// Only as the cause that `walrusctl why` gives for a client, a topic, a partition or a node.
+    Why,
+}
+
+/// What the manual says about a code.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct CodeDescription {
+    pub section: Section,
+    /// The severity in words, because that of some codes depends on the situation.
+    pub severity: &'static str,
+    pub meaning: &'static str,
+    /// What helps in general; empty if there is nothing to do. A finding has its own next step,
+    /// which names its nodes and topics.
+    pub remedy: &'static str,
+}
+
+macro_rules! codes {
+    ($($section:ident {
+        $($variant:ident = $name:literal, $severity:literal,
+            means $meaning:literal,
+            remedy $remedy:literal;)+
+    })+) => {
+        names! {
+            /// What a finding is about. Scripts and alerts rely on the names, so none is ever changed.
+            pub enum FindingCode {
+                $($($variant = $name,)+)+
+            }
+        }
+
+        impl FindingCode {
+            pub const fn description(self) -> CodeDescription {
+                match self {
+                    $($(Self::$variant => CodeDescription {
+                        section: Section::$section,
+                        severity: $severity,
+                        meaning: $meaning,
+                        remedy: $remedy,
+                    },)+)+
+                }
+            }
+        }
+    };
+}
+
+codes! {
+    Verdict {
+        Leaderless = "leaderless", "critical",
+            means "the last segment's leader is gone and the next one is not opened: clients \
+                cannot use the partition",
+            remedy "wait some seconds; if nodes are named, start them: the controller needs the \
+                answer of enough replicas";
+        BelowMinInsync = "below_min_insync", "critical",
+            means "fewer replicas run than `min.insync.replicas`: `acks=all` is refused",
+            remedy "start the named nodes; if none is named, the topic wants more replicas than \
+                there are nodes: add one";
+        Unreachable = "unreachable", "critical",
+            means "no running node has a copy of the segment",
+            remedy "start the named nodes, with the disks that they had; if they are lost for \
+                good, [give the records up](cuts.md#a-node-is-lost-for-good)";
+        TransactionHangs = "transaction_hangs", "critical",
+            means "a transaction is open in a partition, and no coordinator will end it: \
+                `read_committed` consumers wait",
+            remedy "`walrusctl txn list`, then [abort it](transactions.md#hanging-transactions)";
+        SegmentDamaged = "segment_damaged", "critical",
+            means "a sealed segment is damaged on the node's disk, and no other replica could \
+                heal it",
+            remedy "start the other replicas: [damaged segments](disks.md#damaged-segments)";
+        ProducerStateDamaged = "producer_state_damaged", "warning",
+            means "a `.state` file is damaged, and a replica or the bucket that may have a copy \
+                does not answer",
+            remedy "start the other replicas, or let the node reach the bucket: [damaged state \
+                and index files](disks.md#damaged-state-and-index-files)";
+        ProducerStateLost = "producer_state_lost", "warning",
+            means "the only `.state` file of a compacted segment was damaged. The partition \
+                continues without its sequence numbers",
+            remedy "check the disk. The finding ends after an hour";
+        PartitionFailing = "partition_failing", "critical",
+            means "the node has failed to open, read or search a partition, or to load a \
+                coordinator from it, for 10 seconds, and clients keep trying; the finding goes \
+                with the first success, or 15 seconds after the last attempt",
+            remedy "the message names the cause: a replica that is down, a disk, the bucket. \
+                `walrusctl node drain` lets another node serve the partition";
+        BucketSegmentUnreadable = "bucket_segment_unreadable", "critical",
+            means "an object is missing, archived, forbidden or damaged, and consumers wait at \
+                it; a warning if a node has the segment",
+            remedy "[when the store loses objects](bucket.md#when-the-store-loses-objects)";
+        CertificateExpired = "certificate_expired", "critical",
+            means "a certificate of the node or of its CAs has less than a day left; after it \
+                nobody can connect",
+            remedy "make new certificates: [security](security.md#renew); the node needs no \
+                restart";
+        DiskFull = "disk_full", "critical, or warning while other nodes lead its partitions",
+            means "the disk is full up to `storage.disk-reserve-bytes`: the node refuses \
+                producers",
+            remedy "give the disk more space; `walrusctl gc status` shows what retention deletes \
+                next";
+        NoController = "no_controller", "warning",
+            means "the metadata quorum is electing a leader",
+            remedy "start enough voters: `walrusctl raft status`";
+        QuorumLost = "quorum_lost", "critical",
+            means "too few voters of the metadata quorum run or reach each other: no client can \
+                write or read",
+            remedy "start the named nodes; if their disks are lost, [recover](recovery.md)";
+        QuorumAtEdge = "quorum_at_edge", "warning",
+            means "one more voter less, and nothing can be changed",
+            remedy "start the named nodes";
+        NodeFenced = "node_fenced", "warning",
+            means "the node stopped, or did not respond for too long",
+            remedy "start it again";
+        RecordsOnLostDisk = "records_on_lost_disk", "critical",
+            means "only a failed or removed disk had records of the named partitions",
+            remedy "bring the disk back, or [give them up](several-disks.md#a-failed-disk)";
+        DiskFailed = "disk_failed", "warning",
+            means "the node runs without one of its disks",
+            remedy "[bring it back or replace it](several-disks.md#a-failed-disk)";
+        OneDiskFull = "one_disk_full", "warning",
+            means "one disk of the node is full, and its others take the new segments",
+            remedy "make room, or drain the disk for a while";
+        DiskDrainStuck = "disk_drain_stuck", "warning",
+            means "a segment cannot leave a disk that drains",
+            remedy "make room on the node's other disks, or fix what the message names";
+        DisksUnused = "disks_unused", "warning",
+            means "the node's settings name further directories, and it started below feature \
+                level 3",
+            remedy "finish the upgrade, then restart the node";
+        DiskSlow = "disk_slow", "warning",
+            means "flushes have taken 200 ms or more for 3 of the last 10 seconds, or one hangs",
+            remedy "check the device, or drain the node";
+        SourceWrittenAfterCut = "source_written_after_cut", "critical",
+            means "the source of a [promoted topic](move-from-kafka.md) has records that are not \
+                here",
+            remedy "stop its producers, and produce those records here";
+        LinkStopped = "link_stopped", "critical",
+            means "the source contradicts a mirror, so the link leaves the partition alone",
+            remedy "see [its state](links.md#states)";
+        LinkFailing = "link_failing", "warning",
+            means "a link has had errors for 10 s",
+            remedy "fix what the message names; after a move, `walrusctl link delete`";
+        LinkSourceGone = "link_source_gone", "warning",
+            means "the source has deleted the topic, or created it again",
+            remedy "delete the mirror, or `walrusctl link failover`";
+        LinkStale = "link_stale", "warning",
+            means "the source may have removed tombstones before they were copied",
+            remedy "`walrusctl link verify`";
+        LinkBehind = "link_behind", "warning",
+            means "within an hour, retention at the source may overtake the link",
+            remedy "raise that retention, or the link's rate";
+        LinkGroupAtBoth = "link_group_at_both", "warning",
+            means "a group has members here and at the source",
+            remedy "stop them at one cluster";
+        InvalidRecords = "invalid_records", "note",
+            means "records have failed the [schema \
+                validation](schemas.md#validation-at-the-broker) of a topic in the last 10 s",
+            remedy "`walrusctl topic describe` names the clients";
+        LinkPaused = "link_paused", "note",
+            means "a link is paused",
+            remedy "`walrusctl link resume`";
+        LinkLeftOut = "link_left_out", "note",
+            means "a link leaves out a topic or a config",
+            remedy "";
+        NodeUnreachable = "node_unreachable", "warning",
+            means "the node does not respond",
+            remedy "check its process and the network";
+        NodeFailed = "node_failed", "warning",
+            means "the node stopped after an error",
+            remedy "read its log, fix the cause, start it again";
+        NodeNotReady = "node_not_ready", "warning",
+            means "the node starts, stops, or has lost the quorum",
+            remedy "wait";
+        CertificateExpires = "certificate_expires", "warning",
+            means "a certificate of the node or of its CAs is valid for at most 30 more days",
+            remedy "as `certificate_expired`";
+        CertificateUnusable = "certificate_unusable", "warning",
+            means "new certificate files [fail a check](certificates.md#renewal), so the node \
+                keeps the earlier ones",
+            remedy "correct them before the node restarts";
+        CertificateRefused = "certificate_refused", "warning",
+            means "others refuse a certificate that the node uses",
+            remedy "the message names cause and remedy";
+        PeerUnreachable = "peer_unreachable", "warning",
+            means "the node cannot open a new connection to another one that is in service; it \
+                tries every 10 seconds",
+            remedy "restart no node; check the network and the certificates between them";
+        KeySetUnreadable = "key_set_unreadable", "warning",
+            means "the node cannot read `oauth.key-set`, so it refuses tokens with a new key",
+            remedy "check the file or the identity provider; the node tries again every five \
+                seconds";
+        AwaitsVote = "awaits_vote", "warning",
+            means "a new node has not caught up with the metadata yet",
+            remedy "wait";
+        RetentionPaused = "retention_paused", "warning",
+            means "the node's clock jumped ahead, so it deletes no records by time",
+            remedy "set the clock right, or confirm it: [retention](retention.md#clocks)";
+        CompactionFailing = "compaction_failing", "warning",
+            means "runs over a partition have failed for 10 seconds or more, so it grows and \
+                keeps old values; waits for a transaction or a node do not count",
+            remedy "fix the replica or the disk that the message names; the next run follows \
+                within a minute";
+        ErasureFailing = "erasure_failing", "warning",
+            means "the node cannot overwrite deleted records in its write-ahead log",
+            remedy "look at the disk; on ZFS or with snapshots, make room";
+        BucketFailing = "bucket_failing", "warning",
+            means "the node cannot use the [bucket](bucket.md): the backup falls behind, and \
+                segments stay on the disks",
+            remedy "`walrusctl bucket check` shows the cause";
+        ShortOfCopies = "short_of_copies", "warning",
+            means "segments have fewer copies than the running nodes could hold",
+            remedy "start the named nodes, or wait: [repair](zones.md#when-a-node-is-away)";
+        RackCrowded = "rack_crowded", "warning",
+            means "segments have more replicas in one rack than need be",
+            remedy "wait: they move, if the other racks have room";
+        RackHasQuorum = "rack_has_quorum",
+            "warning; a note with two racks, or before the upgrade is finished",
+            means "the loss of one rack would stop the metadata quorum",
+            remedy "wait until the controller has spread the voters, or add a third rack";
+        PartitionsNearLimit = "partitions_near_limit", "warning",
+            means "80 % of the [limit](production.md#limits) of partitions is used. At the limit \
+                no topic can be created",
+            remedy "find unused topics: `walrusctl topic list`";
+        NodeIdsNearLimit = "node_ids_near_limit", "warning",
+            means "80 % of the [limit](production.md#limits) of node ids is used. At the limit no \
+                new id can join",
+            remedy "give new nodes the ids of removed ones";
+        MetadataNearLimit = "metadata_near_limit", "warning",
+            means "80 % of the [limit](production.md#limits) of metadata is used. At the limit no \
+                node can join or return",
+            remedy "make fewer segments, with a larger `segment.bytes` or `segment.ms`";
+        SchemasNearLimit = "schemas_near_limit", "warning",
+            means "80 % of the limit of schema versions, or of their bytes, is used. At the limit \
+                no schema can be registered",
+            remedy "`walrusctl schema delete --permanent`";
+        ConnectionsNearLimit = "connections_near_limit", "warning",
+            means "80 % of the [limit](production.md#limits) of the node's client connections is \
+                used. At the limit clients are refused",
+            remedy "raise `client.connections-max` and send SIGHUP";
+        FilesNearLimit = "files_near_limit", "warning",
+            means "80 % of the [limit](production.md#limits) of the node's open files is used. At \
+                the limit clients and writes wait",
+            remedy "raise `ulimit -n` or `LimitNOFILE`";
+        GroupsNearLimit = "groups_near_limit", "warning",
+            means "80 % of the [limit](production.md#limits) of groups in one coordinator is \
+                used. At the limit new groups are refused",
+            remedy "find unused groups: `walrusctl group list`";
+        TransactionalIdsNearLimit = "transactional_ids_near_limit", "note",
+            means "80 % of the [limit](production.md#limits) of transactional ids in one \
+                coordinator is used. At the limit unused ids expire early",
+            remedy "let applications keep their ids";
+        ProducersNearLimit = "producers_near_limit", "note",
+            means "80 % of the [limit](production.md#limits) of producer ids in one partition is \
+                used. At the limit the oldest are forgotten, and their retries can be duplicates",
+            remedy "let applications keep their producers";
+        Loss = "loss", "warning",
+            means "a segment was sealed by `segment unsafe-seal` and may lack acknowledged \
+                records",
+            remedy "`walrusctl segment chain` shows which offsets; the finding goes when \
+                retention has deleted the segment";
+        BelowTarget = "below_target", "note",
+            means "a topic wants more replicas than there are nodes",
+            remedy "add nodes";
+        RackHasPartitions = "rack_has_partitions", "note",
+            means "partitions could not be written without one rack",
+            remedy "give their topics three replicas, in three racks";
+        NodeHidden = "node_hidden", "note",
+            means "the machine of `walrusctl` does not reach the node, but another node does",
+            remedy "nothing; to query the node itself, give an address that this machine reaches \
+                with `--endpoint` or `WALRUS_ENDPOINTS`";
+        AwaitsRestore = "awaits_restore", "note",
+            means "the node was started with `--await-restore` and serves no clients yet",
+            remedy "[restore the cluster](bucket.md)";
+        LeadersDrained = "leaders_drained", "note",
+            means "an operator has moved the partition leaders away from the node",
+            remedy "`walrusctl node undrain` after its maintenance";
+        NodeDraining = "node_draining", "note",
+            means "an operator drains the node",
+            remedy "to cancel the drain: `walrusctl node undrain`";
+        UpgradeNotFinished = "upgrade_not_finished", "note",
+            means "every node supports a higher feature level than the cluster uses",
+            remedy "when no node has to return to its old version, [finish the \
+                upgrade](upgrade.md#finish)";
+        OneNode = "one_node", "note",
+            means "the cluster has one node: its failure stops the cluster",
+            remedy "add nodes";
+        TwoVoters = "two_voters", "note",
+            means "the metadata quorum has two voters: the failure of either stops the cluster",
+            remedy "add nodes";
+    }
+
+    Trouble {
+        TransactionHolds = "transaction_holds", "note",
+            means "a transaction has held `read_committed` consumers of a partition back for 10 s",
+            remedy "let its producer end it; `walrusctl txn describe` shows it";
+        ClientThrottled = "client_throttled", "warning",
+            means "a quota has paused the client id in the last 10 s",
+            remedy "slow the client down, or raise the quota: `walrusctl quota list`";
+        SettingsDiffer = "settings_differ", "warning",
+            means "the files of nodes [disagree about a \
+                setting](settings.md#when-the-files-of-nodes-differ) that must be equal",
+            remedy "give the cluster one value: `walrusctl config set`";
+        DiskFilling = "disk_filling", "warning",
+            means "the disk is full within an hour, at the rates of both the last 10 s and the \
+                last minutes. What other programs write counts only when less than a tenth is \
+                free",
+            remedy "give the disk more space, or shorten a retention";
+        HistoryFailing = "history_failing", "note",
+            means "the node cannot write its [history](history.md#the-history)",
+            remedy "check the directory `history` in its data directory";
+        More = "more", "note",
+            means "there are more than 50 troubles; this last entry counts those that are left \
+                out",
+            remedy "`walrusctl group list`, `client list` and `txn list`";
+    }
+
+    // These are in the order in which `why` tries them.
+    Group {
+        GroupNotReady = "group_not_ready", "warning; a note without members",
+            means "the topics of a [Streams group](groups.md#streams-groups) are missing or do \
+                not fit",
+            remedy "create or correct these topics";
+        QueueLettersStalled = "queue_letters_stalled", "warning",
+            means "the [dead letters](queues.md#dead-letters) of a share group cannot be written",
+            remedy "remove the cause that the message names; the records wait until then";
+        QueueFull = "queue_full", "warning",
+            means "a share group finishes nothing, and new records wait because too many are held \
+                or delayed",
+            remedy "`walrusctl group get` shows who holds them";
+        GroupRebalancing = "group_rebalancing", "warning",
+            means "there were three rebalances in five minutes in which the group did not grow, \
+                and the next is not overdue. The message names the client id that joined as a new \
+                member most often",
+            remedy "look for restarts of its clients, and for work that exceeds \
+                `max.poll.interval.ms`";
+        GroupNoMembers = "group_no_members", "note",
+            means "nobody is a member, and nobody commits",
+            remedy "start its consumers";
+        GroupHeld = "group_held", "warning",
+            means "the group stands at the first record of an open transaction. The message names \
+                the transaction, and its client while that is connected",
+            remedy "let the producer end the transaction";
+        GroupThrottled = "group_throttled", "warning",
+            means "the group stands or falls behind while a quota pauses a member's client id",
+            remedy "`walrusctl why client`";
+        GroupStuck = "group_stuck", "warning",
+            means "records wait without a new commit for 8 s, and for twice as long as before the \
+                last commit",
+            remedy "look at the next record with `walrusctl consume`";
+        GroupSlow = "group_slow", "warning",
+            means "the group commits records that are 5 s old, and its lag has grown with each \
+                commit for 6 s; or they are a minute old, and it has read slower than producers \
+                wrote for five minutes",
+            remedy "make its consumers faster, or run more of them";
+        GroupUnknown = "group_unknown", "note",
+            means "a leader does not respond, or the group has more partitions than its \
+                coordinator measures",
+            remedy "`walrusctl group get` shows each partition";
+        GroupPastEnd = "group_past_end", "note",
+            means "a committed offset is beyond the end of its partition",
+            remedy "`walrusctl group get` shows each partition";
+        GroupNoCommit = "group_no_commit", "note",
+            means "a partition with records has no committed offset",
+            remedy "`walrusctl group get` shows each partition";
+        GroupBehind = "group_behind", "note",
+            means "the group commits old records, and the lag does not grow",
+            remedy "`walrusctl group get` shows each partition";
+        GroupUpToDate = "group_up_to_date", "note",
+            means "none of the other causes applies",
+            remedy "";
+    }
+
+    Why {
+        ClientErrors = "client_errors", "warning",
+            means "a client has got an error in the last 10 s",
+            remedy "look up [the error](kafka-errors.md)";
+        ClientWaits = "client_waits", "warning",
+            means "the requests of a client take 100 ms or more on average",
+            remedy "`walrusctl why node` for the node that it waits for";
+        Idle = "idle", "note",
+            means "a client has sent no Produce and no Fetch for 10 s",
+            remedy "`walrusctl client list`";
+        Errors = "errors", "warning",
+            means "a topic or a partition returns errors to clients",
+            remedy "`walrusctl why client` shows which errors";
+        Unknown = "unknown", "warning",
+            means "a node has not reported its figures, or a leader does not report its partition",
+            remedy "`walrusctl cluster health`";
+        Ok = "ok", "note",
+            means "nothing is wrong with the client, topic, partition or node",
+            remedy "";
+    }
+}
