@@ -7,9 +7,22 @@ use utoipa::ToSchema;
 use walrus_types::{BrokerEpoch, NodeId, StorageId, limits::VOTERS_MAX};
 
 use crate::{
-    features::first_level, finding::Finding, gc::RetentionPause, kind, node::Node,
+    features::first_level, finding::Finding, gc::RetentionPause, kind, names::names, node::Node,
     scrub::DamagedSegment, transaction::HangingTransaction,
 };
+
+names! {
+    /// Whether the process of a node serves clients: the values of [`SelfStatus::state`].
+    pub enum RunState {
+        Starting = "starting",
+        Ready = "ready",
+        /// No metadata quorum answers the node, so it refuses clients.
+        NoQuorum = "no_quorum",
+        /// The node is stopping. This has nothing to do with `walrusctl node drain`.
+        Draining = "draining",
+        Failed = "failed",
+    }
+}
 
 /// The node that responds. Available before the node has joined a cluster too.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -73,6 +86,13 @@ pub struct SelfStatus {
     /// Trouble of the groups, clients and transactions that the node serves.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub troubles: Vec<Finding>,
+}
+
+impl SelfStatus {
+    /// Whether the node serves clients.
+    pub fn is_ready(&self) -> bool {
+        self.state == RunState::Ready
+    }
 }
 
 kind!(SelfStatus, "Self");

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use walrus_types::{Offset, TimestampMs};
 
-use crate::{finding::Finding, group::Missing, kind};
+use crate::{finding::Finding, group::Missing, kind, names::names};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LinkList {
@@ -138,6 +138,16 @@ pub struct LinkGroup {
     pub is_current: bool,
     /// The topics that it reads at the source.
     pub topics: Vec<String>,
+}
+
+names! {
+    /// The clusters in which a group has members: the values of [`LinkGroup::works_at`].
+    pub enum WorksAt {
+        Source = "source",
+        Here = "here",
+        Both = "both",
+        Nowhere = "none",
+    }
 }
 
 /// The body of `POST /v1/links`. Each request can be repeated.

@@ -13,7 +13,7 @@ use walrus_types::{Epoch, NodeId, Offset, PartitionIndex, TimestampMs};
 pub use crate::gc::DiskView;
 use crate::{
     bucket::BucketView,
-    cluster::{MetadataQuorum, SelfStatus},
+    cluster::{MetadataQuorum, RunState, SelfStatus},
     gc::GcView,
     health::{ClusterHealth, NodeCheck},
     kind,
@@ -197,7 +197,7 @@ impl NodeEntry {
     pub fn check(&self) -> Option<NodeCheck> {
         let of_older = |stats: &NodeStats| SelfStatus {
             version: stats.version.clone(),
-            state: "ready".to_owned(),
+            state: RunState::Ready.into(),
             disk_full: stats.store.disk_full,
             retention_pause: stats.gc.as_ref().and_then(|gc| gc.pause),
             ..SelfStatus::default()

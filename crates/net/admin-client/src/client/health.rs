@@ -9,7 +9,7 @@ use std::time::Duration;
 use hyper::Method;
 use walrus_admin_api::{
     Endpoint,
-    cluster::ClusterStatus,
+    cluster::{ClusterStatus, SelfStatus},
     health::{ClusterHealth, NodeCheck, Relayed},
     snapshot::{NodeEntry, Snapshot},
 };
@@ -41,8 +41,7 @@ impl Client {
         });
         let mut checks = join_all(asking).await;
         // A node that is cut off from the others cannot speak for them.
-        let is_ready =
-            |check: &&NodeCheck| check.answer.as_ref().is_some_and(|it| it.state == "ready");
+        let is_ready = |check: &&NodeCheck| check.answer.as_ref().is_some_and(SelfStatus::is_ready);
         if status.group.silent_ms.is_some()
             && let Some(at) =
                 checks.iter().find(is_ready).and_then(|check| check.admin.parse().ok())

@@ -10,7 +10,7 @@ use walrus_types::{
 
 use super::{Finding, NodeCheck, Relayed, racks, segments};
 use walrus_admin_api::{
-    cluster::{ClusterStatus, SelfStatus},
+    cluster::{ClusterStatus, RunState, SelfStatus},
     finding::{FindingCode, Object, critical, lasting, millis, note, warning},
     gc::RetentionPause,
     node::{Node, NodeState},
@@ -210,25 +210,28 @@ fn slow_disk(id: NodeId, us: u64) -> Finding {
 
 fn not_ready(id: NodeId, answer: &SelfStatus) -> Option<Finding> {
     let SelfStatus { state, reason, .. } = answer;
-    if state == "ready" {
-        return None;
-    }
-    let what = format!("{id} is not ready: {}", reason.as_deref().unwrap_or(state));
-    Some(match state.as_str() {
-        "failed" => {
-            let next = format!(
+    let (code, next) = match RunState::find(state) {
+        Some(RunState::Ready) => return None,
+        Some(RunState::Failed) => (
+            FindingCode::NodeFailed,
+            format!(
                 "read the log of {id}, solve the problem that it names, and start walrusd again"
-            );
-            warning(FindingCode::NodeFailed, id, what).next(next)
+            ),
+        ),
+        Some(RunState::Draining) => (
+            FindingCode::NodeNotReady,
+            format!("wait until it has stopped, then start walrusd on {id} again"),
+        ),
+        Some(RunState::NoQuorum) => (
+            FindingCode::NodeNotReady,
+            "check the other nodes, and the network between the peer ports".to_owned(),
+        ),
+        Some(RunState::Starting) | None => {
+            (FindingCode::NodeNotReady, "wait: it is starting".to_owned())
         }
-        "draining" => {
-            let next = format!("wait until it has stopped, then start walrusd on {id} again");
-            warning(FindingCode::NodeNotReady, id, what).next(next)
-        }
-        "no_quorum" => warning(FindingCode::NodeNotReady, id, what)
-            .next("check the other nodes, and the network between the peer ports"),
-        _ => warning(FindingCode::NodeNotReady, id, what).next("wait: it is starting"),
-    })
+    };
+    let what = format!("{id} is not ready: {}", reason.as_deref().unwrap_or(state));
+    Some(warning(code, id, what).next(next))
 }
 
 /// Transactions that no coordinator will end.

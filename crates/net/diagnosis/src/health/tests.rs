@@ -196,7 +196,24 @@ fn a_fenced_node_is_one_finding_whether_it_answers_or_not() {
 
 #[test]
 fn a_node_says_itself_that_it_does_not_serve() {
-    check(&cluster(3), vec![answered(1, "draining")], Verdict::Degraded, &["node_not_ready"]);
+    for (state, code) in [
+        ("starting", "node_not_ready"),
+        ("no_quorum", "node_not_ready"),
+        ("draining", "node_not_ready"),
+        ("failed", "node_failed"),
+        ("a_state_of_a_newer_version", "node_not_ready"),
+    ] {
+        check(&cluster(3), vec![answered(1, state)], Verdict::Degraded, &[code]);
+    }
+}
+
+#[test]
+fn a_finding_of_a_newer_node_counts_for_the_verdict_and_keeps_its_code() {
+    let newer = serde_json::json!({"severity": "warning", "code": "disk_on_fire", "subject": "n2",
+        "message": "the disk of n2 burns"});
+    let mut node = answered(2, "ready");
+    node.answer.as_mut().unwrap().findings = vec![serde_json::from_value(newer).unwrap()];
+    check(&cluster(3), vec![node], Verdict::Degraded, &["disk_on_fire"]);
 }
 
 #[test]
