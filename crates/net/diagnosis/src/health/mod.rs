@@ -10,13 +10,16 @@
 //! | note | intended, or harmless | ok, unless other findings are worse |
 //!
 //! Each finding names the topics or nodes that it is about and a next step that cannot lose data.
-//! `docs/health.md` describes what to do when a disk is lost for good. Read next: `findings.rs` for
-//! the rules.
+//! `docs/health.md` describes what to do when a disk is lost for good. Read next: `findings.rs`,
+//! which calls the rules.
 
 mod causes;
 mod findings;
 pub mod limits;
 pub mod links;
+mod next_steps;
+mod nodes;
+mod quorum;
 mod racks;
 pub mod reported;
 mod segments;
@@ -25,7 +28,7 @@ pub mod troubles;
 use walrus_admin_api::{
     cluster::ClusterStatus,
     finding::{Finding, Severity, count},
-    health::{ClusterHealth, NodeCheck, Relayed, Verdict},
+    health::{ClusterHealth, NodeCheck, Verdict},
 };
 
 /// Judges a cluster. For nodes without an entry in `checks` only the metadata counts.

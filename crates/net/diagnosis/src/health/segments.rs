@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::{
     Finding, Severity, count,
-    findings::{ADD_NODE, start},
+    next_steps::{ADD_NODE, start},
 };
 use walrus_admin_api::{
     cluster::{AffectedTopics, ClusterStatus},

@@ -6,6 +6,7 @@ use super::*;
 use walrus_admin_api::{
     cluster::{Affected, AffectedTopics, MetadataQuorum, Segments, SelfStatus},
     gc::RetentionPause,
+    health::Relayed,
     node::{Addresses, Holding, Node, NodeState, RaftPart},
 };
 

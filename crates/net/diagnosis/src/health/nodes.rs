@@ -1,0 +1,295 @@
+//! The findings about one node, from the metadata and from the node's own response.
+
+use walrus_admin_api::{
+    cluster::{RunState, SelfStatus},
+    finding::{Finding, FindingCode, critical, millis, note, warning},
+    gc::RetentionPause,
+    health::{NodeCheck, Relayed},
+    node::{Node, NodeState},
+    partition::FailingPartition,
+    scrub::{DamageKind, DamagedSegment},
+    transaction::HangingTransaction,
+};
+use walrus_types::{
+    NodeId,
+    time::{Span, Utc},
+};
+
+use super::next_steps::start;
+
+/// Certificates that are valid for more days are no finding.
+const CERTIFICATE_DAYS_MIN: u64 = 30;
+
+/// Findings from the state of a node in the metadata.
+pub(super) fn of_state(node: &Node, lacks_voters: bool) -> Vec<Finding> {
+    let id = node.node;
+    let mut found = Vec::new();
+    match node.state {
+        NodeState::Fenced => {
+            let what = format!(
+                "{id} is fenced: it stopped, or the controller could not reach it for too long"
+            );
+            found.push(warning(FindingCode::NodeFenced, id, what).next(start([id])));
+        }
+        NodeState::Draining => {
+            let state = if node.holding.open == 0 {
+                "drained: it has no open segment"
+            } else {
+                "draining: its partitions move to other nodes"
+            };
+            let what = format!("{id} is {state}");
+            let next = format!("to cancel this: walrusctl node undrain {}", id.0);
+            found.push(note(FindingCode::NodeDraining, id, what).next(next));
+        }
+        NodeState::Active if node.leaders_drained => {
+            let next = format!("after its maintenance: walrusctl node undrain {}", id.0);
+            found.push(
+                note(FindingCode::LeadersDrained, id, format!("{id} gets no partition leaders"))
+                    .next(next),
+            );
+        }
+        NodeState::Active | NodeState::Removed => {}
+    }
+    let learns = node.raft.as_ref().is_some_and(|raft| !raft.votes);
+    if learns && node.state == NodeState::Active && lacks_voters {
+        let what = format!("{id} is not yet a voter of the metadata quorum");
+        let next = "wait: it becomes a voter when it has caught up (walrusctl raft status)";
+        found.push(warning(FindingCode::AwaitsVote, id, what).next(next));
+    }
+    found
+}
+
+/// Findings from the response of a node, or from what another node reports about it.
+pub(super) fn of_check(node: &Node, check: &NodeCheck) -> Vec<Finding> {
+    let id = node.node;
+    let Some(answer) = check.status() else {
+        if !node.state.serves() {
+            return Vec::new();
+        }
+        return match &check.relayed {
+            Some(Relayed { error: None, retention_pause, .. }) => {
+                retention_pause.iter().map(|pause| paused(id, pause)).collect()
+            }
+            _ => vec![unreachable(id, check)],
+        };
+    };
+    let mut found = Vec::new();
+    found.extend(not_ready(id, answer));
+    found.extend(answer.retention_pause.as_ref().map(|pause| paused(id, pause)));
+    found.extend(answer.certificate_days.and_then(|days| expiring(id, days)));
+    found.extend(answer.certificate_problem.as_ref().map(|why| unfit(id, why)));
+    found.extend(answer.slow_flush_us.map(|us| slow_disk(id, us)));
+    found.extend(hanging(id, &answer.hanging));
+    for kind in [DamageKind::Records, DamageKind::ProducerState, DamageKind::ProducerStateLost] {
+        found.extend(damaged(id, &answer.damaged, kind));
+    }
+    found.extend(failing(id, &answer.failing));
+    found.extend(answer.compaction_problem.as_ref().map(|what| no_compaction(id, what)));
+    found.extend(answer.erasure_problem.as_ref().map(|why| no_erasure(id, why)));
+    found.extend(answer.bucket_problem.as_ref().map(|why| no_uploads(id, why)));
+    found.extend(answer.key_set_problem.as_ref().map(|why| no_keys(id, why)));
+    found.extend(answer.awaits_restore.then(|| not_restored(id)));
+    found
+}
+
+fn unreachable(id: NodeId, check: &NodeCheck) -> Finding {
+    let admin = &check.admin;
+    let why = check.error.as_deref().unwrap_or("no response");
+    let why = why.trim_start_matches(&format!("{id}: {admin}: "));
+    let relayed = check.relayed.as_ref().and_then(|other| Some((other.by, other.error.as_ref()?)));
+    let others = relayed.map(|(by, why)| format!("; {by} cannot reach it either: {why}"));
+    let what = format!("{id} does not respond at {admin}: {why}{}", others.unwrap_or_default());
+    let next = format!("check that walrusd runs on {id} and that {admin} is reachable");
+    warning(FindingCode::NodeUnreachable, id, what).next(next)
+}
+
+/// Critical until other nodes lead the partitions of the node with the full disk.
+pub(super) fn full_disk(node: &Node, others_have_room: bool) -> Finding {
+    let id = node.node;
+    let what = format!("the disk of {id} is full up to its reserve");
+    let next = format!("give the disk of {id} more space, or remove other files from it");
+    let found = if others_have_room && node.holding.leads == 0 {
+        warning(FindingCode::DiskFull, id, format!("{what}: other nodes lead its partitions"))
+    } else {
+        critical(FindingCode::DiskFull, id, format!("{what}: it rejects produce requests"))
+    };
+    found.next(next)
+}
+
+fn slow_disk(id: NodeId, us: u64) -> Finding {
+    let what = format!("the disk of {id} is slow: a flush takes {}", millis(us));
+    let next = format!(
+        "check the device and what else uses it; to move its partitions away: walrusctl node drain {}",
+        id.0
+    );
+    warning(FindingCode::DiskSlow, id, what).next(next)
+}
+
+fn not_ready(id: NodeId, answer: &SelfStatus) -> Option<Finding> {
+    let SelfStatus { state, reason, .. } = answer;
+    let (code, next) = match RunState::find(state) {
+        Some(RunState::Ready) => return None,
+        Some(RunState::Failed) => (
+            FindingCode::NodeFailed,
+            format!(
+                "read the log of {id}, solve the problem that it names, and start walrusd again"
+            ),
+        ),
+        Some(RunState::Draining) => (
+            FindingCode::NodeNotReady,
+            format!("wait until it has stopped, then start walrusd on {id} again"),
+        ),
+        Some(RunState::NoQuorum) => (
+            FindingCode::NodeNotReady,
+            "check the other nodes, and the network between the peer ports".to_owned(),
+        ),
+        Some(RunState::Starting) | None => {
+            (FindingCode::NodeNotReady, "wait: it is starting".to_owned())
+        }
+    };
+    let what = format!("{id} is not ready: {}", reason.as_deref().unwrap_or(state));
+    Some(warning(code, id, what).next(next))
+}
+
+/// Transactions that no coordinator will end.
+fn hanging(id: NodeId, all: &[HangingTransaction]) -> Option<Finding> {
+    let HangingTransaction { topic, partition, first_offset, .. } = all.first()?;
+    let more =
+        if all.len() > 1 { format!(" (and in {} more)", all.len() - 1) } else { String::new() };
+    let what = format!(
+        "a transaction hangs in {topic}/{partition}{more}: read_committed consumers get no records \
+         from offset {first_offset} on"
+    );
+    Some(
+        critical(FindingCode::TransactionHangs, id, what)
+            .next("see its producer: walrusctl txn list"),
+    )
+}
+
+/// Damage that the scrubber could not heal.
+fn damaged(id: NodeId, all: &[DamagedSegment], kind: DamageKind) -> Option<Finding> {
+    let all: Vec<_> = all.iter().filter(|segment| segment.kind == kind).collect();
+    let DamagedSegment { topic, partition, from, to, why, .. } = all.first()?;
+    let more = if all.len() > 1 {
+        format!(" (and {} more segments)", all.len() - 1)
+    } else {
+        String::new()
+    };
+    let state = format!("the producer state at offset {to} of {topic}/{partition}{more}");
+    Some(match kind {
+        DamageKind::Records => {
+            let what = format!(
+                "offsets {from} to {} of {topic}/{partition}{more} are damaged on the disk of {id} \
+                 and cannot be healed: {why}",
+                to.plus(-1)
+            );
+            let next =
+                "start the other replicas: the node heals the segment as soon as one answers";
+            critical(FindingCode::SegmentDamaged, id, what).next(next)
+        }
+        DamageKind::ProducerState => {
+            let what = format!("{state} is damaged on the disk of {id} and not healed yet: {why}");
+            let next = "start the other replicas, or let the node reach the bucket: it heals the \
+                        state as soon as one of them answers";
+            warning(FindingCode::ProducerStateDamaged, id, what).next(next)
+        }
+        DamageKind::ProducerStateLost => {
+            let what = format!(
+                "{state} was lost on the disk of {id}: {why}; all records and transactions are \
+                 intact, but a batch from before that offset is stored twice if it is sent again"
+            );
+            let next = "check the disk (smartctl, dmesg); the partition goes on, and this finding \
+                        ends after an hour or with a restart of the node";
+            warning(FindingCode::ProducerStateLost, id, what).next(next)
+        }
+    })
+}
+
+/// Requests that clients repeat in vain.
+fn failing(id: NodeId, all: &[FailingPartition]) -> Option<Finding> {
+    let FailingPartition { topic, partition, problem } = all.first()?;
+    let more = if all.len() > 1 { format!(" (and {} more)", all.len() - 1) } else { String::new() };
+    let what = format!("clients of {id} cannot go on: {topic}/{partition}{more} {problem}");
+    let next = format!(
+        "start the replicas that are down, or check the disk or the bucket that the message names; \
+         to let another node serve the partition: walrusctl node drain {}; if a segment is lost \
+         for good: docs/cuts.md",
+        id.0
+    );
+    Some(critical(FindingCode::PartitionFailing, id, what).next(next))
+}
+
+/// The partition grows, and old values stay readable.
+fn no_compaction(id: NodeId, what: &str) -> Finding {
+    warning(FindingCode::CompactionFailing, id, format!("{id} cannot compact {what}"))
+        .next("check the replica or the disk that the message names; all: walrusctl gc status")
+}
+
+/// Records that no client gets any more stay readable for whoever has the disk.
+fn no_erasure(id: NodeId, why: &str) -> Finding {
+    let what = format!("{id} cannot erase deleted records in its write-ahead log: {why}");
+    warning(FindingCode::ErasureFailing, id, what)
+        .next("check the disk; on ZFS or with snapshots, make room; the node tries again by itself")
+}
+
+/// New records stay on the nodes, and tiered topics fill their disks.
+fn no_uploads(id: NodeId, why: &str) -> Finding {
+    let what = format!("{id} cannot use the bucket: {why}");
+    warning(FindingCode::BucketFailing, id, what)
+        .next("see what is at risk: walrusctl bucket status")
+}
+
+/// The severity is a note, because scripts start the restore when `cluster health --wait` returns OK.
+fn not_restored(id: NodeId) -> Finding {
+    let what = format!("{id} was started with --await-restore and serves no clients yet");
+    note(FindingCode::AwaitsRestore, id, what)
+        .next("restore it from its bucket: walrusctl cluster restore")
+}
+
+/// Logins fail as soon as the identity provider signs with a new key.
+fn no_keys(id: NodeId, why: &str) -> Finding {
+    let what = format!("{id} cannot read oauth.key-set and refuses tokens with a new key: {why}");
+    warning(FindingCode::KeySetUnreadable, id, what)
+        .next("check the file or the identity provider; the node tries again by itself")
+}
+
+/// A certificate that expires soon: nobody can connect to the node after that.
+fn expiring(id: NodeId, days: u64) -> Option<Finding> {
+    let next = "make a new one: walrusctl --tls-dir DIR tls rotate; the node needs no restart; if \
+                tls show names a CA: docs/certificates.md";
+    match days {
+        0 => {
+            let what = format!(
+                "a certificate of {id} has expired, or does within a day: then nobody can connect to it"
+            );
+            Some(critical(FindingCode::CertificateExpired, id, what).next(next))
+        }
+        1..=CERTIFICATE_DAYS_MIN => {
+            let what = format!("a certificate of {id} expires in {days} days");
+            Some(warning(FindingCode::CertificateExpires, id, what).next(next))
+        }
+        _ => None,
+    }
+}
+
+/// New certificate files that are worse than those in use.
+fn unfit(id: NodeId, why: &str) -> Finding {
+    let what = format!("{id} cannot use its new certificates and keeps the earlier ones: {why}");
+    warning(FindingCode::CertificateUnusable, id, what).next(
+        "correct the files in its --tls-dir before it restarts: a start takes them as they are",
+    )
+}
+
+/// The clock of a node jumped ahead, so its time-based retention is paused.
+fn paused(id: NodeId, pause: &RetentionPause) -> Finding {
+    let RetentionPause { clock_ms, expected_ms, .. } = *pause;
+    let ahead = u64::try_from(clock_ms.0.saturating_sub(expected_ms.0)).unwrap_or(0);
+    let what = format!(
+        "the clock of {id} jumped ahead by {} to {}: time-based retention is paused",
+        Span(ahead),
+        Utc::from(clock_ms)
+    );
+    let next = "correct the clock, and retention continues by itself; if the clock is right: \
+                walrusctl gc resume";
+    warning(FindingCode::RetentionPaused, id, what).next(next)
+}
