@@ -12,29 +12,10 @@ use super::{next_steps::ADD_NODE, nodes, quorum, racks, segments};
 
 /// All findings of a cluster.
 pub(super) fn of(status: &ClusterStatus, checks: &[NodeCheck]) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    for node in status.members() {
-        findings.extend(nodes::of_state(node, status.group.lacks_voters()));
-        let check = checks.iter().find(|check| check.node == node.node);
-        findings.extend(check.into_iter().flat_map(|check| nodes::of_check(node, check)));
-        let is_full = |id| checks.iter().any(|check| check.node == id && check.has_full_disk());
-        if is_full(node.node) {
-            let has_room = |other: &Node| other.state.serves() && !is_full(other.node);
-            findings.push(nodes::full_disk(node, status.members().any(has_room)));
-        }
-    }
-    // Several nodes may report the same finding.
-    for new in checks.iter().filter_map(NodeCheck::status).flat_map(|it| &it.findings) {
-        if !findings.iter().any(|one| (&one.code, &one.subject) == (&new.code, &new.subject)) {
-            findings.push(new.clone());
-        }
-    }
-    for finding in &mut findings {
-        finding.object = finding.subject.parse().ok().map(Object::node);
-    }
+    let mut findings = of_nodes(status, checks);
     findings.extend(quorum::finding(status, checks));
     findings.extend(of_reach(status, checks));
-    // Without the quorum, the metadata only says what was.
+    // Without the quorum, the metadata is stale.
     if status.group.silent_ms.is_none() {
         findings.extend(segments::findings(status));
         findings.extend(racks::of(status));
@@ -47,23 +28,60 @@ pub(super) fn of(status: &ClusterStatus, checks: &[NodeCheck]) -> Vec<Finding> {
     findings
 }
 
-/// An upgrade that an operator has to finish. No finding while a node still runs the old version.
+/// The findings about each node, and those that the nodes report themselves.
+fn of_nodes(status: &ClusterStatus, checks: &[NodeCheck]) -> Vec<Finding> {
+    let is_full =
+        |node: &Node| checks.iter().any(|check| check.node == node.node && check.has_full_disk());
+    let mut findings = Vec::new();
+    for node in status.members() {
+        findings.extend(nodes::of_state(node));
+        if status.group.lacks_voters() {
+            findings.extend(nodes::awaits_vote(node));
+        }
+        if let Some(check) = checks.iter().find(|check| check.node == node.node) {
+            findings.extend(nodes::of_check(node, check));
+        }
+        if is_full(node) {
+            let others_have_room =
+                status.members().any(|other| other.state.serves() && !is_full(other));
+            findings.push(nodes::full_disk(node, others_have_room));
+        }
+    }
+    for reported in checks.iter().filter_map(NodeCheck::status).flat_map(|answer| &answer.findings)
+    {
+        // Several nodes may report the same finding, such as a limit of the cluster.
+        let is_known = findings
+            .iter()
+            .any(|known| known.code == reported.code && known.subject == reported.subject);
+        if !is_known {
+            findings.push(reported.clone());
+        }
+    }
+    for finding in &mut findings {
+        finding.object = finding.subject.parse().ok().map(Object::node);
+    }
+    findings
+}
+
+/// An upgrade that an operator has to finish. There is no finding while a node still runs the old
+/// version, or has not responded.
 fn of_upgrade(status: &ClusterStatus, checks: &[NodeCheck]) -> Option<Finding> {
-    let used = status.feature_level;
-    let known = |node: &Node| {
+    let level_of = |node: &Node| {
         let check = checks.iter().find(|check| check.node == node.node)?;
         check.answer.as_ref().map(|answer| answer.feature_level)
     };
-    let all = status.members().map(known).min()??;
-    (all > used).then(|| {
-        let what = format!(
-            "the upgrade is not finished: every node supports feature level {all}, but the cluster \
-             still uses {used}"
-        );
-        let next =
-            "when no node has to return to its old version: walrusctl cluster upgrade finish";
-        note(FindingCode::UpgradeNotFinished, "cluster", what).next(next)
-    })
+    let levels: Vec<u16> = status.members().map(level_of).collect::<Option<_>>()?;
+    let supported = levels.into_iter().min()?;
+    let used = status.feature_level;
+    if supported <= used {
+        return None;
+    }
+    let what = format!(
+        "the upgrade is not finished: every node supports feature level {supported}, but the \
+         cluster still uses {used}"
+    );
+    let next = "when no node has to return to its old version: walrusctl cluster upgrade finish";
+    Some(note(FindingCode::UpgradeNotFinished, "cluster", what).next(next))
 }
 
 /// Nodes that another node reaches, but not the program that runs this check. Their addresses may

@@ -1,8 +1,7 @@
 //! Limits announce themselves before they are reached.
 
-use walrus_types::{NodeId, size::Size};
-
 use walrus_admin_api::finding::{Finding, FindingCode, note, warning};
+use walrus_types::{NodeId, size::Size};
 
 /// A limit is a finding from this share on.
 const PERCENT: u64 = 80;
@@ -11,7 +10,7 @@ const PERCENT: u64 = 80;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Limit {
     Partitions,
-    /// Those that were removed count too.
+    /// The ids of removed nodes count too.
     NodeIds,
     /// The bytes of a snapshot.
     Metadata,
@@ -19,11 +18,19 @@ pub enum Limit {
     SchemaBytes,
     Connections(NodeId),
     OpenFiles(NodeId),
-    /// Of the node's fullest coordinator.
+    /// The groups of the node's fullest coordinator.
     Groups(NodeId),
     TransactionalIds(NodeId),
-    /// Of the fullest partition that the node leads.
+    /// The producer ids of the fullest partition that the node leads.
     Producers(NodeId),
+}
+
+/// What the finding about one limit says.
+struct Wording {
+    code: FindingCode,
+    /// What is counted.
+    noun: &'static str,
+    next: &'static str,
 }
 
 impl Limit {
@@ -32,12 +39,12 @@ impl Limit {
         if u128::from(used) * 100 < u128::from(max) * u128::from(PERCENT) {
             return None;
         }
-        let (code, noun, next) = self.words();
-        let shown = |n: u64| {
+        let Wording { code, noun, next } = self.wording();
+        let shown = |amount: u64| {
             if matches!(self, Self::Metadata | Self::SchemaBytes) {
-                Size(n).to_string()
+                Size(amount).to_string()
             } else {
-                n.to_string()
+                amount.to_string()
             }
         };
         let has = format!("has {} {noun}, and its limit is {}", shown(used), shown(max));
@@ -45,7 +52,7 @@ impl Limit {
             Self::Connections(node) | Self::OpenFiles(node) | Self::Groups(node) => {
                 warning(code, node, format!("{node} {has}"))
             }
-            // At these limits the oldest ones make room.
+            // These are only notes, because at their limits the oldest ids make room.
             Self::TransactionalIds(node) | Self::Producers(node) => {
                 note(code, node, format!("{node} {has}"))
             }
@@ -58,56 +65,61 @@ impl Limit {
         Some(found.next(next))
     }
 
-    /// The code, what is counted, and the next step.
-    const fn words(self) -> (FindingCode, &'static str, &'static str) {
+    const fn wording(self) -> Wording {
         match self {
-            Self::Partitions => (
-                FindingCode::PartitionsNearLimit,
-                "partitions",
-                "at the limit no topic can be created; find unused ones: walrusctl topic list",
-            ),
-            Self::NodeIds => (
-                FindingCode::NodeIdsNearLimit,
-                "node ids",
-                "at the limit no new id can join; give new nodes the ids of removed ones",
-            ),
-            Self::Metadata => (
-                FindingCode::MetadataNearLimit,
-                "of metadata",
-                "at the limit no node can join or return; make fewer segments with a larger \
-                 segment.bytes or segment.ms",
-            ),
-            Self::SchemaVersions | Self::SchemaBytes => (
-                FindingCode::SchemasNearLimit,
-                if matches!(self, Self::SchemaBytes) { "of schemas" } else { "schema versions" },
-                "at the limit no schema can be registered; walrusctl schema delete --permanent",
-            ),
-            Self::Connections(_) => (
-                FindingCode::ConnectionsNearLimit,
-                "client connections",
-                "at the limit clients are refused; raise client.connections-max and send SIGHUP",
-            ),
-            Self::OpenFiles(_) => (
-                FindingCode::FilesNearLimit,
-                "open files",
-                "at the limit clients and writes wait; raise it (ulimit -n, LimitNOFILE)",
-            ),
-            Self::Groups(_) => (
-                FindingCode::GroupsNearLimit,
-                "groups in one coordinator",
-                "at the limit new groups are refused; find unused ones: walrusctl group list",
-            ),
-            Self::TransactionalIds(_) => (
-                FindingCode::TransactionalIdsNearLimit,
-                "transactional ids in one coordinator",
-                "at the limit unused ids expire early; let applications keep their ids",
-            ),
-            Self::Producers(_) => (
-                FindingCode::ProducersNearLimit,
-                "producer ids in one partition",
-                "at the limit the oldest are forgotten, and their retries can be duplicates; let \
-                 applications keep their producers",
-            ),
+            Self::Partitions => Wording {
+                code: FindingCode::PartitionsNearLimit,
+                noun: "partitions",
+                next: "at the limit no topic can be created; find unused ones: walrusctl topic list",
+            },
+            Self::NodeIds => Wording {
+                code: FindingCode::NodeIdsNearLimit,
+                noun: "node ids",
+                next: "at the limit no new id can join; give new nodes the ids of removed ones",
+            },
+            Self::Metadata => Wording {
+                code: FindingCode::MetadataNearLimit,
+                noun: "of metadata",
+                next: "at the limit no node can join or return; make fewer segments with a larger \
+                       segment.bytes or segment.ms",
+            },
+            Self::SchemaVersions | Self::SchemaBytes => Wording {
+                code: FindingCode::SchemasNearLimit,
+                noun: if matches!(self, Self::SchemaBytes) {
+                    "of schemas"
+                } else {
+                    "schema versions"
+                },
+                next: "at the limit no schema can be registered; walrusctl schema delete \
+                       --permanent",
+            },
+            Self::Connections(_) => Wording {
+                code: FindingCode::ConnectionsNearLimit,
+                noun: "client connections",
+                next: "at the limit clients are refused; raise client.connections-max and send \
+                       SIGHUP",
+            },
+            Self::OpenFiles(_) => Wording {
+                code: FindingCode::FilesNearLimit,
+                noun: "open files",
+                next: "at the limit clients and writes wait; raise it (ulimit -n, LimitNOFILE)",
+            },
+            Self::Groups(_) => Wording {
+                code: FindingCode::GroupsNearLimit,
+                noun: "groups in one coordinator",
+                next: "at the limit new groups are refused; find unused ones: walrusctl group list",
+            },
+            Self::TransactionalIds(_) => Wording {
+                code: FindingCode::TransactionalIdsNearLimit,
+                noun: "transactional ids in one coordinator",
+                next: "at the limit unused ids expire early; let applications keep their ids",
+            },
+            Self::Producers(_) => Wording {
+                code: FindingCode::ProducersNearLimit,
+                noun: "producer ids in one partition",
+                next: "at the limit the oldest are forgotten, and their retries can be duplicates; \
+                       let applications keep their producers",
+            },
         }
     }
 }

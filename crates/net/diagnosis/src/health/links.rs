@@ -5,37 +5,95 @@ use walrus_admin_api::{
     link::{LinkPartition, LinkState},
 };
 
-/// Leaders change and brokers restart within this time.
+/// A shorter problem is no finding, because leaders change and brokers restart within this time.
 pub const FAILING_MS_MAX: u64 = 10_000;
+/// A link that retention at the source overtakes later than this is no finding.
 const OVERTAKEN_IN_MS_MIN: u64 = 3_600_000;
 
-pub fn of_partition(link: &str, topic: &str, one: &LinkPartition) -> Option<Finding> {
-    let name = format!("{topic}/{}", one.partition);
-    let says = |what: &str| {
-        format!("link {link} {what} {name}: {}", one.problem.as_deref().unwrap_or_default())
-    };
-    let keep = format!("to use the mirror as it is: walrusctl link failover {topic}");
-    Some(match one.state {
-        LinkState::SourceWrittenAfterCut => critical(FindingCode::SourceWrittenAfterCut, topic, says("has promoted"))
-            .next("stop the producers at the source, and produce those records here; then walrusctl link delete"),
-        LinkState::Diverged | LinkState::Stopped if one.cut.is_some() => critical(FindingCode::LinkStopped, topic, says("does not send back"))
-            .next(format!("walrusctl link verify {link} shows what differs; to end the way back: walrusctl link failover {topic}")),
-        LinkState::Diverged => critical(FindingCode::LinkStopped, topic, says("has stopped"))
-            .next(format!("to follow the source: walrusctl link rewind {topic}; {keep}")),
-        LinkState::Stopped => critical(FindingCode::LinkStopped, topic, says("has stopped"))
-            .next(format!("when the cause is gone: walrusctl link retry {topic}; {keep}")),
-        LinkState::Stale => warning(FindingCode::LinkStale, topic, says("was late for")).next(format!("walrusctl link verify {link}")),
-        _ if one.problem.is_some() && one.failing_ms < FAILING_MS_MAX => return None,
-        LinkState::SourceGone | LinkState::SourceRecreated => warning(FindingCode::LinkSourceGone, topic, says("does not copy")).next(keep),
-        LinkState::Failing => failing(link, &says("fails at")),
-        LinkState::Paused => note(FindingCode::LinkPaused, format!("link {link}"), format!("link {link} is paused")).next(format!("walrusctl link resume {link}")),
-        _ => {
-            let is_late = |ms: &u64| *ms < OVERTAKEN_IN_MS_MIN && one.catch_up_ms.is_none_or(|it| it > *ms);
-            let left = lasting(one.overtaken_in_ms.filter(is_late).filter(|_| one.lag_ms > FAILING_MS_MAX)?);
-            warning(FindingCode::LinkBehind, topic, format!("in {left} the source of link {link} may delete records of {name} that are not copied yet"))
-                .next("raise retention.ms at the source, or the rate of the link")
+pub fn of_partition(link: &str, topic: &str, partition: &LinkPartition) -> Option<Finding> {
+    if let Some(finding) = needs_operator(link, topic, partition) {
+        return Some(finding);
+    }
+    if partition.problem.is_some() && partition.failing_ms < FAILING_MS_MAX {
+        return None;
+    }
+    let says = |verb| sentence(link, verb, topic, partition);
+    match partition.state {
+        LinkState::SourceGone | LinkState::SourceRecreated => {
+            let what = says("does not copy");
+            Some(warning(FindingCode::LinkSourceGone, topic, what).next(fail_over(topic)))
         }
-    })
+        LinkState::Failing => Some(failing(link, &says("fails at"))),
+        LinkState::Paused => Some(paused(link)),
+        _ => behind(link, topic, partition),
+    }
+}
+
+/// The states that do not end by themselves, and are therefore a finding at once.
+fn needs_operator(link: &str, topic: &str, partition: &LinkPartition) -> Option<Finding> {
+    let says = |verb| sentence(link, verb, topic, partition);
+    let stopped = |verb| critical(FindingCode::LinkStopped, topic, says(verb));
+    match partition.state {
+        LinkState::SourceWrittenAfterCut => {
+            let what = says("has promoted");
+            let next = "stop the producers at the source, and produce those records here; then \
+                        walrusctl link delete";
+            Some(critical(FindingCode::SourceWrittenAfterCut, topic, what).next(next))
+        }
+        LinkState::Diverged | LinkState::Stopped if partition.cut.is_some() => {
+            let next = format!(
+                "walrusctl link verify {link} shows what differs; to end the way back: walrusctl \
+                 link failover {topic}"
+            );
+            Some(stopped("does not send back").next(next))
+        }
+        LinkState::Diverged => {
+            let rewind = format!("to follow the source: walrusctl link rewind {topic}");
+            Some(stopped("has stopped").next(format!("{rewind}; {}", fail_over(topic))))
+        }
+        LinkState::Stopped => {
+            let retry = format!("when the cause is gone: walrusctl link retry {topic}");
+            Some(stopped("has stopped").next(format!("{retry}; {}", fail_over(topic))))
+        }
+        LinkState::Stale => {
+            let next = format!("walrusctl link verify {link}");
+            Some(warning(FindingCode::LinkStale, topic, says("was late for")).next(next))
+        }
+        _ => None,
+    }
+}
+
+/// Retention at the source may delete records before the link has copied them.
+fn behind(link: &str, topic: &str, partition: &LinkPartition) -> Option<Finding> {
+    let overtaken_in_ms = partition.overtaken_in_ms?;
+    let is_soon = overtaken_in_ms < OVERTAKEN_IN_MS_MIN;
+    let lags = partition.lag_ms > FAILING_MS_MAX;
+    let catches_up = partition.catch_up_ms.is_some_and(|ms| ms <= overtaken_in_ms);
+    if !is_soon || !lags || catches_up {
+        return None;
+    }
+    let what = format!(
+        "in {} the source of link {link} may delete records of {topic}/{} that are not copied yet",
+        lasting(overtaken_in_ms),
+        partition.partition
+    );
+    let next = "raise retention.ms at the source, or the rate of the link";
+    Some(warning(FindingCode::LinkBehind, topic, what).next(next))
+}
+
+/// `link east has stopped orders/0: ` and the problem.
+fn sentence(link: &str, verb: &str, topic: &str, partition: &LinkPartition) -> String {
+    let problem = partition.problem.as_deref().unwrap_or_default();
+    format!("link {link} {verb} {topic}/{}: {problem}", partition.partition)
+}
+
+fn fail_over(topic: &str) -> String {
+    format!("to use the mirror as it is: walrusctl link failover {topic}")
+}
+
+fn paused(link: &str) -> Finding {
+    note(FindingCode::LinkPaused, format!("link {link}"), format!("link {link} is paused"))
+        .next(format!("walrusctl link resume {link}"))
 }
 
 pub fn failing(link: &str, what: &str) -> Finding {
@@ -48,6 +106,9 @@ pub fn left_out(link: &str, what: &str) -> Finding {
 }
 
 pub fn group_at_both(link: &str, group: &str) -> Finding {
-    warning(FindingCode::LinkGroupAtBoth, group, format!("group {group} has members here and at the source of link {link}: records are processed twice"))
-        .next("stop the members at one cluster")
+    let what = format!(
+        "group {group} has members here and at the source of link {link}: records are processed \
+         twice"
+    );
+    warning(FindingCode::LinkGroupAtBoth, group, what).next("stop the members at one cluster")
 }

@@ -39,6 +39,8 @@ pub fn judge(status: &ClusterStatus, checks: Vec<NodeCheck>) -> ClusterHealth {
         Some(Severity::Warning) => Verdict::Degraded,
         Some(Severity::Note) | None => Verdict::Ok,
     };
+    let answers = checks.iter().filter_map(NodeCheck::status);
+    let troubles = answers.flat_map(|answer| answer.troubles.clone()).collect();
     ClusterHealth {
         verdict,
         summary: summary(status, verdict, &findings),
@@ -46,26 +48,21 @@ pub fn judge(status: &ClusterStatus, checks: Vec<NodeCheck>) -> ClusterHealth {
         answered_by: status.answered_by,
         metadata_version: status.metadata_version,
         findings,
-        troubles: troubles::merged(
-            checks
-                .iter()
-                .filter_map(NodeCheck::status)
-                .flat_map(|it| it.troubles.clone())
-                .collect(),
-        ),
+        troubles: troubles::merged(troubles),
         checks,
     }
 }
 
+/// The verdict with its first finding, or with the size of the cluster if nothing is wrong.
 fn summary(status: &ClusterStatus, verdict: Verdict, findings: &[Finding]) -> String {
-    let worst = findings.iter().filter(|finding| finding.severity > Severity::Note);
-    match (findings.first().filter(|_| verdict != Verdict::Ok), worst.count()) {
-        (Some(first), 1) => format!("{verdict}: {}", first.message),
-        (Some(first), count) => format!("{verdict}: {} (and {} more)", first.message, count - 1),
-        (None, _) => {
+    let problems = findings.iter().filter(|finding| finding.severity > Severity::Note).count();
+    match problems {
+        0 => {
             let nodes = count(status.members().count(), "node");
             format!("{verdict}: {nodes}, {}", count(status.partitions, "partition"))
         }
+        1 => format!("{verdict}: {}", findings[0].message),
+        _ => format!("{verdict}: {} (and {} more)", findings[0].message, problems - 1),
     }
 }
 

@@ -8,15 +8,17 @@ use walrus_types::NodeId;
 pub(super) const ADD_NODE: &str = "add a node: walrusd --join HOST:PEERPORT";
 
 /// The next step for nodes that are down.
-pub(super) fn start(nodes: impl IntoIterator<Item = NodeId>) -> String {
+pub(super) fn start(nodes: &[NodeId]) -> String {
     start_or(nodes, "docs/health.md")
 }
 
-pub(super) fn start_or(nodes: impl IntoIterator<Item = NodeId>, if_lost: &str) -> String {
-    let names: Vec<String> = nodes.into_iter().map(|node| node.to_string()).collect();
-    let (them, disk) = match &names[..] {
-        [one] => (one.clone(), "its disk is"),
-        _ => (names.join(", "), "their disks are"),
-    };
-    format!("start walrusd on {them} again (if {disk} lost for good: {if_lost})")
+/// As [`start`], with another place to look if the disks are lost.
+pub(super) fn start_or(nodes: &[NodeId], if_lost: &str) -> String {
+    let disks_are = if nodes.len() == 1 { "its disk is" } else { "their disks are" };
+    format!("start walrusd on {} again (if {disks_are} lost for good: {if_lost})", names(nodes))
+}
+
+/// `n1, n3`.
+pub(super) fn names(nodes: &[NodeId]) -> String {
+    nodes.iter().map(NodeId::to_string).collect::<Vec<_>>().join(", ")
 }

@@ -15,21 +15,20 @@ use walrus_types::{
     time::{Span, Utc},
 };
 
-use super::next_steps::start;
+use super::{next_steps::start, reported::and_more};
 
 /// Certificates that are valid for more days are no finding.
 const CERTIFICATE_DAYS_MIN: u64 = 30;
 
-/// Findings from the state of a node in the metadata.
-pub(super) fn of_state(node: &Node, lacks_voters: bool) -> Vec<Finding> {
+/// The finding from the state of a node in the metadata.
+pub(super) fn of_state(node: &Node) -> Option<Finding> {
     let id = node.node;
-    let mut found = Vec::new();
     match node.state {
         NodeState::Fenced => {
             let what = format!(
                 "{id} is fenced: it stopped, or the controller could not reach it for too long"
             );
-            found.push(warning(FindingCode::NodeFenced, id, what).next(start([id])));
+            Some(warning(FindingCode::NodeFenced, id, what).next(start(&[id])))
         }
         NodeState::Draining => {
             let state = if node.holding.open == 0 {
@@ -39,45 +38,53 @@ pub(super) fn of_state(node: &Node, lacks_voters: bool) -> Vec<Finding> {
             };
             let what = format!("{id} is {state}");
             let next = format!("to cancel this: walrusctl node undrain {}", id.0);
-            found.push(note(FindingCode::NodeDraining, id, what).next(next));
+            Some(note(FindingCode::NodeDraining, id, what).next(next))
         }
         NodeState::Active if node.leaders_drained => {
+            let what = format!("{id} gets no partition leaders");
             let next = format!("after its maintenance: walrusctl node undrain {}", id.0);
-            found.push(
-                note(FindingCode::LeadersDrained, id, format!("{id} gets no partition leaders"))
-                    .next(next),
-            );
+            Some(note(FindingCode::LeadersDrained, id, what).next(next))
         }
-        NodeState::Active | NodeState::Removed => {}
+        NodeState::Active | NodeState::Removed => None,
     }
-    let learns = node.raft.as_ref().is_some_and(|raft| !raft.votes);
-    if learns && node.state == NodeState::Active && lacks_voters {
-        let what = format!("{id} is not yet a voter of the metadata quorum");
-        let next = "wait: it becomes a voter when it has caught up (walrusctl raft status)";
-        found.push(warning(FindingCode::AwaitsVote, id, what).next(next));
+}
+
+/// An active node that is still an observer, in a cluster that lacks voters.
+pub(super) fn awaits_vote(node: &Node) -> Option<Finding> {
+    let is_observer = node.raft.as_ref().is_some_and(|raft| !raft.votes);
+    if !is_observer || node.state != NodeState::Active {
+        return None;
     }
-    found
+    let id = node.node;
+    let what = format!("{id} is not yet a voter of the metadata quorum");
+    let next = "wait: it becomes a voter when it has caught up (walrusctl raft status)";
+    Some(warning(FindingCode::AwaitsVote, id, what).next(next))
 }
 
 /// Findings from the response of a node, or from what another node reports about it.
 pub(super) fn of_check(node: &Node, check: &NodeCheck) -> Vec<Finding> {
     let id = node.node;
-    let Some(answer) = check.status() else {
-        if !node.state.serves() {
-            return Vec::new();
+    if let Some(answer) = check.status() {
+        return of_answer(id, answer);
+    }
+    // The silence of a fenced node is expected, and its state is a finding already.
+    if !node.state.serves() {
+        return Vec::new();
+    }
+    match &check.relayed {
+        Some(Relayed { error: None, retention_pause, .. }) => {
+            retention_pause.iter().map(|pause| paused(id, pause)).collect()
         }
-        return match &check.relayed {
-            Some(Relayed { error: None, retention_pause, .. }) => {
-                retention_pause.iter().map(|pause| paused(id, pause)).collect()
-            }
-            _ => vec![unreachable(id, check)],
-        };
-    };
+        _ => vec![unreachable(id, check)],
+    }
+}
+
+fn of_answer(id: NodeId, answer: &SelfStatus) -> Vec<Finding> {
     let mut found = Vec::new();
     found.extend(not_ready(id, answer));
     found.extend(answer.retention_pause.as_ref().map(|pause| paused(id, pause)));
     found.extend(answer.certificate_days.and_then(|days| expiring(id, days)));
-    found.extend(answer.certificate_problem.as_ref().map(|why| unfit(id, why)));
+    found.extend(answer.certificate_problem.as_ref().map(|why| unusable_certificates(id, why)));
     found.extend(answer.slow_flush_us.map(|us| slow_disk(id, us)));
     found.extend(hanging(id, &answer.hanging));
     for kind in [DamageKind::Records, DamageKind::ProducerState, DamageKind::ProducerStateLost] {
@@ -88,7 +95,9 @@ pub(super) fn of_check(node: &Node, check: &NodeCheck) -> Vec<Finding> {
     found.extend(answer.erasure_problem.as_ref().map(|why| no_erasure(id, why)));
     found.extend(answer.bucket_problem.as_ref().map(|why| no_uploads(id, why)));
     found.extend(answer.key_set_problem.as_ref().map(|why| no_keys(id, why)));
-    found.extend(answer.awaits_restore.then(|| not_restored(id)));
+    if answer.awaits_restore {
+        found.push(not_restored(id));
+    }
     found
 }
 
@@ -96,14 +105,15 @@ fn unreachable(id: NodeId, check: &NodeCheck) -> Finding {
     let admin = &check.admin;
     let why = check.error.as_deref().unwrap_or("no response");
     let why = why.trim_start_matches(&format!("{id}: {admin}: "));
-    let relayed = check.relayed.as_ref().and_then(|other| Some((other.by, other.error.as_ref()?)));
-    let others = relayed.map(|(by, why)| format!("; {by} cannot reach it either: {why}"));
-    let what = format!("{id} does not respond at {admin}: {why}{}", others.unwrap_or_default());
+    let mut what = format!("{id} does not respond at {admin}: {why}");
+    if let Some(Relayed { by, error: Some(why), .. }) = &check.relayed {
+        what += &format!("; {by} cannot reach it either: {why}");
+    }
     let next = format!("check that walrusd runs on {id} and that {admin} is reachable");
     warning(FindingCode::NodeUnreachable, id, what).next(next)
 }
 
-/// Critical until other nodes lead the partitions of the node with the full disk.
+/// The finding is critical until other nodes lead the partitions of the node with the full disk.
 pub(super) fn full_disk(node: &Node, others_have_room: bool) -> Finding {
     let id = node.node;
     let what = format!("the disk of {id} is full up to its reserve");
@@ -208,7 +218,7 @@ fn damaged(id: NodeId, all: &[DamagedSegment], kind: DamageKind) -> Option<Findi
 /// Requests that clients repeat in vain.
 fn failing(id: NodeId, all: &[FailingPartition]) -> Option<Finding> {
     let FailingPartition { topic, partition, problem } = all.first()?;
-    let more = if all.len() > 1 { format!(" (and {} more)", all.len() - 1) } else { String::new() };
+    let more = and_more(all);
     let what = format!("clients of {id} cannot go on: {topic}/{partition}{more} {problem}");
     let next = format!(
         "start the replicas that are down, or check the disk or the bucket that the message names; \
@@ -219,20 +229,20 @@ fn failing(id: NodeId, all: &[FailingPartition]) -> Option<Finding> {
     Some(critical(FindingCode::PartitionFailing, id, what).next(next))
 }
 
-/// The partition grows, and old values stay readable.
+/// Without compaction the partition grows, and old values stay readable.
 fn no_compaction(id: NodeId, what: &str) -> Finding {
     warning(FindingCode::CompactionFailing, id, format!("{id} cannot compact {what}"))
         .next("check the replica or the disk that the message names; all: walrusctl gc status")
 }
 
-/// Records that no client gets any more stay readable for whoever has the disk.
+/// Without erasure, records that no client gets any more stay readable for whoever has the disk.
 fn no_erasure(id: NodeId, why: &str) -> Finding {
     let what = format!("{id} cannot erase deleted records in its write-ahead log: {why}");
     warning(FindingCode::ErasureFailing, id, what)
         .next("check the disk; on ZFS or with snapshots, make room; the node tries again by itself")
 }
 
-/// New records stay on the nodes, and tiered topics fill their disks.
+/// Without uploads new records stay on the nodes, and tiered topics fill their disks.
 fn no_uploads(id: NodeId, why: &str) -> Finding {
     let what = format!("{id} cannot use the bucket: {why}");
     warning(FindingCode::BucketFailing, id, what)
@@ -246,7 +256,7 @@ fn not_restored(id: NodeId) -> Finding {
         .next("restore it from its bucket: walrusctl cluster restore")
 }
 
-/// Logins fail as soon as the identity provider signs with a new key.
+/// Without the key set, logins fail as soon as the identity provider signs with a new key.
 fn no_keys(id: NodeId, why: &str) -> Finding {
     let what = format!("{id} cannot read oauth.key-set and refuses tokens with a new key: {why}");
     warning(FindingCode::KeySetUnreadable, id, what)
@@ -273,7 +283,7 @@ fn expiring(id: NodeId, days: u64) -> Option<Finding> {
 }
 
 /// New certificate files that are worse than those in use.
-fn unfit(id: NodeId, why: &str) -> Finding {
+fn unusable_certificates(id: NodeId, why: &str) -> Finding {
     let what = format!("{id} cannot use its new certificates and keeps the earlier ones: {why}");
     warning(FindingCode::CertificateUnusable, id, what).next(
         "correct the files in its --tls-dir before it restarts: a start takes them as they are",

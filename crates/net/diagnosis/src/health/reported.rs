@@ -1,13 +1,12 @@
 //! Findings that only the node itself can see.
 
-use walrus_types::NodeId;
-
 use walrus_admin_api::{
     bucket::UnreadableSegment,
     disk::{DiskState, NodeDisk},
-    finding::{Finding, FindingCode, critical, warning},
+    finding::{Finding, FindingCode, critical, note, warning},
     topic::listed,
 };
+use walrus_types::NodeId;
 
 /// `why` ends with the next step.
 pub fn certificate_refused(id: NodeId, why: &str) -> Finding {
@@ -30,64 +29,73 @@ pub fn peers_unreachable(id: NodeId, others: &[(NodeId, &str)]) -> Option<Findin
     Some(warning(FindingCode::PeerUnreachable, id, what).next(next))
 }
 
-/// The worst first.
+/// Segments that cannot be read from the bucket. `all` has the worst one first.
 pub fn unreadable(id: NodeId, all: &[UnreadableSegment]) -> Option<Finding> {
     const CODE: FindingCode = FindingCode::BucketSegmentUnreadable;
     let first = all.first()?;
-    let more = if all.len() > 1 { format!(" (and {} more)", all.len() - 1) } else { String::new() };
-    let what = format!("{first}{more}");
-    Some(if first.has_replica {
-        warning(CODE, id, what).next("it is uploaded again; find the cause: walrusctl bucket check")
-    } else {
-        critical(CODE, id, what).next(format!(
-            "consumers wait there: make the object readable again in the store; if it is lost for \
-             good: walrusctl bucket skip {}/{}",
-            first.topic, first.partition
-        ))
-    })
+    let what = format!("{first}{}", and_more(all));
+    if first.has_replica {
+        let next = "it is uploaded again; find the cause: walrusctl bucket check";
+        return Some(warning(CODE, id, what).next(next));
+    }
+    let next = format!(
+        "consumers wait there: make the object readable again in the store; if it is lost for \
+         good: walrusctl bucket skip {}/{}",
+        first.topic, first.partition
+    );
+    Some(critical(CODE, id, what).next(next))
+}
+
+/// ` (and 2 more)` for a message that names only the first of `all`; nothing if there is only one.
+pub(super) fn and_more<T>(all: &[T]) -> String {
+    if all.len() > 1 { format!(" (and {} more)", all.len() - 1) } else { String::new() }
 }
 
 /// What is wrong with one of a node's disks. A node whose disks are all full has `disk_full`.
 pub fn disk(id: NodeId, disk: &NodeDisk) -> Option<Finding> {
     let path = &disk.path;
-    let why = disk.problem.as_deref();
-    Some(match (disk.state, why) {
-        (DiskState::Failed, why) => warning(
-            FindingCode::DiskFailed,
-            id,
-            format!("{id} runs without its disk {path}: {}", why.unwrap_or("it has failed")),
-        )
-        .next(format!(
-            "if it works again: walrusctl disk add {id} PATH; else: walrusctl disk remove {id} PATH"
-        )),
-        (DiskState::Draining, Some(why)) => warning(
-            FindingCode::DiskDrainStuck,
-            id,
-            format!("{id} cannot empty its disk {path}: {why}"),
-        )
-        .next(format!("add a disk or make room; to end the drain: walrusctl disk add {id} PATH")),
-        (DiskState::Full, _) => warning(
-            FindingCode::OneDiskFull,
-            id,
-            format!("the disk {path} of {id} is full; its other disks take the new segments"),
-        )
-        .next(format!("make room there, or move segments: walrusctl disk drain {id} PATH")),
-        _ => return None,
-    })
+    let problem = disk.problem.as_deref();
+    match disk.state {
+        DiskState::Failed => {
+            let why = problem.unwrap_or("it has failed");
+            let what = format!("{id} runs without its disk {path}: {why}");
+            let next = format!(
+                "if it works again: walrusctl disk add {id} PATH; else: walrusctl disk remove {id} \
+                 PATH"
+            );
+            Some(warning(FindingCode::DiskFailed, id, what).next(next))
+        }
+        DiskState::Draining => {
+            // A drain without a problem is no finding.
+            let why = problem?;
+            let what = format!("{id} cannot empty its disk {path}: {why}");
+            let next =
+                format!("add a disk or make room; to end the drain: walrusctl disk add {id} PATH");
+            Some(warning(FindingCode::DiskDrainStuck, id, what).next(next))
+        }
+        DiskState::Full => {
+            let what =
+                format!("the disk {path} of {id} is full; its other disks take the new segments");
+            let next = format!("make room there, or move segments: walrusctl disk drain {id} PATH");
+            Some(warning(FindingCode::OneDiskFull, id, what).next(next))
+        }
+        DiskState::Online | DiskState::Drained => None,
+    }
 }
 
 /// Partitions with records that only a failed or removed disk of `id` had.
 pub fn records_on_lost_disk(id: NodeId, partitions: &[String]) -> Option<Finding> {
-    let what = format!(
-        "records of {} cannot be read: only a lost disk of {id} had them",
-        listed(partitions.iter().cloned(), "")
-    );
-    let next = "bring the disk back with walrusctl disk add; if it is lost for good: walrusctl disk remove \
-                --accept-data-loss. Consumers then pass the gap, from feature level 4 on";
-    (!partitions.is_empty()).then(|| critical(FindingCode::RecordsOnLostDisk, id, what).next(next))
+    if partitions.is_empty() {
+        return None;
+    }
+    let partitions = listed(partitions.iter().cloned(), "");
+    let what = format!("records of {partitions} cannot be read: only a lost disk of {id} had them");
+    let next = "bring the disk back with walrusctl disk add; if it is lost for good: walrusctl disk \
+                remove --accept-data-loss. Consumers then pass the gap, from feature level 4 on";
+    Some(critical(FindingCode::RecordsOnLostDisk, id, what).next(next))
 }
 
-/// The settings of `id` name folders that it does not use.
+/// The settings of `id` name directories that it does not use.
 pub fn disks_unused(id: NodeId) -> Finding {
     let what = format!(
         "{id} does not use storage.more-data-dirs and storage.wal-dir: they need feature level 3 at its start"
@@ -98,6 +106,6 @@ pub fn disks_unused(id: NodeId) -> Finding {
 
 pub fn invalid_records(topic: &str, client: &str, why: &str) -> Finding {
     let what = format!("records of {client} fail the schema validation of {topic}: {why}");
-    walrus_admin_api::finding::note(FindingCode::InvalidRecords, topic, what)
+    note(FindingCode::InvalidRecords, topic, what)
         .next(format!("walrusctl topic describe {topic} counts them by client"))
 }

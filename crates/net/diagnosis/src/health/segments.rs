@@ -2,158 +2,134 @@
 
 use std::fmt;
 
-use super::{
-    Finding, Severity, count,
-    next_steps::{ADD_NODE, start},
-};
 use walrus_admin_api::{
-    cluster::{AffectedTopics, ClusterStatus},
-    finding::{FindingCode, ObjectKind, finding},
+    cluster::{AffectedTopics, ClusterStatus, Segments},
+    finding::{Finding, FindingCode, ObjectKind, critical, note, warning},
     node::NodeState,
 };
 
-/// Segments in one state that needs attention.
-struct Row<'a> {
-    number: u64,
-    places: &'a AffectedTopics,
-    severity: Severity,
-    code: FindingCode,
-    /// The noun, and the sentence for one and for several.
-    words: [&'static str; 3],
-    next: String,
-}
+use super::next_steps::{ADD_NODE, start};
 
 pub(super) fn findings(status: &ClusterStatus) -> Vec<Finding> {
-    let rows = unusable(status).into_iter().chain(short_of_copies(status));
-    let found = rows.filter(|row| row.number > 0);
-    found.map(Row::finding).collect()
+    let rules = [
+        leaderless,
+        below_min_insync,
+        unreachable,
+        loss,
+        short_of_copies,
+        rack_crowded,
+        below_target,
+    ];
+    rules.iter().filter_map(|rule| rule(status)).collect()
 }
 
-/// Problems that clients have now.
-fn unusable(status: &ClusterStatus) -> [Row<'_>; 3] {
-    let segments = &status.segments;
-    let affected = &status.affected;
-    let start_or = |places: &AffectedTopics, other: &str| match &places.nodes[..] {
-        [] => other.to_owned(),
-        nodes => start(nodes.iter().copied()),
+fn leaderless(status: &ClusterStatus) -> Option<Finding> {
+    let affected = &status.affected.leaderless;
+    let what = match status.segments.leaderless {
+        0 => return None,
+        1 => "1 partition has no leader: clients cannot use it".to_owned(),
+        many => format!("{many} partitions have no leader: clients cannot use them"),
     };
-    [
-        Row {
-            number: segments.leaderless,
-            places: &affected.leaderless,
-            severity: Severity::Critical,
-            code: FindingCode::Leaderless,
-            words: [
-                "partition",
-                "has no leader: clients cannot use it",
-                "have no leader: clients cannot use them",
-            ],
-            next: start_or(&affected.leaderless, "wait: the controller elects leaders"),
-        },
-        Row {
-            number: segments.below_min_insync,
-            places: &affected.below_min_insync,
-            severity: Severity::Critical,
-            code: FindingCode::BelowMinInsync,
-            words: [
-                "partition",
-                "has fewer live replicas than min.insync.replicas: acks=all is rejected",
-                "have fewer live replicas than min.insync.replicas: acks=all is rejected",
-            ],
-            next: start_or(&affected.below_min_insync, ADD_NODE),
-        },
-        Row {
-            number: segments.unreachable,
-            places: &affected.unreachable,
-            severity: Severity::Critical,
-            code: FindingCode::Unreachable,
-            words: [
-                "segment",
-                "has no replica on a running node: its records cannot be read",
-                "have no replica on a running node: their records cannot be read",
-            ],
-            next: start_or(&affected.unreachable, "see which nodes hold them: walrusctl node list"),
-        },
-    ]
+    let next = start_or_else(affected, "wait: the controller elects leaders");
+    Some(with_topics(critical(FindingCode::Leaderless, "cluster", what), affected).next(next))
 }
 
-/// Records that may be lost, and missing replicas.
-fn short_of_copies(status: &ClusterStatus) -> [Row<'_>; 4] {
-    let segments = &status.segments;
-    let affected = &status.affected;
-    let example = affected.losses.example.as_deref().unwrap_or("TOPIC/PARTITION");
-    [
-        Row {
-            number: segments.losses,
-            places: &affected.losses,
-            severity: Severity::Warning,
-            code: FindingCode::Loss,
-            words: [
-                "segment",
-                "was sealed without enough replicas and may lack acknowledged records",
-                "were sealed without enough replicas and may lack acknowledged records",
-            ],
-            next: format!("see which offsets: walrusctl segment chain {example}"),
-        },
-        Row {
-            number: segments.repairable,
-            places: &affected.repairable,
-            severity: Severity::Warning,
-            code: FindingCode::ShortOfCopies,
-            words: ["segment", "is under-replicated", "are under-replicated"],
-            next: match &affected.repairable.nodes[..] {
-                [] => "wait: the missing replicas are being copied".to_owned(),
-                nodes => format!(
-                    "{}; other nodes get copies after repair.delay-ms, unless a whole rack is \
-                     down, and at once with walrusctl node drain",
-                    start(nodes.iter().copied())
-                ),
-            },
-        },
-        Row {
-            number: segments.crowded,
-            places: &affected.crowded,
-            severity: Severity::Warning,
-            code: FindingCode::RackCrowded,
-            words: [
-                "segment",
-                "has too many of its replicas in one rack",
-                "have too many of their replicas in one rack",
-            ],
-            next: "wait: they move to the other racks, as far as those have room".to_owned(),
-        },
-        Row {
-            number: segments
-                .below_target
-                .saturating_sub(segments.repairable.saturating_add(segments.unreachable)),
-            places: &affected.below_target,
-            severity: Severity::Note,
-            code: FindingCode::BelowTarget,
-            words: [
-                "segment",
-                "has fewer replicas than its topic asks for: there are too few nodes",
-                "have fewer replicas than their topics ask for: there are too few nodes",
-            ],
-            next: match &affected.below_target.nodes[..] {
-                [] if status.members().any(|node| node.state != NodeState::Active) => {
-                    "wait: they are copied when all nodes are active again".to_owned()
-                }
-                [] => ADD_NODE.to_owned(),
-                nodes => start(nodes.iter().copied()),
-            },
-        },
-    ]
+fn below_min_insync(status: &ClusterStatus) -> Option<Finding> {
+    const LACK: &str = "fewer live replicas than min.insync.replicas: acks=all is rejected";
+    let affected = &status.affected.below_min_insync;
+    let what = match status.segments.below_min_insync {
+        0 => return None,
+        1 => format!("1 partition has {LACK}"),
+        many => format!("{many} partitions have {LACK}"),
+    };
+    let next = start_or_else(affected, ADD_NODE);
+    Some(with_topics(critical(FindingCode::BelowMinInsync, "cluster", what), affected).next(next))
 }
 
-impl Row<'_> {
-    fn finding(self) -> Finding {
-        let Self { number, places, severity, code, words: [noun, one, more], next } = self;
-        let number = usize::try_from(number).unwrap_or(usize::MAX);
-        let what = if number == 1 { one } else { more };
-        let message = format!("{} {what}{}", count(number, noun), Topics(places));
-        let object = places.example.as_ref().map(|name| ObjectKind::Partition.named(name));
-        finding(severity, code, "cluster", message).next(next).about(object)
-    }
+fn unreachable(status: &ClusterStatus) -> Option<Finding> {
+    let affected = &status.affected.unreachable;
+    let what = match status.segments.unreachable {
+        0 => return None,
+        1 => "1 segment has no replica on a running node: its records cannot be read".to_owned(),
+        many => format!(
+            "{many} segments have no replica on a running node: their records cannot be read"
+        ),
+    };
+    let next = start_or_else(affected, "see which nodes hold them: walrusctl node list");
+    Some(with_topics(critical(FindingCode::Unreachable, "cluster", what), affected).next(next))
+}
+
+fn loss(status: &ClusterStatus) -> Option<Finding> {
+    const SEALED: &str = "sealed without enough replicas and may lack acknowledged records";
+    let affected = &status.affected.losses;
+    let what = match status.segments.losses {
+        0 => return None,
+        1 => format!("1 segment was {SEALED}"),
+        many => format!("{many} segments were {SEALED}"),
+    };
+    let example = affected.example.as_deref().unwrap_or("TOPIC/PARTITION");
+    let next = format!("see which offsets: walrusctl segment chain {example}");
+    Some(with_topics(warning(FindingCode::Loss, "cluster", what), affected).next(next))
+}
+
+fn short_of_copies(status: &ClusterStatus) -> Option<Finding> {
+    let affected = &status.affected.repairable;
+    let what = match status.segments.repairable {
+        0 => return None,
+        1 => "1 segment is under-replicated".to_owned(),
+        many => format!("{many} segments are under-replicated"),
+    };
+    let next = if affected.nodes.is_empty() {
+        "wait: the missing replicas are being copied".to_owned()
+    } else {
+        format!(
+            "{}; other nodes get copies after repair.delay-ms, unless a whole rack is down, and at \
+             once with walrusctl node drain",
+            start(&affected.nodes)
+        )
+    };
+    Some(with_topics(warning(FindingCode::ShortOfCopies, "cluster", what), affected).next(next))
+}
+
+fn rack_crowded(status: &ClusterStatus) -> Option<Finding> {
+    let affected = &status.affected.crowded;
+    let what = match status.segments.crowded {
+        0 => return None,
+        1 => "1 segment has too many of its replicas in one rack".to_owned(),
+        many => format!("{many} segments have too many of their replicas in one rack"),
+    };
+    let next = "wait: they move to the other racks, as far as those have room";
+    Some(with_topics(warning(FindingCode::RackCrowded, "cluster", what), affected).next(next))
+}
+
+fn below_target(status: &ClusterStatus) -> Option<Finding> {
+    const WHY: &str = "there are too few nodes";
+    let affected = &status.affected.below_target;
+    let Segments { below_target, repairable, unreachable, .. } = status.segments;
+    // The segments that can be repaired or cannot be read have findings of their own.
+    let what = match below_target.saturating_sub(repairable).saturating_sub(unreachable) {
+        0 => return None,
+        1 => format!("1 segment has fewer replicas than its topic asks for: {WHY}"),
+        many => format!("{many} segments have fewer replicas than their topics ask for: {WHY}"),
+    };
+    let next = if status.members().all(|node| node.state == NodeState::Active) {
+        start_or_else(affected, ADD_NODE)
+    } else {
+        start_or_else(affected, "wait: they are copied when all nodes are active again")
+    };
+    Some(with_topics(note(FindingCode::BelowTarget, "cluster", what), affected).next(next))
+}
+
+/// The next step: to start the nodes that have the missing replicas, or `otherwise` if no node that
+/// is down would help.
+fn start_or_else(affected: &AffectedTopics, otherwise: &str) -> String {
+    if affected.nodes.is_empty() { otherwise.to_owned() } else { start(&affected.nodes) }
+}
+
+/// Adds the affected topics to the message, and one of their partitions as the thing to look at.
+fn with_topics(mut finding: Finding, affected: &AffectedTopics) -> Finding {
+    finding.message += &Topics(affected).to_string();
+    finding.about(affected.example.as_ref().map(|name| ObjectKind::Partition.named(name)))
 }
 
 /// Prints ` (orders, payments, users and 4 more topics)`, or nothing without topics.

@@ -286,7 +286,9 @@ fn a_rack_whose_loss_would_stop_something_is_named() {
         for (node, rack) in status.nodes.iter_mut().zip(racks.chars()) {
             node.rack = Some(rack.to_string());
         }
-        status.affected.needing_rack.extend((partitions > 0).then(|| ("a".to_owned(), partitions)));
+        if partitions > 0 {
+            status.affected.needing_rack.insert("a".to_owned(), partitions);
+        }
         check(&status, vec![], verdict, codes);
     }
 }

@@ -1,12 +1,10 @@
-//! Trouble of clients, and what will become trouble. The node that can see it reports it. That of
-//! groups is found by [`crate::why`].
+//! Trouble of clients, and what will become trouble. The node that can see a trouble reports it.
+//! The troubles of groups are found by [`crate::why`].
 
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
 };
-
-use walrus_types::NodeId;
 
 use walrus_admin_api::{
     finding::{Finding, FindingCode, Object, ObjectKind, Severity, lasting, note, warning},
@@ -14,10 +12,11 @@ use walrus_admin_api::{
     topic::listed,
     transaction::Hold,
 };
+use walrus_types::NodeId;
 
-/// Troubles that are listed; of further ones only the number is.
+/// The most troubles that are listed. Further ones are only counted.
 const TROUBLES_MAX: usize = 50;
-/// Younger transactions are at work.
+/// A younger transaction is no trouble, because its producer is probably still at work.
 pub const HOLD_MS_MIN: u64 = 10_000;
 /// A loss or a full disk is trouble if it comes sooner.
 pub const SOON_MS: u64 = 3_600_000;
@@ -25,14 +24,13 @@ pub const SOON_MS: u64 = 3_600_000;
 /// Each trouble once, the worst first.
 pub fn merged(mut all: Vec<Finding>) -> Vec<Finding> {
     let mut seen = BTreeSet::new();
-    all.retain(|one| seen.insert((one.code.clone(), one.subject.clone())));
-    all.sort_by_key(|one| Reverse(one.severity));
+    all.retain(|trouble| seen.insert((trouble.code.clone(), trouble.subject.clone())));
+    all.sort_by_key(|trouble| Reverse(trouble.severity));
     if all.len() > TROUBLES_MAX {
-        let more = format!("and at least {} more", all.split_off(TROUBLES_MAX).len());
-        all.push(
-            note(FindingCode::More, "cluster", more)
-                .next("walrusctl group list, client list and txn list"),
-        );
+        let what = format!("and at least {} more", all.len() - TROUBLES_MAX);
+        let next = "walrusctl group list, client list and txn list";
+        all.truncate(TROUBLES_MAX);
+        all.push(note(FindingCode::More, "cluster", what).next(next));
     }
     all
 }
@@ -56,21 +54,22 @@ pub fn settings_differ(
     let each = values.iter().map(|(value, nodes)| {
         format!("{value} on {}", listed(nodes.iter().map(NodeId::to_string), ""))
     });
-    let effect = applies.map_or_else(
-        || "each node uses its own value".to_owned(),
-        |value| format!("all nodes use {value}, which deletes least"),
-    );
+    let effect = match applies {
+        Some(value) => format!("all nodes use {value}, which deletes least"),
+        None => "each node uses its own value".to_owned(),
+    };
     let what = format!("{key} is {}: {effect}", each.collect::<Vec<_>>().join(" and "));
     warning(FindingCode::SettingsDiffer, key, what)
         .next(format!("give the cluster one value: walrusctl config set {key}=VALUE"))
 }
 
 pub fn disk_filling(node: NodeId, full_in_ms: u64) -> Option<Finding> {
+    if full_in_ms >= SOON_MS {
+        return None;
+    }
     let what = format!("the disk of {node} will be full in {} at this rate", lasting(full_in_ms));
     let next = "give it more space, or shorten a retention: walrusctl topic list shows the sizes";
-    (full_in_ms < SOON_MS).then(|| {
-        warning(FindingCode::DiskFilling, node, what).about(Some(Object::node(node))).next(next)
-    })
+    Some(warning(FindingCode::DiskFilling, node, what).about(Some(Object::node(node))).next(next))
 }
 
 pub fn no_history(node: NodeId, why: &str) -> Finding {
@@ -78,21 +77,31 @@ pub fn no_history(node: NodeId, why: &str) -> Finding {
         .next("check the folder history in its data directory")
 }
 
+/// A transaction that holds `read_committed` consumers back, if it has done so for long enough.
 pub fn holding(hold: &Hold) -> Option<Finding> {
-    let place = format!("{}/{}", hold.topic, hold.partition);
-    let what = format!("read_committed consumers of {place} wait for {}", transaction(hold));
-    let found = note(FindingCode::TransactionHolds, hold.id.as_ref().unwrap_or(&place), what)
-        .next(ending(hold));
-    (hold.for_ms >= HOLD_MS_MIN).then(|| found.about(Some(ObjectKind::Partition.named(place))))
+    if hold.for_ms < HOLD_MS_MIN {
+        return None;
+    }
+    let partition = format!("{}/{}", hold.topic, hold.partition);
+    let what = format!("read_committed consumers of {partition} wait for {}", transaction(hold));
+    let subject = hold.id.as_ref().unwrap_or(&partition);
+    let found = note(FindingCode::TransactionHolds, subject, what).next(ending(hold));
+    Some(found.about(Some(ObjectKind::Partition.named(partition))))
 }
 
+/// `transaction ledger-1 of client writer, open for 18 min`.
 pub(crate) fn transaction(hold: &Hold) -> String {
-    let id = hold.id.as_ref().map(|id| format!("transaction {id}"));
-    let id = id.unwrap_or_else(|| format!("a transaction of producer {}", hold.producer_id));
-    let client = hold.client.as_ref().map(|client| format!(" of client {client}"));
-    format!("{id}{}, open for {}", client.unwrap_or_default(), lasting(hold.for_ms))
+    let mut text = match &hold.id {
+        Some(id) => format!("transaction {id}"),
+        None => format!("a transaction of producer {}", hold.producer_id),
+    };
+    if let Some(client) = &hold.client {
+        text += &format!(" of client {client}");
+    }
+    format!("{text}, open for {}", lasting(hold.for_ms))
 }
 
+/// The next step for a transaction that holds consumers back.
 pub(crate) fn ending(hold: &Hold) -> String {
     match &hold.id {
         Some(id) => {
