@@ -223,25 +223,27 @@ impl GroupStatus {
         self.group.protocol_type == "share"
     }
 
+    /// The member with this member id.
+    pub fn member(&self, id: &str) -> Option<&GroupMember> {
+        self.member_list.iter().find(|member| member.member == id)
+    }
+
     /// The totals and the unfinished records of a queue, a line each.
     pub fn queue_lines(&self, lag: &PartitionLag) -> Vec<String> {
         let Some(queue) = &lag.queue else { return Vec::new() };
-        let counts = queue
-            .states()
-            .into_iter()
-            .chain(queue.totals())
-            .filter(|(name, count)| *count > 0 || *name == "held");
-        let counts: Vec<_> =
-            counts.map(|(name, count)| format!("{} {count}", name.replace('_', " "))).collect();
-        let ranges = queue.unfinished.ranges.iter().map(|range| {
-            let member =
-                self.member_list.iter().find(|it| Some(&it.member) == range.member.as_ref());
-            range.text(member.map(GroupMember::client))
-        });
-        std::iter::once(counts.join(", "))
-            .chain(ranges)
-            .map(|line| format!("{}/{}: {line}", lag.topic, lag.partition))
-            .collect()
+        let mut counts = Vec::new();
+        for (name, records) in queue.states().into_iter().chain(queue.totals()) {
+            if records > 0 || name == "held" {
+                counts.push(format!("{} {records}", name.replace('_', " ")));
+            }
+        }
+        let partition = format!("{}/{}", lag.topic, lag.partition);
+        let mut lines = vec![format!("{partition}: {}", counts.join(", "))];
+        for range in &queue.unfinished.ranges {
+            let holder = range.member.as_deref().and_then(|id| self.member(id));
+            lines.push(format!("{partition}: {}", range.text(holder.map(GroupMember::client))));
+        }
+        lines
     }
 }
 
@@ -258,12 +260,12 @@ impl GroupSummary {
         let count = |count: usize| u64::try_from(count).unwrap_or(u64::MAX);
         let sum = |of: fn(&PartitionLag) -> Option<u64>| items.iter().filter_map(of).sum();
         self.partitions = count(items.len());
-        self.unknown = count(items.iter().filter(|one| !one.unknown.is_empty()).count());
-        self.lag_records = sum(|one| one.lag_records);
-        self.lag_bytes = sum(|one| one.lag_bytes);
-        self.lost_records = sum(|one| one.lost_records);
-        self.lag_ms = items.iter().filter_map(|one| one.lag_ms).max().unwrap_or(0);
-        let risks = items.iter().filter_map(|one| one.risk.as_ref());
+        self.unknown = count(items.iter().filter(|lag| !lag.unknown.is_empty()).count());
+        self.lag_records = sum(|lag| lag.lag_records);
+        self.lag_bytes = sum(|lag| lag.lag_bytes);
+        self.lost_records = sum(|lag| lag.lost_records);
+        self.lag_ms = items.iter().filter_map(|lag| lag.lag_ms).max().unwrap_or(0);
+        let risks = items.iter().filter_map(|lag| lag.risk.as_ref());
         self.risk = risks.min_by_key(|risk| risk.in_ms).cloned();
         self
     }

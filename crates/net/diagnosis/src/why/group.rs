@@ -8,7 +8,7 @@ use walrus_admin_api::{
         Severity::{Note, Warning},
         count, lasting,
     },
-    group::{GroupMember, GroupStatus, PartitionLag, ReadState, Rebalances},
+    group::{GroupStatus, GroupSummary, PartitionLag, ReadState, Rebalances},
     in_shell,
     why::Why,
 };
@@ -18,222 +18,239 @@ use crate::health::troubles::{self, SOON_MS};
 
 /// A group whose next record was younger at its last commit keeps up.
 const DELAY_MS_MIN: u64 = 5_000;
+/// From this delay on the rates decide too, because a group that is nearly fast enough gains on
+/// some commits, so that its lag does not grow with each one.
+const LONG_DELAY_MS_MIN: u64 = 60_000;
 /// A lag that has grown for a shorter time is a burst.
 const GROWING_MS_MIN: u64 = 6_000;
-/// Partitions in the evidence.
+/// The most partitions in the evidence, and the most lines about each queue.
 const SHOWN_MAX: usize = 5;
 
 /// `now` is the time of the measurement.
 pub fn group(status: &GroupStatus, now: TimestampMs) -> Why {
-    let group = &status.group;
-    let object = ObjectKind::Group.named(&group.group);
-    let mut worst: Vec<&PartitionLag> =
-        status.items.iter().filter(|one| one.lag_records != Some(0)).collect();
-    worst.sort_by_key(|one| Reverse((one.held_by.is_some(), is_stuck(one), one.lag_ms)));
-    let first = worst.first().copied();
-    let mut cause = of_type(&object, status)
-        .or_else(|| obstacle(&object, status, first, now))
-        .unwrap_or_else(|| pace(&object, status, now));
-    let loss = match &group.risk {
-        _ if group.lost_records > 0 => {
-            Some(format!("has deleted {} unread", count(group.lost_records, "record")))
-        }
-        Some(risk) if risk.in_ms < SOON_MS => {
-            Some(format!("deletes unread records in {}", lasting(risk.in_ms)))
-        }
-        _ => None,
-    };
-    if let Some(loss) = loss {
-        cause = Finding {
-            severity: Warning,
-            message: format!("{}; retention {loss}", cause.message),
-            ..cause
-        };
+    let lagging = lagging(status);
+    let worst = lagging.first().copied();
+    let object = ObjectKind::Group.named(&status.group.group);
+    let mut cause = Inquiry { object, status, worst, now }.cause();
+    if let Some(loss) = loss(&status.group) {
+        cause.severity = Warning;
+        cause.message += &format!("; retention {loss}");
     }
-    let mut evidence = vec![format!(
-        "{}, {}, {}, coordinator {}; lag {}",
-        group.state,
-        count(group.members, "member"),
-        count(group.partitions, "partition"),
-        group.coordinator,
-        behind(status)
-    )];
-    evidence.extend(status.rebalances.as_ref().map(|it| {
-        format!(
-            "{} in five minutes, the last {} ago",
-            count(it.count, "rebalance"),
-            lasting(it.last_ms)
-        )
-    }));
-    evidence.extend(worst.iter().take(SHOWN_MAX).map(|one| line(status, one)));
-    let queues =
-        worst.iter().copied().chain(status.items.iter().filter(|it| it.lag_records == Some(0)));
-    evidence.extend(
-        queues.take(SHOWN_MAX).flat_map(|it| status.queue_lines(it).into_iter().take(SHOWN_MAX)),
-    );
-    let record = first.and_then(|one| {
-        Some(RecordAt { topic: one.topic.clone(), partition: one.partition, offset: one.next()? })
-    });
-    Why::new(Finding { record, ..cause }, evidence)
-}
-
-/// The troubles that only Streams groups and share groups have.
-fn of_type(object: &Object, status: &GroupStatus) -> Option<Finding> {
-    let has_members = status.group.members > 0;
-    if let Some(why) = &status.not_ready {
-        let (severity, is) =
-            if has_members { (Warning, "is") } else { (Note, "has no members, and was") };
-        return Some(
-            object
-                .says(severity, FindingCode::GroupNotReady, format!("{is} not ready: {why}"))
-                .next("create or correct these topics"),
-        );
-    }
-    let queues = || status.items.iter().filter_map(|lag| Some((lag, lag.queue.as_ref()?)));
-    if let Some(why) = queues().find_map(|(_, it)| it.letters_stalled.as_ref()) {
-        return Some(
-            object
-                .says(
-                    Warning,
-                    FindingCode::QueueLettersStalled,
-                    format!("cannot write dead letters: {why}"),
-                )
-                .next("remove the cause; the records wait until then"),
-        );
-    }
-    let (lag, _) = queues().find(|(lag, it)| {
-        has_members && it.unfinished.is_full && is_stuck(lag) && !has_delivered_all(lag)
-    })?;
-    let what = format!(
-        "gets no new records of {}/{}: the unfinished ones have reached share.partition.max.record.locks",
-        lag.topic, lag.partition
-    );
-    Some(
-        object.says(Warning, FindingCode::QueueFull, what).next(format!(
-            "see who holds them: walrusctl group get {}",
-            in_shell(&status.group.group)
-        )),
-    )
-}
-
-/// Whether the lag of a queue is only records that are held or delayed.
-fn has_delivered_all(lag: &PartitionLag) -> bool {
-    lag.queue.as_ref().is_some_and(|it| it.lag <= it.states().iter().map(|(_, count)| count).sum())
-}
-
-/// What keeps the group from reading.
-fn obstacle(
-    object: &Object,
-    status: &GroupStatus,
-    worst: Option<&PartitionLag>,
-    now: TimestampMs,
-) -> Option<Finding> {
-    if let Some(Rebalances { count, first_ms, joiner, .. }) =
-        status.rebalances.as_ref().filter(|it| goes_on(it) && !status.is_share_group())
-    {
-        let who =
-            joiner.as_ref().map(|client| format!(": client {client} keeps leaving and joining"));
-        let what = format!(
-            "has rebalanced {count} times in {}{}",
-            lasting(*first_ms),
-            who.unwrap_or_default()
-        );
-        let next = "look for restarts in the logs of its clients, and for work that exceeds max.poll.interval.ms";
-        return Some(object.says(Warning, FindingCode::GroupRebalancing, what).next(next));
-    }
-    // Consumers that assign partitions themselves commit without being members.
-    let commits = |one: &PartitionLag| {
-        one.stuck_ms.is_none() && one.reads_per_s > Some(0.0) && one.lag_records > Some(0)
-    };
-    if status.group.members == 0 && !status.items.iter().any(commits) {
-        let what = format!("has no members; its lag is {}", behind(status));
-        return Some(
-            object.says(Note, FindingCode::GroupNoMembers, what).next("start its consumers"),
-        );
-    }
-    let worst = worst?;
-    if let Some(hold) = &worst.held_by {
-        let what = format!("waits for {}", troubles::transaction(hold));
-        return Some(
-            object.says(Warning, FindingCode::GroupHeld, what).next(troubles::ending(hold)),
-        );
-    }
-    let throttled = status
-        .member_list
-        .iter()
-        .find_map(|one| Some((&one.client_id, one.throttled_by.as_ref()?)));
-    if let Some((client, quota)) = throttled.filter(|_| is_stuck(worst) || is_too_slow(status, now))
-    {
-        let what = format!("falls behind: its client {client} is throttled by {quota}");
-        return Some(
-            object
-                .says(Warning, FindingCode::GroupThrottled, what)
-                .next(ObjectKind::Client.named(client).command()),
-        );
-    }
-    let (stuck_ms, offset) =
-        worst.stuck_ms.zip(worst.next()).filter(|_| is_stuck(worst) && !is_worked_on(worst))?;
-    let PartitionLag { topic, partition, .. } = worst;
-    let what =
-        format!("is stuck at offset {offset} of {topic}/{partition}, for {}", lasting(stuck_ms));
-    let next =
-        format!("see the record: walrusctl consume {topic} -p {partition} --from {offset} -n 1");
-    Some(object.says(Warning, FindingCode::GroupStuck, what).next(next))
-}
-
-/// How a group does that can read.
-fn pace(object: &Object, status: &GroupStatus, now: TimestampMs) -> Finding {
-    let group = &status.group;
-    let items = &status.items;
-    let details = format!("walrusctl group get {}", in_shell(&group.group));
-    if is_too_slow(status, now) {
-        let next = if status.is_share_group() {
-            "make its members faster, or run more of them".to_owned()
-        } else if group.members < group.partitions {
-            format!("make its consumers faster, or run more of them, up to {}", group.partitions)
-        } else {
-            "make its consumers faster, or add partitions and consumers".to_owned()
-        };
-        let what = format!("reads too slowly: its lag of {} grows", behind(status));
-        return object.says(Warning, FindingCode::GroupSlow, what).next(next);
-    }
-    let is = |state| {
-        items.iter().find(|one| {
-            one.state == state && (state != ReadState::NoCommit || one.stuck_ms.is_some())
-        })
-    };
-    let place = |one: &PartitionLag| format!("{}/{}", one.topic, one.partition);
-    let (code, what) = if let Some(one) = is(ReadState::Unknown) {
-        (FindingCode::GroupUnknown, format!("has an unknown lag in {}", place(one)))
-    } else if (items.len() as u64) < group.partitions {
-        (FindingCode::GroupUnknown, "has more partitions than its coordinator measures".to_owned())
-    } else if let Some(one) = is(ReadState::PastEnd) {
-        (
-            FindingCode::GroupPastEnd,
-            format!("has committed an offset beyond the end of {}", place(one)),
-        )
-    } else if let Some(one) = is(ReadState::NoCommit) {
-        (FindingCode::GroupNoCommit, format!("has committed no offset for {}", place(one)))
-    } else if items.iter().any(|one| delay_ms(one, now) >= DELAY_MS_MIN) {
-        (FindingCode::GroupBehind, format!("is behind by {}", behind(status)))
-    } else {
-        return object.says(Note, FindingCode::GroupUpToDate, "is up to date");
-    };
-    object.says(Note, code, what).next(details)
+    cause.record = worst.and_then(next_record);
+    Why::new(cause, evidence(status, &lagging))
 }
 
 /// Whether the group commits, and falls behind.
 pub fn is_too_slow(status: &GroupStatus, now: TimestampMs) -> bool {
-    status.items.iter().filter(|one| !has_delivered_all(one)).any(|one| {
-        let delay_ms = delay_ms(one, now);
-        // A group that is nearly fast enough gains on some commits.
-        let loses = one
-            .reads_per_s
-            .zip(one.appends_per_s)
-            .is_some_and(|(reads, appends)| reads < 0.98 * appends);
-        (delay_ms >= DELAY_MS_MIN && one.growing_ms >= Some(GROWING_MS_MIN))
-            || (delay_ms >= 60_000 && loses)
-    })
+    status.items.iter().any(|lag| !has_delivered_all(lag) && falls_behind(lag, now))
+}
+
+/// The partitions whose lag is not known to be 0, the worst first.
+fn lagging(status: &GroupStatus) -> Vec<&PartitionLag> {
+    let mut lagging: Vec<_> = status.items.iter().filter(|lag| !is_read(lag)).collect();
+    lagging.sort_by_key(|lag| Reverse((lag.held_by.is_some(), is_stuck(lag), lag.lag_ms)));
+    lagging
+}
+
+/// What retention has done, or will soon do, to records that the group has not read.
+fn loss(group: &GroupSummary) -> Option<String> {
+    if group.lost_records > 0 {
+        return Some(format!("has deleted {} unread", count(group.lost_records, "record")));
+    }
+    let risk = group.risk.as_ref().filter(|risk| risk.in_ms < SOON_MS)?;
+    Some(format!("deletes unread records in {}", lasting(risk.in_ms)))
+}
+
+fn next_record(lag: &PartitionLag) -> Option<RecordAt> {
+    Some(RecordAt { topic: lag.topic.clone(), partition: lag.partition, offset: lag.next()? })
+}
+
+/// The search for the cause of one group's lag. Each rule returns its cause if that applies.
+struct Inquiry<'a> {
+    object: Object,
+    status: &'a GroupStatus,
+    /// The partition that lags most; missing if the group has read everything.
+    worst: Option<&'a PartitionLag>,
+    now: TimestampMs,
+}
+
+impl Inquiry<'_> {
+    /// The first cause that applies, in the order of the table in `docs/why.md`.
+    fn cause(&self) -> Finding {
+        let rules = [
+            Self::not_ready,
+            Self::letters_stalled,
+            Self::queue_full,
+            Self::rebalancing,
+            Self::no_members,
+            Self::held,
+            Self::throttled,
+            Self::stuck,
+            Self::slow,
+            Self::harmless,
+        ];
+        let cause = rules.iter().find_map(|rule| rule(self));
+        cause.unwrap_or_else(|| self.object.says(Note, FindingCode::GroupUpToDate, "is up to date"))
+    }
+
+    fn not_ready(&self) -> Option<Finding> {
+        let why = self.status.not_ready.as_ref()?;
+        let (severity, what) = if self.has_members() {
+            (Warning, format!("is not ready: {why}"))
+        } else {
+            (Note, format!("has no members, and was not ready: {why}"))
+        };
+        let next = "create or correct these topics";
+        Some(self.object.says(severity, FindingCode::GroupNotReady, what).next(next))
+    }
+
+    fn letters_stalled(&self) -> Option<Finding> {
+        let mut queues = self.status.items.iter().filter_map(|lag| lag.queue.as_ref());
+        let why = queues.find_map(|queue| queue.letters_stalled.as_ref())?;
+        let what = format!("cannot write dead letters: {why}");
+        let next = "remove the cause; the records wait until then";
+        Some(self.object.says(Warning, FindingCode::QueueLettersStalled, what).next(next))
+    }
+
+    fn queue_full(&self) -> Option<Finding> {
+        if !self.has_members() {
+            return None;
+        }
+        let is_blocked = |lag: &&PartitionLag| {
+            let is_full = lag.queue.as_ref().is_some_and(|queue| queue.unfinished.is_full);
+            is_full && is_stuck(lag) && !has_delivered_all(lag)
+        };
+        let blocked = self.status.items.iter().find(is_blocked)?;
+        let what = format!(
+            "gets no new records of {}: the unfinished ones have reached \
+             share.partition.max.record.locks",
+            name(blocked)
+        );
+        let next = format!("see who holds them: {}", self.details_command());
+        Some(self.object.says(Warning, FindingCode::QueueFull, what).next(next))
+    }
+
+    fn rebalancing(&self) -> Option<Finding> {
+        let rebalances = self.status.rebalances.as_ref()?;
+        if self.status.is_share_group() || !keeps_rebalancing(rebalances) {
+            return None;
+        }
+        let Rebalances { count, first_ms, joiner, .. } = rebalances;
+        let mut what = format!("has rebalanced {count} times in {}", lasting(*first_ms));
+        if let Some(client) = joiner {
+            what += &format!(": client {client} keeps leaving and joining");
+        }
+        let next = "look for restarts in the logs of its clients, and for work that exceeds \
+                    max.poll.interval.ms";
+        Some(self.object.says(Warning, FindingCode::GroupRebalancing, what).next(next))
+    }
+
+    fn no_members(&self) -> Option<Finding> {
+        // Consumers that assign partitions themselves commit without being members.
+        let commits = |lag: &PartitionLag| {
+            lag.stuck_ms.is_none() && lag.reads_per_s > Some(0.0) && lag.lag_records > Some(0)
+        };
+        if self.has_members() || self.status.items.iter().any(commits) {
+            return None;
+        }
+        let what = format!("has no members; its lag is {}", total_lag(self.status));
+        Some(self.object.says(Note, FindingCode::GroupNoMembers, what).next("start its consumers"))
+    }
+
+    fn held(&self) -> Option<Finding> {
+        let hold = self.worst?.held_by.as_ref()?;
+        let what = format!("waits for {}", troubles::transaction(hold));
+        Some(self.object.says(Warning, FindingCode::GroupHeld, what).next(troubles::ending(hold)))
+    }
+
+    fn throttled(&self) -> Option<Finding> {
+        let worst = self.worst?;
+        let mut members = self.status.member_list.iter();
+        let (client, quota) =
+            members.find_map(|member| Some((&member.client_id, member.throttled_by.as_ref()?)))?;
+        if !is_stuck(worst) && !is_too_slow(self.status, self.now) {
+            return None;
+        }
+        let what = format!("falls behind: its client {client} is throttled by {quota}");
+        let next = ObjectKind::Client.named(client).command();
+        Some(self.object.says(Warning, FindingCode::GroupThrottled, what).next(next))
+    }
+
+    fn stuck(&self) -> Option<Finding> {
+        let worst = self.worst?;
+        if !is_stuck(worst) || is_worked_on(worst) {
+            return None;
+        }
+        let stuck_for = lasting(worst.stuck_ms?);
+        let RecordAt { topic, partition, offset } = next_record(worst)?;
+        let what = format!("is stuck at offset {offset} of {topic}/{partition}, for {stuck_for}");
+        let next = format!(
+            "see the record: walrusctl consume {topic} -p {partition} --from {offset} -n 1"
+        );
+        Some(self.object.says(Warning, FindingCode::GroupStuck, what).next(next))
+    }
+
+    fn slow(&self) -> Option<Finding> {
+        if !is_too_slow(self.status, self.now) {
+            return None;
+        }
+        let GroupSummary { members, partitions, .. } = self.status.group;
+        let next = if self.status.is_share_group() {
+            "make its members faster, or run more of them".to_owned()
+        } else if members < partitions {
+            format!("make its consumers faster, or run more of them, up to {partitions}")
+        } else {
+            "make its consumers faster, or add partitions and consumers".to_owned()
+        };
+        let what = format!("reads too slowly: its lag of {} grows", total_lag(self.status));
+        Some(self.object.says(Warning, FindingCode::GroupSlow, what).next(next))
+    }
+
+    /// Why a group that has no trouble still cannot be called up to date.
+    fn harmless(&self) -> Option<Finding> {
+        let lags = &self.status.items;
+        let note = |code, what: String| {
+            Some(self.object.says(Note, code, what).next(self.details_command()))
+        };
+        if let Some(lag) = lags.iter().find(|lag| lag.state == ReadState::Unknown) {
+            return note(FindingCode::GroupUnknown, format!("has an unknown lag in {}", name(lag)));
+        }
+        if (lags.len() as u64) < self.status.group.partitions {
+            let what = "has more partitions than its coordinator measures".to_owned();
+            return note(FindingCode::GroupUnknown, what);
+        }
+        if let Some(lag) = lags.iter().find(|lag| lag.state == ReadState::PastEnd) {
+            let what = format!("has committed an offset beyond the end of {}", name(lag));
+            return note(FindingCode::GroupPastEnd, what);
+        }
+        let lacks_commit =
+            |lag: &&PartitionLag| lag.state == ReadState::NoCommit && lag.stuck_ms.is_some();
+        if let Some(lag) = lags.iter().find(lacks_commit) {
+            let what = format!("has committed no offset for {}", name(lag));
+            return note(FindingCode::GroupNoCommit, what);
+        }
+        if lags.iter().any(|lag| delay_ms(lag, self.now) >= DELAY_MS_MIN) {
+            let what = format!("is behind by {}", total_lag(self.status));
+            return note(FindingCode::GroupBehind, what);
+        }
+        None
+    }
+
+    const fn has_members(&self) -> bool {
+        self.status.group.members > 0
+    }
+
+    fn details_command(&self) -> String {
+        format!("walrusctl group get {}", in_shell(&self.status.group.group))
+    }
+}
+
+fn falls_behind(lag: &PartitionLag, now: TimestampMs) -> bool {
+    let delay_ms = delay_ms(lag, now);
+    let grows = lag.growing_ms >= Some(GROWING_MS_MIN);
+    let rates = lag.reads_per_s.zip(lag.appends_per_s);
+    let reads_slower = rates.is_some_and(|(reads, appends)| reads < 0.98 * appends);
+    (delay_ms >= DELAY_MS_MIN && grows) || (delay_ms >= LONG_DELAY_MS_MIN && reads_slower)
 }
 
 /// The age that the next record had at the last commit.
@@ -242,49 +259,94 @@ fn delay_ms(lag: &PartitionLag, now: TimestampMs) -> u64 {
     lag.lag_ms.unwrap_or(0).saturating_sub(since_commit)
 }
 
+fn is_read(lag: &PartitionLag) -> bool {
+    lag.lag_records == Some(0)
+}
+
 /// A consumer that began at the end of an idle partition has no commit, and is not stuck.
 fn is_stuck(lag: &PartitionLag) -> bool {
     lag.stuck_ms.is_some() && lag.committed.is_some()
 }
 
-/// A lock or a delay ends by itself, however long it is.
+/// Whether the lag of a queue is only records that are held or delayed.
+fn has_delivered_all(lag: &PartitionLag) -> bool {
+    let Some(queue) = &lag.queue else { return false };
+    let unfinished: u64 = queue.states().iter().map(|(_, records)| records).sum();
+    queue.lag <= unfinished
+}
+
+/// Whether a record of a queue has a lock or a delay. These end by themselves, however long they
+/// are.
 fn is_worked_on(lag: &PartitionLag) -> bool {
-    lag.queue.iter().flat_map(|it| &it.unfinished.ranges).any(|it| it.left_ms > 0)
+    let Some(queue) = &lag.queue else { return false };
+    queue.unfinished.ranges.iter().any(|range| range.left_ms > 0)
 }
 
-/// At least three, and the next one is not overdue.
-fn goes_on(it: &Rebalances) -> bool {
-    it.count >= 3
-        && it.last_ms <= (2 * it.first_ms.saturating_sub(it.last_ms) / (it.count - 1)).max(8_000)
+/// Whether there were at least three rebalances, and the next one is not overdue.
+fn keeps_rebalancing(&Rebalances { count, first_ms, last_ms, .. }: &Rebalances) -> bool {
+    const OVERDUE_MS_MIN: u64 = 8_000;
+    if count < 3 {
+        return false;
+    }
+    let twice_the_mean_gap_ms = 2 * first_ms.saturating_sub(last_ms) / (count - 1);
+    last_ms <= twice_the_mean_gap_ms.max(OVERDUE_MS_MIN)
 }
 
-fn behind(status: &GroupStatus) -> String {
-    let least =
-        if status.items.iter().any(|one| one.lag_records.is_none()) { "at least " } else { "" };
-    format!(
-        "{least}{} ({})",
-        count(status.group.lag_records, "record"),
-        lasting(status.group.lag_ms)
-    )
+fn evidence(status: &GroupStatus, lagging: &[&PartitionLag]) -> Vec<String> {
+    let group = &status.group;
+    let mut evidence = vec![format!(
+        "{}, {}, {}, coordinator {}; lag {}",
+        group.state,
+        count(group.members, "member"),
+        count(group.partitions, "partition"),
+        group.coordinator,
+        total_lag(status)
+    )];
+    if let Some(rebalances) = &status.rebalances {
+        evidence.push(format!(
+            "{} in five minutes, the last {} ago",
+            count(rebalances.count, "rebalance"),
+            lasting(rebalances.last_ms)
+        ));
+    }
+    for lag in lagging.iter().take(SHOWN_MAX) {
+        evidence.push(partition_line(status, lag));
+    }
+    // A queue without a lag still has totals, such as its dead letters.
+    let read = status.items.iter().filter(|lag| is_read(lag));
+    for lag in lagging.iter().copied().chain(read).take(SHOWN_MAX) {
+        evidence.extend(status.queue_lines(lag).into_iter().take(SHOWN_MAX));
+    }
+    evidence
 }
 
-fn line(status: &GroupStatus, lag: &PartitionLag) -> String {
-    let member = status.member_list.iter().find(|one| Some(&one.member) == lag.member.as_ref());
-    let parts = [
-        lag.next()
-            .zip(lag.end)
-            .map(|(next, end)| format!("at {next} of {end}"))
-            .or(lag.unknown.first().cloned()),
-        lag.reads_per_s
-            .zip(lag.appends_per_s)
-            .map(|(reads, appends)| format!("reads {reads:.1}/s of {appends:.1}/s")),
-        lag.stuck_ms.map(|ms| format!("no commit for {}", lasting(ms))),
-        member.map(GroupMember::client),
-    ];
-    format!(
-        "{}/{}: {}",
-        lag.topic,
-        lag.partition,
-        parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
-    )
+fn partition_line(status: &GroupStatus, lag: &PartitionLag) -> String {
+    let mut parts = Vec::new();
+    if let Some((next, end)) = lag.next().zip(lag.end) {
+        parts.push(format!("at {next} of {end}"));
+    } else if let Some(why) = lag.unknown.first() {
+        parts.push(why.clone());
+    }
+    if let Some((reads, appends)) = lag.reads_per_s.zip(lag.appends_per_s) {
+        parts.push(format!("reads {reads:.1}/s of {appends:.1}/s"));
+    }
+    if let Some(stuck_ms) = lag.stuck_ms {
+        parts.push(format!("no commit for {}", lasting(stuck_ms)));
+    }
+    if let Some(member) = lag.member.as_deref().and_then(|id| status.member(id)) {
+        parts.push(member.client());
+    }
+    format!("{}: {}", name(lag), parts.join(", "))
+}
+
+/// `3 records (20 s)`.
+fn total_lag(status: &GroupStatus) -> String {
+    let lacks_partitions = status.items.iter().any(|lag| lag.lag_records.is_none());
+    let at_least = if lacks_partitions { "at least " } else { "" };
+    let records = count(status.group.lag_records, "record");
+    format!("{at_least}{records} ({})", lasting(status.group.lag_ms))
+}
+
+fn name(lag: &PartitionLag) -> String {
+    format!("{}/{}", lag.topic, lag.partition)
 }
