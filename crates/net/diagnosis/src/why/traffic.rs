@@ -9,7 +9,7 @@ use walrus_admin_api::{
     health::ClusterHealth,
     snapshot::{NodeEntry, PartitionEntry},
     topic::{TopicStatus, listed},
-    usage::{ClientUsage, Stage, Timing, Usage},
+    usage::{ClientUsage, Flow, Stage, Timing, Usage},
     why::Why,
 };
 use walrus_types::{NodeId, size::Size};
@@ -19,214 +19,118 @@ use crate::health::troubles;
 /// Requests that take longer on average are slow.
 const SLOW_US: u64 = 100_000;
 
-/// `usage` is that of one client id at each node.
+/// `usage` has the figures of one client id at each node.
 pub fn client(name: &str, usage: &[ClientUsage], health: &ClusterHealth) -> Why {
-    let object = ObjectKind::Client.named(name);
     let mut evidence = Vec::new();
     for ClientUsage { node, now, minutes, writes, reads, .. } in usage {
-        let [writes, reads] =
-            [writes, reads].map(|topics| listed(topics.iter().cloned(), "nothing"));
+        let writes = listed(writes.iter().cloned(), "nothing");
+        let reads = listed(reads.iter().cloned(), "nothing");
         evidence.push(format!("at {node} it writes {writes} and reads {reads}"));
-        evidence.extend(figures(now, minutes).map(|line| format!("  {line}")));
+        evidence.extend(figures(now, minutes).iter().map(|line| format!("  {line}")));
     }
-    let timings =
-        usage.iter().flat_map(|one| one.now.latencies.each().map(|(_, it)| (one.node, it)));
-    let cause = if let Some(quota) = usage.iter().find_map(|one| one.throttled_by.as_ref()) {
-        troubles::throttled(name, quota)
-    } else if let Some((node, error)) =
-        usage.iter().find_map(|one| Some((one.node, one.error.as_ref()?)))
-    {
-        let found = object.says(
-            Warning,
-            FindingCode::ClientErrors,
-            format!("gets errors from {node}: {error}"),
-        );
-        found.next("docs/kafka-errors.md has the cause of each error")
-    } else if let Some((node, timing)) = timings.max_by_key(|(_, it)| it.mean_us) {
-        waits(&object, node, timing, health)
-    } else {
-        object
-            .says(Note, FindingCode::Idle, "has sent no Produce and no Fetch for 10 s")
-            .next("walrusctl client list")
-    };
-    Why::new(cause, evidence)
+    Why::new(client_cause(name, usage, health), evidence)
 }
 
-fn waits(object: &Object, node: NodeId, timing: &Timing, health: &ClusterHealth) -> Finding {
-    let longest = timing.stages_us.iter().max_by_key(|(_, us)| **us);
-    let Some((stage, us)) = longest.filter(|_| timing.mean_us >= SLOW_US) else {
-        return object.says(
-            Note,
-            FindingCode::Ok,
-            format!("is served in {}", millis(timing.mean_us)),
-        );
-    };
-    let mut what = format!(
-        "waits {}: {} for the {} of {node}",
-        millis(timing.mean_us),
-        millis(*us),
-        stage.name()
-    );
-    let mut culprit = Object::node(node);
-    let slow = health
-        .findings
+fn client_cause(name: &str, usage: &[ClientUsage], health: &ClusterHealth) -> Finding {
+    if let Some(quota) = usage.iter().find_map(|at_node| at_node.throttled_by.as_ref()) {
+        return troubles::throttled(name, quota);
+    }
+    let object = ObjectKind::Client.named(name);
+    for ClientUsage { node, error, .. } in usage {
+        if let Some(error) = error {
+            let what = format!("gets errors from {node}: {error}");
+            let next = "docs/kafka-errors.md has the cause of each error";
+            return object.says(Warning, FindingCode::ClientErrors, what).next(next);
+        }
+    }
+    let timings = usage
         .iter()
-        .find(|one| one.code == FindingCode::DiskSlow && one.subject != culprit.name);
-    if let Some(slow) = slow.filter(|_| *stage == Stage::Followers) {
-        what = format!("{what}; {}", slow.message);
-        culprit.name.clone_from(&slow.subject);
+        .flat_map(|at_node| at_node.now.latencies.each().map(|(_, timing)| (at_node.node, timing)));
+    match timings.max_by_key(|(_, timing)| timing.mean_us) {
+        Some((node, slowest)) => waits(&object, node, slowest, health),
+        None => {
+            let what = "has sent no Produce and no Fetch for 10 s";
+            object.says(Note, FindingCode::Idle, what).next("walrusctl client list")
+        }
+    }
+}
+
+/// What a client waits for in its slowest requests, which go to `node`.
+fn waits(object: &Object, node: NodeId, timing: &Timing, health: &ClusterHealth) -> Finding {
+    let mean = millis(timing.mean_us);
+    let longest = timing.stages_us.iter().max_by_key(|(_, us)| **us);
+    let (stage, stage_us) = match longest {
+        Some((stage, us)) if timing.mean_us >= SLOW_US => (*stage, *us),
+        _ => return object.says(Note, FindingCode::Ok, format!("is served in {mean}")),
+    };
+    let mut what = format!("waits {mean}: {} for the {} of {node}", millis(stage_us), stage.name());
+    let mut culprit = Object::node(node);
+    // A leader that waits for its followers is not to blame if another node has a slow disk.
+    let is_other_slow_disk = |finding: &&Finding| {
+        finding.code == FindingCode::DiskSlow && finding.subject != culprit.name
+    };
+    if stage == Stage::Followers
+        && let Some(slow) = health.findings.iter().find(is_other_slow_disk)
+    {
+        what += &format!("; {}", slow.message);
+        culprit = ObjectKind::Node.named(&slow.subject);
     }
     object.says(Warning, FindingCode::ClientWaits, what).next(culprit.command())
 }
 
-fn figures<'a>(now: &'a Usage, minutes: &'a Usage) -> impl Iterator<Item = String> + 'a {
-    [("10 s", now), ("5 min", minutes)].into_iter().flat_map(|(when, usage)| {
-        let timings =
-            usage.latencies.each().map(move |(name, timing)| format!("{when}: {name} {timing}"));
-        std::iter::once(format!("{when}: {}", usage.flow)).chain(timings)
-    })
+/// The rates and latencies of the last seconds and of the last minutes, a line each.
+fn figures(now: &Usage, minutes: &Usage) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (window, usage) in [("10 s", now), ("5 min", minutes)] {
+        lines.push(format!("{window}: {}", usage.flow));
+        for (name, timing) in usage.latencies.each() {
+            lines.push(format!("{window}: {name} {timing}"));
+        }
+    }
+    lines
 }
 
-/// `usage` is that of the last 10 seconds and the last minutes, if the node has responded.
+/// `usage` has the figures of the last 10 seconds and of the last minutes, if the node has
+/// responded.
 pub fn node(entry: &NodeEntry, usage: Option<&[Usage; 2]>, health: &ClusterHealth) -> Why {
     let object = Object::node(entry.node.node);
     let holding = entry.node.holding;
-    let mut found = concerning(health, |other| *other == object);
-    let well = || match usage {
-        Some(_) => object.says(
-            Note,
-            FindingCode::Ok,
-            format!("serves clients and leads {}", count(holding.leads, "partition")),
-        ),
-        None => object
-            .says(Warning, FindingCode::Unknown, "has not reported its figures")
-            .next("walrusctl cluster health"),
+    let without_finding = if usage.is_some() {
+        let what = format!("serves clients and leads {}", count(holding.leads, "partition"));
+        object.says(Note, FindingCode::Ok, what)
+    } else {
+        let what = "has not reported its figures";
+        object.says(Warning, FindingCode::Unknown, what).next("walrusctl cluster health")
     };
-    let cause = found.next().unwrap_or_else(well);
-    let mut evidence: Vec<String> = found.map(|one| one.message).collect();
-    evidence.push(format!(
+    let mut facts = vec![format!(
         "it has replicas of {} open and {} sealed segments",
         holding.open, holding.sealed
-    ));
+    )];
     if entry.node.state.serves() {
-        let is_needed = |one: &Finding| {
-            matches!(
-                one.known_code(),
-                Some(FindingCode::QuorumAtEdge | FindingCode::TwoVoters | FindingCode::OneNode)
-            )
-        };
-        let votes = entry.node.raft.as_ref().is_some_and(|raft| raft.votes);
-        let quorum =
-            if votes && health.findings.iter().any(is_needed) { "is lost" } else { "holds" };
+        let is_needed = entry.node.is_voter() && needs_every_voter(health);
+        let quorum = if is_needed { "is lost" } else { "holds" };
         let sole = count(holding.sole, "segment");
-        evidence.push(format!("if it stops, the quorum {quorum}, and {sole} cannot be read"));
+        facts.push(format!("if it stops, the quorum {quorum}, and {sole} cannot be read"));
     }
-    if let Some(stats) = entry.vitals.as_ref().filter(|_| entry.silent.is_none()) {
+    if entry.silent.is_none()
+        && let Some(stats) = &entry.vitals
+    {
         let free =
             stats.disk.map_or_else(|| "?".to_owned(), |disk| Size(disk.free_bytes).to_string());
-        evidence.push(format!(
-            "version {}, up for {}, {free} free",
-            stats.version,
-            lasting(stats.uptime_ms)
-        ));
+        let uptime = lasting(stats.uptime_ms);
+        facts.push(format!("version {}, up for {uptime}, {free} free", stats.version));
     }
-    evidence.extend(usage.into_iter().flat_map(|[now, minutes]| figures(now, minutes)));
-    Why::new(cause, evidence)
+    if let Some([now, minutes]) = usage {
+        facts.extend(figures(now, minutes));
+    }
+    explained(concerning(health, |other| *other == object), without_finding, facts)
 }
 
-/// The findings and troubles about these objects; notes last.
-fn concerning(
-    health: &ClusterHealth,
-    is_it: impl Fn(&Object) -> bool,
-) -> std::vec::IntoIter<Finding> {
-    let all = health.findings.iter().chain(&health.troubles);
-    let mut found: Vec<Finding> =
-        all.filter(|one| one.object.as_ref().is_some_and(&is_it)).cloned().collect();
-    found.sort_by_key(|one| one.severity == Note);
-    found.into_iter()
-}
-
-/// What is wrong with these partitions of a topic, with their leaders, or with its clients.
-fn wrong(
-    status: &TopicStatus,
-    entries: &[PartitionEntry],
-    min_insync: usize,
-    health: &ClusterHealth,
-) -> Vec<Finding> {
-    let is_down = |node: &&NodeId| {
-        health
-            .findings
-            .iter()
-            .any(|one| one.code == FindingCode::NodeFenced && one.subject == node.to_string())
-    };
-    let unusable = entries.iter().find_map(|entry| {
-        let object = ObjectKind::Partition.named(format!("{}/{}", status.topic, entry.partition));
-        let leader = entry.leader;
-        let live = entry.members.len() - entry.members.iter().filter(is_down).count();
-        let found = if !entry.leader_serves {
-            object.says(
-                Critical,
-                FindingCode::Leaderless,
-                format!("has no leader: {leader} is down"),
-            )
-        } else if live < min_insync {
-            let what = format!(
-                "rejects acks=all: it has {}, and min.insync.replicas is {min_insync}",
-                count(live, "live replica")
-            );
-            object.says(Critical, FindingCode::BelowMinInsync, what)
-        } else if status.partition(entry.partition).is_none() {
-            object.says(
-                Warning,
-                FindingCode::Unknown,
-                format!("is in an unknown state: its leader {leader} does not report it"),
-            )
-        } else {
-            return None;
-        };
-        Some(found.next("walrusctl cluster health"))
-    });
-    let others = concerning(health, |Object { kind, name }| match kind {
-        ObjectKind::Node => {
-            name.parse().is_ok_and(|node: NodeId| entries.iter().any(|one| one.leader == node))
-        }
-        ObjectKind::Partition => {
-            entries.iter().any(|one| *name == format!("{}/{}", status.topic, one.partition))
-        }
-        ObjectKind::Topic => *name == status.topic,
-        ObjectKind::Group => status.groups.contains_key(name),
-        ObjectKind::Client => status.writers.contains(name) || status.readers.contains(name),
-    });
-    unusable
-        .into_iter()
-        .chain(
-            others.filter(|one| one.severity > Note || one.code == FindingCode::TransactionHolds),
-        )
-        .collect()
-}
-
-fn explained(
-    object: &Object,
-    wrong: Vec<Finding>,
-    now: walrus_admin_api::usage::Flow,
-    facts: Vec<String>,
-) -> Why {
-    let mut wrong = wrong.into_iter();
-    let cause = wrong.next().unwrap_or_else(|| {
-        if now.errors() > 0.0 {
-            let what = format!("returns {:.1} errors/s", now.errors());
-            object
-                .says(Warning, FindingCode::Errors, what)
-                .next("see which: walrusctl why client NAME")
-        } else {
-            object.says(
-                Note,
-                FindingCode::Ok,
-                format!("is available and takes {:.1} records/s", now.records_in),
-            )
-        }
-    });
-    Why::new(cause, wrong.map(|one| one.message).chain(facts).collect())
+/// Whether the metadata quorum is lost if one more voter stops.
+fn needs_every_voter(health: &ClusterHealth) -> bool {
+    use FindingCode::{OneNode, QuorumAtEdge, TwoVoters};
+    let mut codes = health.findings.iter().filter_map(Finding::known_code);
+    codes.any(|code| matches!(code, QuorumAtEdge | TwoVoters | OneNode))
 }
 
 pub fn topic(
@@ -237,26 +141,22 @@ pub fn topic(
 ) -> Why {
     let bytes = status.at_least(Size(status.bytes));
     let records = status.at_least(count(status.records, "record"));
+    let partitions = count(status.partitions, "partition");
     let mut facts = vec![
-        format!(
-            "{bytes}, {records} in {}; retention: {}",
-            count(status.partitions, "partition"),
-            status.retention()
-        ),
+        format!("{bytes}, {records} in {partitions}; retention: {}", status.retention()),
         format!("10 s: {}", status.now),
         format!("5 min: {}", status.minutes),
         format!("writers: {}", status.written_by()),
         format!("readers: {}", status.read_by()),
     ];
-    facts.extend(status.items.iter().max_by_key(|one| one.bytes).and_then(|one| {
-        Some(format!(
-            "partition {} is the largest, {:.1} times the mean",
-            one.partition,
-            status.skew(one)?
-        ))
-    }));
-    let wrong = wrong(status, entries, min_insync, health);
-    explained(&ObjectKind::Topic.named(&status.topic), wrong, status.now, facts)
+    if let Some(largest) = status.items.iter().max_by_key(|partition| partition.bytes)
+        && let Some(skew) = status.skew(largest)
+    {
+        let index = largest.partition;
+        facts.push(format!("partition {index} is the largest, {skew:.1} times the mean"));
+    }
+    let object = ObjectKind::Topic.named(&status.topic);
+    explained(problems(status, entries, min_insync, health), of_flow(&object, status.now), facts)
 }
 
 pub fn partition(
@@ -266,19 +166,117 @@ pub fn partition(
     health: &ClusterHealth,
 ) -> Why {
     let PartitionEntry { partition, leader, epoch, base, reason, members, .. } = entry;
+    let replicas = listed(members.iter().map(NodeId::to_string), "-");
     let mut facts = vec![
-        format!(
-            "its open segment has the leader {leader} and replicas on {}",
-            listed(members.iter().map(NodeId::to_string), "-")
-        ),
+        format!("its open segment has the leader {leader} and replicas on {replicas}"),
         format!("that is segment {epoch}, opened at offset {base} ({reason})"),
     ];
-    let known = status.partition(*partition);
-    facts.extend(
-        known.map(|it| format!("offsets {} to {}, {}", it.log_start, it.end, Size(it.bytes))),
-    );
-    facts.extend(known.map(|it| format!("10 s: {}", it.now)));
-    let wrong = wrong(status, std::slice::from_ref(entry), min_insync, health);
-    let object = ObjectKind::Partition.named(format!("{}/{partition}", status.topic));
-    explained(&object, wrong, known.map(|it| it.now).unwrap_or_default(), facts)
+    let mut flow = Flow::default();
+    if let Some(reported) = status.partition(*partition) {
+        flow = reported.now;
+        let bytes = Size(reported.bytes);
+        facts.push(format!("offsets {} to {}, {bytes}", reported.log_start, reported.end));
+        facts.push(format!("10 s: {flow}"));
+    }
+    let problems = problems(status, std::slice::from_ref(entry), min_insync, health);
+    explained(problems, of_flow(&partition_object(status, entry), flow), facts)
+}
+
+/// The first finding is the cause, and the others come first in the evidence.
+fn explained(findings: Vec<Finding>, without_finding: Finding, facts: Vec<String>) -> Why {
+    let mut findings = findings.into_iter();
+    let cause = findings.next().unwrap_or(without_finding);
+    Why::new(cause, findings.map(|finding| finding.message).chain(facts).collect())
+}
+
+/// What the rates say about a topic or a partition.
+fn of_flow(object: &Object, flow: Flow) -> Finding {
+    if flow.errors() > 0.0 {
+        let what = format!("returns {:.1} errors/s", flow.errors());
+        let next = "see which: walrusctl why client NAME";
+        return object.says(Warning, FindingCode::Errors, what).next(next);
+    }
+    let what = format!("is available and takes {:.1} records/s", flow.records_in);
+    object.says(Note, FindingCode::Ok, what)
+}
+
+/// What is wrong with these partitions of a topic, with their leaders, or with its clients.
+fn problems(
+    status: &TopicStatus,
+    entries: &[PartitionEntry],
+    min_insync: usize,
+    health: &ClusterHealth,
+) -> Vec<Finding> {
+    let is_related = |object: &Object| {
+        let name = &object.name;
+        match object.kind {
+            ObjectKind::Node => name
+                .parse()
+                .is_ok_and(|node: NodeId| entries.iter().any(|entry| entry.leader == node)),
+            ObjectKind::Partition => {
+                entries.iter().any(|entry| *object == partition_object(status, entry))
+            }
+            ObjectKind::Topic => *name == status.topic,
+            ObjectKind::Group => status.groups.contains_key(name),
+            ObjectKind::Client => status.writers.contains(name) || status.readers.contains(name),
+        }
+    };
+    let mut problems = Vec::new();
+    problems.extend(entries.iter().find_map(|entry| unusable(status, entry, min_insync, health)));
+    for finding in concerning(health, is_related) {
+        // A held transaction is only a note, but it explains why consumers wait.
+        if finding.severity > Note || finding.code == FindingCode::TransactionHolds {
+            problems.push(finding);
+        }
+    }
+    problems
+}
+
+/// Why clients cannot use a partition, if they cannot.
+fn unusable(
+    status: &TopicStatus,
+    entry: &PartitionEntry,
+    min_insync: usize,
+    health: &ClusterHealth,
+) -> Option<Finding> {
+    let says = |severity, code, what: String| {
+        let object = partition_object(status, entry);
+        Some(object.says(severity, code, what).next("walrusctl cluster health"))
+    };
+    let leader = entry.leader;
+    if !entry.leader_serves {
+        return says(Critical, FindingCode::Leaderless, format!("has no leader: {leader} is down"));
+    }
+    let live = entry.members.iter().filter(|node| !is_fenced(health, **node)).count();
+    if live < min_insync {
+        let replicas = count(live, "live replica");
+        let what =
+            format!("rejects acks=all: it has {replicas}, and min.insync.replicas is {min_insync}");
+        return says(Critical, FindingCode::BelowMinInsync, what);
+    }
+    if status.partition(entry.partition).is_none() {
+        let what = format!("is in an unknown state: its leader {leader} does not report it");
+        return says(Warning, FindingCode::Unknown, what);
+    }
+    None
+}
+
+fn is_fenced(health: &ClusterHealth, node: NodeId) -> bool {
+    let mut findings = health.findings.iter();
+    findings.any(|finding| {
+        finding.code == FindingCode::NodeFenced && finding.subject == node.to_string()
+    })
+}
+
+fn partition_object(status: &TopicStatus, entry: &PartitionEntry) -> Object {
+    ObjectKind::Partition.named(format!("{}/{}", status.topic, entry.partition))
+}
+
+/// The findings and troubles about the wanted objects, with the notes last.
+fn concerning(health: &ClusterHealth, is_wanted: impl Fn(&Object) -> bool) -> Vec<Finding> {
+    let all = health.findings.iter().chain(&health.troubles);
+    let mut found: Vec<Finding> =
+        all.filter(|finding| finding.object.as_ref().is_some_and(&is_wanted)).cloned().collect();
+    found.sort_by_key(|finding| finding.severity == Note);
+    found
 }
