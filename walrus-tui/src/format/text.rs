@@ -1,6 +1,7 @@
 //! Formats numbers, times and names.
 
 use unicode_width::UnicodeWidthChar as _;
+pub use walrus_admin_api::finding::whole;
 use walrus_admin_api::printable;
 use walrus_types::TimestampMs;
 
@@ -106,20 +107,6 @@ fn scaled(mut value: f64, step: f64, units: &[&str]) -> String {
     let digits = if at == 0 || value >= 99.95 { 0 } else { 1 };
     let blank = if units[at].is_empty() { "" } else { " " };
     format!("{value:.digits$}{blank}{}", units[at])
-}
-
-/// Formats a number with spaces between thousands.
-#[must_use]
-pub fn whole(number: i64) -> String {
-    let digits = number.unsigned_abs().to_string();
-    let mut out = String::new();
-    for (at, digit) in digits.chars().enumerate() {
-        if at > 0 && (digits.len() - at).is_multiple_of(3) {
-            out.push(' ');
-        }
-        out.push(digit);
-    }
-    if number < 0 { format!("-{out}") } else { out }
 }
 
 /// Formats a duration in milliseconds, like `1.4 s` or `2 h`.

@@ -193,6 +193,19 @@ pub fn count(number: impl fmt::Display, noun: &str) -> String {
     if number.to_string() == "1" { format!("1 {noun}") } else { format!("{number} {noun}s") }
 }
 
+/// A number with a space between groups of three digits: `41 882 310`.
+pub fn whole(number: i64) -> String {
+    let digits = number.unsigned_abs().to_string();
+    let mut out = String::from(if number < 0 { "-" } else { "" });
+    for (at, digit) in digits.chars().enumerate() {
+        if at > 0 && (digits.len() - at).is_multiple_of(3) {
+            out.push(' ');
+        }
+        out.push(digit);
+    }
+    out
+}
+
 /// A duration in a sentence: whole seconds, or its two largest units.
 pub fn lasting(ms: u64) -> String {
     walrus_types::time::short_span(std::time::Duration::from_secs(ms / 1_000))

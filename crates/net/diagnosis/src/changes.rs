@@ -8,6 +8,7 @@ use std::{cmp::Ordering, collections::BTreeMap, sync::Arc};
 
 use walrus_admin_api::{
     event::{Event, EventKind, Seen, Severity},
+    finding::whole,
     node::NodeState,
     operation::{Operation, OperationState},
     snapshot::{NodeEntry, PartitionEntry, Snapshot, TopicEntry, unshared},
@@ -218,7 +219,7 @@ pub fn rolls(
         let text = format!(
             "segment {} at {} led by {}{before} ({}{rolls})",
             step.epoch,
-            grouped(step.base.0),
+            whole(step.base.0),
             step.leader,
             step.reason
         );
@@ -260,8 +261,8 @@ pub fn log_start(
         return;
     }
     let why = why.map_or_else(String::new, |why| format!(": {why}"));
-    let to = grouped(now.0);
-    let from = grouped(before.0);
+    let to = whole(now.0);
+    let from = whole(before.0);
     let text = format!("log start offset moved from {from} to {to}{why}");
     let id = format!("retention/{}/{partition}/{now}", name.key());
     let subject = format!("{}/{partition}", name.name);
@@ -440,19 +441,6 @@ fn merge<'a, T, K: Ord>(
         let new = if order.is_ge() { now.next() } else { None };
         each(old, new);
     }
-}
-
-/// A number with a space between groups of three digits.
-fn grouped(number: i64) -> String {
-    let digits = number.unsigned_abs().to_string();
-    let mut out = String::from(if number < 0 { "-" } else { "" });
-    for (at, digit) in digits.chars().enumerate() {
-        if at > 0 && (digits.len() - at).is_multiple_of(3) {
-            out.push(' ');
-        }
-        out.push(digit);
-    }
-    out
 }
 
 #[cfg(test)]
