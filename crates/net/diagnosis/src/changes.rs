@@ -18,7 +18,7 @@ use walrus_types::{BrokerEpoch, Epoch, NodeId, Offset, PartitionIndex, Timestamp
 /// The setting that holds the cluster's feature level.
 const FEATURES: &str = "walrus.version";
 
-/// Settings that one event lists. Of further ones it gives the number.
+/// The most settings that one event lists. Further ones are only counted.
 const SETTINGS_MAX: usize = 4;
 
 /// What events need to know of a node.
@@ -60,51 +60,63 @@ pub fn node(
     out: &mut Vec<Event>,
 ) {
     let version = seen.version;
-    let mut tell = |at_ms, severity, id_of: String, life, text: String| {
+    let mut tell = |at_ms, severity, event_id: String, broker_epoch, text: String| {
         let seen = Seen { at_ms, ..seen };
-        let event = Event::new(seen, (EventKind::Node, severity), id_of, id.to_string(), text);
-        out.push(Event { node: Some(id), incarnation: life, ..event });
+        let event = Event::new(seen, (EventKind::Node, severity), event_id, id.to_string(), text);
+        out.push(Event { node: Some(id), incarnation: Some(broker_epoch), ..event });
     };
     let (before, now) = match (before, now) {
         (None, None) => return,
         (None, Some(now)) => {
-            let life = now.incarnation;
+            let broker_epoch = now.incarnation;
             let text = format!("joined the cluster, {}", now.words());
-            let id_of = format!("node/{id}/life/{life}");
-            return tell(seen.at_ms, Severity::Info, id_of, Some(life), text);
+            let event_id = format!("node/{id}/life/{broker_epoch}");
+            return tell(seen.at_ms, Severity::Info, event_id, broker_epoch, text);
         }
         (Some(before), None) => {
-            let id_of = format!("node/{id}/gone/{version}");
+            let event_id = format!("node/{id}/gone/{version}");
             let text = "is no longer in the cluster".to_owned();
-            return tell(seen.at_ms, Severity::Info, id_of, Some(before.incarnation), text);
+            return tell(seen.at_ms, Severity::Info, event_id, before.incarnation, text);
         }
         (Some(before), Some(now)) => (before, now),
     };
-    let lives_on = before.incarnation == now.incarnation;
-    let was_fenced = match (before.fenced_at, now.fenced_at) {
-        (before, Some(now)) if before != Some(now) => true,
-        _ => lives_on && !before.is_fenced() && now.is_fenced(),
-    };
+    let is_same_process = before.incarnation == now.incarnation;
+    // The time of the fence also shows one that the node has already returned from. Snapshots lack
+    // that time, so there only the states can be compared.
+    let has_new_fence = now.fenced_at.is_some() && now.fenced_at != before.fenced_at;
+    let was_fenced = has_new_fence || (is_same_process && !before.is_fenced() && now.is_fenced());
     if was_fenced {
-        let life = before.incarnation;
+        let broker_epoch = before.incarnation;
         let left = match before.leads {
             0 => "; it led no partition".to_owned(),
             1 => "; 1 partition waits for a new leader".to_owned(),
             leads => format!("; {leads} partitions wait for a new leader"),
         };
-        let is = if lives_on { now.words() } else { "fenced" };
+        let is = if is_same_process { now.words() } else { "fenced" };
         let text = format!("is {is}, was {}{left}", before.words());
         let at_ms = now.fenced_at.unwrap_or(seen.at_ms);
-        tell(at_ms, Severity::Error, format!("node/{id}/fenced/{life}"), Some(life), text);
+        tell(
+            at_ms,
+            Severity::Error,
+            format!("node/{id}/fenced/{broker_epoch}"),
+            broker_epoch,
+            text,
+        );
     }
-    if !lives_on {
-        let life = now.incarnation;
-        let text = format!("started with broker epoch {life}, {}", now.words());
-        tell(seen.at_ms, Severity::Info, format!("node/{id}/life/{life}"), Some(life), text);
+    if !is_same_process {
+        let broker_epoch = now.incarnation;
+        let text = format!("started with broker epoch {broker_epoch}, {}", now.words());
+        tell(
+            seen.at_ms,
+            Severity::Info,
+            format!("node/{id}/life/{broker_epoch}"),
+            broker_epoch,
+            text,
+        );
     } else if !was_fenced && before.words() != now.words() {
         let text = format!("is {}, was {}", now.words(), before.words());
-        let id_of = format!("node/{id}/{}/{version}", now.words());
-        tell(seen.at_ms, Severity::Info, id_of, Some(now.incarnation), text);
+        let event_id = format!("node/{id}/{}/{version}", now.words());
+        tell(seen.at_ms, Severity::Info, event_id, now.incarnation, text);
     }
 }
 
@@ -163,10 +175,12 @@ pub fn settings(
     if changed.is_empty() {
         return;
     }
-    let more = changed.len().saturating_sub(SETTINGS_MAX);
-    changed.truncate(SETTINGS_MAX);
-    let more = if more > 0 { format!("; and {more} more") } else { String::new() };
-    let text = changed.join("; ") + &more;
+    if changed.len() > SETTINGS_MAX {
+        let more = changed.len() - SETTINGS_MAX;
+        changed.truncate(SETTINGS_MAX);
+        changed.push(format!("and {more} more"));
+    }
+    let text = changed.join("; ");
     let id = format!("config/{subject}/{}", seen.version);
     let event = Event::new(seen, (EventKind::Config, Severity::Info), id, subject, text);
     out.push(Event { node, topic: topic.map(str::to_owned), ..event });
@@ -237,7 +251,8 @@ pub fn rolls(
             reason: Some(step.reason),
             ..Event::new(seen, kind, id, subject, text)
         });
-        (epoch, leader) = (step.epoch, step.leader);
+        epoch = step.epoch;
+        leader = step.leader;
     }
 }
 
@@ -325,26 +340,36 @@ pub fn between(before: &Snapshot, now: &Snapshot) -> Vec<Event> {
         node(seen, id, was.as_ref(), is.as_ref(), &mut out);
     });
     for (was, is) in unshared(before, now) {
-        let Some(name) = was.or(is).map(|one| one.topic.as_str()) else { continue };
-        let name = TopicName { name, id: None };
-        let count = |one: Option<&Arc<TopicEntry>>| one.map(|one| one.partitions.len());
-        topic(seen, name, (count(was), count(is)), &mut out);
-        let (Some(was), Some(is)) = (was, is) else { continue };
-        let index_of = |one: &PartitionEntry| one.partition;
-        merge(&was.partitions, &is.partitions, index_of, |was, is| {
-            let (Some(was), Some(is)) = (was, is) else { return };
-            let place = (name, is.partition);
-            let before = (was.epoch, was.leader);
-            let opened = (was.epoch < is.epoch).then(|| step(is));
-            rolls(seen, place, before, opened, &mut out);
-            log_start(seen, place, (was.log_start, is.log_start), None, &mut out);
-        });
+        topic_between(seen, was.map(Arc::as_ref), is.map(Arc::as_ref), &mut out);
     }
     let known = before.operations.as_deref().unwrap_or_default();
     for now in now.operations.iter().flatten().rev() {
         operation(seen, known.iter().find(|known| known.id == now.id), now, &mut out);
     }
     out
+}
+
+/// Events for a topic and its partitions. It is missing in a snapshot in which it does not exist.
+fn topic_between(
+    seen: Seen,
+    before: Option<&TopicEntry>,
+    now: Option<&TopicEntry>,
+    out: &mut Vec<Event>,
+) {
+    let Some(entry) = before.or(now) else { return };
+    let name = TopicName { name: &entry.topic, id: None };
+    let partitions = |entry: &TopicEntry| entry.partitions.len();
+    topic(seen, name, (before.map(partitions), now.map(partitions)), out);
+    let (Some(before), Some(now)) = (before, now) else { return };
+    let index_of = |entry: &PartitionEntry| entry.partition;
+    merge(&before.partitions, &now.partitions, index_of, |was, is| {
+        let (Some(was), Some(is)) = (was, is) else { return };
+        let partition = (name, is.partition);
+        if was.epoch < is.epoch {
+            rolls(seen, partition, (was.epoch, was.leader), [step(is)], out);
+        }
+        log_start(seen, partition, (was.log_start, is.log_start), None, out);
+    });
 }
 
 /// Events that a node observed itself and that are not in the metadata: a node does not respond, or
@@ -386,6 +411,9 @@ pub fn witnessed(before: &Snapshot, now: &Snapshot) -> Vec<Event> {
 /// clock itself.
 fn clock_of(seen: Seen, me: NodeId, was: &NodeEntry, is: &NodeEntry) -> Option<Event> {
     let node = is.node.node;
+    if node == me {
+        return None;
+    }
     let pause = |entry: &NodeEntry| Some(entry.vitals.as_ref()?.gc.as_ref()?.pause.is_some());
     let (severity, text) = match (pause(was)?, pause(is)?) {
         (false, true) => (Severity::Warn, "its clock jumped ahead: time-based retention is paused"),
@@ -394,7 +422,7 @@ fn clock_of(seen: Seen, me: NodeId, was: &NodeEntry, is: &NodeEntry) -> Option<E
     };
     let id = format!("node/{node}/clock/{me}/{}", seen.at_ms);
     let event = Event::new(seen, (EventKind::Node, severity), id, node.to_string(), text);
-    (node != me).then_some(Event { node: Some(node), ..event })
+    Some(Event { node: Some(node), ..event })
 }
 
 fn node_of(entry: &NodeEntry) -> NodeId {
@@ -435,7 +463,7 @@ fn merge<'a, T, K: Ord>(
             (None, None) => return,
             (Some(_), None) => Ordering::Less,
             (None, Some(_)) => Ordering::Greater,
-            (Some(one), Some(other)) => key(one).cmp(&key(other)),
+            (Some(old), Some(new)) => key(old).cmp(&key(new)),
         };
         let old = if order.is_le() { before.next() } else { None };
         let new = if order.is_ge() { now.next() } else { None };

@@ -15,7 +15,7 @@ fn facts_of(state: NodeState, life: u64, fenced_at: Option<i64>) -> NodeFacts {
 }
 
 fn told(events: &[Event]) -> Vec<(&str, &str, Severity)> {
-    events.iter().map(|one| (one.id.as_str(), one.message.as_str(), one.severity)).collect()
+    events.iter().map(|event| (event.id.as_str(), event.message.as_str(), event.severity)).collect()
 }
 
 #[test]
@@ -99,9 +99,9 @@ fn each_segment_that_was_opened_is_told_with_its_epoch_and_reason() {
             ("lease/ID/4/7", "segment 7 at 2 000 led by n2 (unsafe seal)", Severity::Error),
         ]
     );
-    let times: Vec<i64> = out.iter().map(|one| one.at_ms.0).collect();
+    let times: Vec<i64> = out.iter().map(|event| event.at_ms.0).collect();
     assert_eq!(times, [50, 40, 45]);
-    assert!(out.iter().all(|one| one.subject == "a/4" && one.topic.as_deref() == Some("a")));
+    assert!(out.iter().all(|event| event.subject == "a/4" && event.topic.as_deref() == Some("a")));
 }
 
 #[test]
@@ -132,7 +132,7 @@ fn settings_are_told_by_what_is_another() {
     for (before, now, expected) in cases {
         let mut out = Vec::new();
         settings(SEEN, "t", None, Some("t"), &map(&before), &map(&now), &mut out);
-        assert_eq!(out.first().map(|one| one.message.as_str()), expected);
+        assert_eq!(out.first().map(|event| event.message.as_str()), expected);
     }
 }
 
@@ -147,7 +147,7 @@ fn topics_come_go_and_grow_and_logs_begin_later() {
         let pair = (Offset(from), Offset(to));
         log_start(SEEN, (name, PartitionIndex(0)), pair, why, &mut out);
     }
-    let texts: Vec<_> = out.iter().map(|one| one.message.as_str()).collect();
+    let texts: Vec<_> = out.iter().map(|event| event.message.as_str()).collect();
     let expected = [
         "created with 3 partitions",
         "partitions increased from 3 to 5",
@@ -195,9 +195,9 @@ fn an_operation_is_told_when_it_begins_and_when_it_ends() {
     for (before, now, expected) in cases {
         let mut out = Vec::new();
         operation(SEEN, before.as_ref(), &now, &mut out);
-        let texts: Vec<&str> = out.iter().map(|one| one.message.as_str()).collect();
+        let texts: Vec<&str> = out.iter().map(|event| event.message.as_str()).collect();
         assert_eq!(texts, expected, "{before:?} to {now:?}");
-        let times: Vec<i64> = out.iter().map(|one| one.at_ms.0).collect();
+        let times: Vec<i64> = out.iter().map(|event| event.at_ms.0).collect();
         assert!(times.iter().all(|at| [7, 8].contains(at)), "by their own times: {times:?}");
     }
 }
