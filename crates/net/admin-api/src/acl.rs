@@ -17,11 +17,12 @@ pub fn resource(given: &str) -> Result<(String, String, &'static str), ApiError>
     if given.eq_ignore_ascii_case("cluster") {
         return Ok(("cluster".into(), "kafka-cluster".into(), "literal"));
     }
-    let (kind, name) =
-        given.split_once(':').filter(|(_, name)| !name.is_empty()).ok_or_else(|| {
-            ApiError::new(Code::BadRequest, format!("{given:?} is not a resource"))
-                .hint("use topic:NAME, group:NAME, transactional-id:NAME, subject:NAME or cluster")
-        })?;
+    let Some((kind, name)) = given.split_once(':').filter(|(_, name)| !name.is_empty()) else {
+        let hint = "use topic:NAME, group:NAME, transactional-id:NAME, subject:NAME or cluster";
+        return Err(
+            ApiError::new(Code::BadRequest, format!("{given:?} is not a resource")).hint(hint)
+        );
+    };
     let (name, pattern) = match AclName::parse(name) {
         AclName::Literal(name) => (name, "literal"),
         AclName::Prefix(prefix) => (prefix, "prefixed"),
@@ -43,8 +44,11 @@ pub fn rules(
     let mut rules = Vec::new();
     for given in resources {
         let (resource, name, pattern) = resource(given.as_ref())?;
-        rules.extend(operations.split(',').map(str::trim).filter(|it| !it.is_empty()).map(
-            |operation| Rule {
+        for operation in operations.split(',').map(str::trim) {
+            if operation.is_empty() {
+                continue;
+            }
+            rules.push(Rule {
                 permission: permission.into(),
                 principal: principal(user),
                 operation: operation.into(),
@@ -52,8 +56,8 @@ pub fn rules(
                 name: name.clone(),
                 pattern: pattern.into(),
                 host: host.into(),
-            },
-        ));
+            });
+        }
     }
     Ok(rules)
 }
@@ -77,15 +81,16 @@ pub fn check_matches(
         );
     }
     let is_prefix = pattern == "prefixed";
-    if resource != "topic"
-        || (name == "*" && !is_prefix)
-        || (is_prefix && name.trim_matches('.').is_empty())
-    {
+    let is_wildcard = name == "*" && !is_prefix;
+    // No topic is called `.` or `..`, but its name can begin so.
+    let is_prefix_of_dots = is_prefix && name.trim_matches('.').is_empty();
+    if resource != "topic" || is_wildcard || is_prefix_of_dots {
         return Ok(());
     }
-    crate::topic::name(name)
-        .map(drop)
-        .or_else(|why| refuse(&why, "use a name, or a prefix with one * at its end"))
+    match crate::topic::name(name) {
+        Ok(_) => Ok(()),
+        Err(why) => refuse(&why, "use a name, or a prefix with one * at its end"),
+    }
 }
 
 #[cfg(test)]

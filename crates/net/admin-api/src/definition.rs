@@ -87,11 +87,14 @@ impl QuotaEntity {
 
     /// As flags of `walrusctl quota`.
     pub fn flags(&self) -> String {
-        let all = [("user", &self.user), ("client-id", &self.client_id), ("ip", &self.ip)];
-        let flags = all
-            .iter()
-            .filter_map(|(kind, name)| Some(format!("--{kind}={}", in_shell(name.as_ref()?))));
-        flags.collect::<Vec<_>>().join(" ")
+        let mut flags = Vec::new();
+        for (kind, name) in [("user", &self.user), ("client-id", &self.client_id), ("ip", &self.ip)]
+        {
+            if let Some(name) = name {
+                flags.push(format!("--{kind}={}", in_shell(name)));
+            }
+        }
+        flags.join(" ")
     }
 }
 

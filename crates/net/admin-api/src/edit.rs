@@ -128,60 +128,31 @@ impl Edit {
     /// The `walrusctl` commands for the same change, if there are any.
     pub fn commands(&self) -> Vec<String> {
         let name = in_shell(&self.subject()).into_owned();
-        let each = |before: &str, values: &Values, after: &str| -> Vec<String> {
-            values
-                .iter()
-                .map(|(key, value)| {
-                    format!("{before}{} {after}", set_or_unset(key, value.as_deref()))
-                })
-                .collect()
-        };
         let all = match self {
-            Self::Settings { node: None, values } => each("config ", values, ""),
+            Self::Settings { node: None, values } => each_value("config ", values, ""),
             Self::Settings { node: Some(node), values } => {
-                each("config ", values, &format!("--node {}", node.0))
+                each_value("config ", values, &format!("--node {}", node.0))
             }
             Self::GroupConfigs { values, .. } => {
-                each("config ", values, &format!("--group={name}"))
+                each_value("config ", values, &format!("--group={name}"))
             }
             Self::TopicConfigs { values, .. } => {
-                each(&format!("topic alter {name} --"), values, "")
+                each_value(&format!("topic alter {name} --"), values, "")
             }
-            Self::Quotas { entity, values } => each("quota ", values, &entity.flags()),
-            Self::CreateTopic { definition, .. } => {
-                let mut line = format!("topic create {name}");
-                line.extend(definition.partitions.map(|it| format!(" --partitions {it}")));
-                line.extend(
-                    definition.replication_factor.map(|it| format!(" --replication-factor {it}")),
-                );
-                line.extend(
-                    definition
-                        .config
-                        .iter()
-                        .map(|(key, it)| format!(" --{}", set_or_unset(key, Some(it)))),
-                );
-                vec![line]
-            }
+            Self::Quotas { entity, values } => each_value("quota ", values, &entity.flags()),
+            Self::CreateTopic { definition, .. } => vec![create_topic(&name, definition)],
             Self::Partitions { to, .. } => vec![format!("topic add-partitions {name} --to {to}")],
             Self::ReplicationFactor { to, .. } => {
                 vec![format!("topic replication-factor {name} --to {to}")]
             }
             Self::DeleteTopic { .. } => vec![format!("topic delete {name}")],
-            Self::AddAcl { rule } | Self::RemoveAcl { rule } => {
-                let verb = match (self, rule.permission == "deny") {
-                    (Self::AddAcl { .. }, true) => "deny",
-                    (Self::AddAcl { .. }, false) => "allow",
-                    (_, true) => "remove --deny",
-                    (_, false) => "remove",
-                };
-                let resource = rule.shown_resource();
-                let host = (rule.host != "*").then(|| format!("--host={}", in_shell(&rule.host)));
-                vec![format!(
-                    "acl {verb} {name} {} {} {}",
-                    in_shell(&rule.operation),
-                    in_shell(&resource),
-                    host.unwrap_or_default()
-                )]
+            Self::AddAcl { rule } => {
+                let verb = if rule.permission == "deny" { "deny" } else { "allow" };
+                vec![change_acl(verb, rule)]
+            }
+            Self::RemoveAcl { rule } => {
+                let verb = if rule.permission == "deny" { "remove --deny" } else { "remove" };
+                vec![change_acl(verb, rule)]
             }
             _ => Vec::new(),
         };
@@ -191,9 +162,8 @@ impl Edit {
     /// What is changed.
     pub fn subject(&self) -> String {
         match self {
-            Self::Settings { node, .. } => {
-                node.map_or_else(|| "cluster".to_owned(), |it| it.to_string())
-            }
+            Self::Settings { node: None, .. } => "cluster".to_owned(),
+            Self::Settings { node: Some(node), .. } => node.to_string(),
             Self::GroupConfigs { group: name, .. }
             | Self::CreateTopic { topic: name, .. }
             | Self::TopicConfigs { topic: name, .. }
@@ -215,6 +185,42 @@ impl Edit {
             }
         }
     }
+}
+
+/// A command for each value, with `set KEY=VALUE` or `unset KEY` between `before` and `after`.
+fn each_value(before: &str, values: &Values, after: &str) -> Vec<String> {
+    let mut commands = Vec::new();
+    for (key, value) in values {
+        commands.push(format!("{before}{} {after}", set_or_unset(key, value.as_deref())));
+    }
+    commands
+}
+
+fn create_topic(name: &str, definition: &TopicDefinition) -> String {
+    let mut command = format!("topic create {name}");
+    if let Some(partitions) = definition.partitions {
+        command += &format!(" --partitions {partitions}");
+    }
+    if let Some(factor) = definition.replication_factor {
+        command += &format!(" --replication-factor {factor}");
+    }
+    for (key, value) in &definition.config {
+        command += &format!(" --{}", set_or_unset(key, Some(value)));
+    }
+    command
+}
+
+fn change_acl(verb: &str, rule: &Rule) -> String {
+    let mut command = format!(
+        "acl {verb} {} {} {}",
+        in_shell(&rule.principal),
+        in_shell(&rule.operation),
+        in_shell(&rule.shown_resource())
+    );
+    if rule.host != "*" {
+        command += &format!(" --host={}", in_shell(&rule.host));
+    }
+    command
 }
 
 /// `KEY=VALUE` or `KEY` for a command line, with the verb for it.

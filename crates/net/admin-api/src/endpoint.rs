@@ -76,8 +76,11 @@ impl FromStr for Endpoint {
         if host.is_empty() || host.len() > 253 || !host.chars().all(fits) {
             return Err(refuse());
         }
-        let digits = !port.is_empty() && port.bytes().all(|byte| byte.is_ascii_digit());
-        let port = port.parse().ok().filter(|_| digits).ok_or_else(refuse)?;
+        // `parse` alone would accept a plus sign.
+        if !port.bytes().all(|byte| byte.is_ascii_digit()) {
+            return Err(refuse());
+        }
+        let Ok(port) = port.parse() else { return Err(refuse()) };
         Ok(Self { host: host.into(), port })
     }
 }

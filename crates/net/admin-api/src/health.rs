@@ -57,8 +57,8 @@ impl NodeCheck {
 
     /// The node that reaches this one, if the program that runs the check does not.
     pub fn reached_by(&self) -> Option<NodeId> {
-        let relayed = self.relayed.as_ref().filter(|relayed| relayed.error.is_none());
-        relayed.filter(|_| self.answer.is_none()).map(|relayed| relayed.by)
+        let relayed = self.relayed.as_ref()?;
+        (self.answer.is_none() && relayed.error.is_none()).then_some(relayed.by)
     }
 
     /// What the node says of itself, directly or through another one.

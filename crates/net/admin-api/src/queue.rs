@@ -8,9 +8,9 @@ use crate::{finding::lasting, kind};
 
 /// How the headers of a dead letter begin.
 pub const LETTER_HEADER: &str = "__dlq.errors.";
-/// Of one queue in a status.
+/// The most ranges of one queue in a status.
 pub const RANGES_MAX: usize = 50;
-/// Of one [`Redelivery`].
+/// The most offsets of one [`Redelivery`].
 pub const OFFSETS_MAX: usize = 1_000;
 
 /// A share group in one partition. The totals count records since it began there or was reset.

@@ -95,43 +95,71 @@ impl SchemaVersion {
 impl SchemaReference {
     /// Its subject with a context, for a schema of the subject `from`.
     pub fn subject_from(&self, from: &str) -> String {
-        let context = from
-            .split_inclusive(':')
-            .take(2)
-            .filter(|_| from.starts_with(":.") && !self.subject.starts_with(":."));
-        context.chain([self.subject.trim_start_matches(":.:")]).collect()
+        let subject = self.subject.trim_start_matches(":.:");
+        let inherits_context = from.starts_with(":.") && !self.subject.starts_with(":.");
+        if !inherits_context {
+            return subject.to_owned();
+        }
+        // A context has the form `:.NAME:`.
+        let context: String = from.split_inclusive(':').take(2).collect();
+        context + subject
     }
 }
+
+/// A subject and the number of one of its versions.
+type VersionKey = (String, i32);
 
 /// The edits that add `wanted` to `has`: configs, then each version after those that it refers to.
 pub fn edits(wanted: &Subjects, has: &Subjects) -> Vec<Edit> {
     let mut edits = Vec::new();
-    let mut new = BTreeMap::new();
-    let none = SubjectDefinition::default();
+    let mut missing = BTreeMap::new();
+    let empty = SubjectDefinition::default();
     for (subject, SubjectDefinition { config, versions }) in wanted {
-        let old = has.get(subject).unwrap_or(&none);
-        edits.extend(
-            (*config != old.config)
-                .then(|| Edit::SchemaConfig { subject: subject.clone(), config: config.clone() }),
-        );
-        let lacks = versions.iter().filter(|it| !old.versions.contains(it));
-        new.extend(lacks.map(|it| ((subject.clone(), it.version), it)));
+        let present = has.get(subject).unwrap_or(&empty);
+        if *config != present.config {
+            edits.push(Edit::SchemaConfig { subject: subject.clone(), config: config.clone() });
+        }
+        for version in versions {
+            if !present.versions.contains(version) {
+                missing.insert((subject.clone(), version.version), version);
+            }
+        }
     }
-    let mut left: Vec<_> = new.keys().rev().map(|it| (it.clone(), false)).collect();
-    let mut seen = BTreeSet::new();
-    while let Some((place, is_ready)) = left.pop() {
-        let Some(&version) = new.get(&place) else { continue };
-        if is_ready {
-            edits.push(Edit::Schema { subject: place.0, version: version.clone() });
-        } else if seen.insert(place.clone()) {
-            left.push((place.clone(), true));
-            left.extend(
-                version
-                    .references
-                    .iter()
-                    .map(|it| ((it.subject_from(&place.0), it.version), false)),
-            );
-            left.push(((place.0, place.1.saturating_sub(1)), false));
+    edits.extend(in_order_of_references(&missing));
+    edits
+}
+
+/// The edits that add these versions, each after its predecessor and after those that it refers to.
+///
+/// This is a depth-first search with a stack of its own, because a chain of references from a file
+/// can be longer than recursion allows.
+fn in_order_of_references(versions: &BTreeMap<VersionKey, &SchemaVersion>) -> Vec<Edit> {
+    enum Step<'a> {
+        /// Adds what this version needs, and then the version.
+        Visit(VersionKey),
+        Add(String, &'a SchemaVersion),
+    }
+
+    let mut edits = Vec::new();
+    let mut visited = BTreeSet::new();
+    let mut stack: Vec<_> = versions.keys().rev().cloned().map(Step::Visit).collect();
+    while let Some(step) = stack.pop() {
+        match step {
+            Step::Add(subject, version) => {
+                edits.push(Edit::Schema { subject, version: version.clone() });
+            }
+            Step::Visit(key) => {
+                let Some(version) = versions.get(&key) else { continue };
+                if !visited.insert(key.clone()) {
+                    continue;
+                }
+                let (subject, number) = key;
+                stack.push(Step::Add(subject.clone(), version));
+                for reference in &version.references {
+                    stack.push(Step::Visit((reference.subject_from(&subject), reference.version)));
+                }
+                stack.push(Step::Visit((subject, number.saturating_sub(1))));
+            }
         }
     }
     edits

@@ -195,25 +195,33 @@ pub struct NodeEntry {
 impl NodeEntry {
     /// The input of the health check; `None` until the node has responded or failed to.
     pub fn check(&self) -> Option<NodeCheck> {
-        let of_older = |stats: &NodeStats| SelfStatus {
-            version: stats.version.clone(),
-            state: RunState::Ready.into(),
-            disk_full: stats.store.disk_full,
-            retention_pause: stats.gc.as_ref().and_then(|gc| gc.pause),
-            ..SelfStatus::default()
-        };
-        let stats = self.vitals.as_ref().filter(|_| self.silent.is_none());
-        let answer = stats.map(|it| it.status.as_deref().cloned().unwrap_or_else(|| of_older(it)));
+        let node = self.node.node;
         let Addresses { admin, peer, .. } = &self.node.addresses;
-        let admin = if answer.is_some() { admin } else { peer }.clone();
-        let check = NodeCheck {
-            node: self.node.node,
-            admin,
-            answer,
-            error: self.silent.clone(),
-            relayed: None,
+        if self.silent.is_some() {
+            // Nodes ask each other at the peer port, so that is the address that did not respond.
+            let error = self.silent.clone();
+            return Some(NodeCheck {
+                node,
+                admin: peer.clone(),
+                answer: None,
+                error,
+                relayed: None,
+            });
+        }
+        let stats = self.vitals.as_ref()?;
+        let answer = match &stats.status {
+            Some(status) => SelfStatus::clone(status),
+            // Older versions send no status with their stats.
+            None => SelfStatus {
+                version: stats.version.clone(),
+                state: RunState::Ready.into(),
+                disk_full: stats.store.disk_full,
+                retention_pause: stats.gc.as_ref().and_then(|gc| gc.pause),
+                ..SelfStatus::default()
+            },
         };
-        (check.answer.is_some() || check.error.is_some()).then_some(check)
+        let admin = admin.clone();
+        Some(NodeCheck { node, admin, answer: Some(answer), error: None, relayed: None })
     }
 }
 

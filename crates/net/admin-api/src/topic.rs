@@ -4,9 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use walrus_types::{NodeId, Offset, PartitionIndex, TimestampMs};
+use walrus_types::{NodeId, Offset, PartitionIndex, TimestampMs, size::Size};
 
-use crate::{group::Missing, kind, schema::InvalidRecords, snapshot::Keeps, usage::Flow};
+use crate::{
+    finding::{count, lasting},
+    group::Missing,
+    kind,
+    schema::InvalidRecords,
+    snapshot::Keeps,
+    usage::Flow,
+};
 
 /// Topics in one page, at most.
 pub const TOPICS_PAGE_MAX: usize = 10_000;
@@ -27,7 +34,7 @@ kind!(TopicList, "TopicStatusList");
 
 impl TopicList {
     pub fn get(&self, topic: &str) -> Option<&TopicStatus> {
-        self.items.get(self.items.binary_search_by(|one| one.topic.as_str().cmp(topic)).ok()?)
+        self.items.get(self.items.binary_search_by(|status| status.topic.as_str().cmp(topic)).ok()?)
     }
 }
 
@@ -122,11 +129,11 @@ impl TopicStatus {
         }
         self.groups.extend(part.groups);
         self.items.extend(part.items);
-        self.items.sort_by_key(|one| one.partition);
+        self.items.sort_by_key(|status| status.partition);
     }
 
     pub fn partition(&self, index: PartitionIndex) -> Option<&PartitionStatus> {
-        self.items.get(self.items.binary_search_by_key(&index, |one| one.partition).ok()?)
+        self.items.get(self.items.binary_search_by_key(&index, |status| status.partition).ok()?)
     }
 
     /// The size of a partition, where 1 is the mean.
@@ -145,15 +152,15 @@ impl TopicStatus {
 
     /// `7 d, 1.0 GiB`, `compact` or `for ever`.
     pub fn retention(&self) -> String {
-        let compacts = self.configs.get("cleanup.policy").filter(|it| it.contains("compact"));
         let Keeps { ms, bytes, segments } = self.keeps;
-        let limits = [
-            compacts.map(|_| "compact".to_owned()),
-            ms.map(crate::finding::lasting),
-            bytes.map(|bytes| walrus_types::size::Size(bytes).to_string()),
-            segments.map(|segments| crate::finding::count(segments, "segment")),
-        ];
-        listed(limits.into_iter().flatten(), "for ever")
+        let mut limits = Vec::new();
+        if self.configs.get("cleanup.policy").is_some_and(|policy| policy.contains("compact")) {
+            limits.push("compact".to_owned());
+        }
+        limits.extend(ms.map(lasting));
+        limits.extend(bytes.map(|bytes| Size(bytes).to_string()));
+        limits.extend(segments.map(|segments| count(segments, "segment")));
+        listed(limits.into_iter(), "for ever")
     }
 
     pub fn written_by(&self) -> String {
@@ -162,15 +169,13 @@ impl TopicStatus {
 
     /// A label and a line for each schema in use, and for each client with invalid records.
     pub fn schema_lines(&self) -> impl Iterator<Item = (&'static str, String)> {
-        let invalid = self.invalid.iter().map(|(client, it)| {
-            (
-                "invalid",
-                format!("{} of {client}: {}", crate::finding::count(it.records, "record"), it.why),
-            )
+        let invalid = self.invalid.iter().map(|(client, InvalidRecords { records, why })| {
+            ("invalid", format!("{} of {client}: {why}", count(records, "record")))
         });
-        invalid.chain(self.schemas.iter().map(|(version, writers)| {
+        let in_use = self.schemas.iter().map(|(version, writers)| {
             ("schema", format!("{version} by {}", listed(writers.iter().cloned(), "-")))
-        }))
+        });
+        invalid.chain(in_use)
     }
 
     /// The groups with their lag, the worst first; without any, the clients that read.
@@ -178,18 +183,23 @@ impl TopicStatus {
         let mut groups: Vec<_> = self.groups.iter().collect();
         groups.sort_by_key(|(_, lag)| std::cmp::Reverse(lag.lag_records));
         let groups = groups.into_iter().map(|(name, lag)| {
-            format!("{name} (lag {}{})", if lag.unknown > 0 { ">" } else { "" }, lag.lag_records)
+            let more_than = if lag.unknown > 0 { ">" } else { "" };
+            format!("{name} (lag {more_than}{})", lag.lag_records)
         });
         listed(groups, &listed(self.readers.iter().cloned(), "-"))
     }
 }
 
-/// The first few, and the number of the others.
+/// The first few names and the number of the others, or `none` if there is no name.
 pub fn listed(mut names: impl Iterator<Item = String>, none: &str) -> String {
-    match (names.by_ref().take(4).collect::<Vec<_>>().join(", "), names.count()) {
-        (first, _) if first.is_empty() => none.to_owned(),
-        (first, 0) => first,
-        (first, more) => format!("{first} and {more} more"),
+    const NAMED_MAX: usize = 4;
+    let named = names.by_ref().take(NAMED_MAX).collect::<Vec<_>>().join(", ");
+    if named.is_empty() {
+        return none.to_owned();
+    }
+    match names.count() {
+        0 => named,
+        more => format!("{named} and {more} more"),
     }
 }
 

@@ -31,7 +31,7 @@ pub struct Flow {
 
 impl AddAssign for Flow {
     fn add_assign(&mut self, other: Self) {
-        *self = self.zip(other, |one, other| one + other);
+        *self = self.zip(other, |sum, more| sum + more);
     }
 }
 
@@ -127,12 +127,12 @@ impl fmt::Display for Timing {
             millis(self.p99_us),
             millis(self.mean_us)
         )?;
-        let parts =
-            self.stages_us.iter().map(|(stage, us)| format!("{} {}", stage.name(), millis(*us)));
-        match parts.collect::<Vec<_>>().join(", ") {
-            parts if parts.is_empty() => Ok(()),
-            parts => write!(f, " ({parts})"),
+        if self.stages_us.is_empty() {
+            return Ok(());
         }
+        let stages =
+            self.stages_us.iter().map(|(stage, us)| format!("{} {}", stage.name(), millis(*us)));
+        write!(f, " ({})", stages.collect::<Vec<_>>().join(", "))
     }
 }
 

@@ -41,7 +41,9 @@ impl Folded {
         if let Some((at, line)) = open.find(|(_, line)| line.takes(event)) {
             line.count += 1;
             line.until = line.until.max(event.at_ms);
-            line.topic.take_if(|topic| Some(&*topic) != event.topic.as_ref());
+            if line.topic != event.topic {
+                line.topic = None;
+            }
             return self.dropped + at;
         }
         if self.lines.len() >= self.lines_max {

@@ -15,7 +15,8 @@ pub fn reported(seen: Seen, before: Option<&PlaybookRun>, now: &PlaybookRun) -> 
         let seen = Seen { at_ms, ..seen };
         let id = format!("playbook/{run}/{what}");
         let event = Event::new(seen, (EventKind::Playbook, severity), id, subject(nodes), text);
-        out.push(Event { node: nodes.first().copied().filter(|_| nodes.len() == 1), ..event });
+        let node = if let [only] = nodes { Some(*only) } else { None };
+        out.push(Event { node, ..event });
     };
     if before.is_none() {
         let text = format!("playbook {name} began (run {run}, seed {seed})");
@@ -29,7 +30,7 @@ pub fn reported(seen: Seen, before: Option<&PlaybookRun>, now: &PlaybookRun) -> 
             add(*began_at_ms, Severity::Warn, format!("fault/{id}/began"), nodes, text);
         }
         let was_over = known.is_some_and(|known| known.ended_at_ms.is_some());
-        if let Some(ended) = ended_at_ms.filter(|_| !was_over) {
+        if !was_over && let Some(ended) = *ended_at_ms {
             let took = ended.0.saturating_sub(began_at_ms.0).max(0) / 1_000;
             let text = format!("fault of playbook {name} is over after {took} s: {what}");
             add(ended, Severity::Info, format!("fault/{id}/ended"), nodes, text);
