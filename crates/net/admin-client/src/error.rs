@@ -34,7 +34,7 @@ impl ClientError {
 
     /// One error for a request that has failed at each endpoint. An unknown outcome counts most.
     pub(crate) fn of_all(mut all: Vec<Self>) -> Self {
-        all.sort_by_key(|one| match one {
+        all.sort_by_key(|error| match error {
             Self::NoAnswer { .. } => 0,
             Self::Refused { .. } => 1,
             Self::Unreachable { .. } | Self::NotUnderstood { .. } => 2,

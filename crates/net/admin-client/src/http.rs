@@ -44,8 +44,11 @@ impl AdminPort<'_> {
         let request =
             Request::builder().method(method).uri(path).header(header::ACCEPT, "application/json");
         let stream = self.connect().await?;
-        self.within(answer_max, async { self.whole(self.send(stream, request, body).await?).await })
-            .await
+        let exchange = async {
+            let response = self.send(stream, request, body).await?;
+            self.whole(response).await
+        };
+        self.within(answer_max, exchange).await
     }
 
     pub(crate) async fn connect(self) -> Result<Stream, ClientError> {
@@ -81,7 +84,7 @@ impl AdminPort<'_> {
             request.body(Full::new(body.unwrap_or_default())).map_err(|why| self.no_answer(why))?;
         let (mut sender, connection) =
             http1::handshake(TokioIo::new(stream)).await.map_err(|why| self.no_answer(why))?;
-        // It ends when request or response are dropped, and these get its errors.
+        // The task ends when the request or the response is dropped, and these get its errors.
         tokio::spawn(connection);
         sender.send_request(request).await.map_err(|why| self.no_answer(why))
     }
@@ -105,7 +108,8 @@ impl AdminPort<'_> {
             .map_err(|_elapsed| self.no_answer(format!("no response within {limit:?}")))?
     }
 
-    /// With its cause, such as a TLS alert: hyper prints only "connection error".
+    /// The error includes its cause, such as a TLS alert, because hyper prints only "connection
+    /// error".
     fn no_answer(self, why: impl Into<Box<dyn Error + Send + Sync>>) -> ClientError {
         let why: Box<dyn Error> = why.into();
         let why = why.source().map_or_else(|| why.to_string(), |cause| format!("{why}: {cause}"));

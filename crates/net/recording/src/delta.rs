@@ -45,7 +45,7 @@ pub fn between(before: &Snapshot, now: &Snapshot) -> Option<Snapshot> {
         group: now.group.clone(),
         nodes: now.nodes.iter().map(|entry| node(before, entry)).collect::<Option<_>>()?,
         topics,
-        operations: now.operations.clone().filter(|_| now.operations != before.operations),
+        operations: if now.operations == before.operations { None } else { now.operations.clone() },
     })
 }
 

@@ -101,8 +101,10 @@ impl Recorder {
     fn snapshot(&mut self, now_told: &Arc<Snapshot>, now: UptimeMs) -> Result<Record, EncodeError> {
         let before = self.before.as_deref();
         let mark = before.and_then(|before| greatest(before, now_told));
-        let delta = before.filter(|_| !self.is_whole_due(now));
-        let delta = delta.and_then(|before| delta::between(before, now_told));
+        let delta = match before {
+            Some(before) if !self.is_whole_due(now) => delta::between(before, now_told),
+            _ => None,
+        };
         let (kind, body) = match &delta {
             Some(delta) => (Kind::Delta, self.packer.snapshot(delta)?),
             None => (Kind::Whole, self.packer.snapshot(now_told)?),

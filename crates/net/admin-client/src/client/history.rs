@@ -13,7 +13,7 @@ use walrus_types::{TimestampMs, UptimeMs};
 use super::Client;
 use crate::ClientError;
 
-/// What the console can play. Older parts are left out.
+/// The console cannot play a larger recording, so the parts that are older are left out.
 const BYTES_MAX: usize = 200 << 20;
 
 #[derive(Debug, Default)]
@@ -37,12 +37,13 @@ impl Client {
         span: RangeInclusive<TimestampMs>,
     ) -> Result<Recording, ClientError> {
         let History { parts } = self.get_at(at, "/v1/self/history").await?;
+        // The span begins in the last part that does not begin after it.
         let first = parts.partition_point(|from| from <= span.start()).saturating_sub(1);
-        let mut all = Recording { bytes: format::file_head().into(), ..Recording::default() };
+        let mut recording = Recording { bytes: format::file_head().into(), ..Recording::default() };
         let mut files: Vec<Vec<u8>> = Vec::new();
         for from in parts[first..].iter().rev().filter(|from| *from <= span.end()) {
             if files.iter().map(Vec::len).sum::<usize>() > BYTES_MAX {
-                all.problems.push(format!(
+                recording.problems.push(format!(
                     "only the newest {} MiB of the history were taken",
                     BYTES_MAX >> 20
                 ));
@@ -52,20 +53,20 @@ impl Client {
                 Ok(part) => {
                     files.push(BASE64_STANDARD.decode(part.recording_base64).unwrap_or_default());
                 }
-                // It has expired meanwhile.
+                // The part has expired since it was listed.
                 Err(why) if why.refusal().is_some_and(|why| why.code == Code::NotFound) => {}
                 Err(why) => return Err(why),
             }
         }
         let mut last = UptimeMs(0);
         for file in files.into_iter().rev() {
-            match all.append(&file, &mut last) {
-                // The node was killed, or is writing.
+            match recording.append(&file, &mut last) {
+                // A part is cut off if the node was killed, or is still writing it.
                 Ok(()) | Err(Broken::CutOff { .. }) => {}
-                Err(why) => all.problems.push(format!("a part of the history: {why}")),
+                Err(why) => recording.problems.push(format!("a part of the history: {why}")),
             }
         }
-        Ok(all)
+        Ok(recording)
     }
 }
 
@@ -76,7 +77,9 @@ impl Recording {
             // The clock of the node may have been set back.
             record.at = record.at.max(*last);
             *last = record.at;
-            self.samples.extend(record.wall.filter(|_| record.is_sample()));
+            if record.is_sample() {
+                self.samples.extend(record.wall);
+            }
             format::write(&record, &mut self.bytes)
                 .expect("a record that was read fits into memory");
         }

@@ -26,8 +26,13 @@ impl Client {
 fn of_node(registered: &Addresses, admin: Option<&Endpoint>) -> Vec<Endpoint> {
     // A wildcard address is replaced by the host of the admin port.
     let client = registered.client.parse::<Endpoint>().ok().and_then(|at| {
-        let beside = |port| admin.filter(|_| port != 0).map(|admin| admin.with_port(port));
-        if at.is_reachable() { Some(at) } else { beside(at.port()) }
+        if at.is_reachable() {
+            return Some(at);
+        }
+        if at.port() == 0 {
+            return None;
+        }
+        Some(admin?.with_port(at.port()))
     });
     // `localhost:9091` of a node on another machine would be a wrong address here.
     let is_here = admin.is_some_and(Endpoint::is_loopback);
