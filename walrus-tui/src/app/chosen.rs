@@ -19,17 +19,15 @@ impl App {
     pub(super) fn chosen_finding(&self) -> Option<Finding> {
         match (self.place(), self.chosen_row()) {
             (Place::Screen(Screen::Overview), _) => {
-                verdict(&self.model, self.now)
-                    .facts
-                    .into_iter()
-                    .take(self.link + 1)
-                    .next_back()?
-                    .finding
+                let facts = verdict(&self.model, self.now).facts;
+                // The list may have become shorter since the line was selected.
+                facts.get(self.link).or(facts.last())?.finding.clone()
             }
             (Place::Why(_), _) => Some(self.model.why.as_ref()?.known()?.cause.clone()),
             (Place::Group(_), _) => self.model.group.as_ref()?.known()?.group.cause.clone(),
             (_, Some(RowOf::Group(name))) => {
-                self.model.group_list()?.items.iter().find(|one| one.group == *name)?.cause.clone()
+                let groups = &self.model.group_list()?.items;
+                groups.iter().find(|group| group.group == *name)?.cause.clone()
             }
             _ => None,
         }
@@ -54,9 +52,10 @@ impl App {
                     usize::try_from(number.checked_sub(self.model.changes_dropped)?).ok()?;
                 lists::leads_to(self.model.changes.get(index)?)
             }
-            _ => command::partition(
-                &self.chosen_finding()?.object.filter(|it| it.kind == ObjectKind::Partition)?.name,
-            ),
+            _ => match self.chosen_finding()?.object? {
+                Object { kind: ObjectKind::Partition, name } => command::partition(&name),
+                _ => None,
+            },
         }
     }
 
@@ -68,11 +67,9 @@ impl App {
             (_, Some(RowOf::Topic(name))) => ObjectKind::Topic.named(name),
             (_, Some(RowOf::Node(node))) => Object::node(*node),
             (_, Some(RowOf::Client(node, number))) => {
-                let client = self
-                    .model
-                    .client_list()
-                    .iter()
-                    .find(|it| (it.node, it.connection) == (*node, *number))?;
+                let mut clients = self.model.client_list().iter();
+                let client =
+                    clients.find(|client| client.node == *node && client.connection == *number)?;
                 ObjectKind::Client.named(client.client_id.as_ref()?)
             }
             _ => match self.chosen_partition() {
@@ -85,17 +82,17 @@ impl App {
     /// The record that the selected group has to read next: in the selected partition if it lags
     /// there, else where it lags most.
     pub fn next_record(&self) -> Option<RecordAt> {
-        let selected = || {
-            let group =
-                self.model.group.as_ref().filter(|_| matches!(self.place(), Place::Group(_)))?;
-            let lag =
-                group.known()?.items.get(self.link).filter(|lag| lag.lag_records > Some(0))?;
-            Some(RecordAt {
-                topic: lag.topic.clone(),
-                partition: lag.partition,
-                offset: lag.next()?,
-            })
-        };
-        selected().or_else(|| self.chosen_finding()?.record)
+        self.next_record_of_chosen_partition().or_else(|| self.chosen_finding()?.record)
+    }
+
+    fn next_record_of_chosen_partition(&self) -> Option<RecordAt> {
+        if !matches!(self.place(), Place::Group(_)) {
+            return None;
+        }
+        let lag = self.model.group.as_ref()?.known()?.items.get(self.link)?;
+        if lag.lag_records? == 0 {
+            return None;
+        }
+        Some(RecordAt { topic: lag.topic.clone(), partition: lag.partition, offset: lag.next()? })
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{collections::HashMap, sync::Arc};
 
-use walrus_admin_api::finding::{ObjectKind, RecordAt};
+use walrus_admin_api::finding::{Object, ObjectKind, RecordAt};
 use walrus_types::{PartitionIndex, TimestampMs};
 
 use super::{
@@ -41,7 +41,8 @@ impl App {
 
     pub(super) fn find(&mut self, typed: &str) -> Vec<Effect> {
         match Query::parse(typed, self.wall_now().unwrap_or(TimestampMs(0))) {
-            Ok(query) => self.show_records(Some(query).filter(|query| !query.typed.is_empty())),
+            Ok(query) if query.typed.is_empty() => self.show_records(None),
+            Ok(query) => self.show_records(Some(query)),
             Err(why) => {
                 self.tell(why);
                 Vec::new()
@@ -58,16 +59,17 @@ impl App {
             let live = self.keys.key_of(Action::Live);
             return Err(format!("records can only be read in the present: {live} returns to it"));
         }
-        let next = self
-            .next_record()
-            .map(|RecordAt { topic, partition, .. }| PartitionName { topic, partition });
-        let topic = self.chosen_object().filter(|object| object.kind == ObjectKind::Topic);
-        let first =
-            topic.map(|topic| PartitionName { topic: topic.name, partition: PartitionIndex(0) });
+        if let Some(RecordAt { topic, partition, .. }) = self.next_record() {
+            return Ok(PartitionName { topic, partition });
+        }
+        if let Some(name) = self.chosen_partition() {
+            return Ok(name);
+        }
+        if let Some(Object { kind: ObjectKind::Topic, name }) = self.chosen_object() {
+            return Ok(PartitionName { topic: name, partition: PartitionIndex(0) });
+        }
         let topics = self.keys.key_of(Action::Go(Screen::Topics));
-        next.or(self.chosen_partition())
-            .or(first)
-            .ok_or(format!("select a topic first: {topics} lists them"))
+        Err(format!("select a topic first: {topics} lists them"))
     }
 
     fn show_records(&mut self, query: Option<Query>) -> Vec<Effect> {
@@ -116,21 +118,33 @@ impl Records {
         if !(query.follows && was_last && self.open.is_none()) {
             self.window.chosen = self.window.chosen.min(chosen.saturating_sub(dropped));
         }
-        // The keys that are loaded may have newer values up to the end.
-        let cursor = read
-            .cursor
-            .filter(|it| query.follows || (it.left() > 0 && (query.latest || !self.is_full)))?;
+        let cursor = read.cursor?;
+        // `latest` continues with a full list, because the keys in it may have newer values.
+        let wants_more = query.latest || !self.is_full;
+        let continues = query.follows || (cursor.left() > 0 && wants_more);
+        if !continues {
+            return None;
+        }
         self.reading = Some(Reading { search: Some((query, Some(cursor))), ..step.clone() });
         self.reading.clone()
     }
 }
 
-/// How many of them are within the limits.
+/// How many of the records are within the limits. The last one may exceed that of bytes.
 fn fitting<'a>(items: impl Iterator<Item = &'a Item>) -> usize {
-    let before = items.scan(0, |bytes, item| Some(std::mem::replace(bytes, *bytes + item.bytes())));
-    before.take(RECORDS_MAX).take_while(|bytes| *bytes < BYTES_MAX).count()
+    let mut records = 0;
+    let mut bytes = 0;
+    for record in items.take(RECORDS_MAX) {
+        if bytes >= BYTES_MAX {
+            break;
+        }
+        records += 1;
+        bytes += record.bytes();
+    }
+    records
 }
 
+/// Keeps the newest record of each key, unless it is a tombstone or the query does not want it.
 fn keep_newest(items: &mut Vec<Item>, query: &Query) {
     let key = |item: &Item| Some((item.partition, item.key.as_ref()?.bytes.clone()));
     let newest: HashMap<_, i64> =

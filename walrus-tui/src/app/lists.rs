@@ -297,11 +297,11 @@ fn topics(model: &Model, filter: &str, order: usize, has_internal: bool) -> Vec<
         (0..topics.len()).filter(|at| is_kept(&topics[*at].topic)).map(|at| (at, 0)).collect();
     if order > 0 {
         rows.sort_by_cached_key(|row| {
-            Reverse(model.topic_status(&topics[row.0].topic).map(|it| match order {
-                1 => usage::size(it.now.bytes_in).0,
-                2 => usage::size(it.now.bytes_out).0,
-                3 => it.bytes,
-                _ => it.groups.values().map(|lag| lag.lag_records).max().unwrap_or(0),
+            Reverse(model.topic_status(&topics[row.0].topic).map(|status| match order {
+                1 => usage::size(status.now.bytes_in).0,
+                2 => usage::size(status.now.bytes_out).0,
+                3 => status.bytes,
+                _ => status.groups.values().map(|lag| lag.lag_records).max().unwrap_or(0),
             }))
         });
     }

@@ -392,7 +392,8 @@ impl App {
     }
 
     fn can_filter(&self) -> bool {
-        self.listing().is_some() || self.records.as_ref().is_some_and(|it| it.open.is_none())
+        self.listing().is_some()
+            || self.records.as_ref().is_some_and(|records| records.open.is_none())
     }
 
     fn reorder(&mut self, change: impl FnOnce(&mut Listed, usize)) {

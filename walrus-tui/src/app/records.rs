@@ -101,7 +101,7 @@ impl Records {
                 read.items.shrink_to_fit();
                 *page = Some(read);
                 let is_last = self.window.chosen + 1 >= self.rows.len();
-                self.relist(chosen.filter(|_| !is_last));
+                self.relist(if is_last { None } else { chosen });
                 // `fit` reduces this to the last possible position.
                 self.window.top = usize::MAX;
             }

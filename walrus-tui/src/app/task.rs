@@ -1,6 +1,8 @@
 //! Parses the commands that change topics, settings, quotas, ACLs, groups and transactions. Words
 //! are quoted as in a shell. The cluster checks names and values when it makes the plan.
 
+use std::collections::BTreeMap;
+
 use walrus_admin_api::{
     acl,
     definition::{QuotaEntity, TopicDefinition},
@@ -56,6 +58,7 @@ pub fn parse(typed: &str) -> Option<Task> {
     })
 }
 
+/// Parses `TOPIC` or `TOPIC/PARTITION`.
 fn place(given: &str) -> Option<(String, Option<i32>)> {
     match given.split_once('/') {
         Some((topic, index)) => Some((topic.into(), Some(index.parse().ok()?))),
@@ -63,11 +66,15 @@ fn place(given: &str) -> Option<(String, Option<i32>)> {
     }
 }
 
+/// Parses words of the form `KEY=VALUE`, or `KEY=` to unset.
 fn pairs(words: &[&str]) -> Option<Values> {
-    let pair = |(key, value): (&str, &str)| {
-        (key.to_owned(), (!value.is_empty()).then(|| value.to_owned()))
-    };
-    words.iter().map(|word| word.split_once('=').map(pair)).collect()
+    let mut values = Values::new();
+    for word in words {
+        let (key, value) = word.split_once('=')?;
+        let value = if value.is_empty() { None } else { Some(value.to_owned()) };
+        values.insert(key.to_owned(), value);
+    }
+    Some(values)
 }
 
 /// Takes a value out, unless it is invalid: then the cluster names it.
@@ -80,62 +87,74 @@ fn take<T: std::str::FromStr>(values: &mut Values, key: &str) -> Option<T> {
 fn edits(words: &[&str]) -> Option<Vec<Edit>> {
     Some(match *words {
         ["topic", "delete", topic] => vec![Edit::DeleteTopic { topic: topic.into(), id: None }],
-        ["topic", "create", topic, ref rest @ ..] => {
-            let mut values = pairs(rest)?;
-            let definition = TopicDefinition {
-                partitions: take(&mut values, "partitions"),
-                replication_factor: take(&mut values, "replication-factor"),
-                config: values
-                    .into_iter()
-                    .map(|(key, it)| Some((key, it?)))
-                    .collect::<Option<_>>()?,
-            };
-            vec![Edit::CreateTopic { topic: topic.into(), definition }]
-        }
-        ["topic", "alter", topic, ref rest @ ..] => {
-            let mut values = pairs(rest)?;
-            let all = [
-                take(&mut values, "partitions")
-                    .map(|to| Edit::Partitions { topic: topic.into(), to }),
-                take(&mut values, "replication-factor")
-                    .map(|to| Edit::ReplicationFactor { topic: topic.into(), to }),
-                (!values.is_empty()).then(|| Edit::TopicConfigs { topic: topic.into(), values }),
-            ];
-            all.into_iter().flatten().collect()
-        }
-        ["config", _, ..] => {
-            let mut values = pairs(&words[1..])?;
-            vec![match take(&mut values, "group") {
-                Some(group) => Edit::GroupConfigs { group, values },
-                None => Edit::Settings { node: take(&mut values, "node"), values },
-            }]
-        }
-        ["quota", _, ..] => {
-            let mut values = pairs(&words[1..])?;
-            let [user, client_id, ip] =
-                ["user", "client-id", "ip"].map(|key| take(&mut values, key));
-            vec![Edit::Quotas { entity: QuotaEntity { user, client_id, ip }, values }]
-        }
-        [
-            "acl",
-            verb @ ("allow" | "deny" | "remove" | "remove-deny"),
-            user,
-            operations,
-            ref resources @ ..,
-        ] => {
-            let permission = if verb.ends_with("deny") { "deny" } else { "allow" };
-            let edits = acl::rules(permission, user, operations, resources, "*")
-                .ok()?
-                .into_iter()
-                .map(|rule| {
-                    if verb == permission {
-                        acl::check_matches(&rule).ok().map(|()| Edit::AddAcl { rule })
-                    } else {
-                        Some(Edit::RemoveAcl { rule })
-                    }
-                });
-            edits.collect::<Option<_>>()?
+        ["topic", "create", topic, ref rest @ ..] => vec![create_topic(topic, pairs(rest)?)?],
+        ["topic", "alter", topic, ref rest @ ..] => alter_topic(topic, pairs(rest)?),
+        ["config", _, ..] => vec![config(pairs(&words[1..])?)],
+        ["quota", _, ..] => vec![quota(pairs(&words[1..])?)],
+        ["acl", verb, user, operations, ref resources @ ..] => {
+            change_acls(verb, user, operations, resources)?
         }
         _ => return None,
     })
+}
+
+fn create_topic(topic: &str, mut values: Values) -> Option<Edit> {
+    let partitions = take(&mut values, "partitions");
+    let replication_factor = take(&mut values, "replication-factor");
+    let mut config = BTreeMap::new();
+    for (key, value) in values {
+        // A new topic has no config that could be unset.
+        config.insert(key, value?);
+    }
+    let definition = TopicDefinition { partitions, replication_factor, config };
+    Some(Edit::CreateTopic { topic: topic.into(), definition })
+}
+
+fn alter_topic(topic: &str, mut values: Values) -> Vec<Edit> {
+    let mut edits = Vec::new();
+    if let Some(to) = take(&mut values, "partitions") {
+        edits.push(Edit::Partitions { topic: topic.into(), to });
+    }
+    if let Some(to) = take(&mut values, "replication-factor") {
+        edits.push(Edit::ReplicationFactor { topic: topic.into(), to });
+    }
+    if !values.is_empty() {
+        edits.push(Edit::TopicConfigs { topic: topic.into(), values });
+    }
+    edits
+}
+
+fn config(mut values: Values) -> Edit {
+    if let Some(group) = take(&mut values, "group") {
+        return Edit::GroupConfigs { group, values };
+    }
+    let node = take(&mut values, "node");
+    Edit::Settings { node, values }
+}
+
+fn quota(mut values: Values) -> Edit {
+    let entity = QuotaEntity {
+        user: take(&mut values, "user"),
+        client_id: take(&mut values, "client-id"),
+        ip: take(&mut values, "ip"),
+    };
+    Edit::Quotas { entity, values }
+}
+
+fn change_acls(verb: &str, user: &str, operations: &str, resources: &[&str]) -> Option<Vec<Edit>> {
+    let permission = match verb {
+        "allow" | "remove" => "allow",
+        "deny" | "remove-deny" => "deny",
+        _ => return None,
+    };
+    let mut edits = Vec::new();
+    for rule in acl::rules(permission, user, operations, resources, "*").ok()? {
+        if verb.starts_with("remove") {
+            edits.push(Edit::RemoveAcl { rule });
+        } else {
+            acl::check_matches(&rule).ok()?;
+            edits.push(Edit::AddAcl { rule });
+        }
+    }
+    Some(edits)
 }

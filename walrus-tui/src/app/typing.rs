@@ -49,8 +49,9 @@ impl App {
                 self.typing = None;
                 let goal = command::goal(&self.model, &self.contexts, text);
                 // An incomplete command stays, with its form beside it.
-                self.typing =
-                    super::task::form(text).filter(|_| goal.is_none()).map(|_| typing.clone());
+                if goal.is_none() && super::task::form(text).is_some() {
+                    self.typing = Some(typing.clone());
+                }
                 return Some(goal.map_or_else(Vec::new, |goal| self.reach(goal)));
             }
             (KeyCode::Enter, Typing::Time(text)) => {

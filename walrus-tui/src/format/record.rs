@@ -37,7 +37,8 @@ pub(crate) fn header(
     format: Format,
     cells: usize,
 ) -> String {
-    let value = value.as_ref().map_or_else(|| "null".to_owned(), |it| one_line(it, format, cells));
+    let value =
+        value.as_ref().map_or_else(|| "null".to_owned(), |value| one_line(value, format, cells));
     // In Kafka, header names are always text.
     format!("{}={value}", one_line(name, Format::Text, cells))
 }
@@ -73,7 +74,7 @@ pub(crate) fn detail(item: &Item, format: Format, cells: usize, most: usize) -> 
         labelled("header", &format!("and {} more", item.more_headers), true);
     }
     for (of, part) in [("key: ", &item.key), ("", &item.value)] {
-        if let Some(schema) = part.as_ref().and_then(|it| it.schema.as_ref()) {
+        if let Some(schema) = part.as_ref().and_then(|payload| payload.schema.as_ref()) {
             labelled("schema", &format!("{of}{schema}"), true);
         }
     }

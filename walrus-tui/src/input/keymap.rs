@@ -329,16 +329,12 @@ impl Keymap {
         }
         // Files may be older than these actions, and use their keys for something else.
         for action in [Action::Why, Action::Find, Action::Internal] {
-            let taken: Vec<Key> = map
-                .bound
-                .iter()
-                .filter(|it| it.action != action)
-                .flat_map(|it| it.keys.clone())
-                .collect();
-            for (bound, default) in
-                map.bound.iter_mut().zip(KEYS).filter(|(it, _)| it.action == action)
-            {
-                bound.keys.retain(|key| !(taken.contains(key) && default.keys.contains(key)));
+            let others = map.bound.iter().filter(|other| other.action != action);
+            let taken: Vec<Key> = others.flat_map(|other| other.keys.clone()).collect();
+            for (bound, default) in map.bound.iter_mut().zip(KEYS) {
+                if bound.action == action {
+                    bound.keys.retain(|key| !(taken.contains(key) && default.keys.contains(key)));
+                }
             }
         }
         map.check()?;

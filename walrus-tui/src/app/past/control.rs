@@ -193,7 +193,9 @@ impl App {
     fn show(&mut self, number: u64) {
         self.hold();
         self.seek(number);
-        if let Some(record) = self.tape.get(number).filter(|_| self.pending_seek().is_none()) {
+        if self.pending_seek().is_none()
+            && let Some(record) = self.tape.get(number)
+        {
             self.now = record.at;
         }
     }
