@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
+use walrus_admin_api::Endpoint;
 use walrus_admin_client::Client;
 use walrus_types::{TimestampMs, time::Utc};
 
 use super::live::Cluster;
 
+/// The recording reaches this far to each side of the time.
 const AROUND_MS: i64 = 1_800_000;
 /// A node whose last sample before the time is older was not running then.
 const GAP_MS: i64 = 30_000;
@@ -22,33 +24,28 @@ pub fn around(cluster: Cluster, at: TimestampMs) -> Result<Vec<u8>, String> {
             .with_credentials(cluster.credentials)
             .with_registered()
             .await;
-        let before = |ms: i64| TimestampMs(at.0.saturating_sub(ms));
         let mut reasons = vec![format!("no node has a sample of {}", Utc::from(at))];
         for node in client.endpoints() {
-            reasons.push(
-                match client.history(node, before(AROUND_MS)..=before(-AROUND_MS)).await {
-                    Ok(it)
-                        if it
-                            .samples
-                            .iter()
-                            .any(|sample| (before(GAP_MS)..=at).contains(sample)) =>
-                    {
-                        return Ok(it.bytes);
-                    }
-                    Ok(it) => {
-                        match it.samples.iter().min_by_key(|sample| sample.0.abs_diff(at.0)) {
-                            Some(nearest) => {
-                                format!("{node}: the nearest is of {}", Utc::from(*nearest))
-                            }
-                            None => format!(
-                                "{node}: none near it; a node keeps a day, within history.bytes-max"
-                            ),
-                        }
-                    }
-                    Err(why) => why.to_string(),
-                },
-            );
+            match of_node(&client, node, at).await {
+                Ok(recording) => return Ok(recording),
+                Err(why) => reasons.push(why),
+            }
         }
         Err(reasons.join("\n  "))
+    })
+}
+
+/// The recording of one node, or why it has none of that time.
+async fn of_node(client: &Client, node: &Endpoint, at: TimestampMs) -> Result<Vec<u8>, String> {
+    let plus = |ms: i64| TimestampMs(at.0.saturating_add(ms));
+    let span = plus(-AROUND_MS)..=plus(AROUND_MS);
+    let recording = client.history(node, span).await.map_err(|why| why.to_string())?;
+    let just_before = plus(-GAP_MS)..=at;
+    if recording.samples.iter().any(|sample| just_before.contains(sample)) {
+        return Ok(recording.bytes);
+    }
+    Err(match recording.samples.iter().min_by_key(|sample| sample.0.abs_diff(at.0)) {
+        Some(nearest) => format!("{node}: the nearest is of {}", Utc::from(*nearest)),
+        None => format!("{node}: none near it; a node keeps a day, within history.bytes-max"),
     })
 }

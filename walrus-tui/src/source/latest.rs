@@ -86,15 +86,15 @@ pub struct Item {
 }
 
 impl Item {
-    /// With what schemas make of the key and the value.
+    /// The record, with what schemas make of its key and its value.
     pub fn decoded(
         record: &Record<'_>,
         [key, value]: [Option<Result<Decoded, String>>; 2],
     ) -> Self {
         let item = Self::from(record);
         Self {
-            key: item.key.map(|it| it.decoded(key)),
-            value: item.value.map(|it| it.decoded(value)),
+            key: item.key.map(|payload| payload.decoded(key)),
+            value: item.value.map(|payload| payload.decoded(value)),
             ..item
         }
     }
@@ -102,11 +102,7 @@ impl Item {
     /// Size in memory.
     #[must_use]
     pub fn bytes(&self) -> usize {
-        let of = |payload: &Option<Payload>| {
-            payload.as_ref().map_or(0, |one| {
-                one.bytes.len() + one.encoded.as_ref().map_or(0, |it| it.bytes.len())
-            })
-        };
+        let of = |payload: &Option<Payload>| payload.as_ref().map_or(0, Payload::kept_bytes);
         let header = |(name, value): &(Payload, Option<Payload>)| {
             size_of::<(Payload, Option<Payload>)>() + name.bytes.len() + of(value)
         };
@@ -118,20 +114,22 @@ impl Item {
     #[must_use]
     pub fn contains(&self, text: &str) -> bool {
         let headers = self.headers.iter().flat_map(|(name, value)| [Some(name), value.as_ref()]);
-        let mut payloads = [self.key.as_ref(), self.value.as_ref()].into_iter().chain(headers);
-        self.offset.to_string() == text || payloads.any(|one| one.is_some_and(|one| one.has(text)))
+        let mut payloads =
+            [self.key.as_ref(), self.value.as_ref()].into_iter().chain(headers).flatten();
+        self.offset.to_string() == text || payloads.any(|payload| payload.has(text))
     }
 
     pub fn is_wanted(&self, query: &Query) -> bool {
         fn bytes(payload: Option<&Payload>) -> Option<&[u8]> {
-            payload.map(|it| &it.bytes[..])
+            payload.map(|payload| &payload.bytes[..])
         }
         let headers =
             || self.headers.iter().map(|(name, value)| (&name.bytes[..], bytes(value.as_ref())));
-        let key = self
-            .key
-            .as_ref()
-            .map(|it| if it.encoded.is_some() { unquoted(&it.bytes) } else { &it.bytes });
+        // A key that a schema has decoded is JSON, in which a string has quotes.
+        let key = match &self.key {
+            Some(key) if key.encoded.is_some() => Some(unquoted(&key.bytes)),
+            key => bytes(key.as_ref()),
+        };
         query.filter.wants_parts(key, bytes(self.value.as_ref()), headers)
     }
 }
@@ -184,10 +182,10 @@ impl Payload {
         match by {
             None => self,
             Some(Err(why)) => Self { schema: Some(format!("not decoded: {why}")), ..self },
-            Some(Ok(it)) => Self {
-                schema: Some(it.schema.to_string()),
+            Some(Ok(decoded)) => Self {
+                schema: Some(decoded.schema.to_string()),
                 encoded: Some(Box::new(self)),
-                ..Self::of(&it.json)
+                ..Self::of(&decoded.json)
             },
         }
     }
@@ -195,6 +193,11 @@ impl Payload {
     /// As the record has it.
     pub fn raw(&self) -> &Self {
         self.encoded.as_deref().unwrap_or(self)
+    }
+
+    /// Its bytes in memory, with those of the encoded form.
+    fn kept_bytes(&self) -> usize {
+        self.bytes.len() + self.encoded.as_ref().map_or(0, |encoded| encoded.bytes.len())
     }
 
     fn has(&self, text: &str) -> bool {

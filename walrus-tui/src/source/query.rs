@@ -15,7 +15,7 @@ pub struct Query {
     pub time: Option<TimestampMs>,
     /// Only the newest value of each key.
     pub latest: bool,
-    /// Go on with new records.
+    /// Continue with new records.
     pub follows: bool,
 }
 
@@ -62,28 +62,46 @@ impl Query {
             let quoted = rest.strip_prefix('"').and_then(|rest| rest.split_once('"'));
             let (word, after) = quoted.or_else(|| rest.split_once(' ')).unwrap_or((rest, ""));
             rest = after.trim_start();
-            match (word, word.split_once('='), word.strip_prefix('@')) {
-                _ if quoted.is_some() => words.push(word),
-                ("latest", ..) => query.latest = true,
-                ("follow", ..) => query.follows = true,
-                ("where", ..) => condition = Some(std::mem::take(&mut rest).parse()?),
-                (_, Some(("key", wanted)), _) => key = Some(wanted.to_owned()),
-                (_, Some(("header", wanted)), _) => headers.push(wanted.to_owned()),
-                (.., Some(at)) if at.parse::<u64>().is_ok() => query.offset = at.parse().ok(),
-                (.., Some(at)) => {
-                    let wrong = || {
-                        format!(
-                            "{word} is not like @1200, @03:12 or @15m; put text in double quotes"
-                        )
-                    };
-                    query.time = Some(units::past(at, now).ok_or_else(wrong)?);
-                }
-                _ => words.push(word),
+            if quoted.is_some() {
+                words.push(word);
+            } else if word == "latest" {
+                query.latest = true;
+            } else if word == "follow" {
+                query.follows = true;
+            } else if word == "where" {
+                condition = Some(rest.parse()?);
+                break;
+            } else if let Some(wanted) = word.strip_prefix("key=") {
+                key = Some(wanted.to_owned());
+            } else if let Some(wanted) = word.strip_prefix("header=") {
+                headers.push(wanted.to_owned());
+            } else if let Some(start) = word.strip_prefix('@') {
+                query.begin_at(start, now)?;
+            } else {
+                words.push(word);
             }
         }
-        query.filter = Filter::containing((!words.is_empty()).then(|| words.join(" ")).as_deref());
-        (query.filter.key, query.filter.headers, query.filter.condition) =
-            (key, headers, condition);
+        if !words.is_empty() {
+            query.filter = Filter::containing(Some(&words.join(" ")));
+        }
+        query.filter.key = key;
+        query.filter.headers = headers;
+        query.filter.condition = condition;
         Ok(query)
+    }
+
+    /// `start` is what follows an `@`: an offset or a time.
+    fn begin_at(&mut self, start: &str, now: TimestampMs) -> Result<(), String> {
+        if start.parse::<u64>().is_ok() {
+            self.offset = start.parse().ok();
+            return Ok(());
+        }
+        let Some(time) = units::past(start, now) else {
+            return Err(format!(
+                "@{start} is not like @1200, @03:12 or @15m; put text in double quotes"
+            ));
+        };
+        self.time = Some(time);
+        Ok(())
     }
 }

@@ -52,12 +52,17 @@ fn content(path: &Path) -> io::Result<Box<dyn Read + Send>> {
     }
     let mut bundle = tar::Archive::new(GzDecoder::new(file));
     // Raw entries allocate nothing for long names.
-    let mut entries = bundle.entries()?.raw(true);
-    let found = entries
-        .find(|entry| entry.as_ref().map_or(true, |it| it.path_bytes().ends_with(b"/cluster.rec")));
-    let bytes = found
-        .ok_or_else(|| io::Error::other("the bundle has no history: see its missing.txt"))??
-        .size();
+    let mut bytes = None;
+    for entry in bundle.entries()?.raw(true) {
+        let entry = entry?;
+        if entry.path_bytes().ends_with(b"/cluster.rec") {
+            bytes = Some(entry.size());
+            break;
+        }
+    }
+    let Some(bytes) = bytes else {
+        return Err(io::Error::other("the bundle has no history: see its missing.txt"));
+    };
     // The archive has been read up to the content of that entry.
     Ok(Box::new(bundle.into_inner().take(bytes)))
 }

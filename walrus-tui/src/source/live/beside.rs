@@ -43,7 +43,7 @@ pub(super) async fn begin(client: Client, at: Endpoint, wish: Detail, tells_list
         _ => None,
     };
     let mut tells_lists = tells_lists;
-    if let Some(kinds) = kinds.filter(|_| tells_lists) {
+    if tells_lists && let Some(kinds) = kinds {
         match Following::begin(client.port(&at), kinds, None, (ANSWER_MAX, SILENT_MAX)).await {
             Ok(following) => return next(client, at, wish, following).await,
             // An older version, or the limit of streams is reached: polls instead.

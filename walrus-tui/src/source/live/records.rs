@@ -81,7 +81,8 @@ async fn page(
     let mut reader = Reader::new(kafka, &of.topic, &at(last.from), Some(&at(until)), isolation);
     while let Some(page) = reader.next().await? {
         page.visit(|record, uncommitted| {
-            let item = Item::decoded(record, decoders.each_mut().map(|it| it.decode(record)));
+            let decoded = decoders.each_mut().map(|decoder| decoder.decode(record));
+            let item = Item::decoded(record, decoded);
             last.push(Item { partition: page.partition, uncommitted, ..item });
             true
         })?;

@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use tokio::time::{Instant, timeout_at};
-use walrus_kafka_client::{At, Client, Error, Isolation, Reader};
-use walrus_schema_client::{Decoder, unquoted};
+use walrus_kafka_client::{At, Client, Error, Isolation, Reader, Record};
+use walrus_schema_client::{Decoded, Decoder, unquoted};
 
 use crate::{
     model::PartitionName,
@@ -15,9 +15,10 @@ use crate::{
 };
 
 const STEP: Duration = Duration::from_secs(1);
-/// Who follows a topic begins with so many records of each partition.
+/// A search that follows a topic begins with this number of records of each partition.
 const TAIL: i64 = 5;
 
+/// Searches for about a second, from `cursor` on or from the start.
 pub(super) async fn step(
     kafka: &Client,
     decoders: &mut [Decoder; 2],
@@ -34,15 +35,9 @@ pub(super) async fn step(
         let partitions: Vec<i32> = cursor.next.keys().copied().collect();
         cursor.until = kafka.offsets(&of.topic, &partitions, end(query)).await?;
     }
-    let first = query.filter.first_partition(cursor.next.len());
-    let first = first.filter(|index| cursor.next.get(index) < cursor.until.get(index));
-    let mut from = cursor.next.clone();
-    from.retain(|index, _| first.is_none_or(|first| first == *index));
+    let from = to_read(query, &cursor);
     let isolation = if query.latest { Isolation::Committed } else { Isolation::Uncommitted };
     let mut reader = Reader::new(kafka, &of.topic, &from, Some(&cursor.until), Some(isolation));
-    // A record that is not wanted still replaces an older one of its key.
-    let takes_all = query.latest && query.filter.key.is_none();
-    let key = query.filter.key.as_ref().filter(|_| query.latest).map(String::as_bytes);
     let mut items = Vec::new();
     let mut bytes = 0;
     let deadline = Instant::now() + STEP;
@@ -60,13 +55,8 @@ pub(super) async fn step(
                 cursor.next.insert(page.partition, record.offset.0);
                 return false;
             }
-            let decoded = decoders.each_mut().map(|it| it.decode(record));
-            let json = |part: usize| Some(&decoded[part].as_ref()?.as_ref().ok()?.json[..]);
-            let its_key = json(0).map(unquoted).or(record.key);
-            let value = json(1).or(record.value);
-            let is_wanted =
-                || query.filter.wants_parts(its_key, value, || record.headers().flatten());
-            if takes_all || key.map_or_else(is_wanted, |key| its_key == Some(key)) {
+            let decoded = decoders.each_mut().map(|decoder| decoder.decode(record));
+            if is_needed(query, record, &decoded) {
                 let item = Item {
                     partition: page.partition,
                     uncommitted,
@@ -86,6 +76,34 @@ pub(super) async fn step(
     Ok(Page { items, cursor: Some(cursor), ..Page::default() })
 }
 
+/// The partitions of the next step, each with its next offset. The partition that a key belongs in
+/// is searched to its end before the others.
+fn to_read(query: &Query, cursor: &Cursor) -> BTreeMap<i32, i64> {
+    let mut from = cursor.next.clone();
+    if let Some(first) = query.filter.first_partition(cursor.next.len())
+        && cursor.next.get(&first) < cursor.until.get(&first)
+    {
+        from.retain(|index, _| *index == first);
+    }
+    from
+}
+
+/// Whether the console needs a record. `decoded` is what schemas make of its key and its value.
+fn is_needed(
+    query: &Query,
+    record: &Record<'_>,
+    decoded: &[Option<Result<Decoded, String>>; 2],
+) -> bool {
+    let [key_json, value_json] =
+        decoded.each_ref().map(|part| Some(&part.as_ref()?.as_ref().ok()?.json[..]));
+    let key = key_json.map(unquoted).or(record.key);
+    if query.latest {
+        // A record that is not wanted still replaces an older one of its key.
+        return query.filter.key.as_ref().is_none_or(|wanted| key == Some(wanted.as_bytes()));
+    }
+    query.filter.wants_parts(key, value_json.or(record.value), || record.headers().flatten())
+}
+
 const fn end(query: &Query) -> At {
     if query.latest { At::Stable } else { At::End }
 }
@@ -93,23 +111,26 @@ const fn end(query: &Query) -> At {
 async fn start(kafka: &Client, of: &PartitionName, query: &Query) -> Result<Cursor, Error> {
     let partitions: Vec<i32> = match query.offset {
         Some(_) => vec![of.partition.0],
-        None => kafka.topic(&of.topic).await?.partitions.iter().map(|one| one.index).collect(),
+        None => {
+            let topic = kafka.topic(&of.topic).await?;
+            topic.partitions.iter().map(|partition| partition.index).collect()
+        }
     };
-    let begins = kafka
-        .offsets(&of.topic, &partitions, query.time.map_or(At::Beginning, |at| At::Time(at.0)))
-        .await?;
+    let beginning = query.time.map_or(At::Beginning, |time| At::Time(time.0));
+    let begins = kafka.offsets(&of.topic, &partitions, beginning).await?;
     let until = kafka.offsets(&of.topic, &partitions, end(query)).await?;
     let is_tail = query.follows && query.time.is_none() && !query.latest;
-    let next: BTreeMap<i32, i64> = begins
-        .into_iter()
-        .map(|(index, begin)| {
-            let end = until.get(&index).copied().unwrap_or(begin);
-            (
-                index,
-                query.offset.or(is_tail.then_some(end - TAIL)).unwrap_or(begin).min(end).max(begin),
-            )
-        })
-        .collect();
+    let mut next = BTreeMap::new();
+    for (index, begin) in begins {
+        let end = until.get(&index).copied().unwrap_or(begin);
+        let wanted = match query.offset {
+            Some(offset) => offset,
+            None if is_tail => end - TAIL,
+            None => begin,
+        };
+        // This is not `clamp`, which would panic if a node reported an end before the beginning.
+        next.insert(index, wanted.min(end).max(begin));
+    }
     let cursor = Cursor { next, until, total: 0 };
     Ok(Cursor { total: cursor.left(), ..cursor })
 }

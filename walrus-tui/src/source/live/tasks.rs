@@ -37,10 +37,10 @@ fn failed(why: kafka::Error) -> ApiError {
 }
 
 async fn connect(client: &Client) -> Result<kafka::Client, ApiError> {
-    records::connect(client).await.map_err(|it| ApiError {
+    records::connect(client).await.map_err(|error| ApiError {
         code: Code::Unavailable,
-        message: it.why,
-        hint: it.next.map(Into::into),
+        message: error.why,
+        hint: error.next.map(Into::into),
     })
 }
 
@@ -64,59 +64,70 @@ fn proposal(verb: &'static str, subject: String, command: String, work: Option<W
 
 pub(super) async fn propose(client: &Client, task: Task) -> Result<Proposal, ApiError> {
     match task {
-        Task::Edit(edits) => {
-            let subject = edits.first().map(Edit::subject).unwrap_or_default();
-            let command = edits.iter().flat_map(Edit::commands).collect::<Vec<_>>().join(" && ");
-            let EditPlan { edits, changes, effects, unknown, refusals, danger, .. } =
-                client.send("/v1/edits/plan", &EditRequest { edits }).await.map_err(refused)?;
-            let work = (!edits.is_empty()).then_some(Work::Edit(edits));
-            Ok(Proposal {
-                danger,
-                effects: changes,
-                warnings: [effects, unknown].concat(),
-                refusals,
-                ..proposal("change", subject, command, work)
-            })
-        }
-        Task::Reset { group, to, place } => reset(client, group, &to, place).await,
-        Task::Abort(id) => {
-            let status: TransactionStatus =
-                client.get(&format!("/v1/transactions/{}", escape(&id))).await.map_err(refused)?;
-            let partitions =
-                count(status.partitions.len() as u64 + status.partitions_more, "partition");
-            let effect = status.open_ms.map_or_else(|| "it has no open transaction".to_owned(), |ms| format!("aborts a transaction that is open for {} s: its records in {partitions} are lost to read_committed consumers", ms / 1_000));
-            let work =
-                status.started_ms.map(|started_ms| Work::Abort { id: id.clone(), started_ms });
-            let command = format!("walrusctl txn abort {}", in_shell(&id));
-            Ok(Proposal { effects: vec![effect], ..proposal("abort", id, command, work) })
-        }
-        Task::Write(record) => {
-            let NewRecord { topic, partition, key, value } = &record;
-            connect(client).await?.topic(topic).await.map_err(failed)?;
-            let (line, flag) = key.as_ref().map_or_else(
-                || (value.clone(), ""),
-                |key| (format!("{key}|{value}"), " --key-separator '|'"),
-            );
-            let to = place(topic, *partition);
-            let command = format!(
-                "printf '%s\\n' {} | walrusctl produce {}{flag}",
-                in_shell(&line),
-                in_shell(&to)
-            );
-            let key =
-                key.as_ref().map_or_else(|| "no key".to_owned(), |key| format!("the key {key}"));
-            let effects =
-                vec![format!("writes a record to {to}, with {key} and the value {value}")];
-            Ok(Proposal {
-                danger: Danger::Moderate,
-                effects,
-                ..proposal("produce", topic.clone(), command, Some(Work::Write(record)))
-            })
-        }
+        Task::Edit(edits) => propose_edits(client, edits).await,
+        Task::Reset { group, to, place } => propose_reset(client, group, &to, place).await,
+        Task::Abort(id) => propose_abort(client, id).await,
+        Task::Write(record) => propose_write(client, record).await,
     }
 }
 
-async fn reset(
+async fn propose_edits(client: &Client, edits: Vec<Edit>) -> Result<Proposal, ApiError> {
+    let subject = edits.first().map(Edit::subject).unwrap_or_default();
+    let command = edits.iter().flat_map(Edit::commands).collect::<Vec<_>>().join(" && ");
+    let EditPlan { edits, changes, effects, unknown, refusals, danger, .. } =
+        client.send("/v1/edits/plan", &EditRequest { edits }).await.map_err(refused)?;
+    let work = (!edits.is_empty()).then_some(Work::Edit(edits));
+    Ok(Proposal {
+        danger,
+        effects: changes,
+        warnings: [effects, unknown].concat(),
+        refusals,
+        ..proposal("change", subject, command, work)
+    })
+}
+
+async fn propose_abort(client: &Client, id: String) -> Result<Proposal, ApiError> {
+    let status: TransactionStatus =
+        client.get(&format!("/v1/transactions/{}", escape(&id))).await.map_err(refused)?;
+    let partitions = count(status.partitions.len() as u64 + status.partitions_more, "partition");
+    let effect = match status.open_ms {
+        Some(open_ms) => format!(
+            "aborts a transaction that is open for {} s: its records in {partitions} are lost to \
+             read_committed consumers",
+            open_ms / 1_000
+        ),
+        None => "it has no open transaction".to_owned(),
+    };
+    let work = status.started_ms.map(|started_ms| Work::Abort { id: id.clone(), started_ms });
+    let command = format!("walrusctl txn abort {}", in_shell(&id));
+    Ok(Proposal { effects: vec![effect], ..proposal("abort", id, command, work) })
+}
+
+async fn propose_write(client: &Client, record: NewRecord) -> Result<Proposal, ApiError> {
+    let NewRecord { topic, partition, key, value } = &record;
+    // A topic that does not exist is reported before the user confirms.
+    connect(client).await?.topic(topic).await.map_err(failed)?;
+    let to = place(topic, *partition);
+    let produce = |line: &str| {
+        format!("printf '%s\\n' {} | walrusctl produce {}", in_shell(line), in_shell(&to))
+    };
+    let command = match key {
+        Some(key) => produce(&format!("{key}|{value}")) + " --key-separator '|'",
+        None => produce(value),
+    };
+    let with_key = match key {
+        Some(key) => format!("the key {key}"),
+        None => "no key".to_owned(),
+    };
+    Ok(Proposal {
+        danger: Danger::Moderate,
+        effects: vec![format!("writes a record to {to}, with {with_key} and the value {value}")],
+        ..proposal("produce", topic.clone(), command, Some(Work::Write(record)))
+    })
+}
+
+/// Without `only`, the reset applies wherever the group has offsets.
+async fn propose_reset(
     client: &Client,
     group: String,
     to: &str,
@@ -134,33 +145,37 @@ async fn reset(
     let mut command = format!("walrusctl group reset {} --to {}", in_shell(&group), in_shell(to));
     let mut chosen = BTreeMap::<String, Vec<i32>>::new();
     match only {
-        None => committed
-            .iter()
-            .for_each(|it| chosen.entry(it.topic.clone()).or_default().push(it.partition)),
+        None => {
+            for offset in &committed {
+                chosen.entry(offset.topic.clone()).or_default().push(offset.partition);
+            }
+        }
         Some((topic, partition)) => {
             command += &format!(" --topic={}", in_shell(&place(&topic, partition)));
             let all = kafka.topic(&topic).await.map_err(failed)?.partitions;
-            chosen.insert(
-                topic,
-                partition
-                    .map_or_else(|| all.iter().map(|it| it.index).collect(), |index| vec![index]),
-            );
+            let partitions = match partition {
+                Some(index) => vec![index],
+                None => all.iter().map(|partition| partition.index).collect(),
+            };
+            chosen.insert(topic, partitions);
         }
     }
     let mut plan = Reset { group: group.clone(), done: false, items: Vec::new() };
     for (topic, partitions) in chosen {
-        let bounds =
+        let by_partition =
             kafka.bounds(&topic, &partitions, &committed, position).await.map_err(failed)?;
-        let moves = bounds
-            .into_iter()
-            .filter_map(|(index, it)| Some(Move::new(&topic, index, it, it.target(position)?)));
-        plan.items.extend(moves.filter(Move::changes));
+        for (index, bounds) in by_partition {
+            let Some(target) = bounds.target(position) else { continue };
+            let planned = Move::new(&topic, index, bounds, target);
+            if planned.changes() {
+                plan.items.push(planned);
+            }
+        }
     }
-    let effects = plan
-        .items
-        .iter()
-        .map(|it| format!("{}/{} continues at offset {}", it.topic, it.partition, it.then))
-        .collect();
+    let mut effects = Vec::new();
+    for Move { topic, partition, then, .. } in &plan.items {
+        effects.push(format!("{topic}/{partition} continues at offset {then}"));
+    }
     let warnings = vec![plan.summary()];
     let work = (!plan.items.is_empty()).then_some(Work::Reset(plan));
     Ok(Proposal { effects, warnings, ..proposal("reset", group, command, work) })

@@ -12,7 +12,7 @@ use walrus_admin_api::{
     why::Why,
 };
 use walrus_diagnosis::why;
-use walrus_types::Offset;
+use walrus_types::{NodeId, Offset};
 
 use super::{Log, Simulated, node_id};
 use crate::model::{figures::Figures, verdict};
@@ -58,9 +58,9 @@ impl Simulated {
             ..TopicStatus::default()
         };
         let mut all: Vec<TopicStatus> =
-            self.topics.iter().filter(|it| is_wanted(&it.topic)).map(status).collect();
+            self.topics.iter().filter(|topic| is_wanted(&topic.topic)).map(status).collect();
         for log in self.logs.iter().filter(|log| self.nodes[log.leader].back_at_ms.is_none()) {
-            let Ok(at) = all.binary_search_by(|one| one.topic.cmp(&log.name.topic)) else {
+            let Ok(at) = all.binary_search_by(|status| status.topic.cmp(&log.name.topic)) else {
                 continue;
             };
             let led = self.led(log);
@@ -69,15 +69,15 @@ impl Simulated {
             all[at].minutes += led.now;
             all[at].items.push(led);
         }
-        for group in self.groups().items.iter().filter_map(|one| self.group(&one.group).ok()) {
+        for group in self.groups().items.iter().filter_map(|listed| self.group(&listed.group).ok())
+        {
             let lag = TopicLag {
                 lag_records: group.group.lag_records,
                 lag_ms: group.group.lag_ms,
                 unknown: 0,
             };
-            if let Some(status) = all
-                .iter_mut()
-                .find(|one| group.items.first().is_some_and(|it| it.topic == one.topic))
+            if let Some(first) = group.items.first()
+                && let Some(status) = all.iter_mut().find(|status| status.topic == first.topic)
             {
                 status.groups.insert(group.group.group, lag);
             }
@@ -100,64 +100,65 @@ impl Simulated {
     }
 
     pub(super) fn usage(&self, clients: &[Client]) -> Vec<ClientUsage> {
-        let usage = |one: &Client| {
-            let all = latencies(900);
-            let seconds = (self.now_ms / 1_000).max(1);
-            let topics = BTreeSet::from([self.topics.first()?.topic.clone()]);
-            let none = BTreeSet::new();
-            let (flow, produce, fetch, writes, reads) = match one.mostly? {
-                Activity::Produce => {
-                    (flow(one.bytes_in / seconds, 0), all.produce, None, topics, none)
-                }
-                Activity::Fetch => {
-                    (flow(0, one.bytes_out / seconds), None, all.fetch, none, topics)
-                }
-                Activity::Group | Activity::Other => return None,
-            };
-            let now = Usage { flow, latencies: Latencies { produce, fetch, flush: None } };
-            Some(ClientUsage {
-                client: one.client_id.clone()?,
-                node: one.node,
-                minutes: now.clone(),
-                now,
-                writes,
-                reads,
-                throttled_by: one.throttled_by().map(str::to_owned),
-                error: None,
-            })
-        };
-        clients.iter().filter_map(usage).collect()
+        clients.iter().filter_map(|client| self.usage_of(client)).collect()
+    }
+
+    /// Only producers and consumers have figures.
+    fn usage_of(&self, client: &Client) -> Option<ClientUsage> {
+        let usual = latencies(900);
+        let seconds = (self.now_ms / 1_000).max(1);
+        let topic = self.topics.first()?.topic.clone();
+        let mut now = Usage::default();
+        let mut writes = BTreeSet::new();
+        let mut reads = BTreeSet::new();
+        match client.mostly? {
+            Activity::Produce => {
+                now.flow = flow(client.bytes_in / seconds, 0);
+                now.latencies.produce = usual.produce;
+                writes.insert(topic);
+            }
+            Activity::Fetch => {
+                now.flow = flow(0, client.bytes_out / seconds);
+                now.latencies.fetch = usual.fetch;
+                reads.insert(topic);
+            }
+            Activity::Group | Activity::Other => return None,
+        }
+        Some(ClientUsage {
+            client: client.client_id.clone()?,
+            node: client.node,
+            minutes: now.clone(),
+            now,
+            writes,
+            reads,
+            throttled_by: client.throttled_by().map(str::to_owned),
+            error: None,
+        })
     }
 
     pub(super) fn why(&self, Object { kind, name }: &Object) -> Option<Why> {
         let snapshot = self.snapshot();
         let health = snapshot.health.as_ref()?;
         let entries =
-            |name: &str| Some(&self.topics.iter().find(|it| it.topic == name)?.partitions);
+            |name: &str| Some(&self.topics.iter().find(|topic| topic.topic == name)?.partitions);
         Some(match kind {
             ObjectKind::Group => why::group(&self.group(name).ok()?, self.now()),
             ObjectKind::Client => {
                 let mut usage = self.clients().usage;
-                usage.retain(|one| one.client == *name);
+                usage.retain(|usage| usage.client == *name);
                 why::client(name, &usage, health)
             }
             ObjectKind::Topic => why::topic(&self.topic_status(name)?, entries(name)?, 1, health),
             ObjectKind::Partition => {
                 let (name, index) = name.rsplit_once('/')?;
-                why::partition(
-                    &self.topic_status(name)?,
-                    entries(name)?.get(index.parse::<usize>().ok()?)?,
-                    1,
-                    health,
-                )
+                let entry = entries(name)?.get(index.parse::<usize>().ok()?)?;
+                why::partition(&self.topic_status(name)?, entry, 1, health)
             }
             ObjectKind::Node => {
-                let entry = snapshot
-                    .nodes
-                    .iter()
-                    .find(|entry| name.parse().ok() == Some(entry.node.node))?;
+                let node: NodeId = name.parse().ok()?;
+                let entry = snapshot.nodes.iter().find(|entry| entry.node.node == node)?;
                 let mut usage = Usage { flow: Flow::default(), latencies: latencies(900) };
-                for log in self.logs.iter().filter(|log| node_id(log.leader) == entry.node.node) {
+                for log in self.logs.iter().filter(|log| node_id(log.leader) == node) {
                     usage.flow += self.led(log).now;
                 }
                 why::node(entry, entry.silent.is_none().then_some(&[usage.clone(), usage]), health)
@@ -167,13 +168,11 @@ impl Simulated {
 }
 
 fn flow(bytes_in: u64, bytes_out: u64) -> Flow {
-    let [records_in, records_out] =
-        [bytes_in, bytes_out].map(|bytes| (bytes / RECORD_BYTES) as f64);
     Flow {
         bytes_in: bytes_in as f64,
-        records_in,
+        records_in: (bytes_in / RECORD_BYTES) as f64,
         bytes_out: bytes_out as f64,
-        records_out,
+        records_out: (bytes_out / RECORD_BYTES) as f64,
         ..Flow::default()
     }
 }

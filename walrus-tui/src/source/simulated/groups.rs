@@ -101,7 +101,7 @@ impl Simulated {
             topic: log.name.topic.clone(),
             partition: log.name.partition,
             leader: Some(node_id(log.leader)),
-            member: group.filter(|_| runs).map(|(name, ..)| member(name, at)),
+            member: if runs { group.map(|(name, ..)| member(name, at)) } else { None },
             state: if records == 0 { ReadState::Read } else { ReadState::Behind },
             committed: Some(Offset(committed)),
             committed_at_ms: Some(TimestampMs(self.now().0 - 400)),
