@@ -32,7 +32,8 @@ pub(super) fn help(app: &App, canvas: &mut Canvas<'_>) {
     let screens: Vec<_> = all.iter().filter(|bound| goes(bound.action)).collect();
     // The last line of the screen has these two, and 24 lines have no room for more.
     let is_below = |action| matches!(action, Action::Help | Action::Quit);
-    let rest: Vec<_> = all.iter().filter(|it| !goes(it.action) && !is_below(it.action)).collect();
+    let rest: Vec<_> =
+        all.iter().filter(|bound| !goes(bound.action) && !is_below(bound.action)).collect();
     let across = if canvas.width() >= 3 * CELL + 4 { 3 } else { 2 };
     let width = across * CELL + 3;
     let rows = rest.len().div_ceil(across);

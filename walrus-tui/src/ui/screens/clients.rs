@@ -104,22 +104,29 @@ fn busiest(app: &App, canvas: &mut Canvas<'_>) -> usize {
         BUSIEST,
         (usage.len(), None),
         |at| {
-            let one = &usage[at];
-            let flow = usage[at].now.flow;
-            let slowest =
-                one.now.latencies.each().map(|(_, timing)| timing).max_by_key(|it| it.p99_us);
-            let stage = slowest.and_then(|it| it.stages_us.iter().max_by_key(|(_, us)| **us));
+            let client = &usage[at];
+            let flow = client.now.flow;
+            let slowest = client
+                .now
+                .latencies
+                .each()
+                .map(|(_, timing)| timing)
+                .max_by_key(|timing| timing.p99_us);
+            let stage =
+                slowest.and_then(|timing| timing.stages_us.iter().max_by_key(|(_, us)| **us));
             let cells = [
-                one.client.clone(),
-                one.node.to_string(),
+                client.client.clone(),
+                client.node.to_string(),
                 text::bytes(flow.bytes_in),
                 text::bytes(flow.bytes_out),
                 text::count(flow.records_in + flow.records_out),
                 format!("{:.1}", flow.errors()),
-                slowest
-                    .map_or_else(|| "-".to_owned(), |it| text::micros(it.p99_us, app.theme.ascii)),
+                slowest.map_or_else(
+                    || "-".to_owned(),
+                    |timing| text::micros(timing.p99_us, app.theme.ascii),
+                ),
                 stage.map_or("-", |(stage, _)| stage.name()).to_owned(),
-                one.writes.union(&one.reads).cloned().collect::<Vec<_>>().join(" "),
+                client.writes.union(&client.reads).cloned().collect::<Vec<_>>().join(" "),
             ];
             cells.map(Cell::from).into()
         },

@@ -25,11 +25,16 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let listed = app.lists.of(Listing::Changes);
     let change = |row: usize| {
         let change = app.model.changes.get(listed.rows.get(row)?.0)?;
-        let line = app.model.headlines.line(change.line).filter(|_| listed.folds());
-        Some(line.map_or_else(|| change.clone(), Into::into))
+        if listed.folds()
+            && let Some(line) = app.model.headlines.line(change.line)
+        {
+            return Some(line.into());
+        }
+        Some(change.clone())
     };
     let chosen = change(listed.window.chosen);
-    let whole = chosen.map(|it| format!("{} {}: {}", Utc::from(it.at), it.subject, it.text));
+    let whole = chosen
+        .map(|change| format!("{} {}: {}", Utc::from(change.at), change.subject, change.text));
     let whole = lines::paragraph("", &whole.unwrap_or_default(), theme.text(), canvas.width());
     let mut rest = lines::below(canvas, "", &whole);
     let mut inside = rest.framed(&title);

@@ -49,8 +49,9 @@ pub(in crate::ui) fn draw(app: &App, name: &str, canvas: &mut Canvas<'_>) {
         group.group.cause.as_ref().map(|cause| why::cause(canvas.theme, cause, canvas.width()));
     let canvas = &mut lines::above(canvas, "Why", &cause.unwrap_or_default());
     let queue = group.items.get(app.link).map(|lag| group.queue_lines(lag)).unwrap_or_default();
-    let queue =
-        queue.iter().flat_map(|it| lines::paragraph("", it, canvas.theme.text(), canvas.width()));
+    let queue = queue
+        .iter()
+        .flat_map(|line| lines::paragraph("", line, canvas.theme.text(), canvas.width()));
     let queue: Vec<Cell> = queue.collect();
     let canvas = &mut lines::below(canvas, "Queue", &queue);
     let width = canvas.width();
@@ -107,7 +108,7 @@ fn partition(theme: Theme, lag: &PartitionLag, has_members: bool) -> Vec<Cell> {
     let (level, state) = match lag.state {
         ReadState::Read => (Level::Info, "up to date"),
         _ if lag.held_by.is_some() => (Level::Warn, "held"),
-        ReadState::Behind if lag.queue.as_ref().is_some_and(|it| it.unfinished.held > 0) => {
+        ReadState::Behind if lag.queue.as_ref().is_some_and(|queue| queue.unfinished.held > 0) => {
             (Level::Info, "at work")
         }
         ReadState::Behind if has_members && lag.stuck_ms.is_some() => (Level::Warn, "stuck"),

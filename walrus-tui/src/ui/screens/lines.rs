@@ -7,13 +7,15 @@ use crate::ui::{paint::Canvas, table::Cell, text};
 /// A text in a box of this width. `lead` stands before its first line, and blanks before the others.
 pub(super) fn paragraph(lead: &str, what: &str, style: Style, width: usize) -> Vec<Cell> {
     let indent = text::width(lead);
-    let lines = text::wrapped(&text::clean(what), width.saturating_sub(indent + 4)).into_iter();
-    let lines = lines.filter(|line| !line.trim().is_empty()).enumerate();
-    lines
-        .map(|(at, line)| {
-            Cell::new(format!("{:indent$}{line}", if at == 0 { lead } else { "" }), style)
-        })
-        .collect()
+    let mut cells = Vec::new();
+    for line in text::wrapped(&text::clean(what), width.saturating_sub(indent + 4)) {
+        if line.trim().is_empty() {
+            continue;
+        }
+        let lead = if cells.is_empty() { lead } else { "" };
+        cells.push(Cell::new(format!("{lead:indent$}{line}"), style));
+    }
+    cells
 }
 
 pub(super) fn put(canvas: &mut Canvas<'_>, lines: &[Cell]) {

@@ -47,7 +47,8 @@ fn verdict_of(app: &App, canvas: &mut Canvas<'_>) -> usize {
     for (at, fact) in verdict.facts.iter().enumerate() {
         let first = all.len();
         let finding = fact.finding.as_ref();
-        let indent = if finding.is_some_and(|it| it.caused_by.is_some()) { "  " } else { "" };
+        let is_consequence = finding.is_some_and(|finding| finding.caused_by.is_some());
+        let indent = if is_consequence { "  " } else { "" };
         let sign = if finding.is_some() && fact.level == Level::Info {
             "-"
         } else {
@@ -60,8 +61,8 @@ fn verdict_of(app: &App, canvas: &mut Canvas<'_>) -> usize {
             width,
         ));
         let has_room = canvas.height() > 4 * verdict.facts.len();
-        if let Some(next) =
-            finding.and_then(|it| it.next.as_ref()).filter(|_| has_room || at == chosen)
+        if (has_room || at == chosen)
+            && let Some(next) = finding.and_then(|finding| finding.next.as_ref())
         {
             all.extend(paragraph(&format!("{indent}  next: "), next, theme.dim(), width));
         }
@@ -95,8 +96,8 @@ fn latency(snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
     for (row, name) in ["Produce", "Fetch", "flush"].into_iter().enumerate() {
         let each =
             snapshot.nodes.iter().filter(|entry| entry.silent.is_none()).filter_map(|entry| {
-                let (_, timing) =
-                    entry.vitals.as_ref()?.latencies.as_ref()?.each().find(|it| it.0 == name)?;
+                let latencies = entry.vitals.as_ref()?.latencies.as_ref()?;
+                let (_, timing) = latencies.each().find(|(kind, _)| *kind == name)?;
                 Some((entry.node.node, timing))
             });
         inside.put(1, row, name, theme.dim());

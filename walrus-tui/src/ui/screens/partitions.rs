@@ -74,17 +74,19 @@ pub(super) fn state(
     topic: &TopicEntry,
     partition: &PartitionEntry,
 ) -> (Level, &'static str) {
-    let nodes = app.model.seen().map_or(0, |seen| {
-        seen.nodes.iter().filter(|it| it.node.state != NodeState::Removed).count()
-    });
-    match partition {
-        _ if app.model.lacks_quorum() => (Level::Error, "no quorum"),
-        PartitionEntry { leader_serves: false, .. } => (Level::Error, "leaderless"),
-        it if it.members.len() < usize::from(topic.replicas_target).min(nodes) => {
-            (Level::Warn, "few replicas")
-        }
-        _ => (Level::Info, "ok"),
+    if app.model.lacks_quorum() {
+        return (Level::Error, "no quorum");
     }
+    if !partition.leader_serves {
+        return (Level::Error, "leaderless");
+    }
+    let nodes = app.model.seen().map_or(0, |seen| {
+        seen.nodes.iter().filter(|entry| entry.node.state != NodeState::Removed).count()
+    });
+    if partition.members.len() < usize::from(topic.replicas_target).min(nodes) {
+        return (Level::Warn, "few replicas");
+    }
+    (Level::Info, "ok")
 }
 
 pub(super) fn leader_of(app: &App, partition: &PartitionEntry) -> String {

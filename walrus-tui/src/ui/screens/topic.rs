@@ -22,7 +22,7 @@ use crate::{
     },
 };
 
-/// `walrusctl topic describe` shows all.
+/// The most lines about schemas. `walrusctl topic describe` shows all of them.
 const SCHEMA_LINES_MAX: usize = 6;
 const COLUMNS: &[Column] = &[
     numbers("P", 4, 0),
@@ -52,13 +52,18 @@ pub(in crate::ui) fn draw(app: &App, name: &str, canvas: &mut Canvas<'_>) {
         aged(app, *at, STALE_MS, canvas);
     }
     let status = seen.and_then(Fetched::known);
-    let failed = seen.and_then(|seen| seen.failed.clone()).map(|why| ("missing", why));
-    let facts = failed.into_iter().chain(status.into_iter().flat_map(facts));
-    let facts =
-        facts.chain(status.into_iter().flat_map(TopicStatus::schema_lines).take(SCHEMA_LINES_MAX));
-    let facts: Vec<Cell> = facts
-        .flat_map(|(label, what)| paragraph(&format!("{label:9}"), &what, theme.text(), width))
-        .collect();
+    let mut labelled = Vec::new();
+    if let Some(why) = seen.and_then(|seen| seen.failed.clone()) {
+        labelled.push(("missing", why));
+    }
+    if let Some(status) = status {
+        labelled.extend(facts(status));
+        labelled.extend(status.schema_lines().take(SCHEMA_LINES_MAX));
+    }
+    let mut facts = Vec::new();
+    for (label, what) in labelled {
+        facts.extend(paragraph(&format!("{label:9}"), &what, theme.text(), width));
+    }
     let mut below = lines::above(canvas, name, &facts);
     let mut inside = below.framed("Partitions");
     let rows = topic.partitions.len();
@@ -69,17 +74,17 @@ pub(in crate::ui) fn draw(app: &App, name: &str, canvas: &mut Canvas<'_>) {
     });
 }
 
-fn facts(it: &TopicStatus) -> [(&'static str, String); 6] {
-    let bytes = it.at_least(text::bytes(it.bytes as f64));
-    let records = it.at_least(text::count(it.records as f64));
+fn facts(status: &TopicStatus) -> [(&'static str, String); 6] {
+    let bytes = status.at_least(text::bytes(status.bytes as f64));
+    let records = status.at_least(text::count(status.records as f64));
     let configs: Vec<String> =
-        it.configs.iter().map(|(key, value)| format!("{key}={value}")).collect();
+        status.configs.iter().map(|(key, value)| format!("{key}={value}")).collect();
     [
-        ("size", format!("{bytes}, {records} records; retention: {}", it.retention())),
-        ("10 s", it.now.to_string()),
-        ("5 min", it.minutes.to_string()),
-        ("writers", it.written_by()),
-        ("readers", it.read_by()),
+        ("size", format!("{bytes}, {records} records; retention: {}", status.retention())),
+        ("10 s", status.now.to_string()),
+        ("5 min", status.minutes.to_string()),
+        ("writers", status.written_by()),
+        ("readers", status.read_by()),
         ("configs", if configs.is_empty() { "the defaults".to_owned() } else { configs.join(" ") }),
     ]
 }
@@ -95,23 +100,23 @@ fn cells(
     let figure = |of: &dyn Fn(&PartitionStatus) -> String| {
         Cell::from(led.map_or_else(|| "?".to_owned(), of))
     };
+    let skew = |led: &PartitionStatus| match status.and_then(|status| status.skew(led)) {
+        Some(skew) => format!("{skew:.1}"),
+        None => "-".to_owned(),
+    };
     vec![
         Cell::from(entry.partition.to_string()),
         Cell::new(format!("{} {state}", app.theme.sign(level)), app.theme.level(level)),
         Cell::from(partitions::leader_of(app, entry)),
         Cell::from(partitions::copies_of(&entry.members)),
-        figure(&|it| text::bytes(it.bytes as f64)),
-        figure(&|it| {
-            status
-                .and_then(|all| all.skew(it))
-                .map_or_else(|| "-".to_owned(), |skew| format!("{skew:.1}"))
-        }),
-        figure(&|it| text::bytes(it.now.bytes_in)),
-        figure(&|it| text::bytes(it.now.bytes_out)),
-        figure(&|it| format!("{:.1}", it.now.errors())),
+        figure(&|led| text::bytes(led.bytes as f64)),
+        figure(&skew),
+        figure(&|led| text::bytes(led.now.bytes_in)),
+        figure(&|led| text::bytes(led.now.bytes_out)),
+        figure(&|led| format!("{:.1}", led.now.errors())),
         Cell::from(text::whole(entry.log_start.0)),
-        figure(&|it| text::whole(it.end.0)),
-        figure(&|it| ago(app, it.last_write_ms)),
+        figure(&|led| text::whole(led.end.0)),
+        figure(&|led| ago(app, led.last_write_ms)),
         Cell::from(entry.segments.to_string()),
         Cell::new(entry.reason.clone(), app.theme.dim()),
     ]

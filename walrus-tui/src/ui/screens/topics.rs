@@ -43,16 +43,16 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
         .map(|why| format!("! sizes and rates are missing: {why}"));
     if let Some((list, at)) = seen.and_then(|seen| seen.newest.as_ref()) {
         aged(app, *at, STALE_MS, canvas);
-        note = note.or_else(|| {
-            list.missing
-                .first()
-                .map(|it| format!("! the figures of {} are missing: {}", it.node, it.why))
-        });
+        if note.is_none()
+            && let Some(missing) = list.missing.first()
+        {
+            note = Some(format!("! the figures of {} are missing: {}", missing.node, missing.why));
+        }
     }
     let mut inside = canvas.framed(&title(app, Listing::Topics, "topics"));
     let width = inside.width();
     let theme = inside.theme;
-    let height = inside.height().saturating_sub(note.iter().len());
+    let height = inside.height().saturating_sub(usize::from(note.is_some()));
     let window = listed.window.fitted(listed.rows.len(), height.saturating_sub(1));
     let shown = listed.rows.iter().skip(window.top).take(height);
     let rows: Vec<Vec<Cell>> =
@@ -75,30 +75,35 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
 
 fn cells(app: &App, topic: &TopicEntry) -> Vec<Cell> {
     let theme = app.theme;
-    let worst = topic.partitions.iter().min_by_key(|one| (one.leader_serves, one.members.len()));
-    let (level, state) = worst.map_or((Level::Info, ""), |one| partitions::state(app, topic, one));
+    let worst =
+        topic.partitions.iter().min_by_key(|entry| (entry.leader_serves, entry.members.len()));
+    let (level, state) =
+        worst.map_or((Level::Info, ""), |entry| partitions::state(app, topic, entry));
     let mut cells = vec![
         Cell::new(topic.topic.clone(), theme.strong()),
         Cell::new(format!("{} {state}", theme.sign(level)), theme.level(level)),
         Cell::from(topic.partitions.len().to_string()),
     ];
-    let figures = |it: &TopicStatus| {
-        [
-            it.at_least(text::bytes(it.bytes as f64)),
-            it.at_least(text::count(it.records as f64)),
-            it.at_least(text::bytes(it.now.bytes_in)),
-            it.at_least(text::bytes(it.now.bytes_out)),
-            it.at_least(text::count(it.now.records_in)),
-            format!("{:.1}", it.now.errors()),
-            ago(app, it.last_write_ms),
-            it.retention(),
-            it.written_by(),
-            it.read_by(),
-        ]
-    };
+    if let Some(status) = app.model.topic_status(&topic.topic) {
+        cells.extend(figures(app, status).map(Cell::from));
+    }
     cells
-        .extend(app.model.topic_status(&topic.topic).into_iter().flat_map(figures).map(Cell::from));
-    cells
+}
+
+/// The columns from SIZE on.
+fn figures(app: &App, status: &TopicStatus) -> [String; 10] {
+    [
+        status.at_least(text::bytes(status.bytes as f64)),
+        status.at_least(text::count(status.records as f64)),
+        status.at_least(text::bytes(status.now.bytes_in)),
+        status.at_least(text::bytes(status.now.bytes_out)),
+        status.at_least(text::count(status.now.records_in)),
+        format!("{:.1}", status.now.errors()),
+        ago(app, status.last_write_ms),
+        status.retention(),
+        status.written_by(),
+        status.read_by(),
+    ]
 }
 
 pub(super) fn ago(app: &App, at: Option<TimestampMs>) -> String {

@@ -17,26 +17,31 @@ use crate::{
 pub(in crate::ui) fn draw(app: &App, object: &Object, canvas: &mut Canvas<'_>) {
     let title = object.command();
     let seen = app.model.why.as_ref();
-    let failed = seen.and_then(|seen| seen.failed.as_deref());
-    let Some((why, at)) = seen.and_then(|seen| seen.newest.as_ref()).filter(|_| failed.is_none())
-    else {
-        return said(canvas, &title, failed.unwrap_or("asking the nodes"));
+    if let Some(failed) = seen.and_then(|seen| seen.failed.as_deref()) {
+        return said(canvas, &title, failed);
+    }
+    let Some((why, at)) = seen.and_then(|seen| seen.newest.as_ref()) else {
+        return said(canvas, &title, "asking the nodes");
     };
     aged(app, *at, STALE_MS, canvas);
     let theme = canvas.theme;
     let width = canvas.width();
     let mut below = lines::above(canvas, &title, &cause(theme, &why.cause, width));
-    let evidence = why.evidence.iter().skip(app.link).flat_map(|line| {
-        let (lead, line) =
-            line.strip_prefix("  ").map_or(("- ", line.as_str()), |line| ("  - ", line));
-        paragraph(lead, line, theme.text(), width)
-    });
-    lines::put(&mut below.framed("Evidence"), &evidence.collect::<Vec<_>>());
+    let mut evidence = Vec::new();
+    for line in why.evidence.iter().skip(app.link) {
+        evidence.extend(match line.strip_prefix("  ") {
+            Some(indented) => paragraph("  - ", indented, theme.text(), width),
+            None => paragraph("- ", line, theme.text(), width),
+        });
+    }
+    lines::put(&mut below.framed("Evidence"), &evidence);
 }
 
 /// A sentence with its next step.
 pub(super) fn cause(theme: Theme, cause: &Finding, width: usize) -> Vec<Cell> {
     let mut all = paragraph("", &cause.message, theme.level(verdict::level(cause.severity)), width);
-    all.extend(cause.next.iter().flat_map(|next| paragraph("next: ", next, theme.text(), width)));
+    if let Some(next) = &cause.next {
+        all.extend(paragraph("next: ", next, theme.text(), width));
+    }
     all
 }
