@@ -75,7 +75,8 @@ impl Guard {
 
     /// Forbids changes until the next [`Self::unlock`].
     pub const fn shut(&mut self) {
-        (self.lock, self.shuts) = (Lock::Shut, true);
+        self.lock = Lock::Shut;
+        self.shuts = true;
     }
 
     /// Whether changes are forbidden at `now`.

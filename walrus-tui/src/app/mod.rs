@@ -277,8 +277,11 @@ impl App {
     pub fn set_target(&mut self, target: Target) {
         self.guard = Guard::new(target.is_production);
         self.target = target;
-        (self.model, self.past, self.tape) = (Model::default(), None, Tape::ring());
-        (self.dialog, self.records) = (None, None);
+        self.model = Model::default();
+        self.past = None;
+        self.tape = Tape::ring();
+        self.dialog = None;
+        self.records = None;
         self.now = self.clock;
         self.places = vec![Place::Screen(Screen::Overview)];
         self.lists = Lists::default();

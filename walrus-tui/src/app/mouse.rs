@@ -50,7 +50,8 @@ impl App {
             if listed.order == order {
                 listed.reversed = !listed.reversed;
             } else {
-                (listed.order, listed.reversed) = (order, false);
+                listed.order = order;
+                listed.reversed = false;
             }
         });
     }

@@ -108,7 +108,8 @@ impl App {
 
     pub(super) fn go(&mut self, screen: Screen) -> Vec<Effect> {
         self.places = vec![Place::Screen(screen)];
-        (self.typing, self.link) = (None, 0);
+        self.typing = None;
+        self.link = 0;
         self.look_up();
         self.relist();
         vec![self.ask()]
@@ -150,8 +151,10 @@ impl App {
     /// Opens a screen above the current one.
     pub fn open_place(&mut self, place: Place) -> Effect {
         self.link = 0;
-        (self.model.chain, self.model.group) = (None, None);
-        (self.model.topic, self.model.why) = (None, None);
+        self.model.chain = None;
+        self.model.group = None;
+        self.model.topic = None;
+        self.model.why = None;
         self.places.push(place);
         self.look_up();
         self.ask()

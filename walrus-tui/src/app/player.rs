@@ -158,9 +158,12 @@ impl Player {
         let left = self.left.iter().find(|left| start == Start::Left(left.at));
         if let Some(left) = left {
             *model = left.model.clone();
-            (self.at, self.known) = (Some(left.at), left.known.clone());
+            self.at = Some(left.at);
+            self.known = left.known.clone();
         } else if let Start::Whole(at) = start {
-            (*model, self.known, self.at) = (Model::default(), None, at);
+            *model = Model::default();
+            self.known = None;
+            self.at = at;
         }
     }
 

@@ -87,7 +87,8 @@ impl Records {
         match &mut self.page {
             Some(page) if is_older => {
                 drop(page.items.splice(0..0, read.items));
-                (page.from, page.begin) = (read.from, read.begin);
+                page.from = read.from;
+                page.begin = read.begin;
                 let rows = self.rows.len();
                 self.relist(chosen);
                 // Completes the step up that caused the read of older records.
@@ -179,7 +180,9 @@ impl App {
         self.readings += 1;
         let search = records.query.clone().map(|query| (query, None));
         if search.is_some() {
-            (records.page, records.rows, records.is_full) = (None, Vec::new(), false);
+            records.page = None;
+            records.rows = Vec::new();
+            records.is_full = false;
         }
         let reading = Reading { number: self.readings, of: records.of.clone(), before, search };
         records.reading = Some(reading.clone());

@@ -163,7 +163,8 @@ fn spaced(json: &[u8], indent_max: Option<usize>, lines_max: usize) -> Vec<u8> {
         }
         out.push(*byte);
         depth += usize::from(matches!(byte, b'{' | b'['));
-        (in_string, before) = (*byte == b'"', *byte);
+        in_string = *byte == b'"';
+        before = *byte;
     }
     out
 }

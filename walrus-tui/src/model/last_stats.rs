@@ -19,7 +19,8 @@ impl LastStats {
         for at in 0..snapshot.nodes.len() {
             if let Some((vitals, age_ms)) = self.exchange_one(&snapshot.nodes[at], now) {
                 let entry = &mut Arc::make_mut(snapshot).nodes[at];
-                (entry.vitals, entry.vitals_age_ms) = (Some(vitals), Some(age_ms));
+                entry.vitals = Some(vitals);
+                entry.vitals_age_ms = Some(age_ms);
             }
         }
         self.0.retain(|node, _| snapshot.nodes.iter().any(|entry| entry.node.node == *node));

@@ -241,9 +241,15 @@ impl Model {
 
     /// Drops all detail data.
     pub fn forget_beside(&mut self) {
-        (self.chain, self.groups, self.group, self.clients) = (None, None, None, None);
-        (self.playbooks, self.users) = (None, None);
-        (self.topics, self.topic, self.why) = (None, None, None);
+        self.chain = None;
+        self.groups = None;
+        self.group = None;
+        self.clients = None;
+        self.playbooks = None;
+        self.users = None;
+        self.topics = None;
+        self.topic = None;
+        self.why = None;
     }
 
     /// Applies events; `None` means that the node does not send events.

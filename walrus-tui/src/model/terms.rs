@@ -81,7 +81,8 @@ mod tests {
     #[test]
     fn the_past_that_is_told_later_stands_before_what_was_seen() {
         let mut snapshot = Simulated::new(1, Size { nodes: 3, partitions: 1 }).snapshot();
-        (snapshot.group.term, snapshot.at_ms) = (7, TimestampMs(900));
+        snapshot.group.term = 7;
+        snapshot.at_ms = TimestampMs(900);
         snapshot.group.leader = Some(NodeId(2));
         let mut terms = Terms::default();
         terms.snapshot(&snapshot);

@@ -223,7 +223,9 @@ impl Effects {
         let source = Box::new(Cluster::of(&chosen)?);
         let running = listen::start(source, self.settings.began)?;
         self.number += 1;
-        (self.wanted, self.access, self.reading) = (running.wanted, running.access, None);
+        self.wanted = running.wanted;
+        self.access = running.access;
+        self.reading = None;
         self.listen(running.told)?;
         app.set_target(Target::to(&chosen));
         self.ask(app);

@@ -147,7 +147,10 @@ pub fn run(
         is_dirty |= (!came && !app.is_held()) || says != has_said;
         if is_dirty && drawn.elapsed() >= gap {
             draw(&mut app, &mut screen)?;
-            (drawn, is_dirty, has_said, gap) = (Instant::now(), false, says, PICTURE_MIN);
+            drawn = Instant::now();
+            is_dirty = false;
+            has_said = says;
+            gap = PICTURE_MIN;
         }
     }
 }

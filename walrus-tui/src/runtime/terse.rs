@@ -143,7 +143,8 @@ impl Pen {
         self.blanks(out);
         if is_blank && look.modifier.difference(UNSEEN).is_empty() {
             // Of a space only the background is visible.
-            (look.ink, look.modifier) = (self.look.ink, self.look.modifier & UNSEEN);
+            look.ink = self.look.ink;
+            look.modifier = self.look.modifier & UNSEEN;
         }
         self.go(out, at);
         self.restyle(out, look);

@@ -411,7 +411,9 @@ async fn follow(asked: &mut Asked, began: Instant) -> Result<(), Unheard> {
         let began_asking = Instant::now();
         match asked.stay().await? {
             Ended::Failed => {
-                (silent, failures, first) = (0, 0, None);
+                silent = 0;
+                failures = 0;
+                first = None;
                 asked.asking = None;
                 // Limits the rate of reconnects to a node that accepts connections and fails at
                 // once.

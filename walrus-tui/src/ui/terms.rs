@@ -64,7 +64,8 @@ mod tests {
         let mut snapshot = Simulated::new(1, Size { nodes: 3, partitions: 1 }).snapshot();
         let mut terms = Terms::default();
         for (term, leader, at) in told {
-            (snapshot.group.term, snapshot.at_ms) = (*term, TimestampMs(at * 1_000));
+            snapshot.group.term = *term;
+            snapshot.at_ms = TimestampMs(at * 1_000);
             snapshot.group.leader = Some(walrus_types::NodeId(*leader));
             terms.snapshot(&snapshot);
         }

@@ -124,7 +124,8 @@ impl LinkSum {
     /// Adds other partitions of the topic.
     pub fn add(&mut self, state: LinkState, lag: Option<u64>, lag_ms: u64) {
         self.lag = self.lag.zip(lag).map(|(sum, more)| sum.saturating_add(more));
-        (self.state, self.lag_ms) = (self.state.max(state), self.lag_ms.max(lag_ms));
+        self.state = self.state.max(state);
+        self.lag_ms = self.lag_ms.max(lag_ms);
     }
 }
 

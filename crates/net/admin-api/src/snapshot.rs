@@ -121,7 +121,8 @@ impl Snapshot {
     /// Replaces the node stats by newer ones.
     #[must_use]
     pub fn with(mut self, newer: NodeStatsList) -> Self {
-        (self.answered_by, self.at_ms) = (newer.answered_by, newer.at_ms);
+        self.answered_by = newer.answered_by;
+        self.at_ms = newer.at_ms;
         self.health = newer.health;
         for one in newer.items {
             if let Some(entry) = self.nodes.iter_mut().find(|entry| entry.node.node == one.node) {
@@ -148,7 +149,8 @@ pub fn unshared<'a>(before: &'a Snapshot, now: &'a Snapshot) -> impl Iterator<It
         while let (Some(was), Some(is)) = (before.first(), now.first())
             && Arc::ptr_eq(was, is)
         {
-            (before, now) = (&before[1..], &now[1..]);
+            before = &before[1..];
+            now = &now[1..];
         }
         let order = match (before.first(), now.first()) {
             (None, None) => return None,
@@ -165,7 +167,8 @@ pub fn unshared<'a>(before: &'a Snapshot, now: &'a Snapshot) -> impl Iterator<It
 impl TopicEntry {
     /// Merges changed partitions; the others stay.
     fn take(&mut self, changed: Self) {
-        (self.replicas_target, self.keeps) = (changed.replicas_target, changed.keeps);
+        self.replicas_target = changed.replicas_target;
+        self.keeps = changed.keeps;
         for partition in changed.partitions {
             let of = |one: &PartitionEntry| one.partition.cmp(&partition.partition);
             match self.partitions.binary_search_by(of) {
@@ -254,7 +257,9 @@ impl NodeStatsList {
 
 fn in_short<'a>(nodes: impl Iterator<Item = &'a mut Option<NodeStats>>) {
     for vitals in nodes.flatten() {
-        (vitals.gc, vitals.busiest, vitals.status) = (None, None, None);
+        vitals.gc = None;
+        vitals.busiest = None;
+        vitals.status = None;
     }
 }
 

@@ -112,7 +112,8 @@ impl Recorder {
         self.before = Some(Arc::clone(now_told));
         self.is_lost = false;
         if kind == Kind::Whole {
-            (self.whole, self.after_whole) = (Some((now, body.len())), 0);
+            self.whole = Some((now, body.len()));
+            self.after_whole = 0;
         }
         self.record(kind, mark, now, body)
     }

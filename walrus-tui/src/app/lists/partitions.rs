@@ -27,7 +27,8 @@ pub(super) struct Made {
 /// Rebuilds the list if its inputs have changed.
 pub(super) fn refresh(listed: &mut Listed, model: &Model) {
     let Some(snapshot) = model.seen() else {
-        (listed.rows, listed.made) = (Vec::new(), None);
+        listed.rows = Vec::new();
+        listed.made = None;
         return;
     };
     let by_name = listed.order == 0 || listed.order > 3;
@@ -55,7 +56,8 @@ pub(super) fn refresh(listed: &mut Listed, model: &Model) {
     if made.reversed {
         rows.reverse();
     }
-    (listed.rows, listed.made) = (rows, Some(made));
+    listed.rows = rows;
+    listed.made = Some(made);
 }
 
 /// Finds the row of a partition.

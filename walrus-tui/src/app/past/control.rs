@@ -129,7 +129,8 @@ impl App {
         };
         past.speed = past.speed.times(way);
         if let Pace::Plays { since, from } = &mut past.pace {
-            (*since, *from) = (clock, now);
+            *since = clock;
+            *from = now;
         }
     }
 

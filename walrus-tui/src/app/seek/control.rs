@@ -96,7 +96,8 @@ impl App {
         if let Some(at) = self.tape.get(number).map(|record| record.at) {
             self.now = at;
             if let Some(Past { pace: Pace::Plays { since, from }, .. }) = &mut self.past {
-                (*since, *from) = (self.clock, at);
+                *since = self.clock;
+                *from = at;
             }
         }
         self.relist();

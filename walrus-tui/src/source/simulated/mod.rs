@@ -242,7 +242,8 @@ impl Simulated {
         if life.back_at_ms.is_some() {
             return;
         }
-        (life.back_at_ms, life.state) = (Some(back_at), NodeState::Fenced);
+        life.back_at_ms = Some(back_at);
+        life.state = NodeState::Fenced;
         self.version += 1;
         if self.controller == at {
             self.controller = self.another(at);

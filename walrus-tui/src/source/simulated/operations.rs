@@ -172,11 +172,13 @@ impl Simulated {
         self.version += 1;
         if let Wanted::Drain { node } | Wanted::Remove { node } = &plan.wanted {
             let life = &mut self.nodes[place(*node)];
-            (life.drains, life.state) = (true, NodeState::Draining);
+            life.drains = true;
+            life.state = NodeState::Draining;
         }
         if let Wanted::Undrain { node } = &plan.wanted {
             let life = &mut self.nodes[place(*node)];
-            (life.drains, life.state) = (false, NodeState::Active);
+            life.drains = false;
+            life.state = NodeState::Active;
         }
         let total = u64::try_from(left.len()).unwrap_or(u64::MAX).max(1);
         let told = Operation {
@@ -220,7 +222,8 @@ impl Simulated {
         let told = under.told.clone();
         if let Wanted::Drain { node } | Wanted::Remove { node } = under.wanted {
             let life = &mut self.nodes[place(node)];
-            (life.drains, life.state) = (false, NodeState::Active);
+            life.drains = false;
+            life.state = NodeState::Active;
         }
         self.version += 1;
         Ok(told)
@@ -258,7 +261,8 @@ impl Simulated {
             told.now = format!("{} to go", count(rest, "segment"));
             if rest == 0 {
                 told.state = OperationState::Done;
-                (told.ended_at_ms, told.left_ms) = (Some(now), None);
+                told.ended_at_ms = Some(now);
+                told.left_ms = None;
                 "done".clone_into(&mut told.now);
             }
         }
@@ -272,7 +276,8 @@ impl Simulated {
             }
             Wanted::Remove { node } => {
                 let life = &mut self.nodes[place(*node)];
-                (life.state, life.back_at_ms) = (NodeState::Removed, Some(u64::MAX));
+                life.state = NodeState::Removed;
+                life.back_at_ms = Some(u64::MAX);
                 self.changed.extend(0..self.logs.len());
                 if self.controller == place(*node) {
                     self.controller = self.another(place(*node));

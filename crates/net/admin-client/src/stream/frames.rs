@@ -74,7 +74,8 @@ impl Frames {
             // Reuses the line's buffer, because a message may be as long as the limit.
             let begin = if line.get(5) == Some(&b' ') { 6 } else { 5 };
             line.drain(..begin);
-            (self.frame.data, self.has_data) = (line, true);
+            self.frame.data = line;
+            self.has_data = true;
             return Ok(());
         }
         let (name, value) = line.split_at(colon.unwrap_or(line.len()));
