@@ -112,3 +112,47 @@ pub fn group_at_both(link: &str, group: &str) -> Finding {
     );
     warning(FindingCode::LinkGroupAtBoth, group, what).next("stop the members at one cluster")
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn code(partition: &LinkPartition) -> Option<FindingCode> {
+        of_partition("east", "orders", partition)?.known_code()
+    }
+
+    #[test]
+    fn a_problem_that_may_pass_is_a_finding_only_after_ten_seconds() {
+        use FindingCode::{LinkFailing, LinkSourceGone, LinkStale, LinkStopped};
+        for (state, failing_ms, expected) in [
+            (LinkState::Failing, 9_999, None),
+            (LinkState::Failing, 10_000, Some(LinkFailing)),
+            (LinkState::SourceGone, 0, None),
+            (LinkState::SourceRecreated, 10_000, Some(LinkSourceGone)),
+            (LinkState::Diverged, 0, Some(LinkStopped)),
+            (LinkState::Stale, 0, Some(LinkStale)),
+        ] {
+            let problem = Some("refused".to_owned());
+            let partition = LinkPartition { state, failing_ms, problem, ..Default::default() };
+            assert_eq!(code(&partition), expected, "{state:?} for {failing_ms} ms");
+        }
+    }
+
+    #[test]
+    fn a_link_is_behind_if_retention_overtakes_it_within_an_hour() {
+        for (lag_ms, overtaken_in_ms, catch_up_ms, is_behind) in [
+            (60_000, Some(600_000), None, true),
+            (60_000, Some(600_000), Some(600_001), true),
+            (60_000, Some(600_000), Some(600_000), false),
+            (60_000, Some(3_600_000), None, false),
+            (60_000, None, None, false),
+            (10_000, Some(600_000), None, false),
+        ] {
+            let state = LinkState::Copying;
+            let partition =
+                LinkPartition { state, lag_ms, overtaken_in_ms, catch_up_ms, ..Default::default() };
+            let expected = is_behind.then_some(FindingCode::LinkBehind);
+            assert_eq!(code(&partition), expected, "{partition:?}");
+        }
+    }
+}
