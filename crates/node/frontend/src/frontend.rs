@@ -514,7 +514,7 @@ impl ServesClients for Frontend {
     }
 
     fn has_queues(&self, id: TopicPartition) -> bool {
-        !self.shares.of(Some(id)).is_empty()
+        !self.shares.queues_of_partition(id).is_empty()
     }
 
     fn settle_queues(

@@ -1,8 +1,11 @@
-//! A queue at its leader, with the fetches that wait for it. It lasts as long as the leadership, so a
-//! roll changes nothing.
+//! A queue at its leader, with the fetches that wait for it.
+//!
+//! It lasts as long as the leadership, so a roll changes nothing. Each change of the queue raises
+//! its serial, and `task.rs` reports which serial the coordinator has committed.
 
 use std::{
     collections::VecDeque,
+    ops::Range,
     sync::{Arc, atomic::AtomicU64},
     time::Duration,
 };
@@ -14,69 +17,78 @@ use tokio::{
 };
 use walrus_broker::{
     Broker,
-    partition::{Partition, read::FetchFailure, registry::Unavailable},
+    partition::{Marks, Partition, read::FetchFailure, registry::Unavailable},
 };
 use walrus_queues::{Isolation, Now, Queue, Rules, Saved};
-use walrus_types::Offset;
+use walrus_types::{Offset, UptimeMs};
 
 use crate::codes::Refusal;
 
-/// After the wait for the holders, a planned move has this long until deliveries go on here.
+/// The time that a planned move of the leader has after the wait for acquired records. If it
+/// takes longer, deliveries continue here.
 const MOVE_MAX: Duration = Duration::from_secs(2);
+/// The assumed size of a record before the first read.
+const INITIAL_RECORD_BYTES: u64 = 1 << 10;
 
+/// The queue of one share group for one partition that this node leads.
 #[derive(Debug)]
-pub(crate) struct Live {
+pub(crate) struct LiveQueue {
     broker: Arc<Broker>,
     pub group: Arc<str>,
     pub partition: Arc<Partition>,
-    inner: Mutex<Inner>,
-    /// Tells its task of a new serial, another deadline, or the first fetch in line.
+    state: Mutex<State>,
+    /// Wakes the task of the queue for a new serial, a new deadline, or the first waiting fetch.
     pub changed: watch::Sender<()>,
-    pub progress: watch::Sender<Progress>,
-    /// The mean of the last read, which decides the size of the next one.
+    progress: watch::Sender<Progress>,
+    /// The mean size of a record in the last read, which decides the size of the next read.
     pub record_bytes: AtomicU64,
 }
 
+/// What the task of the queue has achieved.
 #[derive(Debug, Default)]
-pub(crate) struct Progress {
-    pub claim: Option<u64>,
-    /// The serial that the coordinator has committed.
-    pub saved: Option<u64>,
-    pub is_over: bool,
+struct Progress {
+    /// The number of the claim that the coordinator has granted.
+    claim: Option<u64>,
+    /// The serial that the coordinator has committed; `None` before the claim.
+    saved_serial: Option<u64>,
+    has_ended: bool,
     /// Why the claim or the last write has failed.
-    pub unsaved: Option<Refusal>,
+    save_failure: Option<Refusal>,
     /// Why dead letters are not written.
-    pub unwritten: Option<String>,
+    letters_failure: Option<String>,
 }
 
 #[derive(Debug)]
-struct Inner {
+struct State {
     /// `None` before the claim and after the end.
     queue: Option<Queue>,
-    /// With the version of the metadata that they are from.
-    rules: (u64, Rules),
-    /// Only the first is woken. When it leaves, the next one is.
+    rules: Rules,
+    /// The version of the metadata from which `rules` were read.
+    rules_version: u64,
+    /// The waiting fetches. Only the first is woken; when it leaves, the next one is.
     line: VecDeque<Arc<Notify>>,
+    /// No records are delivered before this time, because the leader is about to move.
     paused_until: Instant,
     used_at: Instant,
 }
 
-/// A fetch in the line of a queue.
-pub(crate) struct Place {
-    pub live: Arc<Live>,
-    news: Arc<Notify>,
+/// A fetch in the line of a queue. It leaves the line when it is dropped.
+pub(crate) struct WaitingFetch {
+    pub live: Arc<LiveQueue>,
+    wake: Arc<Notify>,
 }
 
-impl Live {
+impl LiveQueue {
     pub(super) fn new(
         broker: &Arc<Broker>,
         group: &Arc<str>,
         partition: Arc<Partition>,
     ) -> Arc<Self> {
         let now = Instant::now();
-        let inner = Inner {
+        let state = State {
             queue: None,
-            rules: Default::default(),
+            rules: Rules::default(),
+            rules_version: 0,
             line: VecDeque::new(),
             paused_until: now,
             used_at: now,
@@ -85,134 +97,225 @@ impl Live {
             broker: Arc::clone(broker),
             group: Arc::clone(group),
             partition,
-            inner: Mutex::new(inner),
+            state: Mutex::new(state),
             changed: watch::Sender::default(),
             progress: watch::Sender::default(),
-            record_bytes: AtomicU64::new(1 << 10),
+            record_bytes: AtomicU64::new(INITIAL_RECORD_BYTES),
         })
     }
 
-    /// Runs an event; `None` before the claim and after the end.
-    pub(crate) fn with<T>(&self, event: impl FnOnce(&mut Queue, &Now<'_>) -> T) -> Option<T> {
-        self.locked(|queue, now| Some(event(queue.as_mut()?, now)))
+    /// Runs an event on the queue. Returns `None` before the claim and after the end.
+    pub(crate) fn with_queue<T>(&self, event: impl FnOnce(&mut Queue, &Now<'_>) -> T) -> Option<T> {
+        self.run_event(|queue, now| Some(event(queue.as_mut()?, now)))
     }
 
-    fn locked<T>(
+    /// Runs an event under the lock, and wakes the task and the first fetch if they have work.
+    fn run_event<T>(
         &self,
         event: impl FnOnce(&mut Option<Queue>, &Now<'_>) -> Option<T>,
     ) -> Option<T> {
-        let Inner { queue, rules: (version, rules), line, paused_until, .. } =
-            &mut *self.inner.lock();
+        let mut guard = self.state.lock();
+        let state = &mut *guard;
         let marks = self.partition.marks();
         let metadata = self.broker.metadata();
-        let clock = self.broker.clock;
-        if *version != metadata.applied() {
-            (*version, *rules) =
-                (metadata.applied(), self.broker.settings.group(&self.group).queues);
+        if state.rules_version != metadata.applied() {
+            state.rules_version = metadata.applied();
+            state.rules = self.broker.settings.group(&self.group).queues;
         }
-        let start = metadata.partition(self.partition.id())?.log_start().max(marks.log_start);
-        let end = match rules.isolation {
-            _ if Instant::now() < *paused_until => Offset::ZERO,
-            Isolation::Committed => marks.last_stable,
-            Isolation::Uncommitted => marks.high_watermark,
-        };
+        let log_start = metadata.partition(self.partition.id())?.log_start().max(marks.log_start);
+        let readable = state.readable(log_start, &marks);
         let now = Now {
-            uptime: clock.uptime(),
-            wall: clock.now(),
-            rules,
-            readable: start..end.max(start),
+            uptime: self.broker.clock.uptime(),
+            wall: self.broker.clock.now(),
+            rules: &state.rules,
+            readable,
             epoch: marks.epoch,
         };
-        let outlook =
-            |queue: &Option<Queue>| queue.as_ref().map(|it| (it.serial(), it.deadline(&now)));
-        let before = outlook(queue);
-        let done = event(queue, &now);
-        if outlook(queue) != before {
+
+        let agenda_before = Agenda::of(state.queue.as_ref(), &now);
+        let result = event(&mut state.queue, &now);
+        if Agenda::of(state.queue.as_ref(), &now) != agenda_before {
             self.changed.send_replace(());
         }
-        if let (Some(first), Some(queue)) = (line.front(), queue)
+        if let Some(first_fetch) = state.line.front()
+            && let Some(queue) = &state.queue
             && !queue.wanted(&now).is_empty()
         {
-            first.notify_one();
+            first_fetch.notify_one();
         }
-        done
+        result
     }
 
-    /// The first write stores a cut, and the epoch of this leader.
-    pub(crate) fn load(&self, claim: u64, saved: &Saved) {
-        self.locked(|queue, now| Some(queue.insert(Queue::load(saved, now)).touch()));
-        self.progress.send_modify(|it| (it.claim, it.saved) = (Some(claim), Some(0)));
+    /// Starts from the state that the coordinator has returned with a claim.
+    pub(super) fn load(&self, claim: u64, saved: &Saved) {
+        self.run_event(|slot, now| {
+            let queue = slot.insert(Queue::load(saved, now));
+            // The first write stores the epoch of this leader, and a cut if there was one.
+            Some(queue.touch())
+        });
+        self.progress.send_modify(|progress| {
+            progress.claim = Some(claim);
+            progress.saved_serial = Some(0);
+        });
     }
 
+    /// Drops the state of the queue, and wakes everything that waits for it.
     pub(super) fn end(&self) {
-        let mut inner = self.inner.lock();
-        inner.queue = None;
-        for it in &inner.line {
-            it.notify_one();
+        let mut state = self.state.lock();
+        state.queue = None;
+        for fetch in &state.line {
+            fetch.notify_one();
         }
-        self.progress.send_modify(|it| it.is_over = true);
+        self.progress.send_modify(|progress| progress.has_ended = true);
     }
 
-    pub(crate) fn leads(&self) -> Result<(), FetchFailure> {
+    /// Fails unless this node still leads the partition and has its lease.
+    pub(crate) fn check_leadership(&self) -> Result<(), FetchFailure> {
         if self.broker.is_draining() || self.partition.is_closed() {
             return Err(Unavailable::NotLeader.into());
         }
         Ok(self.partition.check_lease()?)
     }
 
-    /// Waits until the coordinator has committed `serial`, or the claim for 0. False if the queue
-    /// ends before.
-    pub(crate) async fn saves(&self, serial: u64) -> bool {
-        self.inner.lock().used_at = Instant::now();
-        let mut progress = self.progress.subscribe();
-        progress
-            .wait_for(|it| it.is_over || it.saved >= Some(serial))
-            .await
-            .is_ok_and(|it| it.saved >= Some(serial))
+    /// Waits until the coordinator has committed `serial`; for 0, until it has granted the claim.
+    /// Returns false if the queue ends before that.
+    pub(crate) async fn wait_until_saved(&self, serial: u64) -> bool {
+        self.state.lock().used_at = Instant::now();
+        let is_saved = |progress: &Progress| progress.saved_serial >= Some(serial);
+        let mut updates = self.progress.subscribe();
+        let last = updates.wait_for(|progress| progress.has_ended || is_saved(progress)).await;
+        last.is_ok_and(|progress| is_saved(&progress))
     }
 
-    pub(crate) fn unused_for(&self) -> Duration {
-        let inner = self.inner.lock();
-        if inner.line.is_empty() { inner.used_at.elapsed() } else { Duration::ZERO }
+    pub(super) fn set_saved(&self, serial: u64) {
+        self.progress.send_modify(|progress| progress.saved_serial = Some(serial));
     }
 
-    pub(crate) fn waiting(&self) -> usize {
-        self.inner.lock().line.len()
+    /// The number of the claim, once the coordinator has granted one.
+    pub(super) fn claim(&self) -> Option<u64> {
+        self.progress.borrow().claim
     }
 
-    pub(crate) fn line_up(self: Arc<Self>, news: &Arc<Notify>) -> Place {
-        let mut inner = self.inner.lock();
-        inner.line.push_back(Arc::clone(news));
-        if inner.line.len() == 1 {
+    /// Why the claim or the last write has failed.
+    pub(crate) fn save_failure(&self) -> Option<Refusal> {
+        self.progress.borrow().save_failure.clone()
+    }
+
+    pub(super) fn set_save_failure(&self, failure: Option<Refusal>) {
+        self.update_silently(|progress| progress.save_failure = failure);
+    }
+
+    /// Why dead letters are not written.
+    pub(super) fn letters_failure(&self) -> Option<String> {
+        self.progress.borrow().letters_failure.clone()
+    }
+
+    pub(super) fn set_letters_failure(&self, failure: Option<String>) {
+        self.update_silently(|progress| progress.letters_failure = failure);
+    }
+
+    /// Changes a field that no request waits for, and therefore wakes none.
+    fn update_silently(&self, update: impl FnOnce(&mut Progress)) {
+        self.progress.send_if_modified(|progress| {
+            update(progress);
+            false
+        });
+    }
+
+    /// The time since a request has last used the queue. It is zero while a fetch waits.
+    pub(super) fn unused_for(&self) -> Duration {
+        let state = self.state.lock();
+        if state.line.is_empty() { state.used_at.elapsed() } else { Duration::ZERO }
+    }
+
+    pub(crate) fn waiting_fetches(&self) -> usize {
+        self.state.lock().line.len()
+    }
+
+    /// Puts a fetch at the end of the line. `wake` is notified when it is first and has records.
+    pub(crate) fn join_line(self: Arc<Self>, wake: &Arc<Notify>) -> WaitingFetch {
+        let mut state = self.state.lock();
+        state.line.push_back(Arc::clone(wake));
+        if state.line.len() == 1 {
+            // The task watches the log for new records only while a fetch waits.
             self.changed.send_replace(());
         }
-        drop(inner);
-        Place { live: self, news: Arc::clone(news) }
+        drop(state);
+        WaitingFetch { live: self, wake: Arc::clone(wake) }
     }
 
+    /// Pauses deliveries, and waits for up to `limit` until no member holds records and the queue
+    /// is saved. The next leader then delivers nothing twice.
     pub(super) async fn settle(&self, limit: Duration) {
-        self.inner.lock().paused_until = Instant::now() + limit + MOVE_MAX;
+        self.state.lock().paused_until = Instant::now() + limit + MOVE_MAX;
+        if timeout(limit, self.wait_until_settled()).await.is_err() {
+            tracing::info!(
+                group = &*self.group,
+                partition = %self.partition.id(),
+                "the leader moves while members hold records; these are delivered again"
+            );
+        }
+    }
+
+    async fn wait_until_settled(&self) {
         let mut changed = self.changed.subscribe();
-        let settled = async {
-            while self.with(|it, _| it.runs().iter().any(|run| run.holder().is_some()))? {
-                changed.changed().await.ok()?;
+        loop {
+            let Some(is_held) = self.with_queue(|queue, _| has_acquired_records(queue)) else {
+                return;
+            };
+            if !is_held {
+                break;
             }
-            Some(self.saves(self.with(|it, _| it.serial())?).await)
-        };
-        if timeout(limit, settled).await.is_err() {
-            tracing::info!(group = &*self.group, partition = %self.partition.id(), "the leader moves while members hold records; these are delivered again");
+            if changed.changed().await.is_err() {
+                return;
+            }
+        }
+        if let Some(serial) = self.with_queue(|queue, _| queue.serial()) {
+            self.wait_until_saved(serial).await;
         }
     }
 }
 
-impl Drop for Place {
-    fn drop(&mut self) {
-        let mut inner = self.live.inner.lock();
-        if let Some(at) = inner.line.iter().position(|it| Arc::ptr_eq(it, &self.news)) {
-            inner.line.remove(at);
+impl State {
+    /// The offsets that members may acquire. There are none during a pause.
+    fn readable(&self, log_start: Offset, marks: &Marks) -> Range<Offset> {
+        if Instant::now() < self.paused_until {
+            return log_start..log_start;
         }
-        inner.used_at = Instant::now();
-        drop(inner);
-        self.live.with(|_, _| ());
+        let end = match self.rules.isolation {
+            Isolation::Committed => marks.last_stable,
+            Isolation::Uncommitted => marks.high_watermark,
+        };
+        log_start..end.max(log_start)
+    }
+}
+
+/// What the task of a queue acts on. It is woken when an event changes this.
+#[derive(PartialEq)]
+struct Agenda {
+    serial: u64,
+    deadline: Option<UptimeMs>,
+}
+
+impl Agenda {
+    fn of(queue: Option<&Queue>, now: &Now<'_>) -> Option<Self> {
+        queue.map(|queue| Self { serial: queue.serial(), deadline: queue.deadline(now) })
+    }
+}
+
+fn has_acquired_records(queue: &Queue) -> bool {
+    queue.runs().iter().any(|run| run.holder().is_some())
+}
+
+impl Drop for WaitingFetch {
+    fn drop(&mut self) {
+        let mut state = self.live.state.lock();
+        if let Some(index) = state.line.iter().position(|wake| Arc::ptr_eq(wake, &self.wake)) {
+            state.line.remove(index);
+        }
+        state.used_at = Instant::now();
+        drop(state);
+        // An empty event wakes the next fetch in the line if records are left for it.
+        self.live.with_queue(|_, _| ());
     }
 }

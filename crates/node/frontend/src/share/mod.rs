@@ -1,5 +1,14 @@
-//! What a leader keeps for share groups: their queues and the sessions of their members. The requests
-//! are in `api/share/`, and `task.rs` keeps a queue in step with its coordinator.
+//! What a leader keeps for share groups: their queues and the sessions of their members.
+//!
+//! ```text
+//!  member ── ShareFetch, ShareAcknowledge ──> leader of the partition (live.rs, session.rs)
+//!                                               │ task.rs                │ letters.rs
+//!                                               ▼                        ▼
+//!                                 coordinator of the group     leader of the dead letter topic
+//! ```
+//!
+//! `walrus-queues` decides. The requests of clients are in `api/share/`. Those between nodes are
+//! declared in `peers.rs` and handled in `serve.rs`. The admin API uses `tools.rs`.
 
 mod letters;
 mod live;
@@ -18,8 +27,8 @@ use walrus_types::TopicPartition;
 use walrus_wire::kafka_protocol::error::ResponseError;
 
 pub(crate) use self::{
-    live::{Live, Place},
-    session::Session,
+    live::{LiveQueue, WaitingFetch},
+    session::{FIRST_EPOCH, Session, SessionId, SessionPartition},
 };
 pub use self::{
     serve::answer,
@@ -27,129 +36,176 @@ pub use self::{
 };
 use crate::{codes::Refusal, net::clients::Connection};
 
-/// Of one node.
+/// The most queues that one node serves.
 const QUEUES_MAX: usize = 20_000;
+/// The most share sessions that one node has.
 const SESSIONS_MAX: usize = 10_000;
 
-/// A group and a member.
-pub(crate) type Who = (Arc<str>, Arc<str>);
-/// A partition and a group.
-type QueueId = (TopicPartition, Arc<str>);
-
+/// The queues and the share sessions of this node.
 #[derive(Debug, Default)]
 pub(crate) struct Shares {
-    queues: Mutex<BTreeMap<QueueId, Arc<Live>>>,
-    sessions: Mutex<BTreeMap<Who, Arc<Session>>>,
+    queues: Mutex<BTreeMap<QueueId, Arc<LiveQueue>>>,
+    sessions: Mutex<BTreeMap<SessionId, Arc<Session>>>,
+}
+
+/// The partition comes first, so that the queues of a partition are neighbours in a map.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct QueueId {
+    partition: TopicPartition,
+    group: Arc<str>,
+}
+
+impl QueueId {
+    fn new(partition: TopicPartition, group: &Arc<str>) -> Self {
+        Self { partition, group: Arc::clone(group) }
+    }
+}
+
+/// The result of [`Shares::open`].
+enum Opened {
+    Existing(Arc<LiveQueue>),
+    /// The caller must start the task of this queue.
+    New(Arc<LiveQueue>),
 }
 
 impl Shares {
-    pub(crate) fn find(&self, group: &Arc<str>, id: TopicPartition) -> Option<Arc<Live>> {
-        self.queues
-            .lock()
-            .get(&(id, Arc::clone(group)))
-            .cloned()
-            .filter(|it| !it.partition.is_closed())
+    /// The queue of a group, unless it belongs to a leadership that has ended.
+    pub(crate) fn find(&self, group: &Arc<str>, id: TopicPartition) -> Option<Arc<LiveQueue>> {
+        let queues = self.queues.lock();
+        let live = queues.get(&QueueId::new(id, group))?;
+        if live.partition.is_closed() {
+            return None;
+        }
+        Some(Arc::clone(live))
     }
 
-    /// The queue, and whether it is new. Then the caller starts its task.
-    pub(crate) fn open(
+    /// Finds or creates the queue of a group. It replaces the queue of an earlier leadership.
+    fn open(
         &self,
         broker: &Arc<Broker>,
         group: &Arc<str>,
         partition: Arc<Partition>,
-    ) -> Result<(Arc<Live>, bool), Refusal> {
-        let mut all = self.queues.lock();
-        let key = (partition.id(), Arc::clone(group));
-        if let Some(known) = all.get(&key).filter(|it| Arc::ptr_eq(&it.partition, &partition)) {
-            return Ok((Arc::clone(known), false));
+    ) -> Result<Opened, Refusal> {
+        let mut queues = self.queues.lock();
+        let id = QueueId::new(partition.id(), group);
+        if let Some(live) = queues.get(&id)
+            && Arc::ptr_eq(&live.partition, &partition)
+        {
+            return Ok(Opened::Existing(Arc::clone(live)));
         }
-        if all.len() >= QUEUES_MAX {
+        if queues.len() >= QUEUES_MAX {
             return Err(Refusal::new(
                 ResponseError::PolicyViolation,
                 format!("the node serves {QUEUES_MAX} queues, the maximum: add nodes"),
             ));
         }
-        let live = Live::new(broker, group, partition);
-        all.insert(key, Arc::clone(&live));
-        Ok((live, true))
+        let live = LiveQueue::new(broker, group, partition);
+        queues.insert(id, Arc::clone(&live));
+        Ok(Opened::New(live))
     }
 
-    pub(crate) fn remove(&self, live: &Arc<Live>) {
-        let mut all = self.queues.lock();
-        let key = (live.partition.id(), Arc::clone(&live.group));
-        if all.get(&key).is_some_and(|it| Arc::ptr_eq(it, live)) {
-            all.remove(&key);
+    /// Ends a queue. If a queue of a later leadership has replaced it, that one stays.
+    fn remove(&self, live: &Arc<LiveQueue>) {
+        let mut queues = self.queues.lock();
+        let id = QueueId::new(live.partition.id(), &live.group);
+        if queues.get(&id).is_some_and(|current| Arc::ptr_eq(current, live)) {
+            queues.remove(&id);
         }
-        drop(all);
+        drop(queues);
         live.end();
     }
 
-    /// The queues of a partition, or all.
-    pub(crate) fn of(&self, id: Option<TopicPartition>) -> Vec<Arc<Live>> {
-        let all = self.queues.lock();
-        let Some(id) = id else { return all.values().cloned().collect() };
-        all.range((id, Arc::from(""))..)
-            .take_while(|(key, _)| key.0 == id)
-            .map(|(_, it)| Arc::clone(it))
+    /// The queues of all groups that read a partition.
+    pub(crate) fn queues_of_partition(&self, partition: TopicPartition) -> Vec<Arc<LiveQueue>> {
+        let queues = self.queues.lock();
+        let first = QueueId { partition, group: Arc::from("") };
+        queues
+            .range(first..)
+            .take_while(|(id, _)| id.partition == partition)
+            .map(|(_, live)| Arc::clone(live))
             .collect()
     }
 
-    pub(crate) async fn settle(&self, id: Option<TopicPartition>, limit: Duration) {
-        join_all(self.of(id).iter().map(|it| it.settle(limit))).await;
+    fn queues_of_group(&self, group: &Arc<str>) -> Vec<Arc<LiveQueue>> {
+        self.queues.lock().values().filter(|live| live.group == *group).cloned().collect()
     }
 
-    /// The session of a request. Epoch 0 replaces it, and leaves the member its records.
+    /// Prepares the queues of one partition, or of all for `None`, for a move of the leader.
+    /// Returns after `limit` at the latest.
+    pub(crate) async fn settle(&self, partition: Option<TopicPartition>, limit: Duration) {
+        let queues: Vec<_> = match partition {
+            Some(partition) => self.queues_of_partition(partition),
+            None => self.queues.lock().values().cloned().collect(),
+        };
+        join_all(queues.iter().map(|live| live.settle(limit))).await;
+    }
+
+    /// The session of a request with this epoch.
+    ///
+    /// [`FIRST_EPOCH`] replaces an earlier session of the member, which keeps its acquired records.
     pub(crate) fn session(
         &self,
-        who: Who,
+        id: SessionId,
         epoch: i32,
         connection: &Arc<Connection>,
     ) -> Result<Arc<Session>, Refusal> {
-        let mut all = self.sessions.lock();
-        if epoch != 0 {
-            let missing =
-                || Refusal::new(ResponseError::ShareSessionNotFound, "the share session has ended");
-            let session = all.get(&who).ok_or_else(missing)?;
-            return session.advance(epoch).map(|()| Arc::clone(session));
+        let mut sessions = self.sessions.lock();
+        if epoch != FIRST_EPOCH {
+            let Some(session) = sessions.get(&id) else {
+                let why = "the share session has ended";
+                return Err(Refusal::new(ResponseError::ShareSessionNotFound, why));
+            };
+            session.advance(epoch)?;
+            return Ok(Arc::clone(session));
         }
-        all.remove(&who).inspect(|old| old.close());
-        if all.len() >= SESSIONS_MAX {
+
+        if let Some(replaced) = sessions.remove(&id) {
+            replaced.close();
+        }
+        if sessions.len() >= SESSIONS_MAX {
             return Err(Refusal::new(
                 ResponseError::ShareSessionLimitReached,
                 format!("the node has {SESSIONS_MAX} share sessions, the maximum"),
             ));
         }
-        let session = Session::new(who.clone(), connection);
-        all.insert(who, Arc::clone(&session));
+        let session = Session::new(id.clone(), connection);
+        sessions.insert(id, Arc::clone(&session));
         Ok(session)
     }
 
+    /// Closes the sessions of a connection that has ended, and releases their records.
     pub(crate) fn disconnected(&self, connection: &Arc<Connection>) {
-        self.close(|session| Arc::ptr_eq(&session.connection, connection));
+        self.close_sessions(|session| Arc::ptr_eq(&session.connection, connection));
     }
 
-    /// Ends sessions, and releases the records of their members.
-    pub(crate) fn close(&self, is_meant: impl Fn(&Arc<Session>) -> bool) {
-        let mut ended = Vec::new();
-        self.sessions.lock().retain(|_, it| {
-            ended.extend(is_meant(it).then(|| Arc::clone(it)));
-            !is_meant(it)
+    /// Closes a session and releases its records, unless another session has replaced it.
+    pub(crate) fn close_session(&self, session: &Arc<Session>) {
+        self.close_sessions(|other| Arc::ptr_eq(other, session));
+    }
+
+    fn close_sessions(&self, should_close: impl Fn(&Arc<Session>) -> bool) {
+        let mut removed = Vec::new();
+        self.sessions.lock().retain(|_, session| {
+            let closes = should_close(session);
+            if closes {
+                removed.push(Arc::clone(session));
+            }
+            !closes
         });
-        for session in ended {
+        for session in removed {
             session.close();
-            let of_group: Vec<_> = self
-                .queues
-                .lock()
-                .values()
-                .filter(|it| it.group == session.group)
-                .cloned()
-                .collect();
-            for live in of_group {
-                if live.leads().is_ok() {
-                    live.with(|queue, now| queue.release_all(&session.member, now));
-                } else {
-                    live.with(|queue, _| queue.take_back(&session.member));
-                }
+            self.release_records(&session);
+        }
+    }
+
+    /// Makes the records that the member of a closed session holds available to other members.
+    fn release_records(&self, session: &Session) {
+        for live in self.queues_of_group(&session.group) {
+            if live.check_leadership().is_ok() {
+                live.with_queue(|queue, now| queue.release_all(&session.member, now));
+            } else {
+                // The member could not have acknowledged here, so the delivery does not count.
+                live.with_queue(|queue, _| queue.take_back(&session.member));
             }
         }
     }

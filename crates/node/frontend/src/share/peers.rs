@@ -1,7 +1,9 @@
-//! What leaders and coordinators send each other about queues. A node serves its own requests in the
-//! same way.
+//! The requests about queues that leaders and coordinators send each other.
+//!
+//! A node sends a request to itself in the same way. The handlers are in `serve.rs`. Fields are
+//! encoded by their position, so their order must stay.
 
-use std::{sync::Arc, time::Duration};
+use std::{ops::Range, sync::Arc, time::Duration};
 
 use serde::{Deserialize, Serialize};
 use walrus_admin_api::queue::Unfinished;
@@ -15,26 +17,36 @@ use walrus_wire::kafka_protocol::error::ResponseError;
 
 use crate::{Frontend, Refusal};
 
-pub(crate) const ANSWER_MAX: Duration = Duration::from_secs(5);
+/// The time that a node has to handle a request. The sender waits twice as long.
+pub(super) const HANDLER_TIME_MAX: Duration = Duration::from_secs(5);
 
 requests! {
     pub(crate) enum Message for Service::Queue {
-        Claim(ClaimQueue) -> Outcome<Option<(u64, Saved)>>,
+        Claim(ClaimQueue) -> Outcome<Option<Claim>>,
         Write(WriteQueue) -> Outcome<Option<Saved>>,
         Letters(AppendLetters) -> Outcome<()>,
-        Look(DescribeQueues) -> Outcome<Vec<Outcome<Seen>>>,
+        Describe(DescribeQueues) -> Outcome<Vec<Outcome<QueueReport>>>,
         Redeliver(RedeliverRecords) -> Outcome<()>,
     }
 }
 
-/// Asks the coordinator for the number of a new claim and for the queue, if that exists or `first`
-/// creates it.
+/// Asks the coordinator for a new claim on a queue, which voids all earlier claims. The response is
+/// `None` if the queue does not exist and the request has no initial state.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct ClaimQueue {
     pub group: Arc<str>,
     pub id: TopicPartition,
+    /// The epoch of the leader, by which the coordinator rejects a former leader.
     pub epoch: Epoch,
-    pub first: Option<Saved>,
+    /// The state with which the queue is created if it does not exist.
+    pub initial: Option<Saved>,
+}
+
+/// The permission to write a queue, with the state that the coordinator has.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Claim {
+    pub number: u64,
+    pub saved: Saved,
 }
 
 /// Asks the coordinator to store the state of a claimed queue.
@@ -58,7 +70,7 @@ pub(crate) struct AppendLetters {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct DescribeQueues {
     pub group: Arc<str>,
-    pub queues: Vec<Look>,
+    pub queues: Vec<QueueQuery>,
 }
 
 /// Asks a leader to deliver records of a queue again.
@@ -67,53 +79,65 @@ pub(crate) struct RedeliverRecords {
     pub group: Arc<str>,
     pub id: TopicPartition,
     pub offsets: Vec<Offset>,
+    /// Whether the records are finished ones, rather than ones that members hold.
     pub revives: bool,
 }
 
+/// One queue in [`DescribeQueues`].
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Look {
+pub(crate) struct QueueQuery {
     pub id: TopicPartition,
+    /// The claim that the coordinator has. The state of a leader with another claim is outdated.
     pub claim: Option<u64>,
-    /// Then the leader loads the queue, even if no member fetches.
+    /// Makes the leader load the queue, so that dead letters are written even if no member fetches.
     pub owes_letters: bool,
 }
 
+/// What a leader knows about a queue.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Seen {
-    pub log: std::ops::Range<Offset>,
+pub(crate) struct QueueReport {
+    /// The offsets from the start of the log to the high watermark.
+    pub log: Range<Offset>,
     /// `None` if the leader has not loaded the queue.
     pub unfinished: Option<Unfinished>,
-    pub unwritten: Option<String>,
+    /// Why dead letters are not written.
+    pub letters_failure: Option<String>,
 }
 
-/// An error is Kafka's code and a message.
-pub(crate) type Outcome<T> = Result<T, (i16, String)>;
+/// The response to a request.
+pub(crate) type Outcome<T> = Result<T, WireRefusal>;
 
-pub(crate) fn packed<T>(result: Result<T, Refusal>) -> Outcome<T> {
-    result.map_err(|why| (why.code.code(), why.message))
+/// A [`Refusal`] as it travels between nodes.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct WireRefusal {
+    /// Kafka's error code.
+    code: i16,
+    message: String,
 }
 
-pub(crate) fn unpacked<T>(outcome: Outcome<T>) -> Result<T, Refusal> {
-    outcome.map_err(|(code, why)| {
-        Refusal::new(
-            ResponseError::try_from_code(code).unwrap_or(ResponseError::UnknownServerError),
-            why,
-        )
-    })
+impl From<Refusal> for WireRefusal {
+    fn from(why: Refusal) -> Self {
+        Self { code: why.code.code(), message: why.message }
+    }
 }
 
-/// The request may have been carried out.
-pub(crate) fn unknown(why: impl ToString) -> Refusal {
+impl From<WireRefusal> for Refusal {
+    fn from(why: WireRefusal) -> Self {
+        let code = ResponseError::try_from_code(why.code);
+        Self::new(code.unwrap_or(ResponseError::UnknownServerError), why.message)
+    }
+}
+
+/// The error for a request that may or may not have been carried out.
+pub(crate) fn outcome_unknown(why: impl ToString) -> Refusal {
     Refusal::new(ResponseError::RequestTimedOut, why.to_string())
 }
 
-pub(crate) fn leader(frontend: &Frontend, id: TopicPartition) -> Result<NodeId, Refusal> {
-    frontend
-        .broker
-        .metadata()
-        .partition(id)
-        .map(|it| it.open().leader.node)
-        .ok_or_else(Refusal::unknown_topic)
+/// The leader of a partition according to the metadata of this node.
+pub(crate) fn leader_of(frontend: &Frontend, id: TopicPartition) -> Result<NodeId, Refusal> {
+    let metadata = frontend.broker.metadata();
+    let chain = metadata.partition(id).ok_or_else(Refusal::unknown_topic)?;
+    Ok(chain.open().leader.node)
 }
 
 /// Asks one node, which may be this one.
@@ -125,24 +149,31 @@ pub(crate) async fn ask<T, R: Request<Response = Outcome<T>>>(
     let response = if node == frontend.broker.identity.node {
         super::answer(frontend, &ask::encode(request)).await.decode::<R>(node)
     } else {
-        ask::node(&frontend.broker, node, request, 2 * ANSWER_MAX).await
+        ask::node(&frontend.broker, node, request, 2 * HANDLER_TIME_MAX).await
     };
-    unpacked(response.map_err(unknown)?)
+    let outcome = response.map_err(outcome_unknown)?;
+    outcome.map_err(Refusal::from)
 }
 
-/// Gives up when the group gets another coordinator.
+/// Asks the coordinator of a group. Gives up when the group gets another coordinator.
 pub(crate) async fn ask_coordinator<T, R: Request<Response = Outcome<T>>>(
     frontend: &Arc<Frontend>,
     group: &str,
     request: R,
 ) -> Result<T, Refusal> {
     let coordinator = || frontend.groups.known_coordinator(&frontend.broker, group);
-    let mut views = frontend.broker.raft.watch();
-    let node = coordinator().ok_or_else(|| unknown("the group has no coordinator"))?;
-    let moved = async { while views.changed().await.is_ok() && coordinator() == Some(node) {} };
+    let mut metadata_updates = frontend.broker.raft.watch();
+    let node = coordinator().ok_or_else(|| outcome_unknown("the group has no coordinator"))?;
+    let coordinator_changed = async {
+        while metadata_updates.changed().await.is_ok() {
+            if coordinator() != Some(node) {
+                return;
+            }
+        }
+    };
     tokio::select! {
-        answer = ask(frontend, node, request) => answer,
-        () = moved => Err(unknown("the coordinator of the group has changed")),
+        response = ask(frontend, node, request) => response,
+        () = coordinator_changed => Err(outcome_unknown("the coordinator of the group has changed")),
     }
 }
 
@@ -159,7 +190,7 @@ mod tests {
         let id_bytes = [&[16][..], &[7; 16], &[2]].concat();
         let group = || Arc::from("g");
 
-        let claim = ClaimQueue { group: group(), id, epoch: Epoch(3), first: None };
+        let claim = ClaimQueue { group: group(), id, epoch: Epoch(3), initial: None };
         assert_eq!(ask::encode(claim), [&b"\x00\x01g"[..], &id_bytes, &[6, 0]].concat());
 
         let letters = AppendLetters { id, batch: vec![8, 9] };

@@ -1,4 +1,4 @@
-//! Carries out the messages of `peers.rs`.
+//! Handles the requests of `peers.rs`, at the coordinator of a group or the leader of a partition.
 
 use std::sync::Arc;
 
@@ -14,8 +14,8 @@ use walrus_types::{TopicPartition, batch};
 
 use super::{
     peers::{
-        ANSWER_MAX, AppendLetters, ClaimQueue, DescribeQueues, Look, Message, Outcome,
-        RedeliverRecords, Seen, WriteQueue, packed, unknown,
+        AppendLetters, Claim, ClaimQueue, DescribeQueues, HANDLER_TIME_MAX, Message, Outcome,
+        QueueQuery, QueueReport, RedeliverRecords, WireRefusal, WriteQueue, outcome_unknown,
     },
     task, tools,
 };
@@ -30,11 +30,11 @@ pub fn answer<'a>(frontend: &'a Arc<Frontend>, request: &'a [u8]) -> BoxFuture<'
         match Service::Queue.decode(request) {
             Ok(Message::Claim(request)) => serve(frontend, request, claim).await,
             Ok(Message::Write(request)) => serve(frontend, request, write).await,
-            Ok(Message::Letters(request)) => serve(frontend, request, append).await,
-            Ok(Message::Look(request)) => serve(frontend, request, describe).await,
+            Ok(Message::Letters(request)) => serve(frontend, request, append_letters).await,
+            Ok(Message::Describe(request)) => serve(frontend, request, describe).await,
             Ok(Message::Redeliver(request)) => serve(frontend, request, redeliver).await,
             // An error has the same bytes in the response to every request.
-            Err(why) => Reply::of::<WriteQueue>(&packed(Err(Refusal::invalid(why.to_string())))),
+            Err(why) => Reply::of::<WriteQueue>(&Err(Refusal::invalid(why.to_string()).into())),
         }
     })
 }
@@ -49,108 +49,113 @@ where
     R: Request<Response = Outcome<T>>,
     Work: Future<Output = Result<T, Refusal>>,
 {
-    let late = |_elapsed| Err(unknown("the request timed out, and may still take effect"));
-    let result = timeout(ANSWER_MAX, handler(frontend, request)).await.unwrap_or_else(late);
-    Reply::of::<R>(&packed(result))
+    let result = match timeout(HANDLER_TIME_MAX, handler(frontend, request)).await {
+        Ok(result) => result,
+        Err(_elapsed) => Err(outcome_unknown("the request timed out, and may still take effect")),
+    };
+    Reply::of::<R>(&result.map_err(WireRefusal::from))
 }
 
-/// At the coordinator. Returns when the change is committed.
-pub(crate) async fn change(
-    frontend: &Frontend,
-    group: &str,
-    change: QueueChange,
-) -> Result<Option<Saved>, Refusal> {
-    match coordinator::ask(frontend, group, |it, waiter, at, out| {
-        it.change_queues(group, change, waiter, at, out);
-    })
-    .await?
-    {
-        Answer::Queues(done) => done.map_err(|why| Refusal::from(&why)),
-        _ => Err(unexpected()),
-    }
-}
-
-async fn claim(
-    frontend: &Arc<Frontend>,
-    request: ClaimQueue,
-) -> Result<Option<(u64, Saved)>, Refusal> {
-    let ClaimQueue { group, id, epoch, first } = request;
-    let topic = frontend
-        .broker
-        .topic_by_id(id.topic)
-        .ok_or_else(Refusal::unknown_topic_id)?
-        .topic
-        .name
-        .to_string();
+async fn claim(frontend: &Arc<Frontend>, request: ClaimQueue) -> Result<Option<Claim>, Refusal> {
+    let ClaimQueue { group, id, epoch, initial } = request;
+    let view = frontend.broker.topic_by_id(id.topic).ok_or_else(Refusal::unknown_topic_id)?;
+    let topic = view.topic.name.to_string();
     let number = rand::random();
-    let claim = QueueChange::Claim { id, topic, number, epoch, first };
-    Ok(change(frontend, &group, claim).await?.map(|saved| (number, saved)))
+    let change = QueueChange::Claim { id, topic, number, epoch, first: initial };
+    let saved = change_queues(frontend, &group, change).await?;
+    Ok(saved.map(|saved| Claim { number, saved }))
 }
 
 async fn write(frontend: &Arc<Frontend>, request: WriteQueue) -> Result<Option<Saved>, Refusal> {
     let WriteQueue { group, id, claim, serial, saved } = request;
-    change(frontend, &group, QueueChange::Write { id, claim, serial, saved }).await
+    change_queues(frontend, &group, QueueChange::Write { id, claim, serial, saved }).await
 }
 
-pub(crate) async fn led(
+/// Changes the queues of a group that this node coordinates. Returns when that is committed.
+pub(crate) async fn change_queues(
     frontend: &Frontend,
-    id: TopicPartition,
-) -> Result<Arc<Partition>, Refusal> {
-    let topic = frontend.broker.topic_by_id(id.topic).ok_or_else(Refusal::unknown_topic_id)?;
-    frontend.broker.leased(&topic, id.partition.0).await.map_err(|why| Refusal::from(&why))
+    group: &str,
+    change: QueueChange,
+) -> Result<Option<Saved>, Refusal> {
+    let answer = coordinator::ask(frontend, group, |coordinator, waiter, at, effects| {
+        coordinator.change_queues(group, change, waiter, at, effects);
+    });
+    let Answer::Queues(result) = answer.await? else { return Err(unexpected()) };
+    result.map_err(|why| Refusal::from(&why))
 }
 
-async fn append(frontend: &Arc<Frontend>, request: AppendLetters) -> Result<(), Refusal> {
+/// Returns when all in-sync replicas have the batch.
+async fn append_letters(frontend: &Arc<Frontend>, request: AppendLetters) -> Result<(), Refusal> {
     let bytes = request.batch.as_slice();
     let header = batch::check(bytes).map_err(|why| Refusal::invalid(why.to_string()))?;
-    let partition = led(frontend, request.id).await?;
+    let partition = led_partition(frontend, request.id).await?;
     partition.open_segment().room().await;
     let batch = Prepared { header, bytes: bytes.into(), stamped: false };
-    partition
-        .append(batch, Acks::All, frontend.broker.clock.uptime())
-        .outcome()
-        .await
-        .map(drop)
-        .map_err(unknown)
+    let receipt = partition.append(batch, Acks::All, frontend.broker.clock.uptime());
+    receipt.outcome().await.map_err(outcome_unknown)?;
+    Ok(())
 }
 
 async fn describe(
     frontend: &Arc<Frontend>,
     request: DescribeQueues,
-) -> Result<Vec<Outcome<Seen>>, Refusal> {
-    let each = request.queues.iter().map(|queue| look(frontend, &request.group, queue));
-    Ok(join_all(each).await.into_iter().map(packed).collect())
+) -> Result<Vec<Outcome<QueueReport>>, Refusal> {
+    let queries = request.queues.iter();
+    let reports = join_all(queries.map(|query| describe_queue(frontend, &request.group, query)));
+    Ok(reports.await.into_iter().map(|report| report.map_err(WireRefusal::from)).collect())
 }
 
-async fn look(frontend: &Arc<Frontend>, group: &Arc<str>, look: &Look) -> Result<Seen, Refusal> {
-    let partition = led(frontend, look.id).await?;
+async fn describe_queue(
+    frontend: &Arc<Frontend>,
+    group: &Arc<str>,
+    query: &QueueQuery,
+) -> Result<QueueReport, Refusal> {
+    let partition = led_partition(frontend, query.id).await?;
     let marks = partition.marks();
-    let mut seen =
-        Seen { log: marks.log_start..marks.high_watermark, unfinished: None, unwritten: None };
-    let live = if look.owes_letters {
+    let mut report = QueueReport {
+        log: marks.log_start..marks.high_watermark,
+        unfinished: None,
+        letters_failure: None,
+    };
+    let live = if query.owes_letters {
         Some(task::open(frontend, group, partition)?)
     } else {
-        frontend.shares.find(group, look.id)
+        frontend.shares.find(group, query.id)
     };
-    let Some(live) = live else { return Ok(seen) };
-    if live.progress.borrow().claim == look.claim {
-        seen.unfinished = live.with(|queue, now| tools::unfinished(queue, now));
-        seen.unwritten = live.progress.borrow().unwritten.clone();
-    } else {
-        // If it was reset, this write ends it.
-        live.with(|queue, _| queue.touch());
+    let Some(live) = live else { return Ok(report) };
+    if live.claim() != query.claim {
+        // The queue may have been reset. Then the coordinator rejects this write, which ends it.
+        live.with_queue(|queue, _| queue.touch());
+        return Ok(report);
     }
-    Ok(seen)
+    report.unfinished = live.with_queue(|queue, now| tools::unfinished(queue, now));
+    report.letters_failure = live.letters_failure();
+    Ok(report)
 }
 
+/// Returns when the coordinator has committed the change.
 async fn redeliver(frontend: &Arc<Frontend>, request: RedeliverRecords) -> Result<(), Refusal> {
     let RedeliverRecords { group, id, offsets, revives } = request;
-    let live = task::open(frontend, &group, led(frontend, id).await?)?;
-    live.saves(0).await;
-    let serial =
-        live.with(|queue, now| queue.redeliver(&offsets, revives, now).map(|()| queue.serial()));
-    match serial.transpose()? {
-        Some(serial) if live.saves(serial).await => Ok(()),
-        _ => Err(unknown("the leader has changed or the group was reset meanwhile")),
+    let queue_ended = || outcome_unknown("the leader has changed or the group was reset meanwhile");
+    let partition = led_partition(frontend, id).await?;
+    let live = task::open(frontend, &group, partition)?;
+    // If the queue ends before it is loaded, the next step finds no queue.
+    live.wait_until_saved(0).await;
+    let redelivered = live
+        .with_queue(|queue, now| queue.redeliver(&offsets, revives, now).map(|()| queue.serial()))
+        .ok_or_else(queue_ended)?;
+    let serial = redelivered?;
+    if !live.wait_until_saved(serial).await {
+        return Err(queue_ended());
     }
+    Ok(())
+}
+
+/// The partition, if this node leads it and has its lease.
+pub(crate) async fn led_partition(
+    frontend: &Frontend,
+    id: TopicPartition,
+) -> Result<Arc<Partition>, Refusal> {
+    let topic = frontend.broker.topic_by_id(id.topic).ok_or_else(Refusal::unknown_topic_id)?;
+    frontend.broker.leased(&topic, id.partition.0).await.map_err(|why| Refusal::from(&why))
 }

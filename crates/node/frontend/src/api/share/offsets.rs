@@ -5,14 +5,23 @@ use std::{
     sync::Arc,
 };
 
+use walrus_admin_api::queue::QueueStatus;
+use walrus_broker::TopicView;
 use walrus_groups::{QueueChange, records::StoredQueue};
-use walrus_metadata::journal::{Subject, Value};
+use walrus_metadata::{
+    Metadata,
+    journal::{Subject, Value},
+};
 use walrus_queues::{Saved, Stored};
-use walrus_types::{Offset, PartitionIndex, TopicPartition};
+use walrus_types::{Offset, PartitionIndex, TopicId, TopicPartition};
 use walrus_wire::{
     kafka_protocol::messages::{
         AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse,
         DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse,
+        alter_share_group_offsets_request::{
+            AlterShareGroupOffsetsRequestPartition as PartitionToAlter,
+            AlterShareGroupOffsetsRequestTopic as TopicToAlter,
+        },
         alter_share_group_offsets_response::{
             AlterShareGroupOffsetsResponsePartition as AlteredPartition,
             AlterShareGroupOffsetsResponseTopic as AlteredTopic,
@@ -25,7 +34,6 @@ use walrus_wire::{
     },
 };
 
-use crate::share::{serve, statuses};
 use crate::{
     Frontend, Refusal,
     api::{
@@ -33,30 +41,26 @@ use crate::{
         groups::{convert::code, coordinator, journal},
     },
     net::{client::Client, replies::Reply},
+    share::{serve, statuses},
 };
 
-/// That one request describes.
+/// The most partitions that one request describes, in all its groups.
 const PARTITIONS_MAX: usize = 200_000;
 
-/// As in Kafka, a missing group has none.
-async fn queues(
-    frontend: &Frontend,
-    head: &Head,
-    group: &str,
-) -> Result<BTreeMap<TopicPartition, StoredQueue>, Refusal> {
-    coordinator::look(frontend, head, group, |it| Ok(it.queues(group).cloned().unwrap_or_default()))
-        .await
-}
+/// The queues of one group, as its coordinator stores them.
+type Queues = BTreeMap<TopicPartition, StoredQueue>;
 
+/// Handles DescribeShareGroupOffsets.
 pub(crate) async fn describe(
     frontend: &Arc<Frontend>,
     head: Head,
     request: DescribeOffsetsRequest,
 ) -> Reply {
     let mut groups = Vec::new();
-    let mut room = PARTITIONS_MAX;
+    let mut partitions_left = PARTITIONS_MAX;
     for WantedGroup { group, topics } in request.groups {
-        groups.push(match of_group(frontend, &head, &group, topics, &mut room).await {
+        let result = describe_group(frontend, &head, &group, topics, &mut partitions_left).await;
+        groups.push(match result {
             Ok(topics) => GroupOffsets { group, topics, ..GroupOffsets::default() },
             Err(why) => GroupOffsets {
                 group,
@@ -69,153 +73,181 @@ pub(crate) async fn describe(
     head.ready(&DescribeOffsetsResponse { throttle_time_ms: 0, groups })
 }
 
-async fn of_group(
+/// Describes the wanted topics of a group, or for `None` all that the client may see.
+async fn describe_group(
     frontend: &Arc<Frontend>,
     head: &Head,
     group: &str,
     wanted: Option<Vec<WantedTopic>>,
-    room: &mut usize,
+    partitions_left: &mut usize,
 ) -> Result<Vec<TopicOffsets>, Refusal> {
-    let queues = queues(frontend, head, group).await?;
-    let count = queues.len() + wanted.iter().flatten().map(|it| it.partitions.len()).sum::<usize>();
-    *room = room.checked_sub(count).ok_or_else(|| {
-        Refusal::invalid(format!("a request describes {PARTITIONS_MAX} partitions at most"))
-    })?;
+    let queues = stored_queues(frontend, head, group).await?;
+    let named: usize = wanted.iter().flatten().map(|topic| topic.partitions.len()).sum();
+    let Some(left) = partitions_left.checked_sub(queues.len() + named) else {
+        let why = format!("a request describes {PARTITIONS_MAX} partitions at most");
+        return Err(Refusal::invalid(why));
+    };
+    *partitions_left = left;
+
     let statuses = statuses(frontend, group, &queues).await;
     let metadata = frontend.broker.metadata();
-    let wanted = wanted.unwrap_or_else(|| {
-        let mut all: BTreeMap<String, Vec<i32>> = BTreeMap::new();
-        for (id, queue) in queues.iter().filter(|(id, it)| {
-            metadata.topic(id.topic).is_some() && head.access.sees_topic(&it.topic)
-        }) {
-            all.entry(queue.topic.clone()).or_default().push(id.partition.0);
-        }
-        all.into_iter().map(|(name, partitions)| WantedTopic { name, partitions }).collect()
-    });
-    let topics = wanted.into_iter().map(|WantedTopic { name, partitions }| {
-        let allowed = head.access.topic(&name);
-        let topic = metadata
-            .topic_named(&name)
-            .filter(|_| allowed.is_ok())
-            .map(|it| it.id)
-            .unwrap_or_default();
-        let partitions = partitions.into_iter().map(|index| {
-            let id = TopicPartition { topic, partition: PartitionIndex(index) };
-            PartitionOffset {
-                index,
-                start: queues.get(&id).map_or(Offset(-1), |it| it.stored.saved.start()),
-                leader_epoch: metadata.partition(id).map_or(-1, |it| it.leader_epoch().0),
-                lag: statuses
-                    .get(&id)
-                    .and_then(|it| it.as_ref().ok())
-                    .map_or(-1, |it| it.lag.cast_signed()),
-                error_code: code(&allowed),
-                error_message: None,
-            }
-        });
-        TopicOffsets { partitions: partitions.collect(), name, id: topic }
-    });
-    Ok(topics.collect())
+    let view = GroupView { head, metadata: &metadata, queues, statuses };
+    let wanted = wanted.unwrap_or_else(|| view.visible_topics());
+    Ok(wanted.into_iter().map(|topic| view.describe_topic(topic)).collect())
 }
 
+/// The queues of a group, as one client may see them.
+struct GroupView<'a> {
+    head: &'a Head,
+    metadata: &'a Metadata,
+    queues: Queues,
+    statuses: BTreeMap<TopicPartition, Result<QueueStatus, Refusal>>,
+}
+
+impl GroupView<'_> {
+    /// The partitions that have a queue, in the topics that exist and that the client may see.
+    fn visible_topics(&self) -> Vec<WantedTopic> {
+        let mut by_name: BTreeMap<String, Vec<i32>> = BTreeMap::new();
+        for (id, queue) in &self.queues {
+            if self.metadata.topic(id.topic).is_some() && self.head.access.sees_topic(&queue.topic)
+            {
+                by_name.entry(queue.topic.clone()).or_default().push(id.partition.0);
+            }
+        }
+        by_name.into_iter().map(|(name, partitions)| WantedTopic { name, partitions }).collect()
+    }
+
+    fn describe_topic(&self, wanted: WantedTopic) -> TopicOffsets {
+        let WantedTopic { name, partitions } = wanted;
+        let permission = self.head.access.topic(&name);
+        // No topic has the default id, so a client without permission learns nothing.
+        let topic = match self.metadata.topic_named(&name) {
+            Some(topic) if permission.is_ok() => topic.id,
+            _ => TopicId::default(),
+        };
+        let partitions = partitions.into_iter().map(|index| {
+            let id = TopicPartition { topic, partition: PartitionIndex(index) };
+            self.describe_partition(id, code(&permission))
+        });
+        TopicOffsets { partitions: partitions.collect(), name, id: topic }
+    }
+
+    /// The protocol has -1 for each value that is not known.
+    fn describe_partition(&self, id: TopicPartition, error_code: i16) -> PartitionOffset {
+        let lag = match self.statuses.get(&id) {
+            Some(Ok(status)) => status.lag.cast_signed(),
+            Some(Err(_)) | None => -1,
+        };
+        PartitionOffset {
+            index: id.partition.0,
+            start: self.queues.get(&id).map_or(Offset(-1), |queue| queue.stored.saved.start()),
+            leader_epoch: self.metadata.partition(id).map_or(-1, |chain| chain.leader_epoch().0),
+            lag,
+            error_code,
+            error_message: None,
+        }
+    }
+}
+
+/// Handles AlterShareGroupOffsets. The valid partitions are reset together, or not at all.
 pub(crate) async fn alter(
     frontend: &Frontend,
     client: &Client,
     head: Head,
     request: AlterShareGroupOffsetsRequest,
 ) -> Reply {
-    let mut new = BTreeMap::new();
-    let mut response = AlterShareGroupOffsetsResponse::default();
+    let mut new_queues = Queues::new();
+    let mut topics = Vec::new();
     for topic in request.topics {
-        let view = frontend.topic_for(&head.access, &topic.topic_name);
-        let partitions = topic.partitions.iter().map(|it| {
-            let done = view.clone().and_then(|view| {
-                let id = TopicPartition {
-                    topic: view.id(),
-                    partition: PartitionIndex(it.partition_index),
-                };
-                let epoch = view
-                    .topic
-                    .partition(id.partition)
-                    .ok_or_else(Refusal::unknown_topic)?
-                    .open()
-                    .key
-                    .epoch;
-                if it.start_offset < 0 {
-                    return Err(Refusal::invalid("the start offset is negative"));
-                }
-                let stored = Stored::unclaimed(Saved::starting(
-                    Offset(it.start_offset),
-                    epoch,
-                    frontend.broker.clock.now(),
-                ));
-                new.insert(id, StoredQueue { topic: view.topic.name.to_string(), stored });
-                Ok(())
-            });
-            AlteredPartition::default()
-                .with_partition_index(it.partition_index)
-                .with_error_code(code(&done))
-                .with_error_message(done.err().and_then(|it| it.words()))
-        });
-        let altered = AlteredTopic::default()
-            .with_partitions(partitions.collect())
-            .with_topic_name(topic.topic_name);
-        response
-            .responses
-            .push(altered.with_topic_id(view.map(|it| it.id().0).unwrap_or_default()));
+        topics.push(plan_topic_reset(frontend, &head, topic, &mut new_queues));
     }
-    match change(
-        frontend,
-        client,
-        &head,
-        &request.group_id,
-        QueueChange::Reset(new.into_iter().collect()),
-    )
-    .await
-    {
-        Ok(()) => head.ready(&response),
-        Err(why) => head.ready(
-            &response
-                .with_responses(Vec::new())
-                .with_error_code(why.code.code())
-                .with_error_message(why.words()),
-        ),
-    }
+    let change = QueueChange::Reset(new_queues.into_iter().collect());
+    let response = AlterShareGroupOffsetsResponse::default();
+    let response = match apply(frontend, client, &head, &request.group_id, change).await {
+        Ok(()) => response.with_responses(topics),
+        Err(why) => response.with_error_code(why.code.code()).with_error_message(why.words()),
+    };
+    head.ready(&response)
 }
 
+/// Adds the valid partitions of a topic to `new_queues`. Returns its part of the response.
+fn plan_topic_reset(
+    frontend: &Frontend,
+    head: &Head,
+    topic: TopicToAlter,
+    new_queues: &mut Queues,
+) -> AlteredTopic {
+    let view = frontend.topic_for(&head.access, &topic.topic_name);
+    let mut partitions = Vec::new();
+    for partition in &topic.partitions {
+        let result = match &view {
+            Ok(view) => plan_partition_reset(frontend, view, partition, new_queues),
+            Err(why) => Err(why.clone()),
+        };
+        let altered = AlteredPartition::default()
+            .with_partition_index(partition.partition_index)
+            .with_error_code(code(&result))
+            .with_error_message(result.err().and_then(|why| why.words()));
+        partitions.push(altered);
+    }
+    AlteredTopic::default()
+        .with_partitions(partitions)
+        .with_topic_name(topic.topic_name)
+        .with_topic_id(view.map(|view| view.id().0).unwrap_or_default())
+}
+
+/// Adds an empty queue that starts at the requested offset to `new_queues`.
+fn plan_partition_reset(
+    frontend: &Frontend,
+    view: &TopicView,
+    request: &PartitionToAlter,
+    new_queues: &mut Queues,
+) -> Result<(), Refusal> {
+    let partition = PartitionIndex(request.partition_index);
+    let chain = view.topic.partition(partition).ok_or_else(Refusal::unknown_topic)?;
+    if request.start_offset < 0 {
+        return Err(Refusal::invalid("the start offset is negative"));
+    }
+    let now = frontend.broker.clock.now();
+    let saved = Saved::starting(Offset(request.start_offset), chain.open().key.epoch, now);
+    let queue =
+        StoredQueue { topic: view.topic.name.to_string(), stored: Stored::unclaimed(saved) };
+    new_queues.insert(TopicPartition { topic: view.id(), partition }, queue);
+    Ok(())
+}
+
+/// Handles DeleteShareGroupOffsets.
 pub(crate) async fn delete(
     frontend: &Frontend,
     client: &Client,
     head: Head,
     request: DeleteShareGroupOffsetsRequest,
 ) -> Reply {
-    let mut ids = BTreeSet::new();
-    let mut response = DeleteShareGroupOffsetsResponse::default();
+    let mut topic_ids = BTreeSet::new();
+    let mut topics = Vec::new();
     for topic in request.topics {
         let deleted = match frontend.topic_for(&head.access, &topic.topic_name) {
             Ok(view) => {
-                ids.insert(view.id());
+                topic_ids.insert(view.id());
                 DeletedTopic::default().with_topic_id(view.id().0)
             }
             Err(why) => DeletedTopic::default()
                 .with_error_code(why.code.code())
                 .with_error_message(why.words()),
         };
-        response.responses.push(deleted.with_topic_name(topic.topic_name));
+        topics.push(deleted.with_topic_name(topic.topic_name));
     }
-    match change(frontend, client, &head, &request.group_id, QueueChange::Delete(ids)).await {
-        Ok(()) => head.ready(&response),
-        Err(why) => head.ready(
-            &response
-                .with_responses(Vec::new())
-                .with_error_code(why.code.code())
-                .with_error_message(why.words()),
-        ),
-    }
+    let change = QueueChange::Delete(topic_ids);
+    let response = DeleteShareGroupOffsetsResponse::default();
+    let response = match apply(frontend, client, &head, &request.group_id, change).await {
+        Ok(()) => response.with_responses(topics),
+        Err(why) => response.with_error_code(why.code.code()).with_error_message(why.words()),
+    };
+    head.ready(&response)
 }
 
-/// With its entries in the journal.
-async fn change(
+/// Commits a reset or a deletion, and writes the start offsets that it changes to the journal.
+async fn apply(
     frontend: &Frontend,
     client: &Client,
     head: &Head,
@@ -223,29 +255,35 @@ async fn change(
     change: QueueChange,
 ) -> Result<(), Refusal> {
     coordinator::check(frontend, head, group)?;
-    let before = queues(frontend, head, group).await?;
+    let before = stored_queues(frontend, head, group).await?;
     let mut after = before.clone();
     match &change {
-        QueueChange::Reset(new) => after.extend(new.clone()),
+        QueueChange::Reset(new_queues) => after.extend(new_queues.clone()),
         QueueChange::Delete(topics) => after.retain(|id, _| !topics.contains(&id.topic)),
         QueueChange::Claim { .. } | QueueChange::Write { .. } => {}
     }
-    serve::change(frontend, group, change).await?;
-    let [before, after] = [before, after].map(|all| {
-        all.iter()
-            .map(|(id, it)| {
-                (
-                    format!("offset of {}/{}", it.topic, id.partition),
-                    it.stored.saved.start().to_string(),
-                )
-            })
-            .collect()
-    });
-    journal::write(
-        frontend,
-        client.connection.author(),
-        Value::between(Subject::Group, group, &before, &after),
-    )
-    .await;
+    serve::change_queues(frontend, group, change).await?;
+
+    let entries =
+        Value::between(Subject::Group, group, &start_offsets(&before), &start_offsets(&after));
+    journal::write(frontend, client.connection.author(), entries).await;
     Ok(())
+}
+
+/// The start offset of each queue, under the name that the journal shows.
+fn start_offsets(queues: &Queues) -> BTreeMap<String, String> {
+    let mut offsets = BTreeMap::new();
+    for (id, queue) in queues {
+        let name = format!("offset of {}/{}", queue.topic, id.partition);
+        offsets.insert(name, queue.stored.saved.start().to_string());
+    }
+    offsets
+}
+
+/// As in Kafka, a group that does not exist has no queues and causes no error.
+async fn stored_queues(frontend: &Frontend, head: &Head, group: &str) -> Result<Queues, Refusal> {
+    let queues = coordinator::look(frontend, head, group, |coordinator| {
+        Ok(coordinator.queues(group).cloned().unwrap_or_default())
+    });
+    queues.await
 }
