@@ -9,7 +9,7 @@ use walrus_wire::kafka_protocol::error::ResponseError;
 use super::{convert::told, describe::GROUP_OPERATIONS};
 use crate::{Frontend, Refusal, api::Head, net::client::Client};
 
-/// For a request that changes a group.
+/// Checks that the client may change the group, and that the cluster has such groups yet.
 pub(crate) fn check(frontend: &Frontend, head: &Head, group: &str) -> Result<(), Refusal> {
     head.access.group(group)?;
     if frontend.broker.metadata().features().allows(Feature::Queues) {
@@ -21,7 +21,7 @@ pub(crate) fn check(frontend: &Frontend, head: &Head, group: &str) -> Result<(),
     ))
 }
 
-/// Returns the id and the host of the client.
+/// Admits a member that joins, which it does with epoch 0. Returns the id and the host of the client.
 pub(super) async fn admit(
     frontend: &Frontend,
     client: &Client,
@@ -35,6 +35,7 @@ pub(super) async fn admit(
     Ok((client_id.unwrap_or_default().to_owned(), format!("/{}", client.peer.ip().to_canonical())))
 }
 
+/// Gives an event to the coordinator of the group, and waits for its answer.
 pub(crate) async fn ask(
     frontend: &Frontend,
     group: &str,
@@ -46,6 +47,7 @@ pub(crate) async fn ask(
     answer.await.map_err(|why| Refusal::from(&why))
 }
 
+/// Runs `look` on the coordinator of the group, if the client has permission for the group.
 pub(crate) async fn look<T>(
     frontend: &Frontend,
     head: &Head,
@@ -53,12 +55,11 @@ pub(crate) async fn look<T>(
     look: impl FnOnce(&mut Coordinator) -> Result<T, GroupError>,
 ) -> Result<T, Refusal> {
     head.access.group(group)?;
-    told(
-        async {
-            frontend.groups.shard(&frontend.broker, group).await?.ask_now(|it, _, _| look(it)).await
-        }
-        .await,
-    )
+    let answer = async {
+        let shard = frontend.groups.shard(&frontend.broker, group).await?;
+        shard.ask_now(|coordinator, _, _| look(coordinator)).await
+    };
+    told(answer.await)
 }
 
 /// The authorized operations of a described group.
@@ -70,12 +71,12 @@ pub(super) fn operations(head: &Head, group: &str, are_wanted: bool) -> i32 {
     }
 }
 
-/// The error does not name the topic.
+/// Checks that the client may describe all these topics. The error reveals none of their names.
 pub(super) fn check_sees(
     head: &Head,
     mut topics: impl Iterator<Item = impl AsRef<str>>,
 ) -> Result<(), Refusal> {
-    if topics.all(|it| head.access.sees_topic(it.as_ref())) {
+    if topics.all(|topic| head.access.sees_topic(topic.as_ref())) {
         return Ok(());
     }
     Err(Refusal::new(

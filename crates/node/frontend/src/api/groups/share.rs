@@ -1,6 +1,10 @@
 //! ShareGroupHeartbeat and ShareGroupDescribe, version 1 (KIP-932).
 
-use walrus_groups::{Answer, Heartbeat};
+use std::collections::BTreeSet;
+
+use walrus_groups::{Answer, Heartbeat, Reconciled};
+use walrus_metadata::Metadata;
+use walrus_types::TopicPartition;
 use walrus_wire::kafka_protocol::messages::{
     ShareGroupDescribeRequest, ShareGroupDescribeResponse, ShareGroupHeartbeatRequest,
     ShareGroupHeartbeatResponse, TopicName,
@@ -18,6 +22,10 @@ use crate::{
     net::{client::Client, replies::Reply},
 };
 
+/// Kafka's name for the only assignor of share groups.
+const ASSIGNOR: &str = "simple";
+
+/// Handles ShareGroupHeartbeat.
 pub(crate) async fn heartbeat(
     frontend: &Frontend,
     client: &Client,
@@ -25,105 +33,128 @@ pub(crate) async fn heartbeat(
     head: Head,
     request: ShareGroupHeartbeatRequest,
 ) -> Reply {
-    let done = async {
-        let group = kept(&request.group_id);
-        let epoch = request.member_epoch;
-        let names = request.subscribed_topic_names.as_ref();
-        coordinator::check(frontend, &head, &group)?;
-        names.into_iter().flatten().try_for_each(|topic| head.access.topic(topic))?;
-        let (client_id, client_host) =
-            coordinator::admit(frontend, client, client_id, (&group, epoch)).await?;
-        let topics = names.map(|names| names.iter().map(|name| kept(name)).collect());
-        let beat = Heartbeat {
-            group,
-            epoch,
-            client_id,
-            client_host,
-            topics,
-            member: kept(&request.member_id),
-            rack: kept_if(request.rack_id.as_ref()).filter(|it| !it.is_empty()),
-            ..Heartbeat::default()
-        };
-        match coordinator::ask(frontend, &beat.group, |it, waiter, at, out| {
-            it.share_heartbeat(&beat, waiter, at, out);
-        })
-        .await?
-        {
-            Answer::Heartbeat(done) => done.map_err(|why| Refusal::from(&why)),
-            _ => Err(unexpected()),
-        }
-    };
     let response = ShareGroupHeartbeatResponse::default();
-    head.ready(&match done.await {
+    let response = match reconcile(frontend, client, client_id, &head, &request).await {
+        Ok(member) => response
+            .with_member_id(Some(request.member_id))
+            .with_member_epoch(member.epoch)
+            .with_heartbeat_interval_ms(member.interval_ms.cast_signed())
+            .with_assignment(member.assignment.as_ref().map(assignment)),
         Err(why) => response.with_error_code(why.code.code()).with_error_message(why.words()),
-        Ok(done) => {
-            let assignment = done.assignment.map(|all| {
-                let topics = by_topic(&all).into_iter().map(|(id, indexes)| {
-                    TopicPartitions::default().with_topic_id(id.0).with_partitions(indexes)
-                });
-                Assignment::default().with_topic_partitions(topics.collect())
-            });
-            response
-                .with_member_id(Some(request.member_id))
-                .with_member_epoch(done.epoch)
-                .with_heartbeat_interval_ms(done.interval_ms.cast_signed())
-                .with_assignment(assignment)
-        }
-    })
+    };
+    head.ready(&response)
 }
 
+/// Checks the permissions of a member, and passes its heartbeat to the coordinator.
+async fn reconcile(
+    frontend: &Frontend,
+    client: &Client,
+    client_id: Option<&str>,
+    head: &Head,
+    request: &ShareGroupHeartbeatRequest,
+) -> Result<Reconciled, Refusal> {
+    let group = kept(&request.group_id);
+    let epoch = request.member_epoch;
+    let subscription = request.subscribed_topic_names.as_ref();
+    coordinator::check(frontend, head, &group)?;
+    for topic in subscription.into_iter().flatten() {
+        head.access.topic(topic)?;
+    }
+    let (client_id, client_host) =
+        coordinator::admit(frontend, client, client_id, (&group, epoch)).await?;
+
+    let heartbeat = Heartbeat {
+        group,
+        epoch,
+        client_id,
+        client_host,
+        topics: subscription.map(|names| names.iter().map(|name| kept(name)).collect()),
+        member: kept(&request.member_id),
+        rack: kept_if(request.rack_id.as_ref()).filter(|rack| !rack.is_empty()),
+        ..Heartbeat::default()
+    };
+    let answer =
+        coordinator::ask(frontend, &heartbeat.group, |coordinator, waiter, at, effects| {
+            coordinator.share_heartbeat(&heartbeat, waiter, at, effects);
+        });
+    let Answer::Heartbeat(result) = answer.await? else { return Err(unexpected()) };
+    result.map_err(|why| Refusal::from(&why))
+}
+
+fn assignment(partitions: &BTreeSet<TopicPartition>) -> Assignment {
+    let topics = by_topic(partitions).into_iter().map(|(id, indexes)| {
+        TopicPartitions::default().with_topic_id(id.0).with_partitions(indexes)
+    });
+    Assignment::default().with_topic_partitions(topics.collect())
+}
+
+/// Handles ShareGroupDescribe.
 pub(crate) async fn describe(
     frontend: &Frontend,
     head: Head,
     request: ShareGroupDescribeRequest,
 ) -> Reply {
+    let wants_operations = request.include_authorized_operations;
     let mut groups = Vec::new();
     for group in request.group_ids {
-        let found = match find(frontend, &head, &group).await {
-            Ok(it) => it.with_authorized_operations(coordinator::operations(
-                &head,
-                &group,
-                request.include_authorized_operations,
-            )),
+        let described = match describe_group(frontend, &head, &group).await {
+            Ok(described) => {
+                let operations = coordinator::operations(&head, &group, wants_operations);
+                described.with_authorized_operations(operations)
+            }
             Err(why) => DescribedGroup::default()
                 .with_error_code(why.code.code())
                 .with_error_message(why.words()),
         };
-        groups.push(found.with_group_id(group));
+        groups.push(described.with_group_id(group));
     }
     head.ready(&ShareGroupDescribeResponse::default().with_groups(groups))
 }
 
-async fn find(frontend: &Frontend, head: &Head, group: &str) -> Result<DescribedGroup, Refusal> {
-    let found = coordinator::look(frontend, head, group, |it| it.describe_share(group)).await?;
+/// Fails unless the client may describe the group and all topics that its members subscribe to.
+async fn describe_group(
+    frontend: &Frontend,
+    head: &Head,
+    name: &str,
+) -> Result<DescribedGroup, Refusal> {
+    let group =
+        coordinator::look(frontend, head, name, |coordinator| coordinator.describe_share(name))
+            .await?;
     let metadata = frontend.broker.metadata();
-    coordinator::check_sees(head, found.members.values().flat_map(|it| &it.own.topics))?;
-    let members = found.members.into_iter().map(|(id, seat)| {
-        let topics = by_topic(&seat.own.assigned).into_iter().filter_map(|(id, indexes)| {
-            Some(
-                described::TopicPartitions::default()
-                    .with_topic_id(id.0)
-                    .with_topic_name(name_of(&metadata, id.0)?)
-                    .with_partitions(indexes),
-            )
-        });
+    coordinator::check_sees(head, group.members.values().flat_map(|member| &member.own.topics))?;
+
+    let members = group.members.into_iter().map(|(id, member)| {
+        let subscription = member.own.topics.into_iter().map(|topic| TopicName(text(topic)));
         Member::default()
             .with_member_id(text(id))
-            .with_rack_id(seat.rack.map(text))
-            .with_member_epoch(seat.epoch)
-            .with_client_id(text(seat.client_id))
-            .with_client_host(text(seat.client_host))
-            .with_subscribed_topic_names(
-                seat.own.topics.into_iter().map(|name| TopicName(text(name))).collect(),
-            )
-            .with_assignment(
-                described::Assignment::default().with_topic_partitions(topics.collect()),
-            )
+            .with_rack_id(member.rack.map(text))
+            .with_member_epoch(member.epoch)
+            .with_client_id(text(member.client_id))
+            .with_client_host(text(member.client_host))
+            .with_subscribed_topic_names(subscription.collect())
+            .with_assignment(described_assignment(&metadata, &member.own.assigned))
     });
     Ok(DescribedGroup::default()
-        .with_group_state(found.state.name().into())
-        .with_group_epoch(found.epoch)
-        .with_assignment_epoch(found.target_epoch)
-        .with_assignor_name("simple".into())
+        .with_group_state(group.state.name().into())
+        .with_group_epoch(group.epoch)
+        .with_assignment_epoch(group.target_epoch)
+        .with_assignor_name(ASSIGNOR.into())
         .with_members(members.collect()))
+}
+
+/// Leaves out deleted topics, because they have no name.
+fn described_assignment(
+    metadata: &Metadata,
+    partitions: &BTreeSet<TopicPartition>,
+) -> described::Assignment {
+    let mut topics = Vec::new();
+    for (id, indexes) in by_topic(partitions) {
+        let Some(name) = name_of(metadata, id.0) else { continue };
+        let topic = described::TopicPartitions::default()
+            .with_topic_id(id.0)
+            .with_topic_name(name)
+            .with_partitions(indexes);
+        topics.push(topic);
+    }
+    described::Assignment::default().with_topic_partitions(topics)
 }

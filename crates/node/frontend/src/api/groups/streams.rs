@@ -1,6 +1,6 @@
 //! StreamsGroupHeartbeat and StreamsGroupDescribe, version 0 (KIP-1071).
 
-use walrus_groups::{Answer, GroupError};
+use walrus_groups::{Answer, GroupError, Tasked};
 use walrus_wire::{
     kafka_protocol::{
         error::ResponseError,
@@ -28,6 +28,7 @@ use crate::{
     net::{client::Client, replies::Reply},
 };
 
+/// Handles StreamsGroupHeartbeat.
 pub(crate) async fn heartbeat(
     frontend: &Frontend,
     client: &Client,
@@ -35,35 +36,52 @@ pub(crate) async fn heartbeat(
     head: Head,
     request: HeartbeatRequest,
 ) -> Reply {
-    let done = async {
-        let group = &request.group;
-        coordinator::check(frontend, &head, group)?;
-        request.topology.iter().try_for_each(|it| check_topics(&head, it))?;
-        let client =
-            coordinator::admit(frontend, client, client_id, (group, request.epoch)).await?;
-        let answer = coordinator::ask(frontend, group, |it, waiter, at, out| {
-            it.streams_heartbeat(&request, client, waiter, at, out);
-        });
-        let Answer::Streams(tasked) = answer.await? else { return Err(unexpected()) };
-        let tasked = tasked.map_err(|why| Refusal::from(&why))?;
-        if !tasked.missing.is_empty()
-            && let Err(why) = create(frontend, &head, tasked.missing).await
-        {
-            coordinator::look(frontend, &head, group, |it| {
-                it.note_not_created(group, why.message);
-                Ok(())
-            })
-            .await?;
-        }
-        Ok(tasked.response)
+    let response = match reconcile(frontend, client, client_id, &head, &request).await {
+        Ok(response) => response,
+        Err(why) => HeartbeatResponse {
+            error_code: why.code.code(),
+            error_message: Some(why.message),
+            ..HeartbeatResponse::default()
+        },
     };
-    head.ready(&done.await.unwrap_or_else(|why| HeartbeatResponse {
-        error_code: why.code.code(),
-        error_message: Some(why.message),
-        ..HeartbeatResponse::default()
-    }))
+    head.ready(&response)
 }
 
+/// Passes a heartbeat to the coordinator, and creates the internal topics that the group lacks.
+async fn reconcile(
+    frontend: &Frontend,
+    client: &Client,
+    client_id: Option<&str>,
+    head: &Head,
+    request: &HeartbeatRequest,
+) -> Result<HeartbeatResponse, Refusal> {
+    let group = &request.group;
+    coordinator::check(frontend, head, group)?;
+    if let Some(topology) = &request.topology {
+        check_topics(head, topology)?;
+    }
+    let id_and_host =
+        coordinator::admit(frontend, client, client_id, (group, request.epoch)).await?;
+    let answer = coordinator::ask(frontend, group, |coordinator, waiter, at, effects| {
+        coordinator.streams_heartbeat(request, id_and_host, waiter, at, effects);
+    });
+    let Answer::Streams(result) = answer.await? else { return Err(unexpected()) };
+    let Tasked { response, missing, .. } = *result.map_err(|why| Refusal::from(&why))?;
+
+    if !missing.is_empty()
+        && let Err(why) = create_internal_topics(frontend, head, missing).await
+    {
+        // The heartbeat succeeds all the same. Later responses tell the members the reason.
+        let noted = coordinator::look(frontend, head, group, |coordinator| {
+            coordinator.note_not_created(group, why.message);
+            Ok(())
+        });
+        noted.await?;
+    }
+    Ok(response)
+}
+
+/// Checks the names of the topics in a topology, and that the client may use these topics.
 fn check_topics(head: &Head, topology: &Topology) -> Result<(), Refusal> {
     if topology.topics().any(|name| is_internal(name) || check_name(name).is_err()) {
         return Err(Refusal::from(&GroupError::InvalidTopology(
@@ -73,66 +91,84 @@ fn check_topics(head: &Head, topology: &Topology) -> Result<(), Refusal> {
     topology.topics().try_for_each(|name| head.access.topic(name))
 }
 
-/// With the rights and the quota of the member.
-async fn create(
+/// Creates changelog and repartition topics, with the permissions and the quota of the member.
+async fn create_internal_topics(
     frontend: &Frontend,
     head: &Head,
     missing: Vec<InternalTopic>,
 ) -> Result<(), Refusal> {
-    head.throttle.may_mutate(true)?;
+    let is_quota_strict = true;
+    head.throttle.may_mutate(is_quota_strict)?;
     let mut topics = Vec::new();
-    for InternalTopic { name, partitions, replication_factor, configs } in missing {
-        head.access.create_topic(&name)?;
-        let configs = configs.into_iter().map(|it| {
-            CreatableTopicConfig::default().with_name(text(it.key)).with_value(Some(text(it.value)))
-        });
-        topics.push(
-            CreatableTopic::default()
-                .with_name(TopicName(text(name)))
-                .with_num_partitions(partitions)
-                .with_replication_factor(if replication_factor == 0 {
-                    -1
-                } else {
-                    replication_factor
-                })
-                .with_configs(configs.collect()),
-        );
+    for topic in missing {
+        head.access.create_topic(&topic.name)?;
+        topics.push(creatable(topic));
     }
-    let made = creation::create(&frontend.broker, &topics, false).await;
-    head.throttle.mutated(made.iter().flatten().map(|it| it.planned.partitions).sum(), true);
-    made.into_iter()
-        .filter_map(Result::err)
-        .find(|why| why.code != ResponseError::TopicAlreadyExists)
-        .map_or(Ok(()), Err)
+
+    let results = creation::create(&frontend.broker, &topics, false).await;
+    let partitions = results.iter().flatten().map(|created| created.planned.partitions).sum();
+    head.throttle.mutated(partitions, is_quota_strict);
+    for result in results {
+        // The heartbeat of another member may have created the topic meanwhile.
+        if let Err(why) = result
+            && why.code != ResponseError::TopicAlreadyExists
+        {
+            return Err(why);
+        }
+    }
+    Ok(())
 }
 
+fn creatable(topic: InternalTopic) -> CreatableTopic {
+    let InternalTopic { name, partitions, replication_factor, configs } = topic;
+    // A topology asks for the default with 0, and CreateTopics with -1.
+    let replication_factor = if replication_factor == 0 { -1 } else { replication_factor };
+    let configs = configs.into_iter().map(|config| {
+        CreatableTopicConfig::default()
+            .with_name(text(config.key))
+            .with_value(Some(text(config.value)))
+    });
+    CreatableTopic::default()
+        .with_name(TopicName(text(name)))
+        .with_num_partitions(partitions)
+        .with_replication_factor(replication_factor)
+        .with_configs(configs.collect())
+}
+
+/// Handles StreamsGroupDescribe.
 pub(crate) async fn describe(frontend: &Frontend, head: Head, request: DescribeRequest) -> Reply {
     let mut groups = Vec::new();
     for group in request.groups {
-        let found = coordinator::look(frontend, &head, &group, |it| it.describe_streams(&group))
-            .await
-            .and_then(|found| {
-                for part in found.topology.iter().flat_map(|it| it.subtopologies.iter().flatten()) {
-                    let internal =
-                        part.changelogs.iter().chain(&part.repartition_sources).map(|it| &it.name);
-                    coordinator::check_sees(
-                        &head,
-                        internal.chain(&part.sources).chain(&part.repartition_sinks),
-                    )?;
-                }
-                Ok(found)
-            });
-        let authorized_operations = coordinator::operations(
-            &head,
-            &group,
-            request.include_authorized_operations && found.is_ok(),
-        );
-        let found = found.unwrap_or_else(|why| DescribedGroup {
+        let result = describe_group(frontend, &head, &group).await;
+        let shows_operations = request.include_authorized_operations && result.is_ok();
+        let authorized_operations = coordinator::operations(&head, &group, shows_operations);
+        let described = result.unwrap_or_else(|why| DescribedGroup {
             error_code: why.code.code(),
             error_message: Some(why.message),
             ..DescribedGroup::default()
         });
-        groups.push(DescribedGroup { group, authorized_operations, ..found });
+        groups.push(DescribedGroup { group, authorized_operations, ..described });
     }
     head.ready(&DescribeResponse { throttle_time_ms: 0, groups })
+}
+
+/// Fails unless the client may describe the group and all topics of its topology.
+async fn describe_group(
+    frontend: &Frontend,
+    head: &Head,
+    name: &str,
+) -> Result<DescribedGroup, Refusal> {
+    let group =
+        coordinator::look(frontend, head, name, |coordinator| coordinator.describe_streams(name))
+            .await?;
+    let Some(topology) = &group.topology else { return Ok(group) };
+    for subtopology in topology.subtopologies.iter().flatten() {
+        let internal = subtopology.changelogs.iter().chain(&subtopology.repartition_sources);
+        let topics = internal
+            .map(|topic| &topic.name)
+            .chain(&subtopology.sources)
+            .chain(&subtopology.repartition_sinks);
+        coordinator::check_sees(head, topics)?;
+    }
+    Ok(group)
 }
