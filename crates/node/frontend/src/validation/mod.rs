@@ -1,5 +1,7 @@
-//! Checks the records of producers against the schema registry, in topics that ask for it. In the
-//! others it only looks at a record now and then, to show which schemas are in use.
+//! Checks the records of producers against the schema registry, in topics that ask for it.
+//!
+//! In other topics it only samples a record now and then, to show which schemas are in use.
+//! `walk.rs` judges the records of a batch, with the parsed schemas of `cache.rs`.
 
 mod cache;
 mod walk;
@@ -13,54 +15,58 @@ use bytes::Bytes;
 use tokio::{sync::Semaphore, task::spawn_blocking};
 use walrus_broker::TopicView;
 use walrus_config::topic::validation::Depth;
-use walrus_metadata::Metadata;
+use walrus_metadata::{Metadata, schemas::Schemas};
 use walrus_types::batch::{BatchHeader, Codec};
 use walrus_wire::kafka_protocol::error::ResponseError;
 
 use self::{
     cache::Cache,
-    walk::{Verdict, parts, walk},
+    walk::{InvalidRecords, Verdict, validations, walk},
 };
 use crate::{Frontend, Refusal, log_limit::LogLimit, net::tally::Tally};
 
-/// Batches that are decompressed or decoded at once.
-static WALKS: Semaphore = Semaphore::const_new(4);
+/// Limits the batches that are decompressed or decoded at once, and with that their memory.
+static COSTLY_WALKS: Semaphore = Semaphore::const_new(4);
 
+/// What the validation of all topics shares on a node.
 #[derive(Debug, Default)]
 pub struct Validator {
     cache: Arc<Cache>,
-    invalid: AtomicU64,
-    logged: LogLimit,
+    invalid_records: AtomicU64,
+    log_limit: LogLimit,
 }
 
 /// Why a batch is not appended.
 pub(crate) enum Rejected {
+    /// The batch has failed the validation.
     Invalid(Refusal),
-    /// It names a schema that this node lacks, and the node cannot tell whether others have it.
+    /// The batch names a schema that this node lacks, and the node cannot tell whether others have
+    /// it. The producer should retry.
     Undecided,
 }
 
 impl Validator {
-    /// Records that have failed since the start.
+    /// The number of records that have failed the validation since the node started.
     pub fn invalid(&self) -> u64 {
-        self.invalid.load(Ordering::Relaxed)
+        self.invalid_records.load(Ordering::Relaxed)
     }
 
-    async fn walk(
+    /// Judges a batch by the schemas of `metadata`, on a blocking thread if that is costly.
+    async fn judge(
         &self,
         metadata: Arc<Metadata>,
         topic: &TopicView,
         batch: &Bytes,
     ) -> Result<Verdict, Rejected> {
-        let parses = parts(topic)
-            .iter()
-            .any(|(_, it)| it.counts() == Depth::Payload || it.record_prefix("").is_some());
-        if !parses && !is_compressed(batch) {
+        if !needs_parsed_schemas(topic) && !is_compressed(batch) {
             return Ok(walk(metadata.schemas(), &self.cache, topic, batch));
         }
-        // No producer waits in line for a sample.
-        let permit =
-            if is_on(topic) { WALKS.acquire().await.ok() } else { WALKS.try_acquire().ok() };
+        // A sample is skipped while all permits are taken, so that no producer waits for one.
+        let permit = if is_on(topic) {
+            COSTLY_WALKS.acquire().await.ok()
+        } else {
+            COSTLY_WALKS.try_acquire().ok()
+        };
         let Some(_permit) = permit else { return Ok(Verdict::default()) };
         let cache = Arc::clone(&self.cache);
         let topic = topic.clone();
@@ -72,71 +78,116 @@ impl Validator {
     }
 }
 
-/// The source decides what a mirror has.
-pub(crate) fn is_on(topic: &TopicView) -> bool {
-    parts(topic).iter().any(|(_, it)| it.counts() > Depth::Nothing)
-        && topic.topic.mirrored_by().is_none()
-}
-
-fn is_compressed(batch: &[u8]) -> bool {
-    BatchHeader::parse_prefix(batch).is_ok_and(|it| it.codec() != Ok(Codec::None))
-}
-
 impl Frontend {
-    /// `count` gets what the client has sent.
+    /// Validates a batch, or samples it if its topic has no validation.
+    ///
+    /// `count` gets the schemas and the invalid records that the client has sent.
     pub(crate) async fn validate(
         &self,
         topic: &TopicView,
         batch: &Bytes,
         count: impl FnOnce(&Tally),
     ) -> Result<(), Rejected> {
-        let validator = &self.validator;
-        let metadata = self.broker.metadata();
-        let name = &*topic.topic.name;
-        let schemas = metadata.schemas();
-        let has_subject = || schemas.versions_of(&format!("{name}-value")).next().is_some();
-        if topic.topic.mirrored_by().is_some()
-            || !is_on(topic)
-                && (schemas.versions().is_empty() || is_compressed(batch) && !has_subject())
-        {
+        if is_mirror(topic) {
             return Ok(());
         }
-        let seen = schemas.revision();
-        let mut verdict = validator.walk(metadata, topic, batch).await?;
-        if verdict.may_be_outdated {
-            match self.broker.raft.current().await {
-                Ok(newer) if newer.schemas().revision() != seen => {
-                    verdict = validator.walk(newer, topic, batch).await?;
-                }
-                Ok(_) => {}
-                Err(why) if verdict.refusal.is_some() => {
-                    if validator.logged.note(why.to_string(), self.broker.clock.uptime()).is_some()
-                    {
-                        tracing::warn!(topic = name, %why, "schema ids cannot be checked; producers retry");
-                    }
-                    return Err(Rejected::Undecided);
-                }
-                // Nothing is refused, so the batch counts by what this node knows.
-                Err(_) => {}
-            }
+        let metadata = self.broker.metadata();
+        if !is_on(topic) && !is_worth_sampling(metadata.schemas(), topic, batch) {
+            return Ok(());
         }
+        let verdict = self.judge_by_current_schemas(metadata, topic, batch).await?;
+
         let mut tally = Tally::default();
         tally.used(verdict.used.into_iter().map(|(part, id)| (topic.id(), part, id)));
-        if let Some((records, why)) = verdict.invalid {
-            validator.invalid.fetch_add(records, Ordering::Relaxed);
-            if let Some(batches) =
-                validator.logged.note(name.to_owned(), self.broker.clock.uptime())
-            {
-                tracing::warn!(
-                    topic = name,
-                    why,
-                    batches,
-                    "records fail the schema validation; walrusctl topic describe names their clients"
-                );
-            }
-            tally.sent_invalid(topic.id(), records, why.into());
+        if let Some(invalid) = verdict.invalid {
+            self.report_invalid(topic, &invalid);
+            tally.sent_invalid(topic.id(), invalid.count, invalid.first_reason.into());
         }
         count(&tally);
-        verdict.refusal.map_or(Ok(()), |it| Err(Rejected::Invalid(it)))
+        match verdict.refusal {
+            Some(refusal) => Err(Rejected::Invalid(refusal)),
+            None => Ok(()),
+        }
     }
+
+    /// Judges a batch, and once more if it names a schema that only newer metadata may have. A
+    /// producer can register a schema at another node and use it here a moment later.
+    async fn judge_by_current_schemas(
+        &self,
+        metadata: Arc<Metadata>,
+        topic: &TopicView,
+        batch: &Bytes,
+    ) -> Result<Verdict, Rejected> {
+        let revision = metadata.schemas().revision();
+        let verdict = self.validator.judge(metadata, topic, batch).await?;
+        if !verdict.may_be_outdated {
+            return Ok(verdict);
+        }
+        let current = match self.broker.raft.current().await {
+            Ok(current) => current,
+            // The batch is accepted either way, so it counts by what this node knows.
+            Err(_) if verdict.refusal.is_none() => return Ok(verdict),
+            Err(why) => {
+                let now = self.broker.clock.uptime();
+                if self.validator.log_limit.note(why.to_string(), now).is_some() {
+                    let topic = &*topic.topic.name;
+                    tracing::warn!(topic, %why, "schema ids cannot be checked; producers retry");
+                }
+                return Err(Rejected::Undecided);
+            }
+        };
+        if current.schemas().revision() == revision {
+            return Ok(verdict);
+        }
+        self.validator.judge(current, topic, batch).await
+    }
+
+    /// Counts invalid records for the metrics, and logs them once a minute for each topic.
+    fn report_invalid(&self, topic: &TopicView, invalid: &InvalidRecords) {
+        let name = &*topic.topic.name;
+        self.validator.invalid_records.fetch_add(invalid.count, Ordering::Relaxed);
+        let now = self.broker.clock.uptime();
+        if let Some(batches) = self.validator.log_limit.note(name.to_owned(), now) {
+            tracing::warn!(
+                topic = name,
+                why = invalid.first_reason,
+                batches,
+                "records fail the schema validation; walrusctl topic describe names their clients"
+            );
+        }
+    }
+}
+
+/// Whether every batch of the topic is validated.
+pub(crate) fn is_on(topic: &TopicView) -> bool {
+    validations(topic).iter().any(|(_, validation)| validation.counts() > Depth::Nothing)
+        && !is_mirror(topic)
+}
+
+/// A mirror is never validated, because its source decides which records it has.
+fn is_mirror(topic: &TopicView) -> bool {
+    topic.topic.mirrored_by().is_some()
+}
+
+/// A compressed batch is costly to sample, so that is done only for a topic with its own subject.
+fn is_worth_sampling(schemas: &Schemas, topic: &TopicView, batch: &[u8]) -> bool {
+    if schemas.versions().is_empty() {
+        return false;
+    }
+    if !is_compressed(batch) {
+        return true;
+    }
+    let subject = format!("{}-value", topic.topic.name);
+    schemas.versions_of(&subject).next().is_some()
+}
+
+/// Whether payloads are checked, or subjects are named after the type of the record.
+fn needs_parsed_schemas(topic: &TopicView) -> bool {
+    validations(topic).iter().any(|(_, validation)| {
+        validation.counts() == Depth::Payload || validation.record_prefix("").is_some()
+    })
+}
+
+fn is_compressed(batch: &[u8]) -> bool {
+    BatchHeader::parse_prefix(batch).is_ok_and(|header| header.codec() != Ok(Codec::None))
 }

@@ -1,4 +1,7 @@
 //! Judges the records of one batch.
+//!
+//! Keys and values each have two depths: to the first, failures are counted, and to the second,
+//! they also reject the batch.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -17,154 +20,247 @@ use walrus_wire::{
 use super::cache::Cache;
 use crate::{Refusal, codes::RECORDS_NAMED_MAX};
 
-/// A batch is decompressed as a whole.
+/// The limit for a decompressed batch, which is in memory as a whole.
 const INFLATED_BYTES_MAX: usize = 64 << 20;
 
+/// What the validation has found in a batch.
 #[derive(Default)]
 pub(super) struct Verdict {
+    /// The ids of the schemas that keys and values have.
     pub used: BTreeSet<(Part, i32)>,
-    /// How many records have failed, and why the first one has.
-    pub invalid: Option<(u64, String)>,
+    pub invalid: Option<InvalidRecords>,
+    /// The error for the producer, if the batch is rejected.
     pub refusal: Option<Refusal>,
-    /// Whether newer metadata could change it.
+    /// Whether newer metadata could change the verdict.
     pub may_be_outdated: bool,
 }
 
-pub(super) fn parts(topic: &TopicView) -> [(Part, Validation); 2] {
+/// The records of a batch that have failed, whether or not the batch is rejected for them.
+pub(super) struct InvalidRecords {
+    pub count: u64,
+    pub first_reason: String,
+}
+
+/// How a topic validates its keys and its values.
+pub(super) fn validations(topic: &TopicView) -> [(Part, Validation); 2] {
     [(Part::Key, topic.config.key_validation), (Part::Value, topic.config.value_validation)]
 }
 
+/// Judges all records of a batch. If the topic has no validation, it only samples the first.
 pub(super) fn walk(schemas: &Schemas, cache: &Cache, topic: &TopicView, batch: &[u8]) -> Verdict {
-    let mut judges = parts(topic).map(|(part, how)| {
-        let counts = how.counts();
-        let refuses = how.refuses();
-        let topic = &*topic.topic.name;
-        Judge {
-            schemas,
-            cache,
-            part,
-            counts,
-            refuses,
-            topic,
-            record_prefix: how.record_prefix(topic),
-            last: None,
-        }
+    let name = &*topic.topic.name;
+    let mut judges = validations(topic).map(|(part, validation)| Judge {
+        schemas,
+        cache,
+        topic: name,
+        part,
+        counts: validation.counts(),
+        refuses: validation.refuses(),
+        record_prefix: validation.record_prefix(name),
+        last_schema: None,
     });
-    let is_on = judges.iter().any(|it| it.counts > Depth::Nothing);
+    let is_on = judges.iter().any(Judge::is_on);
+    let records_max = if is_on { i32::MAX } else { 1 };
+
     let mut verdict = Verdict::default();
-    let walked = Records::decode(batch, INFLATED_BYTES_MAX).and_then(|records| {
-        for (record, at) in records.iter().zip(0..if is_on { i32::MAX } else { 1 }) {
-            let record = record?;
-            let mut is_counted = false;
-            for judge in judges.iter_mut().filter(|it| at == 0 || it.counts > Depth::Nothing) {
-                if let Err((depth, why)) = judge.check(&record, &mut verdict) {
-                    verdict.add(
-                        at,
-                        !is_counted,
-                        depth <= judge.refuses,
-                        format!("the {} {why}", judge.part.name()),
-                    );
-                    is_counted = true;
-                }
-            }
+    if let Err(why) = judge_records(&mut judges, batch, records_max, &mut verdict)
+        && is_on
+    {
+        let why = format!("the batch cannot be read: {why}");
+        if judges.iter().any(|judge| judge.refuses > Depth::Nothing) {
+            verdict.reject(0, &why);
         }
-        Ok::<_, RecordsError>(())
-    });
-    if let (Err(why), true) = (walked, is_on) {
-        verdict.add(
-            0,
-            true,
-            judges.iter().any(|it| it.refuses > Depth::Nothing),
-            format!("the batch cannot be read: {why}"),
-        );
+        verdict.count_invalid(why);
     }
     verdict
 }
 
-impl Verdict {
-    fn add(&mut self, at: i32, counts: bool, refuses: bool, why: String) {
-        if refuses {
-            let first = || {
-                Refusal::new(
-                    ResponseError::InvalidRecord,
-                    format!(
-                        "record {at} of the batch fails the schema validation of the topic: {why}"
-                    ),
-                )
-            };
-            let named = &mut self.refusal.get_or_insert_with(first).records;
-            named.extend(
-                (named.len() < RECORDS_NAMED_MAX && named.last() != Some(&at)).then_some(at),
-            );
+fn judge_records(
+    judges: &mut [Judge<'_>],
+    batch: &[u8],
+    records_max: i32,
+    verdict: &mut Verdict,
+) -> Result<(), RecordsError> {
+    let records = Records::decode(batch, INFLATED_BYTES_MAX)?;
+    for (record, index) in records.iter().zip(0..records_max) {
+        judge_record(judges, &record?, index, verdict);
+    }
+    Ok(())
+}
+
+/// Judges the key and the value of a record. It counts as one invalid record if both fail.
+fn judge_record(judges: &mut [Judge<'_>], record: &Record<'_>, index: i32, verdict: &mut Verdict) {
+    let mut is_counted = false;
+    for judge in judges {
+        if !judge.is_on() {
+            if index == 0 {
+                judge.sample(record, verdict);
+            }
+            continue;
         }
-        self.invalid.get_or_insert((0, why)).0 += u64::from(counts);
+        let Err(failure) = judge.check(record, verdict) else { continue };
+        let why = format!("the {} {}", judge.part.name(), failure.why);
+        if failure.depth <= judge.refuses {
+            verdict.reject(index, &why);
+        }
+        if !is_counted {
+            verdict.count_invalid(why);
+            is_counted = true;
+        }
     }
 }
 
+impl Verdict {
+    /// Rejects the batch for the record at `index`. The message is about the first such record.
+    fn reject(&mut self, index: i32, why: &str) {
+        let refusal = self.refusal.get_or_insert_with(|| {
+            let message = format!(
+                "record {index} of the batch fails the schema validation of the topic: {why}"
+            );
+            Refusal::new(ResponseError::InvalidRecord, message)
+        });
+        let named = &mut refusal.records;
+        if named.len() < RECORDS_NAMED_MAX && named.last() != Some(&index) {
+            named.push(index);
+        }
+    }
+
+    fn count_invalid(&mut self, why: String) {
+        let invalid = self.invalid.get_or_insert(InvalidRecords { count: 0, first_reason: why });
+        invalid.count += 1;
+    }
+}
+
+/// Judges either the keys or the values of one batch.
 struct Judge<'a> {
     schemas: &'a Schemas,
     cache: &'a Cache,
     topic: &'a str,
     part: Part,
+    /// The depth to which records are checked.
     counts: Depth,
+    /// The depth to which a failure rejects the batch.
     refuses: Depth,
+    /// If subjects are named after the type of the record, the text before that name.
     record_prefix: Option<String>,
-    /// The last schema that belonged to the subject. It is parsed if payloads are checked.
-    last: Option<(Tag, Option<Arc<Parsed>>)>,
+    /// The records of a batch usually have the same schema, so the last one is remembered.
+    last_schema: Option<AcceptedSchema>,
+}
+
+/// A schema that belongs to the subject of the topic.
+struct AcceptedSchema {
+    tag: Tag,
+    /// `None` unless payloads are checked.
+    parsed: Option<Arc<Parsed>>,
+}
+
+/// Why a key or a value is invalid.
+struct Failure {
+    /// The depth of the check that has failed.
+    depth: Depth,
+    /// The rest of a sentence that begins with "the key" or "the value".
+    why: String,
+}
+
+impl Failure {
+    const fn of_id(why: String) -> Self {
+        Self { depth: Depth::Id, why }
+    }
+
+    const fn of_payload(why: String) -> Self {
+        Self { depth: Depth::Payload, why }
+    }
 }
 
 impl Judge<'_> {
-    fn check(&mut self, record: &Record<'_>, verdict: &mut Verdict) -> Result<(), (Depth, String)> {
-        let Some(bytes) = (if self.part == Part::Key { record.key } else { record.value }) else {
-            return Ok(());
-        };
-        let split = self.part.split(bytes, record.headers().flatten());
-        if self.counts == Depth::Nothing {
-            verdict
-                .used
-                .extend(split.and_then(|(tag, _)| Some((self.part, self.ids(tag).pop()?.number))));
-            return Ok(());
-        }
-        let (tag, body) = split.ok_or_else(|| {
-            (Depth::Id, "has no schema id; use a serializer of the registry".to_owned())
-        })?;
-        if self.record_prefix.is_some() || self.last.as_ref().is_none_or(|(last, _)| *last != tag) {
-            let id = self
-                .of_subject(tag, body)
-                .inspect_err(|_| verdict.may_be_outdated = true)
-                .map_err(|why| (Depth::Id, why))?;
+    fn is_on(&self) -> bool {
+        self.counts > Depth::Nothing
+    }
+
+    fn bytes_of<'r>(&self, record: &Record<'r>) -> Option<&'r [u8]> {
+        if self.part == Part::Key { record.key } else { record.value }
+    }
+
+    /// Notes the schema of a record if the registry knows it, and checks nothing.
+    fn sample(&self, record: &Record<'_>, verdict: &mut Verdict) {
+        let Some(bytes) = self.bytes_of(record) else { return };
+        let Some((tag, _)) = self.part.split(bytes, record.headers().flatten()) else { return };
+        if let Some(id) = self.known_ids(tag).last() {
             verdict.used.insert((self.part, id.number));
-            let parsed = (self.counts == Depth::Payload).then(|| self.cache.get(self.schemas, &id));
-            self.last = Some((tag, parsed.transpose().map_err(|why| (Depth::Payload, why))?));
         }
-        let Some((_, Some(parsed))) = &self.last else { return Ok(()) };
-        parsed.check(body).map_err(|why| (Depth::Payload, format!("does not fit {tag}: {why}")))
     }
 
-    /// Those that exist in the default context.
-    fn ids(&self, tag: Tag) -> Vec<SchemaId> {
-        let mut all = match tag {
-            Tag::Id(id) => vec![SchemaId::new("", id)],
-            Tag::Guid(guid) => self.schemas.with_guid(guid.as_bytes()).cloned().collect(),
+    fn check(&mut self, record: &Record<'_>, verdict: &mut Verdict) -> Result<(), Failure> {
+        // A null key or value has no schema, and is always valid.
+        let Some(bytes) = self.bytes_of(record) else { return Ok(()) };
+        let Some((tag, body)) = self.part.split(bytes, record.headers().flatten()) else {
+            let why = "has no schema id; use a serializer of the registry";
+            return Err(Failure::of_id(why.to_owned()));
         };
-        all.retain(|id| id.context.is_empty() && self.schemas.get(id).is_some());
-        all
+        // One schema can have several types of records. So if the subject is named after the
+        // type, an equal tag does not mean an equal subject.
+        let is_same_subject = self.record_prefix.is_none()
+            && self.last_schema.as_ref().is_some_and(|last| last.tag == tag);
+        if !is_same_subject {
+            self.last_schema = Some(self.accept_schema(tag, body, verdict)?);
+        }
+        let Some(AcceptedSchema { parsed: Some(parsed), .. }) = &self.last_schema else {
+            return Ok(());
+        };
+        parsed.check(body).map_err(|why| Failure::of_payload(format!("does not fit {tag}: {why}")))
     }
 
-    fn of_subject(&self, tag: Tag, body: Body<'_>) -> Result<SchemaId, String> {
-        let ids = self.ids(tag);
-        let first =
-            ids.first().ok_or_else(|| format!("has {tag}, which the registry does not know"))?;
-        let subject = match &self.record_prefix {
-            Some(prefix) => {
-                prefix.clone()
-                    + &self.cache.get(self.schemas, first)?.record_name(body).unwrap_or_default()
+    /// Checks that a schema belongs to the subject, and parses it if payloads are checked.
+    fn accept_schema(
+        &self,
+        tag: Tag,
+        body: Body<'_>,
+        verdict: &mut Verdict,
+    ) -> Result<AcceptedSchema, Failure> {
+        let id = match self.id_in_subject(tag, body) {
+            Ok(id) => id,
+            Err(why) => {
+                verdict.may_be_outdated = true;
+                return Err(Failure::of_id(why));
             }
-            None => format!("{}-{}", self.topic, self.part.name()),
         };
+        verdict.used.insert((self.part, id.number));
+        if self.counts != Depth::Payload {
+            return Ok(AcceptedSchema { tag, parsed: None });
+        }
+        let parsed = self.cache.get(self.schemas, &id).map_err(Failure::of_payload)?;
+        Ok(AcceptedSchema { tag, parsed: Some(parsed) })
+    }
+
+    /// The id under which the schema with this tag is a version of the subject of the record.
+    fn id_in_subject(&self, tag: Tag, body: Body<'_>) -> Result<SchemaId, String> {
+        let ids = self.known_ids(tag);
+        let Some(first) = ids.first() else {
+            return Err(format!("has {tag}, which the registry does not know"));
+        };
+        let subject = self.subject(first, body)?;
         let found = ids.into_iter().find(|id| self.schemas.version_with(&subject, id).is_some());
         found.ok_or_else(|| {
             format!("has {tag}, which is no version of {subject}; register it there")
         })
+    }
+
+    /// The subject in which the schema of a record must be registered.
+    fn subject(&self, id: &SchemaId, body: Body<'_>) -> Result<String, String> {
+        let Some(prefix) = &self.record_prefix else {
+            return Ok(format!("{}-{}", self.topic, self.part.name()));
+        };
+        let parsed = self.cache.get(self.schemas, id)?;
+        Ok(prefix.clone() + &parsed.record_name(body).unwrap_or_default())
+    }
+
+    /// The ids in the default context that a tag stands for. A GUID can have several.
+    fn known_ids(&self, tag: Tag) -> Vec<SchemaId> {
+        let mut ids = match tag {
+            Tag::Id(id) => vec![SchemaId::new("", id)],
+            Tag::Guid(guid) => self.schemas.with_guid(guid.as_bytes()).cloned().collect(),
+        };
+        ids.retain(|id| id.context.is_empty() && self.schemas.get(id).is_some());
+        ids
     }
 }
