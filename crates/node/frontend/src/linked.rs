@@ -1,4 +1,6 @@
-//! What requests need from links, which a higher layer runs.
+//! What requests of clients need from links.
+//!
+//! Links run in a higher layer, so the frontend reaches them through a trait.
 
 use std::sync::Arc;
 
@@ -8,29 +10,38 @@ use walrus_broker::partition::{Appended, Origin, Partition, Prepared};
 
 use crate::codes::Refusal;
 
+/// The links of a cluster, as the handlers of requests use them.
 pub trait ServesLinks: Send + Sync {
-    /// Refuses while the group works at the source of a link.
+    /// Checks that a member may join the group here, which it may not while the group works at the
+    /// source of a link.
     fn admit(self: Arc<Self>, group: &str) -> BoxFuture<'_, Result<(), Refusal>>;
 
-    /// Passes a batch for a mirror to its source. Batches go there in the order in which these calls end.
+    /// Sends a batch for a mirror to the source of its link. Batches are sent in the order in which
+    /// these calls return.
     fn forward(
         self: Arc<Self>,
         write: MirrorWrite,
     ) -> BoxFuture<'static, Result<Forwarded, Refusal>>;
 }
 
+/// A batch that a producer has sent to a mirror.
 #[derive(Debug)]
 pub struct MirrorWrite {
+    /// The partition of the mirror, which this node leads.
     pub partition: Arc<Partition>,
+    /// The batch, which has passed the checks of this node.
     pub batch: Prepared,
+    /// The position of the batch among those of its connection.
     pub origin: Option<Origin>,
-    /// The end of its wait for earlier batches, or for a promotion.
+    /// The deadline of the wait for earlier batches, or for a promotion.
     pub until: Instant,
 }
 
+/// What [`ServesLinks::forward`] has done with a batch.
 #[derive(Debug)]
 pub enum Forwarded {
+    /// The batch is on its way. The task returns the response of the source.
     Sent(JoinHandle<Result<Appended, Refusal>>),
-    /// The partition takes the batch itself now.
+    /// The mirror was promoted meanwhile, so the caller appends the batch here.
     Promoted(Prepared),
 }

@@ -2,16 +2,24 @@
 
 use std::collections::BTreeMap;
 
-/// The values that differ, as `OF: KEY: OLD -> NEW`.
+/// One line for each value that differs, as `OWNER: KEY: OLD -> NEW`. Added keys come last.
 pub fn differences(
-    of: &str,
+    owner: &str,
     old: &BTreeMap<String, String>,
     new: &BTreeMap<String, String>,
 ) -> Vec<String> {
-    let keys = old.keys().chain(new.keys().filter(|key| !old.contains_key(*key)));
-    let lines = keys.filter(|key| old.get(*key) != new.get(*key)).map(|key| {
-        let [old, new] = [old, new].map(|set| set.get(key).map_or("not set", String::as_str));
-        format!("{of}: {key}: {old} -> {new}")
-    });
-    lines.collect()
+    let added_keys = new.keys().filter(|key| !old.contains_key(*key));
+    let mut lines = Vec::new();
+    for key in old.keys().chain(added_keys) {
+        let before = old.get(key);
+        let after = new.get(key);
+        if before != after {
+            lines.push(format!("{owner}: {key}: {} -> {}", shown(before), shown(after)));
+        }
+    }
+    lines
+}
+
+fn shown(value: Option<&String>) -> &str {
+    value.map_or("not set", String::as_str)
 }

@@ -1,7 +1,10 @@
-//! The rules of Kafka's admin requests, for the admin port, so that both ports accept the same.
+//! Offers the rules of Kafka's admin requests to the admin port.
+//!
+//! Each function builds the Kafka request and calls the code behind its handler, so that both
+//! ports accept the same changes.
 
 use walrus_admin_api::{definition::TopicDefinition, edit::Values};
-use walrus_config::dynamic::Settings;
+use walrus_config::{dynamic::Settings, group::GroupConfig};
 use walrus_metadata::{Command, Metadata, Placement, Reply, Topic};
 use walrus_types::TopicId;
 use walrus_wire::kafka_protocol::{
@@ -24,28 +27,43 @@ use super::{
 };
 use crate::{Frontend, codes::Refusal};
 
+/// The operations of IncrementalAlterConfigs.
+const OPERATION_SET: i8 = 0;
+const OPERATION_DELETE: i8 = 1;
+/// The replication factor with which CreateTopics asks for the default.
+const DEFAULT_REPLICATION_FACTOR: i16 = -1;
+
 /// A topic to create, with its name.
 pub type NewTopic = (String, TopicDefinition);
 
-/// The first refusal in the reply to a command that an operator has asked for.
+/// Checks that the metadata has accepted all parts of a command that an operator has asked for.
 ///
 /// # Errors
-/// That refusal.
+/// The first refusal in the reply.
 pub fn accepted(reply: Reply) -> Result<(), Refusal> {
     match reply {
-        Reply::ConfigsSet(all) => Ok(all.into_iter().collect::<Result<(), _>>()?),
-        Reply::QuotasSet(all) => Ok(all.into_iter().collect::<Result<(), _>>()?),
-        Reply::Assigned(all) => Ok(all.into_iter().collect::<Result<(), _>>()?),
-        Reply::SecurityChanged(all) => Ok(all.iter().try_for_each(|one| one.as_ref().map(drop))?),
+        Reply::ConfigsSet(results) => first_refusal(results),
+        Reply::QuotasSet(results) => first_refusal(results),
+        Reply::Assigned(results) => first_refusal(results),
+        Reply::SecurityChanged(results) => first_refusal(results.iter().map(Result::as_ref)),
         Reply::SchemasChanged(result) => result.map_err(|why| Refusal::invalid(why.to_string())),
         Reply::LinkChanged(result) => result.map_err(|why| Refusal::invalid(why.to_string())),
-        // Only a topic that is gone already is refused.
+        // A deletion is refused only if the topic is gone already, which is what the operator wants.
         Reply::TopicsDeleted(_) => Ok(()),
         other => Err(Refusal::unexpected(&other)),
     }
 }
 
-/// For each topic, why it cannot be created.
+fn first_refusal<T, E: Into<Refusal>>(
+    results: impl IntoIterator<Item = Result<T, E>>,
+) -> Result<(), Refusal> {
+    match results.into_iter().find_map(Result::err) {
+        Some(why) => Err(why.into()),
+        None => Ok(()),
+    }
+}
+
+/// Checks for each topic whether it can be created. The results are in the order of `topics`.
 pub fn check_topics(
     metadata: &Metadata,
     settings: &Settings,
@@ -53,67 +71,33 @@ pub fn check_topics(
 ) -> Vec<Result<(), Refusal>> {
     let defaults = &settings.config.topics;
     let mut results = Vec::new();
-    for request in requests(settings, topics) {
+    for request in create_requests(settings, topics) {
         let mut planner = Planner::new(metadata, defaults.partitions, 1);
-        results.extend(request.iter().map(|topic| {
-            check_together(metadata, &settings.topics, &planner.plan(topic)?.configs)
-        }));
+        for topic in &request {
+            let result = planner
+                .plan(topic)
+                .and_then(|planned| check_together(metadata, &settings.topics, &planned.configs));
+            results.push(result);
+        }
     }
     results
 }
 
+/// Checks whether a topic can grow to `count` partitions.
+///
 /// # Errors
-/// Why the topic cannot have this many partitions.
+/// The error that CreatePartitions would return.
 pub fn check_partitions(metadata: &Metadata, topic: &Topic, count: i32) -> Result<(), Refusal> {
-    add_partitions::judge(metadata, topic, &partitions(&topic.name, count)).map(drop)
-}
-
-fn text(text: &str) -> StrBytes {
-    StrBytes::from_string(text.to_owned())
-}
-
-fn partitions(topic: &str, count: i32) -> CreatePartitionsTopic {
-    CreatePartitionsTopic::default()
-        .with_name(TopicName(text(topic)))
-        .with_count(count)
-        .with_assignments(None)
-}
-
-/// The topics as requests that stay within their limit.
-fn requests(settings: &Settings, topics: &[NewTopic]) -> Vec<Vec<CreatableTopic>> {
-    let defaults = &settings.config.topics;
-    let mut requests = Vec::<Vec<_>>::new();
-    let mut sum = 0;
-    for (name, TopicDefinition { partitions, replication_factor, config }) in topics {
-        let partitions = partitions.unwrap_or(defaults.partitions);
-        // Only the default may exceed the number of nodes.
-        let factor = replication_factor.filter(|it| *it != defaults.replication_factor);
-        let configs = config.iter().map(|(name, value)| {
-            CreatableTopicConfig::default().with_name(text(name)).with_value(Some(text(value)))
-        });
-        let topic = CreatableTopic::default()
-            .with_name(TopicName(text(name)))
-            .with_num_partitions(partitions)
-            .with_replication_factor(factor.unwrap_or(-1))
-            .with_configs(configs.collect());
-        let more = usize::try_from(partitions).unwrap_or(0);
-        sum += more;
-        match requests.last_mut() {
-            Some(last) if sum <= PARTITIONS_PER_REQUEST_MAX => last.push(topic),
-            _ => {
-                sum = more;
-                requests.push(vec![topic]);
-            }
-        }
-    }
-    requests
+    add_partitions::judge(metadata, topic, &partitions_request(&topic.name, count))?;
+    Ok(())
 }
 
 impl Frontend {
-    /// The command that changes configs.
+    /// The command that sets the configs in `values`, and removes those that have no value there.
     ///
     /// # Errors
-    /// As IncrementalAlterConfigs. A name that is to be removed must be a known one too.
+    /// The error that IncrementalAlterConfigs would return. Unlike that request, this also rejects
+    /// the removal of an unknown name.
     pub fn configs_command(
         &self,
         known: (&Metadata, &Settings),
@@ -121,25 +105,17 @@ impl Frontend {
         values: &Values,
     ) -> Result<Command, Refusal> {
         for name in values.keys() {
-            match resource {
-                Resource::Node(_) | Resource::Loggers(_) => drop(node_configs::stored_name(name)?),
-                Resource::Group(_) => {
-                    drop(walrus_config::group::GroupConfig::default().entry(name)?);
-                }
-                Resource::Topic(_) if walrus_config::topic::entry(name).is_some() => {}
-                Resource::Topic(_) => {
-                    return Err(Refusal::invalid(format!("topics have no config {name}")));
-                }
-            }
+            check_config_name(resource, name)?;
         }
-        // The operations are 0 to set and 1 to delete.
-        let given = values
-            .iter()
-            .map(|(name, value)| (name.as_str(), i8::from(value.is_none()), value.as_deref()));
-        configs::command(self, known, resource, |set, rules| change::alter(set, rules, given))
+        let operations = values.iter().map(|(name, value)| {
+            let operation = if value.is_some() { OPERATION_SET } else { OPERATION_DELETE };
+            (name.as_str(), operation, value.as_deref())
+        });
+        configs::command(self, known, resource, |set, rules| change::alter(set, rules, operations))
     }
 
-    /// Places `more` partitions for a topic that has `has`. Returns them with its replication factor.
+    /// Places `more` partitions for a topic that has `has` partitions. Returns their placements and
+    /// the replication factor of the topic.
     ///
     /// # Errors
     /// There are too few nodes.
@@ -151,40 +127,110 @@ impl Frontend {
     ) -> Result<(Vec<Placement>, u8), Refusal> {
         let settings = self.broker.settings();
         let (target, min_insync) = match self.broker.topic_by_id(topic) {
-            Some(known) => (known.topic.replicas_target, known.config.min_insync_replicas),
-            None => (
-                u8::try_from(settings.config.topics.replication_factor).unwrap_or(1),
-                settings.topics.min_insync_replicas,
-            ),
+            Some(view) => (view.topic.replicas_target, view.config.min_insync_replicas),
+            // A topic that does not exist yet gets the defaults.
+            None => {
+                let factor = u8::try_from(settings.config.topics.replication_factor).unwrap_or(1);
+                (factor, settings.topics.min_insync_replicas)
+            }
         };
         let wanted =
             PartitionsToPlace { topic, has, more: more.into(), target, min_insync, assigned: &[] };
-        Ok((place(&self.broker.nodes(), wanted)?, target))
+        let placements = place(&self.broker.nodes(), wanted)?;
+        Ok((placements, target))
     }
 
-    /// Proposes a command.
+    /// Proposes a command, and waits until it is applied.
     ///
     /// # Errors
-    /// A part of it was refused, or its outcome is unknown.
+    /// A part of the command was refused, or its outcome is unknown.
     pub async fn carry_out(&self, command: &Command) -> Result<(), Refusal> {
         accepted(self.broker.raft.propose(command).await?)
     }
 
+    /// Creates topics, in several commands if they have many partitions.
+    ///
     /// # Errors
-    /// The first that a topic has. Others may have been created.
+    /// The error of the first topic that has failed. Other topics may have been created.
     pub async fn create_topics(&self, topics: &[NewTopic]) -> Result<(), Refusal> {
-        for request in requests(&self.broker.settings(), topics) {
-            creation::create(&self.broker, &request, false)
-                .await
-                .into_iter()
-                .try_for_each(|one| one.map(drop))?;
+        for request in create_requests(&self.broker.settings(), topics) {
+            first_refusal(creation::create(&self.broker, &request, false).await)?;
         }
         Ok(())
     }
 
+    /// Adds partitions to a topic until it has `count`.
+    ///
     /// # Errors
-    /// As CreatePartitions.
+    /// The error that CreatePartitions would return.
     pub async fn add_partitions(&self, topic: &str, count: i32) -> Result<(), Refusal> {
-        add_partitions::add(self, &partitions(topic, count), false, &mut 0).await
+        add_partitions::add(self, &partitions_request(topic, count), false, &mut 0).await
     }
+}
+
+/// Checks that resources of this type have a config with this name.
+fn check_config_name(resource: &Resource<'_>, name: &str) -> Result<(), Refusal> {
+    match resource {
+        Resource::Node(_) | Resource::Loggers(_) => {
+            node_configs::stored_name(name)?;
+        }
+        Resource::Group(_) => {
+            GroupConfig::default().entry(name)?;
+        }
+        Resource::Topic(_) => {
+            if walrus_config::topic::entry(name).is_none() {
+                return Err(Refusal::invalid(format!("topics have no config {name}")));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Splits topics into CreateTopics requests that each stay within the limit of partitions.
+fn create_requests(settings: &Settings, topics: &[NewTopic]) -> Vec<Vec<CreatableTopic>> {
+    let mut requests = Vec::new();
+    let mut request = Vec::new();
+    let mut request_partitions = 0;
+    for (name, definition) in topics {
+        let topic = creatable(settings, name, definition);
+        let partitions = usize::try_from(topic.num_partitions).unwrap_or(0);
+        if !request.is_empty() && request_partitions + partitions > PARTITIONS_PER_REQUEST_MAX {
+            requests.push(std::mem::take(&mut request));
+            request_partitions = 0;
+        }
+        request.push(topic);
+        request_partitions += partitions;
+    }
+    if !request.is_empty() {
+        requests.push(request);
+    }
+    requests
+}
+
+fn creatable(settings: &Settings, name: &str, definition: &TopicDefinition) -> CreatableTopic {
+    let defaults = &settings.config.topics;
+    // Only the default may exceed the number of nodes, so a factor that equals it asks for it.
+    let replication_factor = match definition.replication_factor {
+        Some(factor) if factor != defaults.replication_factor => factor,
+        _ => DEFAULT_REPLICATION_FACTOR,
+    };
+    let configs = definition.config.iter().map(|(name, value)| {
+        CreatableTopicConfig::default().with_name(text(name)).with_value(Some(text(value)))
+    });
+    CreatableTopic::default()
+        .with_name(TopicName(text(name)))
+        .with_num_partitions(definition.partitions.unwrap_or(defaults.partitions))
+        .with_replication_factor(replication_factor)
+        .with_configs(configs.collect())
+}
+
+fn partitions_request(topic: &str, count: i32) -> CreatePartitionsTopic {
+    CreatePartitionsTopic::default()
+        .with_name(TopicName(text(topic)))
+        .with_count(count)
+        .with_assignments(None)
+}
+
+fn text(text: &str) -> StrBytes {
+    StrBytes::from_string(text.to_owned())
 }
