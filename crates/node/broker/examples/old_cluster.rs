@@ -114,7 +114,9 @@ fn fold(metadata: &mut Metadata, topic: TopicId) -> Vec<Manifest> {
         if due.is_empty() {
             return all;
         }
-        let steps = due.iter().map(|it| Refold::Fold(it.name.segment.partition, it.entry));
+        let steps = due
+            .iter()
+            .map(|manifest| Refold::Fold(manifest.name.segment.partition, manifest.entry));
         change(metadata, BucketChange::Refold(steps.collect()));
         all.extend(due);
     }

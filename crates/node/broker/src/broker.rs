@@ -330,7 +330,7 @@ impl Broker {
         let internal = topic.name.starts_with("__");
         // The next leader of a linked partition has to compare it with the source first.
         let is_copied =
-            topic.mirrored_by().is_some() || topic.linked().is_some_and(|it| it.is_reversed);
+            topic.mirrored_by().is_some() || topic.linked().is_some_and(|link| link.is_reversed);
         let default =
             if internal || is_copied { LeaderPolicy::Keep } else { LeaderPolicy::LeastLoaded };
         TopicTerms {
@@ -375,7 +375,7 @@ impl Broker {
         let chain = topic.partition(id.partition).ok_or(placement::Refusal::NobodyLives)?;
         let TopicTerms { min_insync, policy, lax: _ } = self.terms_of(topic);
         let stays = policy == LeaderPolicy::LeastLoaded
-            && self.clients().is_some_and(|it| it.has_queues(id));
+            && self.clients().is_some_and(|clients| clients.has_queues(id));
         let policy = if stays { LeaderPolicy::Keep } else { policy };
         let members = chain.open().replicas.to_vec();
         let assigned = nodes::assigned(&metadata, chain);
@@ -412,7 +412,10 @@ impl Broker {
         let Some(topic) = self.topic_by_id(id.topic) else { return false };
         let Ok(partition) = self.partition(&topic, id.partition.0).await else { return false };
         let moves = to.leader.node != self.identity.node && partition.marks().epoch == epoch;
-        if let Some(clients) = self.clients().filter(|it| moves && it.has_queues(id)) {
+        if moves
+            && let Some(clients) = self.clients()
+            && clients.has_queues(id)
+        {
             let clock = self.clock;
             // Producers and the controller do not wait, and ordinary rolls go on meanwhile.
             tokio::spawn(async move {

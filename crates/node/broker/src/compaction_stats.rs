@@ -132,11 +132,10 @@ impl Compactions {
             for_ms: u64::try_from(due.since.elapsed().as_millis()).unwrap_or(u64::MAX),
             percent: progress(*id)
                 .map(|(_, all, done)| u8::try_from(done * 100 / all.max(1)).unwrap_or(100)),
-            waits_for: due
-                .failure
-                .as_ref()
-                .filter(|_| progress(*id).is_none())
-                .map(|failure| failure.why.clone()),
+            waits_for: match &due.failure {
+                Some(failure) if progress(*id).is_none() => Some(failure.why.clone()),
+                _ => None,
+            },
         });
         let State { runs, failures, read_bytes, saved_bytes, .. } = *state;
         let due = u64::try_from(state.due.len()).unwrap_or(u64::MAX);

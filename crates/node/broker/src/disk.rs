@@ -52,7 +52,7 @@ pub fn space(broker: &Broker) -> Option<Space> {
 }
 
 pub fn fullness(broker: &Broker) -> Fullness {
-    space(broker).map(|it| Fullness::of(it.free_bytes, it.total_bytes)).unwrap_or_default()
+    space(broker).map(|space| Fullness::of(space.free_bytes, space.total_bytes)).unwrap_or_default()
 }
 
 #[cfg(test)]

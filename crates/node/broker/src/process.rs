@@ -38,7 +38,9 @@ impl ProcessFacts {
         let open_files_max = getrlimit(Resource::Nofile).current;
         let open_files = match fs::read_dir("/proc/self/fd") {
             Ok(files) => u64::try_from(files.count()).ok(),
-            Err(why) => open_files_max.filter(|_| Errno::from_io_error(&why) == Some(Errno::MFILE)),
+            // The listing needs a file descriptor itself, so this error means that all are in use.
+            Err(why) if Errno::from_io_error(&why) == Some(Errno::MFILE) => open_files_max,
+            Err(_) => None,
         };
         Self {
             resident_bytes: field(24).map(|pages| pages * page),

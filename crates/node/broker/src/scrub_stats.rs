@@ -24,7 +24,11 @@ impl Scrubs {
     pub fn set(&self, id: SegmentId, damage: Option<DamagedSegment>) -> bool {
         let damaged = &mut self.found.lock().1;
         let was_known = damaged.remove(&id).is_some();
-        damaged.extend(damage.filter(|_| damaged.len() < DAMAGED_MAX).map(|damage| (id, damage)));
+        if let Some(damage) = damage
+            && damaged.len() < DAMAGED_MAX
+        {
+            damaged.insert(id, damage);
+        }
         was_known
     }
 

@@ -123,7 +123,7 @@ fn look(
 }
 
 fn roll_if_old(broker: &Broker, partition: &Arc<Partition>, roll_ms: u64) {
-    let first = partition.with_leader(|it| it.facts().first_append);
+    let first = partition.with_leader(|leader| leader.facts().first_append);
     let now = broker.clock.uptime();
     if first.is_some_and(|first| now.since(first) >= roll_ms) {
         partition.begin_roll(RollReason::Age, now);
@@ -145,7 +145,8 @@ fn beyond_local_retention(
     }
     let now = broker.time.retention();
     let start = chain.local_start();
-    let ms = u64::try_from(config.local_retention_ms).ok().filter(|_| now.is_some());
+    // Without a time that can be trusted, no segment is too old.
+    let ms = if now.is_some() { u64::try_from(config.local_retention_ms).ok() } else { None };
     let keep =
         Keep { ms, bytes: u64::try_from(config.local_retention_bytes).ok(), generations: None };
     let mut local = monitor::sealed_of(chain);

@@ -70,10 +70,12 @@ fn due(broker: &Broker) -> Vec<Step> {
         let unfolds =
             to_unfold(chain, needs_all).filter_map(|key| Object::of(&metadata, key.of(id)));
         let unfolds = unfolds.map(|object| Step::Unfold(id, object.name));
-        let folds = (!needs_all).then(|| Manifest::due(&metadata, id, chain)).into_iter().flatten();
-        steps.extend(
-            unfolds.chain(folds.map(|it| Step::Fold(id, it))).take(STEPS_MAX - steps.len()),
-        );
+        steps.extend(unfolds.take(STEPS_MAX - steps.len()));
+        if !needs_all {
+            let folds =
+                Manifest::due(&metadata, id, chain).map(|manifest| Step::Fold(id, manifest));
+            steps.extend(folds.take(STEPS_MAX - steps.len()));
+        }
     }
     steps
 }

@@ -50,15 +50,15 @@ pub async fn take(
         Err(BucketFailure::NoClaim) => {}
         decided => return decided,
     }
-    let own = broker.metadata().bucket().map_or_else(|| vec![me], |it| it.folders.clone());
+    let own = broker.metadata().bucket().map_or_else(|| vec![me], |record| record.folders.clone());
     let all = bucket.folders().await?;
-    for other in all.iter().filter_map(|name| ClusterId::parse(name)).filter(|it| !own.contains(it))
-    {
+    let clusters = all.iter().filter_map(|name| ClusterId::parse(name));
+    for other in clusters.filter(|cluster| !own.contains(cluster)) {
         if let Some(newest) = contents::snapshots(bucket, other).await?.pop()
             && contents::snapshot(bucket, &newest.name)
                 .await?
                 .bucket()
-                .is_some_and(|it| it.folders.contains(&folder))
+                .is_some_and(|record| record.folders.contains(&folder))
         {
             return Err(BucketFailure::TakenOver(other));
         }

@@ -37,7 +37,7 @@ pub(super) async fn run(backup: &Backup<'_>) {
         };
         broker.bucket.report("uploads of the metadata", &result);
         let lag = uploaded.changed.map_or(0, |since| since.elapsed().as_millis());
-        let lag = u64::try_from(lag).ok().filter(|_| is_controller);
+        let lag = if is_controller { u64::try_from(lag).ok() } else { None };
         broker.bucket.count(|view| view.snapshot_lag_ms = lag);
         sleep(backup.tick()).await;
     }

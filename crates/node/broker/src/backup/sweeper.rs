@@ -175,7 +175,9 @@ impl Sweeper<'_> {
                 Err(BucketFailure::Damaged { .. }) => self.window.has(tail.at),
                 Err(why) => return Err(why),
             };
-            spent.extend((!is_needed).then_some(tail.name));
+            if !is_needed {
+                spent.push(tail.name);
+            }
         }
         Ok(spent)
     }

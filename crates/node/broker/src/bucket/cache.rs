@@ -109,9 +109,11 @@ impl<K: Copy + Eq + Hash, V: Clone + Send + Sync + 'static> Cache<K, V> {
         wanted: Wanted<V>,
         until: Option<Instant>,
     ) -> Result<Option<V>, BucketFailure> {
-        let loaded = match until.filter(|_| !wanted.is_loaded) {
-            None => Some(wanted.value.await),
-            Some(until) => tokio::time::timeout_at(until, wanted.value).await.ok(),
+        let loaded = match until {
+            Some(until) if !wanted.is_loaded => {
+                tokio::time::timeout_at(until, wanted.value).await.ok()
+            }
+            _ => Some(wanted.value.await),
         };
         loaded.transpose().inspect_err(|_| self.forget(key))
     }

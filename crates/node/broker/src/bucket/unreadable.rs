@@ -25,8 +25,10 @@ impl Unreadable {
         let from = Some(object.name.segment.base.max(chain.log_start()))
             .filter(|from| *from < object.end)?;
         let Link::Sealed(key, sealed) = chain.segment_at(from)? else { return None };
-        Object::in_chain(metadata, *id, chain, key, sealed)
-            .filter(|it| sealed.is_folded() || it == object)?;
+        let current = Object::in_chain(metadata, *id, chain, key, sealed)?;
+        if !sealed.is_folded() && current != *object {
+            return None;
+        }
         Some(UnreadableSegment {
             topic: metadata.topic(id.topic)?.name.to_string(),
             partition: id.partition,

@@ -103,13 +103,17 @@ fn candidates(broker: &Broker) -> Vec<(TopicView, TopicPartition)> {
     let metadata = broker.metadata();
     let may_compact = metadata.features().allows(Feature::Compaction) && !metadata.is_read_only();
     // With a wrong clock tombstones would go too early.
-    let Some(now) = broker.time.retention().filter(|_| may_compact) else {
+    let Some(now) = broker.time.retention() else { return Vec::new() };
+    if !may_compact {
         return Vec::new();
-    };
+    }
     let mut due = Vec::new();
     for topic in metadata.topics().filter(|topic| !INTERNAL_TOPICS.contains(&&*topic.name)) {
         let view = broker.view(topic);
-        for (index, chain) in topic.partitions().iter().filter(|_| view.config.cleanup.compact) {
+        if !view.config.cleanup.compact {
+            continue;
+        }
+        for (index, chain) in topic.partitions() {
             let id = TopicPartition { topic: topic.id, partition: *index };
             let open = chain.open();
             // Loading the partition seals a segment that was open before a restart.
@@ -147,7 +151,9 @@ async fn compact(
         return Ok(None);
     };
     // The leader first unfolds the manifests from before the topic was compacted.
-    if is_run_elsewhere(broker, &metadata, chain) || chain.remote().any(|(_, it)| it.is_folded()) {
+    if is_run_elsewhere(broker, &metadata, chain)
+        || chain.remote().any(|(_, sealed)| sealed.is_folded())
+    {
         return Ok(None);
     }
     let limit = limit(broker, &topic, chain).min(broker.unsent_from(&topic, id));
@@ -166,7 +172,7 @@ async fn compact(
 fn limit(broker: &Broker, topic: &TopicView, chain: &Chain) -> Offset {
     let mut missing =
         chain.sealed().iter().filter(|(key, one)| one.folder == 0 && key.revision == 0);
-    let first = broker.is_uploaded(topic).then(|| missing.next()).flatten();
+    let first = if broker.is_uploaded(topic) { missing.next() } else { None };
     first.map_or(Offset(i64::MAX), |(key, _)| key.base)
 }
 

@@ -74,7 +74,9 @@ fn carry(broker: &Arc<Broker>, old: &Metadata, new: &Metadata, difference: Diffe
     match difference {
         Difference::TopicRemoved(topic) => remove_topic(broker, &topic),
         Difference::TopicConfigs(id) => {
-            new.topic(id).into_iter().for_each(|it| set_limits(broker, it));
+            if let Some(topic) = new.topic(id) {
+                set_limits(broker, topic);
+            }
         }
         Difference::ClusterConfigs => new.topics().for_each(|topic| set_limits(broker, topic)),
         Difference::Partition(id) => {

@@ -256,7 +256,7 @@ impl Cluster for BrokerCluster {
 
     fn beat_answered(&self, sent: UptimeMs, reply: &BeatReply) {
         let from_another = reply.controller != Some(self.0.identity.node);
-        if let Some(clock) = reply.clock.filter(|_| from_another) {
+        if from_another && let Some(clock) = reply.clock {
             self.0.time.heard(clock);
         }
         self.0.controller.answered(reply);

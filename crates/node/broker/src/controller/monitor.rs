@@ -57,7 +57,10 @@ async fn look(broker: &Arc<Broker>) {
     // A read-only cluster takes its log start offsets from its source.
     let is_held =
         metadata.is_read_only() || hold_until.is_some_and(|until| broker.clock.now() < until);
-    for topic in metadata.topics().filter(|it| !is_held && !follows_source(&metadata, it)) {
+    for topic in metadata.topics() {
+        if is_held || follows_source(&metadata, topic) {
+            continue;
+        }
         let view = TopicView {
             topic: Arc::clone(topic),
             config: Arc::new(defaults.with(topic.configs())),
@@ -201,7 +204,7 @@ async fn judge(
     }
     if decision.log_start > broker.unsent_from(topic, id) {
         look.waits(
-            going.into_iter().map(|it| DueSegment { waits_for: "its link".to_owned(), ..it }),
+            going.into_iter().map(|due| DueSegment { waits_for: "its link".to_owned(), ..due }),
         );
         return None;
     }

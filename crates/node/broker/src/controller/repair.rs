@@ -321,7 +321,9 @@ async fn copied<C: Cluster>(cluster: &C, wanted: &CopyWanted) -> Result<(u64, Di
                 Err(_elapsed) => Some(late()),
             };
             missed = if why.is_some() { missed + 1 } else { 0 };
-            if let Some(why) = why.filter(|_| missed >= ANSWERS_MISSED_MAX) {
+            if missed >= ANSWERS_MISSED_MAX
+                && let Some(why) = why
+            {
                 return Err(why);
             }
             sleep(ASK_AGAIN).await;

@@ -383,8 +383,10 @@ impl ControllerState {
     /// The brokers as input for placement.
     pub fn nodes(&self, metadata: &Metadata, uptime: UptimeMs, now: TimestampMs) -> Nodes {
         let active = self.active.lock();
-        let heard =
-            active.as_ref().map(|it| heard(&it.watch, &it.reported, uptime)).unwrap_or_default();
+        let heard = active
+            .as_ref()
+            .map(|term| heard(&term.watch, &term.reported, uptime))
+            .unwrap_or_default();
         drop(active);
         nodes::nodes(metadata, &heard, now)
     }

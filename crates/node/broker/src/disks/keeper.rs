@@ -76,7 +76,7 @@ async fn keep_open(broker: &Arc<Broker>) {
             )
             .await;
             let failure = asked.into_iter().find_map(Result::err);
-            if let Some(why) = failure.as_ref().filter(|_| !has_failed) {
+            if !has_failed && let Some(why) = &failure {
                 warn!(%why, "cannot have open segments rolled away from a disk now; will retry");
             }
             has_failed = failure.is_some();
@@ -97,8 +97,10 @@ fn place(broker: &Broker) -> Open {
         // The handle is older than this look at the metadata, so a deletion finds it.
         let is_new = broker.store.holder(id).is_none()
             && matches!(link(&broker.metadata(), id), Some(Link::Open(_)));
-        if let Some(Err(why)) =
-            segment.as_ref().filter(|_| is_new && !broker.is_draining()).map(|it| it.create_file())
+        if let Some(segment) = &segment
+            && is_new
+            && !broker.is_draining()
+            && let Err(why) = segment.create_file()
         {
             failure = Some((id, why));
         }
@@ -123,7 +125,9 @@ fn to_roll(broker: &Broker, open: &Open) -> BTreeMap<NodeId, Leave> {
         let leave = all
             .entry(*leader)
             .or_insert_with(|| Leave { replica: broker.replica_id(), segments: Vec::new() });
-        leave.segments.extend((leave.segments.len() < ROLLS_MAX).then_some((*id, stores)));
+        if leave.segments.len() < ROLLS_MAX {
+            leave.segments.push((*id, stores));
+        }
     }
     all
 }
@@ -173,8 +177,9 @@ fn drain(broker: &Broker, disk: &Member) -> Option<String> {
     for id in disk.store.segments().into_iter().take_while(|_| goes_on()) {
         let moved = if has_room { take_away(broker, id, &goes_on) } else { Err(MoveError::NoRoom) };
         // A segment that was deleted meanwhile is no problem.
-        if let Some(why) =
-            moved.err().filter(|_| problem.is_none() && link(&broker.metadata(), id).is_some())
+        if let Err(why) = moved
+            && problem.is_none()
+            && link(&broker.metadata(), id).is_some()
         {
             problem = Some(format!("segment {id} cannot be moved: {why}"));
             broker.disks.set_problem(&disk.path, problem.clone());
@@ -202,9 +207,13 @@ fn take_away(broker: &Broker, id: SegmentId, goes_on: &dyn Fn() -> bool) -> Resu
                 || broker
                     .partitions()
                     .loaded(id.partition)
-                    .is_some_and(|it| it.marks().epoch == id.epoch);
-            let going = broker.replicas.begin_removal(id).filter(|_| !is_needed);
-            return going.map_or(Ok(()), |_going| Ok(broker.store.prune(id)?));
+                    .is_some_and(|partition| partition.marks().epoch == id.epoch);
+            if let Some(_removal) = broker.replicas.begin_removal(id)
+                && !is_needed
+            {
+                broker.store.prune(id)?;
+            }
+            return Ok(());
         }
         (begun, _) => begun?,
     };
@@ -212,7 +221,7 @@ fn take_away(broker: &Broker, id: SegmentId, goes_on: &dyn Fn() -> bool) -> Resu
         std::thread::sleep(match moving.step()? {
             Moved::Bytes(bytes) => moving
                 .segments()
-                .map(|it| it.pause_after(bytes))
+                .map(|segments| segments.pause_after(bytes))
                 .into_iter()
                 .max()
                 .unwrap_or_default(),

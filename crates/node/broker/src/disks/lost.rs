@@ -32,8 +32,10 @@ impl Disks {
         let members = self.stores.members();
         let mut list = self.list();
         list.given_up.retain(|id| link(&metadata, *id).is_some());
-        let missing =
-            list.disks.iter_mut().filter(|one| members.iter().all(|it| it.path != one.path));
+        let missing = list
+            .disks
+            .iter_mut()
+            .filter(|disk| members.iter().all(|member| member.path != disk.path));
         let newly: Vec<_> = missing.filter(|one| one.lost.is_none()).collect();
         if !newly.is_empty() {
             // What was opened for this broker epoch has had no batches yet.

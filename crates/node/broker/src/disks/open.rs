@@ -60,8 +60,8 @@ impl Disks {
     ) -> Result<Self, DiskError> {
         let saved = List::read(&dir, storage)?;
         let is_allowed = level.knows(Feature::Disks);
-        let named = config.storage.more_data_dirs.iter().filter(|_| is_allowed);
-        let named: Vec<_> = named.map(|path| absolute(path.as_ref())).collect();
+        let named = if is_allowed { &config.storage.more_data_dirs[..] } else { &[] };
+        let named: Vec<_> = named.iter().map(|path| absolute(path.as_ref())).collect();
         let mut list = saved.clone();
         list.removed.retain(|path| named.contains(path));
         for path in &named {
@@ -83,9 +83,9 @@ impl Disks {
             let further = list.disks[1..].iter().map(|one| threads.spawn(|| site.reopen(one)));
             let further: Vec<_> = further.collect();
             let first = site.reopen(&list.disks[0]);
-            let joined = further
-                .into_iter()
-                .map(|it| it.join().unwrap_or_else(|it| std::panic::resume_unwind(it)));
+            let joined = further.into_iter().map(|thread| {
+                thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+            });
             (first, joined.collect::<Vec<_>>())
         });
         let first = first?;
@@ -132,7 +132,7 @@ impl Disks {
         let lock = data_dir::hold(&own)?;
         // A disk that was never in the list has no log yet.
         let mut inside = fs::read_dir(&own).map_err(failed("list", &own))?;
-        if inside.any(|it| it.map_or(true, |it| it.path().is_dir())) {
+        if inside.any(|entry| entry.map_or(true, |entry| entry.path().is_dir())) {
             return Err(DiskError(format!(
                 "{} has data of another disk or cluster; delete it if nobody needs it",
                 own.display()
@@ -214,7 +214,10 @@ impl Site {
     }
 
     fn wanted_wal(&self, entry: &Entry) -> Option<PathBuf> {
-        let root = self.config.storage.wal_dir.as_ref().filter(|_| self.is_allowed)?;
+        if !self.is_allowed {
+            return None;
+        }
+        let root = self.config.storage.wal_dir.as_ref()?;
         Some(folder_of(&absolute(root), self.config.node.id).join(entry.id.to_string()))
     }
 
@@ -264,8 +267,8 @@ impl Site {
 /// Whether two paths name one folder, perhaps through a link or a second mount.
 fn is_same(one: &Path, other: &Path) -> bool {
     use std::os::unix::fs::MetadataExt as _;
-    let place = |path: &Path| path.metadata().ok().map(|it| (it.dev(), it.ino()));
-    one == other || place(one).is_some_and(|it| Some(it) == place(other))
+    let inode_of = |path: &Path| path.metadata().ok().map(|file| (file.dev(), file.ino()));
+    one == other || inode_of(one).is_some_and(|inode| Some(inode) == inode_of(other))
 }
 
 fn remove_dir(folder: &Path) -> io::Result<()> {
@@ -288,10 +291,12 @@ fn failed<'a>(what: &'a str, path: &'a Path) -> impl Fn(io::Error) -> DiskError 
 pub fn device(config: &Config, number: usize) -> Arc<dyn Disk> {
     let backend = if config.storage.disable_io_uring { Backend::Blocking } else { Backend::Auto };
     let real = Arc::new(RealDisk::new(backend));
-    match DISK_FAULTS.get(number).filter(|_| config.node.test_hooks) {
-        Some(faults) => Arc::new(FaultyDisk::new(real, faults)),
-        None => real,
+    if config.node.test_hooks
+        && let Some(faults) = DISK_FAULTS.get(number)
+    {
+        return Arc::new(FaultyDisk::new(real, faults));
     }
+    real
 }
 
 /// The settings of one of `disks` stores.

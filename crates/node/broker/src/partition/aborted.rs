@@ -143,7 +143,8 @@ fn changed() -> FetchFailure {
 /// Whether a batch belongs to one of these transactions.
 pub fn is_aborted(header: &batch::BatchHeader, all: &[Aborted]) -> bool {
     header.is_transactional()
-        && all.iter().any(|it| {
-            it.producer == header.producer_id && (it.first..it.marker).contains(&header.base_offset)
+        && all.iter().any(|aborted| {
+            aborted.producer == header.producer_id
+                && (aborted.first..aborted.marker).contains(&header.base_offset)
         })
 }

@@ -14,10 +14,10 @@ const LOADS_MAX: usize = 64;
 impl Broker {
     /// The first offset that retention and compaction leave alone, because a link has to send it back.
     pub(crate) fn unsent_from(&self, topic: &TopicView, id: TopicPartition) -> Offset {
-        let is_reversed = topic.topic.linked().is_some_and(|it| it.is_reversed);
+        let is_reversed = topic.topic.linked().is_some_and(|link| link.is_reversed);
         match topic.topic.partition(id.partition).and_then(|chain| chain.link_cut()) {
             Some(cut) if is_reversed => {
-                self.partitions().loaded(id).map_or(cut, |it| it.sent_back().max(cut))
+                self.partitions().loaded(id).map_or(cut, |partition| partition.sent_back().max(cut))
             }
             _ => Offset(i64::MAX),
         }

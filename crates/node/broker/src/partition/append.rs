@@ -510,7 +510,10 @@ impl Partition {
     /// The followers that are not in sync, if there are any.
     pub fn laggards(&self) -> Option<OutOfSync> {
         let core = self.core.lock();
-        let followers = core.followers.as_ref().filter(|_| core.closed.is_none())?;
+        if core.closed.is_some() {
+            return None;
+        }
+        let followers = core.followers.as_ref()?;
         let members = followers.behind(self.context.clock.uptime());
         let partition = self.id();
         let epoch = core.leader.epoch();

@@ -162,7 +162,8 @@ impl Partition {
         let mut parked = None;
         if let Some(next) = next {
             self.go_on(&mut core, end, next, now);
-            parked = parks_since.filter(|_| core.closed.is_none()).map(|since| since.elapsed());
+            parked =
+                if core.closed.is_none() { parks_since.map(|since| since.elapsed()) } else { None };
         } else {
             let rolled = core.leader.sealed(end, None, now);
             assert_eq!(rolled, Rolled::Stopped, "no successor was given");

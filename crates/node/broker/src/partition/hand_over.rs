@@ -80,7 +80,10 @@ fn roll_away(broker: &Arc<Broker>, turn: &mut usize) -> (usize, usize) {
     for partition in broker.partitions().all() {
         let chain = metadata.partition(partition.id());
         let open = chain.map(|chain| chain.open()).filter(|open| open.leader == broker.leader());
-        let Some(open) = open.filter(|_| !partition.is_closed()) else { continue };
+        let Some(open) = open else { continue };
+        if partition.is_closed() {
+            continue;
+        }
         let Some(to) = to_another(&metadata, open, *turn) else { continue };
         left += 1;
         if partition.begin_roll_to(open.key.epoch, RollReason::Drain, to, broker.clock.uptime()) {

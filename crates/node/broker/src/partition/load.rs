@@ -220,7 +220,10 @@ fn seal_on_disk(store: &Stores, chain: &walrus_metadata::Chain, id: TopicPartiti
     let segments: Vec<_> = chain.chain().collect();
     for segment in segments.iter().rev() {
         let is_here = segment.replicas().iter().any(|one| one.node == chain.open().leader.node);
-        let Some(end) = segment.end().filter(|_| is_here) else { continue };
+        if !is_here {
+            continue;
+        }
+        let Some(end) = segment.end() else { continue };
         let segment = store.segment(segment_id(id, *segment));
         let sealed = match segment.is_sealed() {
             Ok(true) => return,

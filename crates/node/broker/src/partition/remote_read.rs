@@ -114,7 +114,8 @@ pub async fn read_until(
     let chain = bucket.unfolded_until(id.partition, chain, entry_at(from), until);
     let Some(chain) = Box::pin(chain).await.map_err(from_bucket)? else { return Ok(None) };
     let object = Object::at(&metadata, id.partition, &chain, from);
-    let object = object.filter(|it| it.name.segment.revision == id.revision).ok_or(failure)?;
+    let object =
+        object.filter(|object| object.name.segment.revision == id.revision).ok_or(failure)?;
     let offsets = from..place.end.min(object.end);
     let store = bucket.store().map_err(from_bucket)?;
     let read = bucket.reader.read(&store, object, offsets, bytes_max, until).await;
@@ -147,12 +148,15 @@ pub async fn search_start(
     let id = place.segment.id();
     let bucket = &broker.bucket;
     let metadata = broker.metadata();
-    let Some(chain) = metadata.partition(id.partition).filter(|_| place.holders.is_empty()) else {
+    if !place.holders.is_empty() {
         return Ok(id.base);
-    };
+    }
+    let Some(chain) = metadata.partition(id.partition) else { return Ok(id.base) };
     let first_with_it = |chain: &Chain| {
-        let mut within =
-            chain.sealed().iter().filter(|(key, it)| it.end > id.base && key.base < place.end);
+        let mut within = chain
+            .sealed()
+            .iter()
+            .filter(|(key, sealed)| sealed.end > id.base && key.base < place.end);
         within.find(|(_, sealed)| sealed.max_timestamp >= at).map(|(key, _)| *key)
     };
     let chain = bucket.unfolded(id.partition, chain, first_with_it).await.map_err(from_bucket)?;

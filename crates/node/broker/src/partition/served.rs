@@ -136,14 +136,16 @@ impl Served {
     pub(super) fn aborted_in_open(&self, from: Offset, to: Offset) -> Option<Vec<Aborted>> {
         match self {
             Self::Leader(partition) => partition.with_leader(|leader| {
-                leader
-                    .producers()
-                    .transactions()
-                    .aborted_between(from, to)
-                    .filter(|_| from >= leader.cursors().base())
+                if from < leader.cursors().base() {
+                    return None;
+                }
+                leader.producers().transactions().aborted_between(from, to)
             }),
             Self::Follower(follower) => follower.look(|_, base, transactions| {
-                transactions.aborted_between(from, to).filter(|_| from >= base)
+                if from < base {
+                    return None;
+                }
+                transactions.aborted_between(from, to)
             })?,
         }
     }

@@ -67,7 +67,8 @@ impl Replicas {
         let Some(old) = self.opened_with.lock().take() else { return };
         for difference in first.diff(&old) {
             if let Difference::Partition(id) = difference {
-                let [old, new] = [&*old, first].map(|it| it.partition(id).map(AsRef::as_ref));
+                let [old, new] =
+                    [&*old, first].map(|metadata| metadata.partition(id).map(AsRef::as_ref));
                 self.follow(id, old, new);
             }
         }

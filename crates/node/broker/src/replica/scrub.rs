@@ -124,7 +124,8 @@ impl Replicas {
         sources.extend(Object::of(&self.state(), id).map(Source::Bucket));
         for source in &sources {
             // Batches with valid checksums are replaced only by those that have the digest.
-            if let Some(digest) = digest.filter(|_| left == [whole(id, extent)])
+            if let Some(digest) = digest
+                && left == [whole(id, extent)]
                 && let Err(why) = self.has_digest(id, extent.end, *source, digest).await
             {
                 refusals.push(format!("{source}: {why}"));

@@ -391,7 +391,7 @@ impl Replica {
         let core = self.core.lock();
         let decider = &core.decider;
         let whole = decider.sealed_end() == Some(end) && decider.end() == end;
-        decider.producers().filter(|_| whole).cloned()
+        if whole { decider.producers().cloned() } else { None }
     }
 
     /// Whether the producer state is missing and no task looks for it; the caller then does.

@@ -173,11 +173,12 @@ impl Replicas {
     ) -> Option<ProducerTable> {
         let mut unread: Vec<(Arc<Segment>, Offset)> = Vec::new();
         let mut next = base;
-        let mut inherited = chain.inherited_state().and_then(|it| ProducerTable::decode(it).ok());
+        let mut inherited =
+            chain.inherited_state().and_then(|bytes| ProducerTable::decode(bytes).ok());
         let mut table = loop {
             if let Some(table) = [&mut known, &mut inherited]
                 .into_iter()
-                .find_map(|it| it.take_if(|table| table.end() == next))
+                .find_map(|candidate| candidate.take_if(|table| table.end() == next))
             {
                 break table;
             }

@@ -163,7 +163,9 @@ impl Scrubber<'_> {
                 broker.scrubs.set(id, None);
                 return true;
             }
-            Scrubbed::Intact => drop(broker.scrubs.set(id, state_damage)),
+            Scrubbed::Intact => {
+                broker.scrubs.set(id, state_damage);
+            }
             Scrubbed::Healed { offsets, source } => {
                 broker.scrubs.set(id, state_damage);
                 broker.scrubs.count(|view| view.healed += 1);

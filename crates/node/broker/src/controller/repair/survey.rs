@@ -43,7 +43,9 @@ impl Survey {
             let wish = Wish { target: topic.replicas_target.into(), assigned: &assigned };
             let mut judged_here = BTreeMap::new();
             let judged = if assigned.is_empty() { &mut judged } else { &mut judged_here };
-            for (key, sealed) in chain.sealed().iter().filter(|(_, it)| !it.replicas.is_empty()) {
+            for (key, sealed) in
+                chain.sealed().iter().filter(|(_, sealed)| !sealed.replicas.is_empty())
+            {
                 let id = key.of(partition);
                 let replicas = &*sealed.replicas;
                 let (urgency, kept, tight) =
@@ -55,11 +57,17 @@ impl Survey {
                             tight,
                         )
                     });
-                if let Some(urgency) = urgency.filter(|_| !paused.contains(&id)) {
+                if let Some(urgency) = *urgency
+                    && !paused.contains(&id)
+                {
                     let equal =
                         by_urgency.entry((urgency, !topic.name.starts_with("__"))).or_default();
-                    equal.extend((equal.len() < BACKLOG_MAX).then_some(id));
-                } else if let Some(node) = tight.filter(|_| !paused.contains(&id)) {
+                    if equal.len() < BACKLOG_MAX {
+                        equal.push(id);
+                    }
+                } else if let Some(node) = *tight
+                    && !paused.contains(&id)
+                {
                     let few = oldest.entry(node).or_default();
                     if few.insert((sealed.max_timestamp, id)) && few.len() > RELIEF_MAX {
                         few.pop_last();

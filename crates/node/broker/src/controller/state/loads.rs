@@ -53,8 +53,9 @@ impl Reported {
     /// from it on a guess.
     pub(super) fn loads(&self, nodes: impl Iterator<Item = NodeId>) -> Loads {
         let fullest = self.last.values().map(|report| report.fullness).max().unwrap_or_default();
-        let fullness =
-            |id| self.last.get(&id).map_or(fullest.min(Fullness::Filling), |it| it.fullness);
+        let fullness = |id| {
+            self.last.get(&id).map_or(fullest.min(Fullness::Filling), |report| report.fullness)
+        };
         let rates = self.of_nodes.rates();
         nodes.map(|id| (id, (fullness(id), rates.get(&id).copied().unwrap_or(0)))).collect()
     }
