@@ -75,7 +75,7 @@ fn translated(pattern: &str) -> String {
                 ["[^]", "[]"]
                     .iter()
                     .find(|start| rest.starts_with(**start))
-                    .map_or(1, |it| it.len())
+                    .map_or(1, |start| start.len())
             }
             '[' if rest.starts_with("[:") => rest.find(":]").map_or(1, |at| at + 2),
             ']' => {

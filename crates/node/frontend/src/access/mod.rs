@@ -259,7 +259,7 @@ impl walrus_registry::Rights for Access {
         let (resource, name) = of_registry(subject);
         self.0
             .iter()
-            .try_for_each(|it| it.judge(operation, resource, name))
+            .try_for_each(|rules| rules.judge(operation, resource, name))
             .map_err(|why| why.message)
     }
 }

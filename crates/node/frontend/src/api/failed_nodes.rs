@@ -42,7 +42,8 @@ impl ControllerAge {
         let leader = broker.raft.quorum().leader();
         let known_for = self.known_for(leader);
         let node = leader.and_then(|leader| broker.metadata().node_of(leader.into()));
-        let controller_for = known_for.filter(|_| node.is_none_or(|node| !lost.contains(&node)));
+        let is_controller_lost = node.is_some_and(|node| lost.contains(&node));
+        let controller_for = if is_controller_lost { None } else { known_for };
         let lost_for = |node: &NodeId| broker.leader_context().lost_for(*node).unwrap_or_default();
         lost.into_iter().filter(|node| is_undecided(lost_for(node), controller_for)).collect()
     }

@@ -139,8 +139,11 @@ fn change(entry: &asked::EntryData) -> Result<SetQuotas, QuotaRefusal> {
     for part in &entry.entity {
         let name = part.entity_name.as_deref().map_or(Name::Default, |name| {
             // An address has one spelling here, whichever the request has.
-            let address =
-                name.parse::<std::net::IpAddr>().ok().filter(|_| *part.entity_type == *"ip");
+            let address = if *part.entity_type == *"ip" {
+                name.parse::<std::net::IpAddr>().ok()
+            } else {
+                None
+            };
             Name::Named(address.map_or_else(|| name.to_owned(), |ip| ip.to_canonical().to_string()))
         });
         if set.entity.part_mut(&part.entity_type)?.replace(name).is_some() {

@@ -56,7 +56,7 @@ impl Coordinates for Shard {
                 let place = (partition.id(), stored.header.base_offset);
                 let record = records::decode(stored)?;
                 if let Some(record) =
-                    record.and_then(|it| restored::adapt(&metadata, place, it, now))
+                    record.and_then(|record| restored::adapt(&metadata, place, record, now))
                 {
                     loader.replay(record);
                 }

@@ -22,8 +22,11 @@ pub(super) fn adapt(
     match &mut record {
         Record::Offset { key, value: Some(value) } | Record::PendingOffset { key, value, .. } => {
             let end = metadata.commit_max(place, &key.topic, PartitionIndex(key.partition));
-            let end = end.filter(|_| !planted::is("commit-not-lowered"));
-            value.offset = end.map_or(value.offset, |end| value.offset.min(end.0));
+            if let Some(end) = end
+                && !planted::is("commit-not-lowered")
+            {
+                value.offset = value.offset.min(end.0);
+            }
         }
         Record::Group { value: Some(group), .. } if !group.members.is_empty() => {
             group.members.clear();

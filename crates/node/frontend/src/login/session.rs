@@ -175,8 +175,14 @@ impl Session {
         let scram = Mechanism::ALL.map(|one| (Login::Scram, Exchange::Scram(one)));
         let readable =
             [(Login::Plain, Exchange::Plain), (Login::OauthBearer, Exchange::OauthBearer)];
-        let all = scram.into_iter().chain(readable.into_iter().filter(|_| self.is_encrypted));
-        all.filter(|(login, _)| self.logins.has(*login)).map(|(_, exchange)| exchange).collect()
+        let mut all = Vec::from(scram);
+        if self.is_encrypted {
+            all.extend(readable);
+        }
+        all.into_iter()
+            .filter(|(login, _)| self.logins.has(*login))
+            .map(|(_, exchange)| exchange)
+            .collect()
     }
 
     /// False on a listener that is for tokens only.

@@ -24,8 +24,9 @@ pub(crate) async fn begin(
     peer: SocketAddr,
 ) -> Option<(Stream, Session)> {
     let (tls, logins) = frontend.security_of(listener);
-    let Some(acceptor) = frontend.tls.as_ref().filter(|_| tls != Tls::Off) else {
-        return Some((stream.into(), Session::new(logins, false, None)));
+    let acceptor = match &frontend.tls {
+        Some(acceptor) if tls != Tls::Off => acceptor,
+        _ => return Some((stream.into(), Session::new(logins, false, None))),
     };
     let mut first = [0];
     if !matches!(timeout(HANDSHAKE_MAX, stream.peek(&mut first)).await, Ok(Ok(1))) {

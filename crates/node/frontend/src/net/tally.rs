@@ -87,16 +87,18 @@ impl Tally {
     }
 
     pub fn used(&mut self, schemas: impl IntoIterator<Item = (TopicId, Part, i32)>) {
-        for one in schemas {
-            self.schemas.extend((self.schemas.len() < SCHEMAS_MAX).then_some(one));
+        for schema in schemas {
+            if self.schemas.len() < SCHEMAS_MAX {
+                self.schemas.insert(schema);
+            }
         }
     }
 
     pub fn sent_invalid(&mut self, topic: TopicId, records: u64, why: Arc<str>) {
         let earlier = self.invalid.remove(&topic).map_or(0, |(records, _)| records);
-        self.invalid.extend(
-            (self.invalid.len() < SCHEMAS_MAX).then_some((topic, (earlier + records, why))),
-        );
+        if self.invalid.len() < SCHEMAS_MAX {
+            self.invalid.insert(topic, (earlier + records, why));
+        }
     }
 
     /// Adds a later one.

@@ -145,7 +145,7 @@ pub(super) async fn begin_here(
     let header = BatchHeader::parse(&bytes).map_err(|why| RequestError::Failed(why.to_string()))?;
     if validation::is_on(topic) {
         let validated =
-            frontend.validate(topic, &bytes, |it| frontend.clients.text_tally().add(it));
+            frontend.validate(topic, &bytes, |sent| frontend.clients.text_tally().add(sent));
         Box::pin(validated).await.map_err(|why| match why {
             Rejected::Invalid(refusal) => RequestError::Failed(refusal.message),
             Rejected::Undecided => RequestError::NotHere(Unavailable::NoLease.to_string()),

@@ -68,8 +68,8 @@ impl Transactions {
 
             let shards = self.all_ready(broker).await;
             // The time of retention, so that a clock that jumps ahead deletes no ids.
-            if let Some(now) =
-                broker.time.retention().filter(|_| expired_at.elapsed() >= expire_every)
+            if let Some(now) = broker.time.retention()
+                && expired_at.elapsed() >= expire_every
             {
                 let quiet_since = TimestampMs(now.0.saturating_sub(expiration_ms.into()));
                 let unfinished = shards.iter().filter(|shard| !shard.expire(quiet_since)).count();

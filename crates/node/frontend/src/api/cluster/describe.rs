@@ -38,9 +38,11 @@ pub(crate) fn begin(
     }
     // Since version 2 (KIP-1073).
     let metadata = frontend.broker.metadata();
-    let fenced = metadata.nodes().iter().filter(|(_, node)| node.state == NodeState::Fenced);
-    let fenced: Vec<_> =
-        fenced.filter(|_| request.include_fenced_brokers).map(|(id, _)| *id).collect();
+    let mut fenced = Vec::new();
+    if request.include_fenced_brokers {
+        let nodes = metadata.nodes().iter().filter(|(_, node)| node.state == NodeState::Fenced);
+        fenced.extend(nodes.map(|(id, _)| *id));
+    }
     let brokers = frontend.endpoints_with(client.local, &fenced).into_iter().map(|node| {
         DescribeClusterBroker::default()
             .with_is_fenced(fenced.contains(&node.id))

@@ -64,9 +64,10 @@ fn describe(
 ) -> DescribeLogDirsResult {
     let Broker { store, identity, .. } = &*frontend.broker;
     let member = store.members().into_iter().find(|one| one.path == Path::new(&disk.path));
-    let Some(member) = member.filter(|_| disk.state != DiskState::Failed) else {
+    let Some(member) = member else { return offline(disk) };
+    if disk.state == DiskState::Failed {
         return offline(disk);
-    };
+    }
     // A single disk does not list its segments.
     let has = |id, replicas: &[ReplicaId]| {
         replicas.iter().any(|one| one.storage == identity.storage)

@@ -119,7 +119,11 @@ fn replica(member: &QuorumReplica, committed_end: u64, now: TimestampMs) -> Repl
         .with_replica_id(BrokerId(member.peer.node.0))
         .with_log_end_offset(member.end.map_or(UNKNOWN, offset))
         .with_last_fetch_timestamp(heard.unwrap_or(UNKNOWN))
-        .with_last_caught_up_timestamp(heard.filter(|_| is_caught_up).unwrap_or(UNKNOWN))
+        .with_last_caught_up_timestamp(if is_caught_up {
+            heard.unwrap_or(UNKNOWN)
+        } else {
+            UNKNOWN
+        })
 }
 
 fn offset(index: u64) -> i64 {

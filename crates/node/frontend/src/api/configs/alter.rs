@@ -250,8 +250,8 @@ mod tests {
         let times = times(keys.iter().map(|(kind, name, _)| (*kind, name)));
         for (kind, name, expected) in &keys {
             let refused = target(&Access::default(), (*kind, name), &times)
-                .and_then(|it| {
-                    if let Resource::Topic(name) = it {
+                .and_then(|resource| {
+                    if let Resource::Topic(name) = resource {
                         topic(&metadata, name).map(drop)
                     } else {
                         Ok(())

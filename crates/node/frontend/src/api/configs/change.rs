@@ -78,7 +78,7 @@ impl Rules<'_> {
                 overrides.cluster = after;
                 if let Err(ConfigError::Refused(problems)) = config.under(&overrides).config.check()
                     && let Some(Problem { key, why, .. }) =
-                        problems.iter().find(|it| dynamic::reach(&it.key).is_some())
+                        problems.iter().find(|problem| dynamic::reach(&problem.key).is_some())
                 {
                     return refuse(format!("{key} {why}"));
                 }

@@ -44,7 +44,7 @@ pub(super) fn alter(
     (logger, operation, level): (&str, i8, Option<&str>),
 ) -> Result<LogFilter, Refusal> {
     let refuse = |why: String| Refusal::new(ResponseError::InvalidConfig, why);
-    let is_path = logger.bytes().all(|it| it.is_ascii_alphanumeric() || b"_:".contains(&it));
+    let is_path = logger.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_:".contains(&byte));
     if !is_path || !LOGGERS.contains(&logger.split("::").next().unwrap_or(logger)) {
         return Err(refuse(format!(
             "Logger {logger} does not exist: use one of {}",

@@ -18,7 +18,7 @@ const BLANK_RECORD: [u8; 7] = [12, 0, 0, 0, 1, 1, 0];
 /// Removes the batches without records. The chunk may be empty afterwards.
 pub(super) fn keep_records(chunk: &mut Chunk) {
     let has_filler =
-        |piece: &Bytes| batch::batches(piece).flatten().any(|(it, _)| it.record_count == 0);
+        |piece: &Bytes| batch::batches(piece).flatten().any(|(header, _)| header.record_count == 0);
     if !chunk.bytes.iter().any(has_filler) {
         return;
     }

@@ -74,7 +74,7 @@ async fn find(
     let members: Vec<Member> = members.into_iter().map(|one| member(&metadata, one)).collect();
     let assignments = members.iter().flat_map(|one| [&one.assignment, &one.target_assignment]);
     let topics = assignments.flat_map(|assignment| &assignment.topic_partitions);
-    check_sees(head, topics.map(|it| it.topic_name.as_str()))?;
+    check_sees(head, topics.map(|topic| topic.topic_name.as_str()))?;
     Ok(DescribedGroup::default()
         .with_group_state(StrBytes::from_static_str(state.name()))
         .with_group_epoch(epoch)

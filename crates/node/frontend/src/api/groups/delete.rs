@@ -125,8 +125,11 @@ async fn forget(
     match asked.await.map_err(refusal)?.answer().await.map_err(refusal)? {
         Answer::DeleteOffsets(deleted) => {
             let each = deleted.map_err(|why| Refusal::from(&why))?;
-            let gone =
-                gone.into_iter().zip(&each).filter_map(|(gone, it)| gone.filter(|_| it.is_ok()));
+            let gone = gone
+                .into_iter()
+                .zip(&each)
+                .filter(|(_, result)| result.is_ok())
+                .filter_map(|(entry, _)| entry);
             journal::write(frontend, author, gone.collect()).await;
             Ok(each)
         }

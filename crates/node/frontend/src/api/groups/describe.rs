@@ -61,7 +61,12 @@ async fn find(frontend: &Arc<Frontend>, group: &str) -> Result<Option<Described>
     // As in Kafka, the other types have requests of their own.
     let is_known = |kind| matches!(kind, GroupType::Classic | GroupType::Consumer);
     shard
-        .ask_now(|it, _, _| it.describe(group).filter(|_| it.kind(group).is_some_and(is_known)))
+        .ask_now(|coordinator, _, _| {
+            if !coordinator.kind(group).is_some_and(is_known) {
+                return None;
+            }
+            coordinator.describe(group)
+        })
         .await
 }
 

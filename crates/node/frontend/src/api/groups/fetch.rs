@@ -95,7 +95,7 @@ pub async fn fetch(
             topics.into_iter().map(|topic| (topic.name, topic.partition_indexes)).collect()
         });
         let who = |member| Identity { member, instance: None, generation: group.member_epoch };
-        let who = group.member_id.as_deref().filter(|_| group.member_epoch >= 0).map(who);
+        let who = if group.member_epoch >= 0 { group.member_id.as_deref().map(who) } else { None };
         let found = find(
             frontend,
             &head.access,

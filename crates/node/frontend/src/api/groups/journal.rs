@@ -59,7 +59,8 @@ pub(super) fn of_reset(
     let is_rare =
         client.connection.count_plain_commit(now).is_none_or(|at| now.since(at) > CONSUMER_MS);
     let goes_back = || moves.clone().any(|(old, new)| old > Some(new.offset));
-    let had_members = || coordinator.describe(group).is_some_and(|it| !it.protocol_type.is_empty());
+    let had_members =
+        || coordinator.describe(group).is_some_and(|described| !described.protocol_type.is_empty());
     if !(client_id.starts_with("adminclient-") || (is_rare && (goes_back() || had_members()))) {
         return None;
     }

@@ -112,7 +112,7 @@ pub(crate) async fn offset_of(
         ListOffsetsPartition::default().with_partition_index(index).with_timestamp(timestamp);
     Ok(look_up(frontend, 1, isolation, EpochDeadline::new(), Ok(topic), &asked)
         .await?
-        .map(|(it, _)| it.offset))
+        .map(|(found, _)| found.offset))
 }
 
 /// An offset with its leader epoch; `None` if no record matches.

@@ -267,7 +267,9 @@ async fn append(
     );
     // This node may learn of the topic, or become the leader, before the next batch.
     let not_here = |refusal: Refusal| {
-        if let Some(origin) = origin.as_ref().filter(|_| refusal.code.is_retriable()) {
+        if let Some(origin) = &origin
+            && refusal.code.is_retriable()
+        {
             let now = frontend.broker.clock.uptime();
             origin.note(&origin.before(now).unwrap_or(AppendFailure::NotLeader), now);
         }
@@ -290,7 +292,8 @@ async fn append(
     let now = frontend.broker.clock.now();
     let sound = check::judge(&bytes, version, &topic.config, now).await?;
     if is_sampled || validation::is_on(topic) {
-        let validated = frontend.validate(topic, &bytes, |it| client.connection.tally().add(it));
+        let validated =
+            frontend.validate(topic, &bytes, |sent| client.connection.tally().add(sent));
         Box::pin(validated).await.map_err(|why| match why {
             Rejected::Invalid(refusal) => refusal,
             Rejected::Undecided => unavailable(Unavailable::NoLease),

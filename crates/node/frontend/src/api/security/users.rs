@@ -109,7 +109,7 @@ pub(crate) async fn alter(
         for (name, outcome) in names.iter().zip(&mut outcomes) {
             let principal = walrus_security::user(name);
             let is_own = by.has_password() && *by.principal == principal;
-            if let Some(role) = role_of(config, &security, &principal).filter(|_| !is_own) {
+            if !is_own && let Some(role) = role_of(config, &security, &principal) {
                 let why = format!(
                     "{name} has the role {role} in the admin API: only an administrator changes its password"
                 );

@@ -46,9 +46,9 @@ pub(crate) async fn begin(
     let allowed = request.topics.iter().zip(&denied).filter(|(_, denied)| denied.is_none());
     let allowed: Vec<_> = allowed.map(|(topic, _)| topic.clone()).collect();
     let made = creation::create(&frontend.broker, &allowed, request.validate_only).await;
-    let created = made.iter().flatten().filter(|_| !request.validate_only);
-    let throttle_ms =
-        head.throttle.mutated(created.map(|one| one.planned.partitions).sum(), is_strict);
+    let planned_partitions = made.iter().flatten().map(|topic| topic.planned.partitions).sum();
+    let created_partitions = if request.validate_only { 0 } else { planned_partitions };
+    let throttle_ms = head.throttle.mutated(created_partitions, is_strict);
     let mut made = made.into_iter();
     let made = denied.into_iter().map(|denied| match denied {
         Some(refusal) => Err(refusal),
