@@ -32,9 +32,9 @@ use crate::{
         fetch::sessions::Sessions,
         leader_wait::{LeaderWait, WaitingResponses},
         list_offsets::SEARCHES_MAX,
-        produce::{AcksZeroErrors, SecondsWarnings},
     },
     audit::{Audit, Event},
+    client_warnings::ClientWarnings,
     cluster_view::{self, Endpoint},
     codes::Refusal,
     deleted_topics::DeletedTopics,
@@ -43,7 +43,6 @@ use crate::{
     log_limit::LogLimit,
     login::Identity,
     login::{LoginError, Provider, Users},
-    missing_listeners::MissingListeners,
     net::{
         client::Client,
         clients::Clients,
@@ -54,7 +53,6 @@ use crate::{
     text::TextCursors,
     throttle::{Throttle, Usage},
     transactions::{self, Transactions},
-    unsupported_requests::UnsupportedRequests,
     validation::Validator,
 };
 
@@ -109,14 +107,8 @@ pub struct Frontend {
     pub waiting_responses: WaitingResponses,
     /// When this node first saw the current controller.
     pub controller_age: ControllerAge,
-    /// Nodes without a listener that clients use here.
-    pub missing_listeners: MissingListeners,
-    /// Unsupported requests that were logged.
-    pub unsupported_requests: UnsupportedRequests,
-    /// Limits the log lines about rejected batches with acks=0.
-    pub acks_zero_errors: AcksZeroErrors,
-    /// Topics with a warning about timestamps in seconds.
-    pub seconds_warnings: SecondsWarnings,
+    /// Limits the warnings about clients in the log.
+    pub(crate) warnings: ClientWarnings,
     /// Checks records against schemas.
     pub validator: Validator,
     /// The certificate for clients; `None` without TLS.
@@ -165,10 +157,7 @@ impl Frontend {
             deleted_topics: DeletedTopics::default(),
             waiting_responses: WaitingResponses::default(),
             controller_age: ControllerAge::default(),
-            missing_listeners: MissingListeners::default(),
-            unsupported_requests: UnsupportedRequests::default(),
-            acks_zero_errors: AcksZeroErrors::default(),
-            seconds_warnings: SecondsWarnings::default(),
+            warnings: ClientWarnings::default(),
             validator: Validator::default(),
             request_budget: Arc::new(Semaphore::new(request_bytes)),
             producer_ids: ProducerIds::default(),
@@ -406,7 +395,7 @@ impl Frontend {
         let now = self.broker.clock.uptime();
         let without_listener =
             cluster_view::without_listener(&metadata, self.broker.identity.node, listener);
-        self.missing_listeners.note(listener, &without_listener, now);
+        self.warnings.missing_listeners.note(listener, &without_listener, now);
         without_listener.into_iter().map(|(node, _)| node).collect()
     }
 

@@ -11,6 +11,7 @@
 mod access;
 pub mod api;
 pub mod audit;
+mod client_warnings;
 mod cluster_view;
 mod codes;
 pub mod connection;

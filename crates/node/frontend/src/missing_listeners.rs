@@ -13,7 +13,7 @@ const GRACE_MS: u64 = 5_000;
 
 /// Nodes without a listener, by the name of the listener.
 #[derive(Debug, Default)]
-pub struct MissingListeners(Mutex<BTreeMap<String, Nodes>>);
+pub(crate) struct MissingListeners(Mutex<BTreeMap<String, Nodes>>);
 
 type Nodes = BTreeMap<(NodeId, BrokerEpoch), MissingSince>;
 
@@ -26,7 +26,7 @@ struct MissingSince {
 
 impl MissingListeners {
     /// Reports all nodes that lack the listener now.
-    pub fn note(&self, listener: &str, nodes: &[(NodeId, BrokerEpoch)], now: UptimeMs) {
+    pub(crate) fn note(&self, listener: &str, nodes: &[(NodeId, BrokerEpoch)], now: UptimeMs) {
         let mut all = self.0.lock();
         let known = all.entry(listener.to_owned()).or_default();
         for node in look(known, nodes, now) {

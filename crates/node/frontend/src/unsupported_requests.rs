@@ -12,13 +12,13 @@ const REMEMBERED_MAX: usize = 1_000;
 
 /// The unsupported requests that were logged.
 #[derive(Debug, Default)]
-pub struct UnsupportedRequests {
+pub(crate) struct UnsupportedRequests {
     logged: Mutex<BTreeSet<(String, i16, i16)>>,
 }
 
 impl UnsupportedRequests {
     /// Logs a request, unless the same software already sent one with this key and version.
-    pub fn note(&self, client: &Client, key: i16, version: i16) {
+    pub(crate) fn note(&self, client: &Client, key: i16, version: i16) {
         let software = client.connection.software().unwrap_or_else(|| client.peer.ip().to_string());
         let mut logged = self.logged.lock();
         if logged.len() < REMEMBERED_MAX && logged.insert((software.clone(), key, version)) {

@@ -109,7 +109,7 @@ fn measured(frontend: &Frontend, api: Api, began: Instant, reply: Reply) -> Repl
 fn refuse(frontend: &Frontend, client: &Client, refused: RequestError) -> Reply {
     frontend.broker.metrics.refused_frame();
     if let RequestError::UnknownKey { key, version } = &refused {
-        frontend.unsupported_requests.note(client, *key, *version);
+        frontend.warnings.unsupported_requests.note(client, *key, *version);
     }
     match refused {
         RequestError::UnsupportedVersion { reply: Some(frame), .. } => Reply::Ready(frame.into()),

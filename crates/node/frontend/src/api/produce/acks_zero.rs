@@ -15,7 +15,7 @@ const LOG_EVERY_MS: u64 = 10_000;
 
 /// Limits the rate of log lines and counts the errors between them.
 #[derive(Debug, Default)]
-pub struct AcksZeroErrors {
+pub(crate) struct AcksZeroErrors {
     /// The earliest time of the next line.
     next_ms: AtomicU64,
     /// Errors since the last line.

@@ -234,7 +234,7 @@ async fn without_response(
         client.connection.tally().write_failed(partition, refusal.code);
         let by_id = topics[topic].topic_id.to_string();
         let name = Some(topics[topic].name.as_str()).filter(|name| !name.is_empty());
-        frontend.acks_zero_errors.refused(
+        frontend.warnings.acks_zero_errors.refused(
             client.peer,
             name.unwrap_or(&by_id),
             partition.partition.0,
@@ -302,7 +302,12 @@ async fn append(
     let mut bytes = own(bytes);
     let (header, stamped) = sound.stamp(&mut bytes, &topic.config, now)?;
     if !stamped {
-        frontend.seconds_warnings.check(&frontend.broker, topic, client, header.max_timestamp);
+        frontend.warnings.timestamps_in_seconds.check(
+            &frontend.broker,
+            topic,
+            client,
+            header.max_timestamp,
+        );
     }
     frontend.broker.metrics.produced(header.record_count, bytes.len());
     // While replicas or the disk are too slow, producers wait here, before the batch gets an offset.

@@ -19,7 +19,7 @@ const REMEMBERED_MAX: usize = 1_000;
 
 /// The topics that already had a warning.
 #[derive(Debug, Default)]
-pub struct SecondsWarnings(Mutex<BTreeSet<TopicId>>);
+pub(crate) struct SecondsWarnings(Mutex<BTreeSet<TopicId>>);
 
 impl SecondsWarnings {
     /// Whether `newest` looks like seconds, for the first time in this topic.
