@@ -34,11 +34,18 @@ const SILENT_MS: u64 = 300;
 /// clients wait here. A longer hang is a problem of this broker alone.
 const DISK_HANGS: Range<Duration> = Duration::from_millis(500)..Duration::from_secs(30);
 
-/// The partitions of a broker that may have been dropped.
+/// Passes events of followers and of the local replicas to the partitions that a broker leads.
+///
+/// The broker owns the senders of these events, so this refers to it weakly. Events that arrive
+/// after the broker is dropped are ignored.
 #[derive(Debug)]
-pub struct Partitions(Weak<Broker>);
+pub struct LeaderEvents(Weak<Broker>);
 
-impl Partitions {
+/// The name under which `walrusd` imports [`LeaderEvents`].
+pub type Partitions = LeaderEvents;
+
+impl LeaderEvents {
+    /// The receiver of events for the partitions of `broker`.
     pub fn of(broker: &Arc<Broker>) -> Arc<Self> {
         Arc::new(Self(Arc::downgrade(broker)))
     }
@@ -48,7 +55,7 @@ fn member(peer: &PeerIdentity) -> ReplicaId {
     ReplicaId { node: peer.node, storage: peer.storage }
 }
 
-impl FollowerEvents for Partitions {
+impl FollowerEvents for LeaderEvents {
     fn connected(&self, to: PeerIdentity) {
         let Some(broker) = self.0.upgrade() else { return };
         // Noted first, so that a partition that is being opened sees the connection.
@@ -76,7 +83,7 @@ impl FollowerEvents for Partitions {
     }
 }
 
-impl OwnLeadership for Partitions {
+impl OwnLeadership for LeaderEvents {
     fn stop_leading(&self) -> Vec<(TopicPartition, ReplicaSegment, Arc<Segment>)> {
         let Some(broker) = self.0.upgrade() else { return Vec::new() };
         broker.lease.set_fenced("a controller that seals its segments");
