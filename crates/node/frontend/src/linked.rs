@@ -31,7 +31,7 @@ pub struct MirrorWrite {
     pub partition: Arc<Partition>,
     /// The batch, which has passed the checks of this node.
     pub batch: Prepared,
-    /// The position of the batch among those of its connection.
+    /// Where the batch comes from, if its producer has no idempotence.
     pub origin: Option<Origin>,
     /// The deadline of the wait for earlier batches, or for a promotion.
     pub until: Instant,

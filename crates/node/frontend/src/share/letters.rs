@@ -130,7 +130,7 @@ async fn write_batch(
     } else {
         None
     };
-    let pieces = read.as_ref().map_or(&[][..], |(_, chunk)| &chunk.bytes);
+    let pieces = read.as_ref().map(|(_, chunk)| chunk.bytes.as_slice()).unwrap_or_default();
     let letters = encode_from_first_batch(live, &source, &target, owed, pieces)?;
     if letters.count == 0 {
         return Err(Refusal::invalid(format!(

@@ -190,9 +190,9 @@ async fn run_timers(live: &LiveQueue) {
     let log_grew = Arc::new(Notify::new());
     let mut is_watching_log = false;
     while !live.partition.is_closed() {
-        // The end is read before the tick, so that the watch below misses no record that the tick
-        // has not seen.
         let is_leading = live.check_leadership().is_ok();
+        // This is read before the tick, so that the watch below misses no record that the tick
+        // has not seen.
         let high_watermark = live.partition.marks().high_watermark;
         let tick = live.with_queue(|queue, now| {
             // Without the lease members cannot acknowledge, so their locks must not expire.

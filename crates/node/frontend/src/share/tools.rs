@@ -133,7 +133,7 @@ pub(super) fn unfinished(queue: &Queue, now: &Now<'_>) -> Unfinished {
         }
     }
     let records = unfinished.held + unfinished.waiting + unfinished.archiving;
-    unfinished.is_full = records >= now.rules.window.into();
+    unfinished.is_full = records >= u64::from(now.rules.window);
     unfinished
 }
 
@@ -152,7 +152,7 @@ pub async fn redeliver(
     ask(frontend, leader_of(frontend, id)?, request).await?;
 
     let action = if *finished { "sent again" } else { "released" };
-    let after = offsets
+    let after: BTreeMap<String, String> = offsets
         .iter()
         .map(|offset| (format!("record {offset} of {topic}/{partition}"), action.to_owned()))
         .collect();

@@ -66,7 +66,7 @@ async fn reconcile(
         coordinator.streams_heartbeat(request, id_and_host, waiter, at, effects);
     });
     let Answer::Streams(result) = answer.await? else { return Err(unexpected()) };
-    let Tasked { response, missing, .. } = *result.map_err(|why| Refusal::from(&why))?;
+    let Tasked { response, missing } = *result.map_err(|why| Refusal::from(&why))?;
 
     if !missing.is_empty()
         && let Err(why) = create_internal_topics(frontend, head, missing).await

@@ -302,12 +302,8 @@ async fn append(
     let mut bytes = own(bytes);
     let (header, stamped) = sound.stamp(&mut bytes, &topic.config, now)?;
     if !stamped {
-        frontend.warnings.timestamps_in_seconds.check(
-            &frontend.broker,
-            topic,
-            client,
-            header.max_timestamp,
-        );
+        let warnings = &frontend.warnings.timestamps_in_seconds;
+        warnings.check(&frontend.broker, topic, client, header.max_timestamp);
     }
     frontend.broker.metrics.produced(header.record_count, bytes.len());
     // While replicas or the disk are too slow, producers wait here, before the batch gets an offset.

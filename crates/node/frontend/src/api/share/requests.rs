@@ -98,7 +98,7 @@ pub(crate) fn fetch(
     let wait = Duration::from_millis(request.max_wait_ms.try_into().unwrap_or(0)).min(WAIT_MAX);
     let deadline = Instant::now() + wait;
     let exchange = Exchange { frontend: Arc::clone(frontend), head, local: client.local, request };
-    // This runs before the next request of the connection is read, which keeps their order.
+    // This runs before the next request of the connection is handled, which keeps their order.
     let begun = exchange.begin(client);
     Reply::later(async move {
         match begun {
@@ -218,8 +218,8 @@ impl Exchange {
     /// Waits until the acknowledgements are committed, fetches records, and responds.
     async fn finish(&self, begun: Begun, deadline: Instant) -> Frames {
         let Begun { session, acknowledged } = begun;
-        let named = self.named_partitions().map(|(id, _)| id);
-        let mut builder = ResponseBuilder::new(&self.frontend, named);
+        let mut builder =
+            ResponseBuilder::new(&self.frontend, self.named_partitions().map(|(id, _)| id));
 
         let save_deadline = Instant::now() + SAVE_MAX;
         for (id, applied) in acknowledged {

@@ -46,7 +46,8 @@ pub(crate) async fn begin(
     let allowed = request.topics.iter().zip(&denied).filter(|(_, denied)| denied.is_none());
     let allowed: Vec<_> = allowed.map(|(topic, _)| topic.clone()).collect();
     let made = creation::create(&frontend.broker, &allowed, request.validate_only).await;
-    let planned_partitions = made.iter().flatten().map(|topic| topic.planned.partitions).sum();
+    let planned_partitions: usize =
+        made.iter().flatten().map(|topic| topic.planned.partitions).sum();
     let created_partitions = if request.validate_only { 0 } else { planned_partitions };
     let throttle_ms = head.throttle.mutated(created_partitions, is_strict);
     let mut made = made.into_iter();
