@@ -8,16 +8,18 @@ use walrus_types::{
 };
 use walrus_wire::records::{Record, Records};
 
-/// The checked batches of a response to a Fetch from `from`, which may end within one.
+/// The checked batches of a response to a Fetch from `from`. A response may end within a batch, and
+/// that batch is left out.
 pub fn whole_batches(
     bytes: &[u8],
     mut from: Offset,
 ) -> impl Iterator<Item = Result<(BatchHeader, &[u8]), Stop>> {
-    let whole =
-        batch::batches(bytes).take_while(|it| !matches!(it, Err(BatchError::Truncated { .. })));
+    let whole = batch::batches(bytes)
+        .take_while(|found| !matches!(found, Err(BatchError::Truncated { .. })));
     whole.map(move |found| {
         let (header, bytes) = found.map_err(|why| unreadable(from, why))?;
-        batch::check_crc(bytes).and_then(|it| it.codec()).map_err(|why| unreadable(from, why))?;
+        let checked = batch::check_crc(bytes).map_err(|why| unreadable(from, why))?;
+        checked.codec().map_err(|why| unreadable(from, why))?;
         if let Some(why) = flaw(&header) {
             return Err(unreadable(from, why));
         }
@@ -26,6 +28,7 @@ pub fn whole_batches(
     })
 }
 
+/// Why a log cannot hold a batch although its CRC is right.
 fn flaw(header: &BatchHeader) -> Option<&'static str> {
     let has_producer = header.producer_id.is_some() && header.producer_epoch.0 >= 0;
     if header.batch_bytes > BATCH_BYTES_MAX {
@@ -54,10 +57,10 @@ pub(crate) fn visit(
     if header.record_count == 0 {
         return Ok(());
     }
+    let records = Records::decode(bytes, INFLATED_BYTES_MAX)
+        .map_err(|why| unreadable(header.base_offset, why))?;
     let mut next = header.base_offset;
-    for record in
-        &Records::decode(bytes, INFLATED_BYTES_MAX).map_err(|why| unreadable(next, why))?
-    {
+    for record in &records {
         let record = record.map_err(|why| unreadable(header.base_offset, why))?;
         if !(next..header.end()).contains(&record.offset) {
             return Err(unreadable(header.base_offset, "its records are out of order"));
@@ -70,7 +73,7 @@ pub(crate) fn visit(
     Ok(())
 }
 
-/// Adds a record to those of a batch, whose offsets it must fit.
+/// Appends a record to the encoded `records` of a batch, and counts it in the `header`.
 pub(crate) fn push(header: &mut BatchHeader, records: &mut Vec<u8>, record: &Record<'_>) {
     let delta =
         i32::try_from(record.offset.since(header.base_offset)).expect("the record fits the batch");
@@ -80,7 +83,7 @@ pub(crate) fn push(header: &mut BatchHeader, records: &mut Vec<u8>, record: &Rec
     header.max_timestamp = header.max_timestamp.max(record.timestamp);
 }
 
-/// The batch, compressed as its header says.
+/// Builds a batch from encoded records, and compresses them as the header says.
 pub(crate) fn build(header: &BatchHeader, records: Vec<u8>) -> Vec<u8> {
     let codec = header.codec().expect("its records were decoded");
     batch::build(header, &walrus_wire::records::deflate(codec, records))

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use walrus_metadata::link::{KEEP, REGISTRY};
 use walrus_types::{TimestampMs, units};
 
+/// The names of all settings.
 pub const NAMES: [&str; 11] = [
     "source",
     "source-config",
@@ -19,14 +20,16 @@ pub const NAMES: [&str; 11] = [
     "registry-config",
 ];
 
+/// The settings of one link. `docs/links.md` explains them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
     /// Addresses with commas between them.
     pub source: String,
     /// A file on each node with the properties of a Kafka client.
     pub source_config: Option<String>,
-    /// The URL of the schema registry of the source, and a file with its TLS and login.
+    /// The URL of the schema registry of the source.
     pub registry: Option<String>,
+    /// A file on each node with the TLS settings and the login for that registry.
     pub registry_config: Option<String>,
     pub topics: Patterns,
     pub groups: Patterns,
@@ -34,61 +37,92 @@ pub struct Settings {
     pub rate: Option<u64>,
     /// New mirrors begin with the records of this time.
     pub from: Option<TimestampMs>,
+    /// Whether retention here, and not at the source, decides what the mirrors keep.
     pub keeps: bool,
+    /// Whether batches that are produced to a mirror go to the source.
     pub forwards: bool,
     pub is_paused: bool,
 }
 
-/// A value as it is stored; `None` for one that is the default.
+/// Checks a setting, and returns its value as it is stored. The default is not stored: `None`.
 ///
 /// # Errors
-/// What is wrong with it.
+/// A sentence that says what is wrong.
 pub fn check(name: &str, given: &str) -> Result<Option<String>, String> {
     let value = given.trim();
-    let not = |expected: &str| format!("{name} cannot be {given:?}: expected {expected}");
-    Ok(match name {
-        "source" => Some(value.to_owned()),
-        "source-config" | "registry-config" if value.starts_with('/') => Some(value.to_owned()),
-        "source-config" | "registry-config" | REGISTRY | "from" if value.is_empty() => None,
+    let stored = match name {
+        "source" => Ok(Some(value.to_owned())),
+        "source-config" | "registry-config" => stored_path(value),
         REGISTRY if value.contains('@') => {
             return Err("a login belongs in registry-config, not in the URL".into());
         }
-        REGISTRY if value.to_ascii_lowercase().starts_with("http") => Some(value.to_owned()),
-        REGISTRY => return Err(not("a URL like http://registry:8081")),
-        "source-config" | "registry-config" => {
-            return Err(not("the absolute path of a file on each node"));
-        }
-        "topics"
-            if value
-                .contains(|it: char| !it.is_ascii_alphanumeric() && !"._-*!, ".contains(it))
-                || value == ".*" =>
-        {
-            return Err(not(
-                "names with * and commas, like orders*,!orders-old, and no regular expression",
-            ));
-        }
-        "topics" => Some(value.to_owned()),
-        "groups" => (value != "*").then(|| value.to_owned()),
-        "rate" => {
-            let rate = units::bytes(value.trim_end_matches("/s"))
-                .ok_or_else(|| not("bytes per second, like 50MiB"))?;
-            (rate > 0).then(|| rate.to_string())
-        }
-        "from" => {
-            let at = value.parse().ok().map(TimestampMs).or_else(|| units::moment(value));
-            Some(at.ok_or_else(|| not("a time, like 2026-12-01T00:00:00Z"))?.0.to_string())
-        }
-        KEEP | "forward" | "paused" => {
-            let is_on: bool =
-                value.to_ascii_lowercase().parse().map_err(|_other| not("true or false"))?;
-            is_on.then(|| is_on.to_string())
-        }
+        REGISTRY => stored_url(value),
+        "topics" => stored_topics(value),
+        "groups" => Ok((value != "*").then(|| value.to_owned())),
+        "rate" => stored_rate(value),
+        "from" => stored_time(value),
+        KEEP | "forward" | "paused" => stored_switch(value),
         _ => return Err(format!("a link has no setting {name:?}, only {}", NAMES.join(", "))),
-    })
+    };
+    stored.map_err(|expected| format!("{name} cannot be {given:?}: expected {expected}"))
+}
+
+/// The value to store, or a description of what was expected.
+type StoredValue = Result<Option<String>, &'static str>;
+
+fn stored_path(value: &str) -> StoredValue {
+    if value.is_empty() {
+        return Ok(None);
+    }
+    if !value.starts_with('/') {
+        return Err("the absolute path of a file on each node");
+    }
+    Ok(Some(value.to_owned()))
+}
+
+fn stored_url(value: &str) -> StoredValue {
+    if value.is_empty() {
+        return Ok(None);
+    }
+    if !value.to_ascii_lowercase().starts_with("http") {
+        return Err("a URL like http://registry:8081");
+    }
+    Ok(Some(value.to_owned()))
+}
+
+fn stored_topics(value: &str) -> StoredValue {
+    let is_allowed = |symbol: char| symbol.is_ascii_alphanumeric() || "._-*!, ".contains(symbol);
+    // As a pattern, `.*` would match only names that begin with a dot, which nobody means.
+    if !value.chars().all(is_allowed) || value == ".*" {
+        return Err("names with * and commas, like orders*,!orders-old, and no regular expression");
+    }
+    Ok(Some(value.to_owned()))
+}
+
+fn stored_rate(value: &str) -> StoredValue {
+    let rate = units::bytes(value.trim_end_matches("/s")).ok_or("bytes per second, like 50MiB")?;
+    Ok((rate > 0).then(|| rate.to_string()))
+}
+
+fn stored_time(value: &str) -> StoredValue {
+    if value.is_empty() {
+        return Ok(None);
+    }
+    let time = value.parse().ok().map(TimestampMs).or_else(|| units::moment(value));
+    let time = time.ok_or("a time, like 2026-12-01T00:00:00Z")?;
+    Ok(Some(time.0.to_string()))
+}
+
+fn stored_switch(value: &str) -> StoredValue {
+    match value.to_ascii_lowercase().as_str() {
+        "true" => Ok(Some("true".to_owned())),
+        "false" => Ok(None),
+        _ => Err("true or false"),
+    }
 }
 
 impl Settings {
-    /// From values that have passed [`check`].
+    /// Reads values that have passed [`check`].
     pub fn of(stored: &BTreeMap<String, String>) -> Self {
         let text = |name, default| stored.get(name).map_or(default, String::as_str);
         Self {
@@ -112,19 +146,26 @@ impl Settings {
 pub struct Patterns(pub String);
 
 impl Patterns {
+    /// Whether a pattern includes `name`, and none leaves it out.
     pub fn matches(&self, name: &str) -> bool {
-        let each = || self.0.split(',').map(str::trim);
-        each().any(|it| fits(it, name))
-            && !each().filter_map(|it| it.strip_prefix('!')).any(|it| fits(it, name))
+        let patterns = || self.0.split(',').map(str::trim);
+        let mut exclusions = patterns().filter_map(|pattern| pattern.strip_prefix('!'));
+        patterns().any(|pattern| fits(pattern, name))
+            && !exclusions.any(|pattern| fits(pattern, name))
     }
 }
 
+/// Whether the whole of `name` matches one pattern.
 fn fits(pattern: &str, name: &str) -> bool {
-    let mut parts = pattern.split('*');
-    let rest = parts.next().and_then(|first| name.strip_prefix(first));
-    let Some(last) = parts.next_back() else { return rest == Some("") };
-    let middle = rest.and_then(|rest| rest.strip_suffix(last));
-    middle
-        .and_then(|middle| parts.try_fold(middle, |rest, part| Some(rest.split_once(part)?.1)))
-        .is_some()
+    let Some((prefix, after_prefix)) = pattern.split_once('*') else { return pattern == name };
+    let (middle, suffix) = after_prefix.rsplit_once('*').unwrap_or(("", after_prefix));
+    let Some(mut rest) = name.strip_prefix(prefix).and_then(|rest| rest.strip_suffix(suffix))
+    else {
+        return false;
+    };
+    for part in middle.split('*') {
+        let Some((_, after_part)) = rest.split_once(part) else { return false };
+        rest = after_part;
+    }
+    true
 }

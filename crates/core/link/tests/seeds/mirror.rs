@@ -92,9 +92,9 @@ impl Mirror {
             Ok(())
         );
         let base = self.chain().open().key.base;
-        self.log.truncate(
-            self.batches().filter(|(it, _)| it.end() <= base).map(|(it, _)| it.batch_bytes).sum(),
-        );
+        let kept = self.batches().map(|(header, _)| header).filter(|header| header.end() <= base);
+        let kept_bytes = kept.map(|header| header.batch_bytes).sum();
+        self.log.truncate(kept_bytes);
         assert!(self.end() == base && base <= diverged);
     }
 
@@ -103,11 +103,11 @@ impl Mirror {
     }
 
     pub(crate) fn batches(&self) -> impl Iterator<Item = (BatchHeader, &[u8])> {
-        batch::batches(&self.log).map(|it| it.expect("whole batches"))
+        batch::batches(&self.log).map(|batch| batch.expect("whole batches"))
     }
 
     pub(crate) fn end(&self) -> Offset {
-        self.batches().last().map_or(Offset::ZERO, |(it, _)| it.end())
+        self.batches().last().map_or(Offset::ZERO, |(header, _)| header.end())
     }
 
     pub(crate) fn table(&self) -> ProducerTable {
@@ -154,9 +154,9 @@ impl Mirror {
             .aborted_between(Offset::ZERO, self.end())
             .expect("all are known");
         move |batch| {
-            all.iter().any(|it| {
-                it.producer == batch.producer_id
-                    && (it.first..it.marker).contains(&batch.base_offset)
+            all.iter().any(|aborted| {
+                aborted.producer == batch.producer_id
+                    && (aborted.first..aborted.marker).contains(&batch.base_offset)
             })
         }
     }
@@ -166,7 +166,9 @@ impl Mirror {
         let stable = self.table().last_stable();
         let is_aborted = self.is_aborted();
         self.batches()
-            .filter(|(it, _)| it.end() <= stable && !it.is_control() && !is_aborted(it))
+            .filter(|(header, _)| {
+                header.end() <= stable && !header.is_control() && !is_aborted(header)
+            })
             .flat_map(|(_, bytes)| records(bytes))
             .collect()
     }
@@ -174,10 +176,12 @@ impl Mirror {
 
 pub(crate) fn records(batch: &[u8]) -> Vec<(Offset, Record)> {
     let records = Records::decode(batch, 1 << 20).expect("a batch");
-    let each = records.iter().map(|it| {
-        it.ok().and_then(|it| {
-            Some((it.offset, (it.key?[0], u64::from_be_bytes(it.value?.try_into().ok()?))))
-        })
-    });
-    each.collect::<Option<_>>().expect("records of the source")
+    let mut decoded = Vec::new();
+    for record in &records {
+        let record = record.expect("a record");
+        let key = record.key.expect("a key")[0];
+        let value = record.value.expect("a value").try_into().expect("eight bytes");
+        decoded.push((record.offset, (key, u64::from_be_bytes(value))));
+    }
+    decoded
 }

@@ -59,7 +59,7 @@ impl Batch {
 
 impl Source {
     pub(crate) fn end(&self) -> Offset {
-        self.log.last().map_or(Offset::ZERO, |it| it.header.end())
+        self.log.last().map_or(Offset::ZERO, |batch| batch.header.end())
     }
 
     /// Producer 0 has no transactions.
@@ -82,19 +82,21 @@ impl Source {
                 )
             })
             .collect();
-        self.committed.extend(records.iter().copied().filter(|_| producer == 0));
+        if producer == 0 {
+            self.committed.extend(records.iter().copied());
+        }
         self.log.push(Batch { header, records, ending: (producer == 0).then_some(Ending::Commit) });
     }
 
     pub(crate) fn end_transaction(&mut self, producer: i64, ending: Ending, chance: &mut Chance) {
-        for open in self
-            .log
-            .iter_mut()
-            .filter(|it| it.header.producer_id.0 == producer && it.ending.is_none())
-        {
-            open.ending = Some(ending);
-            self.committed
-                .extend(open.records.iter().copied().filter(|_| ending == Ending::Commit));
+        for batch in &mut self.log {
+            if batch.header.producer_id.0 != producer || batch.ending.is_some() {
+                continue;
+            }
+            batch.ending = Some(ending);
+            if ending == Ending::Commit {
+                self.committed.extend(batch.records.iter().copied());
+            }
         }
         let at = TimestampMs(chance.below(1 << 40).cast_signed());
         let bytes = marker::build(
@@ -111,18 +113,19 @@ impl Source {
 
     /// Cleans what is before the first open transaction: as Walrus does if it `joins`, else as Kafka.
     pub(crate) fn compact(&mut self, joins: bool) {
-        let count = self.log.iter().take_while(|it| it.ending.is_some()).count();
+        let count = self.log.iter().take_while(|batch| batch.ending.is_some()).count();
         let mut old: Vec<Batch> = self.log.drain(..count).collect();
-        let Some(end) = old.last().map(|it| it.header.end()) else { return };
+        let Some(end) = old.last().map(|batch| batch.header.end()) else { return };
         let newest: BTreeMap<u8, Offset> =
             self.committed.range(..end).map(|(at, (key, _))| (*key, *at)).collect();
         let mut has_records = BTreeMap::new();
-        for one in &mut old {
-            one.records.retain(|(at, (key, _))| newest.get(key) == Some(at));
-            *has_records.entry(one.header.producer_id).or_default() |= !one.records.is_empty();
-            if one.header.is_control() && has_records.remove(&one.header.producer_id) == Some(false)
+        for batch in &mut old {
+            batch.records.retain(|(at, (key, _))| newest.get(key) == Some(at));
+            *has_records.entry(batch.header.producer_id).or_default() |= !batch.records.is_empty();
+            if batch.header.is_control()
+                && has_records.remove(&batch.header.producer_id) == Some(false)
             {
-                one.header.marker = None;
+                batch.header.marker = None;
             }
         }
         if joins {
@@ -130,26 +133,26 @@ impl Source {
                 BatchHeader { base_timestamp: TimestampMs(0), ..batch::filler(Offset::ZERO..end) };
             old = vec![Batch {
                 header,
-                records: old.into_iter().flat_map(|it| it.records).collect(),
+                records: old.into_iter().flat_map(|batch| batch.records).collect(),
                 ending: Some(Ending::Commit),
             }];
         }
-        old.retain(|it| {
-            !it.records.is_empty() || it.header.marker.is_some() || it.header.end() == end
+        old.retain(|batch| {
+            !batch.records.is_empty() || batch.header.marker.is_some() || batch.header.end() == end
         });
         self.log.splice(..0, old);
     }
 
     /// Loses the batches after the last marker, as in an unclean election. Returns the new end.
     pub(crate) fn lose_tail(&mut self) -> Offset {
-        while self.log.pop_if(|it| !it.header.is_control()).is_some() {}
+        while self.log.pop_if(|batch| !batch.header.is_control()).is_some() {}
         self.committed.split_off(&self.end());
         self.end()
     }
 
     /// Some batches, and the start of one more.
     pub(crate) fn fetch(&self, from: Offset, count: usize) -> Vec<u8> {
-        let mut later = self.log.iter().filter(|it| it.header.end() > from).map(Batch::bytes);
+        let mut later = self.log.iter().filter(|batch| batch.header.end() > from).map(Batch::bytes);
         let whole: Vec<u8> = later.by_ref().take(count).flatten().collect();
         whole.into_iter().chain(later.flatten().take(30)).collect()
     }
