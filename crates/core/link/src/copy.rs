@@ -20,35 +20,48 @@ use crate::records::{self, unreadable, whole_batches};
 /// The offsets without records that one response may pass over. 512 fillers take them.
 const GAPS_MAX: u64 = 1 << 40;
 
+/// The batches to append to a mirror.
+///
+/// Invariants: the batches cover `start..end` without a hole or an overlap, and `gaps` is at most
+/// the size of that range and at most `GAPS_MAX`.
 #[derive(Debug)]
-pub struct Copied<'a> {
-    /// Each begins where the one before it ends.
+pub struct NewBatches<'a> {
     pub batches: Vec<Cow<'a, [u8]>>,
+    /// The end of the mirror before these batches.
+    start: Offset,
+    /// The end of the mirror after these batches.
     pub end: Offset,
-    /// The offsets without a record.
+    /// The number of offsets without a record.
     pub gaps: u64,
+    /// The greatest timestamp of the batches.
     pub newest: TimestampMs,
 }
 
-/// The batches for a mirror that ends at `end`. `at_risk` are the producers with open transactions
-/// there, if the source may have removed their markers.
+/// The batches that a `response` of the source adds to a mirror that ends at `end`.
+///
+/// `at_risk` are the producers that have an open transaction in the mirror, if the source may have
+/// removed their markers.
 ///
 /// # Errors
-/// The first batch cannot be copied. A later one that cannot is the first of the next response.
+/// The first batch cannot be copied. A later batch that cannot be copied only ends the result: it
+/// is the first one of the next response.
 pub fn batches(
     end: Offset,
     response: &[u8],
     mut at_risk: BTreeSet<ProducerId>,
-) -> Result<Copied<'_>, Stop> {
-    let mut copied = Copied { batches: Vec::new(), end, gaps: 0, newest: TimestampMs::NONE };
-    let all = whole_batches(response, end).try_for_each(|batch| copied.add(batch?, &mut at_risk));
-    match all {
-        Err(why) if copied.batches.is_empty() => Err(why),
-        _ => Ok(copied),
+) -> Result<NewBatches<'_>, Stop> {
+    let mut new =
+        NewBatches { batches: Vec::new(), start: end, end, gaps: 0, newest: TimestampMs::NONE };
+    let added = whole_batches(response, end).try_for_each(|batch| new.add(batch?, &mut at_risk));
+    new.check();
+    match added {
+        Err(why) if new.batches.is_empty() => Err(why),
+        _ => Ok(new),
     }
 }
 
-impl<'a> Copied<'a> {
+impl<'a> NewBatches<'a> {
+    /// Adds what the mirror lacks of a batch. After an error nothing is added.
     fn add(
         &mut self,
         (header, bytes): (BatchHeader, &'a [u8]),
@@ -63,7 +76,9 @@ impl<'a> Copied<'a> {
         } else {
             (header, Cow::Borrowed(bytes))
         };
+
         let gaps = header.end().since(self.end) - u64::from(header.record_count.unsigned_abs());
+        // If a gap hides a marker, the producer's next marker would decide the wrong transaction.
         if gaps > 0 && !at_risk.is_empty() && !planted::is("lost-marker-ignored") {
             return Err(Stop::MarkerLost(self.end));
         }
@@ -73,65 +88,52 @@ impl<'a> Copied<'a> {
         if header.marker.is_some() {
             at_risk.remove(&header.producer_id);
         }
-        while self.end < header.base_offset {
-            let filler = batch::filler(self.end..header.base_offset);
-            self.batches.push(batch::build(&filler, &[]).into());
-            self.end = filler.end();
-        }
-        self.batches.push(bytes);
-        (self.end, self.gaps, self.newest) =
-            (header.end(), self.gaps + gaps, self.newest.max(header.max_timestamp));
+
+        self.fill_to(header.base_offset);
+        self.push(&header, bytes);
+        self.gaps += gaps;
+        self.newest = self.newest.max(header.max_timestamp);
         Ok(())
+    }
+
+    /// Adds batches without records up to `end`, because a log has no holes between its batches.
+    fn fill_to(&mut self, end: Offset) {
+        while self.end < end {
+            let filler = batch::filler(self.end..end);
+            self.push(&filler, batch::build(&filler, &[]).into());
+        }
+    }
+
+    fn push(&mut self, header: &BatchHeader, bytes: Cow<'a, [u8]>) {
+        assert_eq!(header.base_offset, self.end, "a batch must begin where the mirror ends");
+        self.batches.push(bytes);
+        self.end = header.end();
+    }
+
+    fn check(&self) {
+        let Self { start, end, gaps, .. } = *self;
+        assert_eq!(self.batches.is_empty(), start == end, "batches for offsets {start}..{end}");
+        assert!(gaps <= end.since(start).min(GAPS_MAX), "{gaps} gaps in offsets {start}..{end}");
     }
 }
 
-/// The part of a batch from an offset within it on.
-fn rest_of(whole: (BatchHeader, &[u8]), from: Offset) -> Result<(BatchHeader, Vec<u8>), Stop> {
+/// Encodes the part of a batch that begins at `from`, an offset within the batch.
+fn rest_of(
+    (whole, bytes): (BatchHeader, &[u8]),
+    from: Offset,
+) -> Result<(BatchHeader, Vec<u8>), Stop> {
     let skipped =
-        i32::try_from(from.since(whole.0.base_offset)).expect("the offset is within the batch");
-    let mut header = BatchHeader { base_offset: from, record_count: 0, ..whole.0 };
+        i32::try_from(from.since(whole.base_offset)).expect("the offset is within the batch");
+    let mut header = BatchHeader { base_offset: from, record_count: 0, ..whole };
     header.last_offset_delta -= skipped;
     if header.base_sequence.0 >= 0 {
         header.base_sequence = header.base_sequence.plus(skipped);
     }
     let mut kept = Vec::new();
     if !planted::is("joined-batch-skipped") {
-        records::visit(whole, from, |record| records::push(&mut header, &mut kept, record))?;
+        records::visit((whole, bytes), from, |record| {
+            records::push(&mut header, &mut kept, record);
+        })?;
     }
     Ok((header, records::build(&header, kept)))
-}
-
-/// Whether `stored` begins with the batch that was `sent` to the source and got the offset `base`. The
-/// source may have compressed it in another way, or set its time.
-pub fn is_copy(stored: &[u8], base: Offset, sent: &BatchHeader) -> bool {
-    let facts = |it: &BatchHeader| (it.producer(), it.base_sequence, it.record_count);
-    BatchHeader::parse(stored).is_ok_and(|it| {
-        it.base_offset == base
-            && facts(&it) == facts(sent)
-            && (it.is_log_append_time() || it.base_timestamp == sent.base_timestamp)
-    })
-}
-
-/// Whether a forwarded batch counts as copied although the mirror does not have it, because the source
-/// had compacted it before the link read it. Otherwise its producer would repeat it for ever.
-///
-/// `high_watermark` is that of the mirror before the batch was `sent`, and `at_source` is what the
-/// source has at `base` after its answer. A source that gives an offset below that high watermark has
-/// either recognised a repeated batch, or has lost records and stored the batch again. In the second
-/// case the batch is still there.
-pub fn is_compacted_copy(
-    sent: &BatchHeader,
-    base: Offset,
-    high_watermark: Offset,
-    at_source: &[u8],
-) -> bool {
-    let end = base.plus(sent.record_count.into());
-    let is_repeated = sent.producer_id.is_some() && end <= high_watermark;
-    is_repeated && BatchHeader::parse(at_source).is_ok() && !is_copy(at_source, base, sent)
-}
-
-/// Whether a promotion may cut a mirror whose source ends at `theirs`. `decided_end` is its end, if it
-/// has no open transaction.
-pub fn may_cut(decided_end: Option<Offset>, theirs: Offset) -> bool {
-    decided_end.is_some_and(|end| end >= theirs || planted::is("cut-before-end"))
 }

@@ -3,6 +3,8 @@
 //! ```text
 //!  settings ─ what an operator has asked for
 //!  copy ───── the batches that a response of the source adds to a mirror
+//!  bounds ─── what the offsets and epochs of the source mean for a mirror
+//!  forward ── whether a forwarded batch may be acknowledged
 //!  groups ─── the committed offsets that are copied
 //!  compare ── the first offset at which two logs differ
 //!  back ───── the requests that give records the same offsets at a plain Kafka
@@ -11,8 +13,10 @@
 //! All bytes are input from outside. `docs/internals/links.md` has the rules.
 
 pub mod back;
+pub mod bounds;
 pub mod compare;
 pub mod copy;
+pub mod forward;
 pub mod groups;
 mod records;
 pub mod settings;

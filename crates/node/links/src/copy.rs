@@ -1,4 +1,7 @@
-//! Copies one partition until it is promoted, and then watches its source.
+//! Copies one partition into its mirror until it is promoted.
+//!
+//! Each run first compares the last batch of the mirror with the source, because the source may have
+//! lost or replaced records since the last connection. It appends nothing before they agree.
 
 use std::{
     collections::BTreeSet,
@@ -6,21 +9,24 @@ use std::{
     time::Duration,
 };
 
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use tracing::warn;
 use walrus_admin_api::event::Severity;
 use walrus_broker::{
     node_events,
-    partition::{Partition, Prepared},
+    partition::{AppendFailure, Partition, Prepared},
 };
 use walrus_frontend::Refusal;
-use walrus_kafka_client::{Answer, At, Isolation, Located, ResponseError};
-use walrus_link::{compare, copy, whole_batches};
+use walrus_kafka_client::{Answer, At, Located};
+use walrus_link::{
+    bounds::{self, OutOfRange, Remedy, SourceEnd},
+    compare, copy, whole_batches,
+};
 use walrus_metadata::{
     Command, PartitionStep, Prune,
-    link::{EPOCH_LEAD, Stage, Stop},
+    link::{LinkedTopic, Stage, Stop},
 };
-use walrus_types::{Epoch, Offset};
+use walrus_types::{Epoch, Offset, ProducerId};
 
 use crate::{
     source::{Contact, Halt},
@@ -29,14 +35,21 @@ use crate::{
 
 /// The name under which released versions log these lines, and `log.filter` selects them.
 const LOG_TARGET: &str = "walrus_operator::links::copy";
-/// A new leader of Kafka may show an older high watermark for `replica.lag.time.max.ms`.
-const SHORTER_MAX: Duration = Duration::from_secs(30);
 
+/// One run of the copy, with one leader at the source.
 struct Copying<'a> {
     worker: &'a Worker,
     partition: Arc<Partition>,
     contact: Arc<Contact>,
     located: Located,
+}
+
+/// The last batch of the mirror, while it is compared with the source.
+struct LastBatch {
+    bytes: Vec<u8>,
+    /// The first offset that is not compared yet. The source may have the records of this batch in
+    /// several batches, which take several responses.
+    unchecked_from: Offset,
 }
 
 /// Returns when the partition has changed, or something fails.
@@ -45,9 +58,7 @@ pub(crate) async fn run(worker: &Worker) -> Result<(), Halt> {
     let (contact, located) = worker.locate().await?;
     let copying = Copying { worker, partition, contact, located };
     match copying.run().await {
-        Err(Halt::Source(why)) if why.code() == Some(ResponseError::OffsetOutOfRange) => {
-            copying.out_of_range().await
-        }
+        Err(Halt::OutOfRange(_)) => copying.handle_out_of_range().await,
         other => other,
     }
 }
@@ -56,10 +67,10 @@ impl Copying<'_> {
     async fn run(&self) -> Result<(), Halt> {
         let Self { worker, partition, contact, located } = self;
         let session = worker.source.session(contact, located.leader);
-        let promotes = worker.stage == Stage::Promoted;
-        // No batch is forwarded after this one.
-        if promotes {
-            drop(worker.shared.forwarding.lock().await);
+        let is_promoting = worker.stage == Stage::Promoted;
+        if is_promoting {
+            // The source's end must include a batch that is being forwarded. No other one follows.
+            drop(worker.state.forwarding.lock().await);
         }
         let mut unchecked = self.last_batch().await?;
         let mut at_once = true;
@@ -67,239 +78,224 @@ impl Copying<'_> {
             if worker.links.is_disk_short.load(Ordering::Relaxed) {
                 return Err(Halt::Other("the disk of its leader is nearly full".into()));
             }
-            let end = partition.marks().log_end;
-            let from = unchecked.as_ref().map_or(end, |(from, _)| *from);
+            let end_before = partition.marks().log_end;
+            let from = unchecked.as_ref().map_or(end_before, |last| last.unchecked_from);
             let answer = session.fetch(located, from, at_once).await?;
-            worker.shared.progress.lock().waited_until(worker.links.broker.clock.now());
-            let Answer { log_start, high_watermark, .. } = answer;
-            if let Some((from, ours)) = &mut unchecked {
-                *from = compare::overlap(
-                    [&answer.batches, ours],
-                    *from,
-                    worker.topic()?.config.cleanup.compact,
-                )?
-                .max(*from);
+            at_once = false;
+            worker.state.progress.lock().waited_until(worker.links.broker.clock.now());
+            let Answer { log_start: source_start, high_watermark: source_end, .. } = answer;
+
+            if let Some(last) = &mut unchecked {
+                self.compare(last, &answer.batches)?;
             }
-            self.check_end(high_watermark)?;
-            unchecked.take_if(|(from, _)| *from >= end);
-            if unchecked.is_none() {
+            self.check_end(source_end)?;
+            unchecked.take_if(|last| last.unchecked_from >= end_before);
+            let agrees = unchecked.is_none();
+            if agrees {
                 self.append(&answer.batches).await?;
             }
+            // The session fetches nothing while too many of its responses are held.
             drop(answer);
-            let before = end;
+
             let end = partition.marks().log_end;
-            if unchecked.is_none() {
-                worker.works((contact, located), high_watermark, high_watermark.since(end));
-                self.follow_start(log_start.min(end)).await?;
-                if promotes && copy::may_cut(decided_end(partition), high_watermark) {
+            if agrees {
+                worker.note_success(contact, located, source_end, source_end.since(end));
+                self.follow_log_start(source_start.min(end)).await?;
+                if is_promoting && bounds::may_cut(decided_end(partition), source_end) {
                     self.outrank().await?;
                     return worker.switch(partition, end).await;
                 }
             }
-            at_once = false;
-            if end == before && end < high_watermark {
+            if end == end_before && end < source_end {
                 // The response was full before this partition had its turn.
                 sleep(MOMENT).await;
             }
         }
     }
 
-    /// The last batch here, from the first offset on that the source may have too.
-    async fn last_batch(&self) -> Result<Option<(Offset, Vec<u8>)>, Halt> {
-        let marks = self.partition.marks();
-        let progress = &self.worker.shared.progress;
-        let start = progress
-            .lock()
-            .source_start
-            .unwrap_or(Offset::ZERO)
-            .max(self.worker.chain()?.log_start());
-        if marks.log_end <= start {
+    /// Reads the last batch of the mirror. `None` if no record can be in both clusters.
+    async fn last_batch(&self) -> Result<Option<LastBatch>, Halt> {
+        let Self { worker, partition, .. } = self;
+        let end = partition.marks().log_end;
+        let source_start = worker.state.progress.lock().source_start.unwrap_or(Offset::ZERO);
+        let start = source_start.max(worker.chain()?.log_start());
+        if end <= start {
             return Ok(None);
         }
-        committed(&self.partition, marks.log_end, PATIENCE).await?;
-        let ours =
-            read(&self.worker.links.broker, &self.partition, marks.log_end.plus(-1), 1).await?;
-        let Some((last, _)) = whole_batches(&ours, start).next().transpose()? else {
+        committed(partition, end, PATIENCE).await?;
+        let bytes = read(&worker.links.broker, partition, end.plus(-1), 1).await?;
+        let Some((header, _)) = whole_batches(&bytes, start).next().transpose()? else {
             return Ok(None);
         };
-        progress.lock().newest = Some(last.max_timestamp);
-        Ok(Some((last.base_offset.max(start), ours)))
+        worker.state.progress.lock().newest = Some(header.max_timestamp);
+        Ok(Some(LastBatch { bytes, unchecked_from: header.base_offset.max(start) }))
+    }
+
+    /// Compares as much of the last batch as a response of the source covers.
+    fn compare(&self, last: &mut LastBatch, response: &[u8]) -> Result<(), Halt> {
+        let is_compacted = self.worker.topic()?.config.cleanup.compact;
+        let from = last.unchecked_from;
+        let compared_end = compare::overlap([response, &last.bytes], from, is_compacted)?;
+        last.unchecked_from = compared_end.max(from);
+        Ok(())
     }
 
     /// Fails if the source ends before the mirror.
     fn check_end(&self, theirs: Offset) -> Result<(), Halt> {
         let ours = self.partition.marks().log_end;
-        let mut progress = self.worker.shared.progress.lock();
-        if theirs >= ours {
-            progress.shorter_since = None;
-            Ok(())
-        } else if progress.shorter_since.get_or_insert_with(tokio::time::Instant::now).elapsed()
-            > SHORTER_MAX
-        {
-            Err(Stop::Diverged(theirs).into())
-        } else {
-            Err(Halt::Other(format!(
-                "the source ends at offset {theirs}, and the mirror at {ours}"
-            )))
+        let mut progress = self.worker.state.progress.lock();
+        let shorter_for = progress.shorter_since.map_or(Duration::ZERO, |since| since.elapsed());
+        match bounds::check_end(theirs, ours, shorter_for) {
+            SourceEnd::CoversMirror => {
+                progress.shorter_since = None;
+                Ok(())
+            }
+            SourceEnd::Shorter => {
+                progress.shorter_since.get_or_insert_with(Instant::now);
+                let why = format!("the source ends at offset {theirs}, and the mirror at {ours}");
+                Err(Halt::Other(why))
+            }
+            SourceEnd::Truncated => Err(Stop::Diverged(theirs).into()),
         }
     }
 
+    /// Appends what a response of the source adds to the mirror.
     async fn append(&self, response: &[u8]) -> Result<(), Halt> {
         let Self { worker, partition, .. } = self;
         let topic = worker.topic()?;
         let marks = partition.marks();
-        let now = worker.links.broker.clock.now();
         let linked = topic.topic.linked().ok_or(Halt::Gone)?;
-        let complete_at = {
-            let progress = worker.shared.progress.lock();
-            progress
-                .complete_at
-                .max(progress.newest.filter(|at| *at <= now))
-                .unwrap_or_default()
-                .max(linked.since)
-        };
-        let is_late = marks.log_end > marks.log_start
-            && now.0.saturating_sub(complete_at.0) > topic.config.tombstone_ms;
+        // After `delete.retention.ms` the source may remove tombstones and markers.
+        let is_late =
+            marks.log_end > marks.log_start && self.behind_ms(linked) > topic.config.tombstone_ms;
         let at_risk = if is_late || linked.source_drops_markers {
-            partition
-                .with_leader(|it| it.producers().transactions().open().keys().copied().collect())
+            self.open_transactions()
         } else {
             BTreeSet::new()
         };
-        let copied = copy::batches(marks.log_end, response, at_risk)?;
-        if copied.batches.is_empty() {
+        let new = copy::batches(marks.log_end, response, at_risk)?;
+        if new.batches.is_empty() {
             return Ok(());
         }
-        if is_late && copied.gaps > 0 && worker.chain()?.linked().is_some_and(|it| !it.is_stale) {
-            worker.propose(partition, PartitionStep::Stale).await?;
+        if is_late && new.gaps > 0 {
+            self.mark_stale().await?;
         }
         self.outrank().await?;
-        partition.room(tokio::time::Instant::now() + PATIENCE).await;
-        for batch in &copied.batches {
-            partition.open_segment().room().await;
-            while let Err(why) = partition.copy(Prepared::own(batch)) {
-                if why != walrus_broker::partition::AppendFailure::Busy || !partition.is_rolling() {
-                    return Err(why.into());
-                }
-                rolled(partition).await?;
-            }
+        partition.room(Instant::now() + PATIENCE).await;
+        for batch in &new.batches {
+            self.append_batch(batch).await?;
         }
-        worker.shared.progress.lock().newest = Some(copied.newest);
+        worker.state.progress.lock().newest = Some(new.newest);
         Ok(())
     }
 
-    /// Keeps the epoch above that of the source. Only before records are copied: during a planned
-    /// switch each site follows the other.
+    /// The time since the mirror is last known to have had all records of the source.
+    fn behind_ms(&self, linked: &LinkedTopic) -> i64 {
+        let now = self.worker.links.broker.clock.now();
+        let progress = self.worker.state.progress.lock();
+        // Producers set timestamps, and one in the future proves nothing.
+        let newest = progress.newest.filter(|at| *at <= now);
+        let complete_at = progress.complete_at.max(newest).unwrap_or_default().max(linked.since);
+        now.0.saturating_sub(complete_at.0)
+    }
+
+    /// The producers that have an open transaction in the mirror.
+    fn open_transactions(&self) -> BTreeSet<ProducerId> {
+        self.partition.with_leader(|leader| {
+            leader.producers().transactions().open().keys().copied().collect()
+        })
+    }
+
+    async fn mark_stale(&self) -> Result<(), Halt> {
+        if self.worker.chain()?.linked().is_some_and(|linked| !linked.is_stale) {
+            self.worker.propose(&self.partition, PartitionStep::Stale).await?;
+        }
+        Ok(())
+    }
+
+    /// Appends one batch, and waits for a roll that is in its way.
+    async fn append_batch(&self, batch: &[u8]) -> Result<(), Halt> {
+        let partition = &self.partition;
+        partition.open_segment().room().await;
+        while let Err(why) = partition.copy(Prepared::own(batch)) {
+            if why != AppendFailure::Busy || !partition.is_rolling() {
+                return Err(why.into());
+            }
+            rolled(partition).await?;
+        }
+        Ok(())
+    }
+
+    /// Keeps the epoch above that of the source.
+    ///
+    /// This is done only before an append or a cut. During a planned switch each site follows the
+    /// other, and two idle sites would otherwise raise their epochs in turn without end.
     async fn outrank(&self) -> Result<(), Halt> {
-        if self.worker.chain()?.leader_epoch().0 - EPOCH_LEAD / 2 > self.located.epoch {
+        let source_epoch = Epoch(self.located.epoch);
+        if bounds::outranks(self.worker.chain()?.leader_epoch(), source_epoch) {
             return Ok(());
         }
-        self.worker
-            .roll_with(&self.partition, PartitionStep::Outrank(Epoch(self.located.epoch)))
-            .await
+        self.worker.roll_with(&self.partition, PartitionStep::Outrank(source_epoch)).await
     }
 
-    async fn follow_start(&self, log_start: Offset) -> Result<(), Halt> {
-        if self.worker.source.settings.keeps || log_start <= self.worker.chain()?.log_start() {
+    /// Deletes the records that the source has deleted, unless the link keeps them.
+    async fn follow_log_start(&self, log_start: Offset) -> Result<(), Halt> {
+        let Self { worker, partition, .. } = self;
+        if worker.source.settings.keeps || log_start <= worker.chain()?.log_start() {
             return Ok(());
         }
-        committed(&self.partition, log_start, PATIENCE).await?;
-        rolled(&self.partition).await?;
-        let prune =
-            Prune { partition: self.worker.id, expected: self.partition.marks().epoch, log_start };
-        self.worker
-            .links
-            .broker
-            .raft
-            .propose(&Command::Prune(vec![prune]))
-            .await
-            .map_err(Refusal::from)?;
-        let is_moved = self.worker.chain()?.log_start() >= log_start;
-        if is_moved {
-            Ok(())
-        } else {
-            Err(Halt::Other("it has rolled while its log start offset was raised".into()))
+        committed(partition, log_start, PATIENCE).await?;
+        rolled(partition).await?;
+        let prune = Prune { partition: worker.id, expected: partition.marks().epoch, log_start };
+        let command = Command::Prune(vec![prune]);
+        worker.links.broker.raft.propose(&command).await.map_err(Refusal::from)?;
+        if worker.chain()?.log_start() < log_start {
+            return Err(Halt::Other("it has rolled while its log start offset was raised".into()));
+        }
+        Ok(())
+    }
+
+    /// Finds out why the source lacks an offset. `Ok` means that another run can succeed.
+    async fn handle_out_of_range(&self) -> Result<(), Halt> {
+        let worker = self.worker;
+        let source_start = self.source_offset(At::Beginning).await?;
+        let marks = self.partition.marks();
+        let previous_start = worker.state.progress.lock().source_start.replace(source_start);
+        let was_complete = worker.state.progress.lock().complete_at.is_some();
+        let out_of_range = OutOfRange {
+            mirror: marks.log_start..marks.log_end,
+            source_start,
+            keeps: worker.source.settings.keeps,
+            was_demoted: worker.topic()?.topic.linked().is_some_and(|linked| linked.was_demoted),
+            was_complete,
+        };
+        match out_of_range.remedy() {
+            Remedy::CheckEnd => {
+                self.check_end(self.source_offset(At::End).await?)?;
+                // A new log start offset explains the error: the comparison began before it.
+                if previous_start != Some(source_start) {
+                    return Ok(());
+                }
+                Err(Halt::Other(format!("the source refuses offset {}", marks.log_end)))
+            }
+            Remedy::Skip => self.skip(marks.log_end, source_start).await,
+            Remedy::Stop(why) => Err(why.into()),
         }
     }
 
-    async fn out_of_range(&self) -> Result<(), Halt> {
-        let Self { worker, partition, contact, located } = self;
-        let offset = |at| contact.client.offset(&located.topic, located.index, at);
-        let start = offset(At::Beginning).await?;
-        let end = partition.marks().log_end;
-        let known = worker.shared.progress.lock().source_start.replace(start);
-        if start <= end {
-            self.check_end(offset(At::End).await?)?;
-            return if known == Some(start) {
-                Err(Halt::Other(format!("the source refuses offset {end}")))
-            } else {
-                Ok(())
-            };
-        }
-        let missed = Stop::Missed(end..start);
-        let ours = partition.marks().log_start;
-        let is_unchecked = worker.shared.progress.lock().complete_at.is_none();
-        // Clients may have written these records, and the source may never have had them.
-        if ours < end
-            && is_unchecked
-            && worker.topic()?.topic.linked().is_some_and(|it| it.was_demoted)
-        {
-            return Err(Stop::Diverged(ours).into());
-        }
-        if worker.source.settings.keeps && ours < end {
-            return Err(missed.into());
-        }
-        // Before the step, which ends this task.
-        let message =
-            format!("link {} goes on at offset {start} of {worker}: {missed}", worker.source.name);
+    /// Continues at the log start offset of the source, which is past the `end` of the mirror.
+    async fn skip(&self, end: Offset, source_start: Offset) -> Result<(), Halt> {
+        let worker = self.worker;
+        let link = &worker.source.name;
+        let missed = Stop::Missed(end..source_start);
+        let message = format!("link {link} goes on at offset {source_start} of {worker}: {missed}");
+        // The event comes first, because the step ends this task.
         warn!(target: LOG_TARGET, "{message}");
         node_events::add_own(&worker.links.broker, Severity::Warn, message);
-        worker.propose(partition, PartitionStep::Skip(start)).await
+        worker.propose(&self.partition, PartitionStep::Skip(source_start)).await
     }
-}
 
-/// Whether the last record of a source that ends at `end` is a copy of ours.
-async fn is_ours(worker: &Worker, contact: &Contact, end: Offset) -> Result<bool, Halt> {
-    let partition = worker.partition().await?;
-    let last = end.plus(-1);
-    let marks = partition.marks();
-    let place = (&*worker.name, worker.id.partition.0);
-    let start = contact.client.offset(place.0, place.1, At::Beginning).await?;
-    if !(marks.log_start.max(start)..marks.high_watermark).contains(&last) {
-        return Ok(end == marks.high_watermark);
-    }
-    let theirs = contact.client.fetch(place, last, 1, Isolation::Uncommitted).await?.batches;
-    let ours = read(&worker.links.broker, &partition, last, 1).await?;
-    // A mirror has a greater epoch than its source. Only then may compaction explain a difference.
-    let follows = contact.locate(&worker.topic()?.topic, place.1)?.epoch > marks.epoch.0;
-    Ok(compare::overlap([&theirs, &ours], last, follows && worker.topic()?.config.cleanup.compact)
-        .is_ok())
-}
-
-/// Finds records that were written at the source after the cut. A second site gets ours.
-pub(crate) async fn watch(worker: &Worker) -> Result<(), Halt> {
-    let (contact, located) = worker.locate().await?;
-    let session = worker.source.session(&contact, located.leader);
-    let cut = worker.chain()?.link_cut().unwrap_or(Offset::ZERO);
-    let mut end = cut;
-    let mut at_once = true;
-    loop {
-        let now = match session
-            .fetch(&located, end, std::mem::take(&mut at_once))
-            .await
-            .map(|it| it.high_watermark)
-        {
-            Err(why) if why.code() == Some(ResponseError::OffsetOutOfRange) => {
-                sleep(PATIENCE).await;
-                contact.client.offset(&located.topic, located.index, At::End).await?
-            }
-            other => other?,
-        };
-        let has_foreign = now > cut && !is_ours(worker, &contact, now).await?;
-        worker.works((&contact, &located), now, 0);
-        worker.shared.progress.lock().has_foreign = has_foreign;
-        if std::mem::replace(&mut end, now) != now {
-            sleep(PATIENCE).await;
-        }
+    async fn source_offset(&self, at: At) -> Result<Offset, Halt> {
+        Ok(self.contact.client.offset(&self.located.topic, self.located.index, at).await?)
     }
 }

@@ -9,155 +9,182 @@ use tokio::{
     sync::OwnedMutexGuard,
     time::{Instant, sleep, timeout_at},
 };
-use walrus_broker::partition::{AppendFailure, Appended};
+use walrus_broker::partition::{AppendFailure, Appended, Partition};
 use walrus_frontend::{
     Refusal,
     linked::{Forwarded, MirrorWrite},
 };
-use walrus_kafka_client::{Client, Isolation, Located, ResponseError};
-use walrus_link::copy::{is_compacted_copy, is_copy};
+use walrus_kafka_client::{Isolation, ResponseError};
+use walrus_link::forward::ForwardedBatch;
 use walrus_metadata::Metadata;
 use walrus_replication::Verdict;
 
 use crate::{
-    state::{Links, Shared},
+    state::{Links, PartitionState, Route},
     worker::{MOMENT, committed, read},
 };
 
+/// After this time without the copy of a batch, its producer learns that the outcome is unknown.
 const COPIED_WITHIN: Duration = Duration::from_secs(30);
 
+/// Waits for the batch's turn and for a route to the source, and starts a task that sends it.
+/// Returns the batch instead if the partition is promoted meanwhile.
 pub(crate) async fn begin(links: Arc<Links>, write: MirrorWrite) -> Result<Forwarded, Refusal> {
-    let broker = &links.broker;
     let id = write.partition.id();
     while Instant::now() < write.until && !write.partition.is_closed() {
-        let shared = links.partitions.lock().get(&id).cloned().unwrap_or_default();
-        let Ok(turn) = timeout_at(write.until, Arc::clone(&shared.forwarding).lock_owned()).await
+        let state = links.partitions.lock().get(&id).cloned().unwrap_or_default();
+        let Ok(turn) = timeout_at(write.until, Arc::clone(&state.forwarding).lock_owned()).await
         else {
             break;
         };
-        let metadata = broker.metadata();
+        // The topic and its partition disagree while the writer changes. The batch waits then.
+        let metadata = links.broker.metadata();
         let is_mirror = write.partition.is_mirror();
-        match metadata.topic(id.topic).and_then(|topic| topic.mirrored_by()) {
-            None if !is_mirror => return Ok(Forwarded::Promoted(write.batch)),
-            None => {}
-            Some(link) => {
-                check(&links, &metadata, link, &write)?;
-                let route = shared.progress.lock().route.clone().filter(|_| is_mirror);
-                if let Some(route) = route {
-                    return Ok(Forwarded::Sent(tokio::spawn(send(
-                        Arc::clone(&links),
-                        write,
-                        shared,
-                        route,
-                        turn,
-                    ))));
-                }
+        if let Some(link) = metadata.topic(id.topic).and_then(|topic| topic.mirrored_by()) {
+            check_policy(&links, &metadata, link, &write)?;
+            check_order(&links, &write)?;
+            let route = state.progress.lock().route.clone();
+            if is_mirror && let Some(route) = route {
+                let sending = send(Arc::clone(&links), write, state, route, turn);
+                return Ok(Forwarded::Sent(tokio::spawn(sending)));
             }
+        } else if !is_mirror {
+            return Ok(Forwarded::Promoted(write.batch));
         }
         drop(turn);
         sleep(MOMENT).await;
     }
-    refuse_next(&links, &write);
+    reject_later_batches(&links, &write);
     Err(Refusal::new(
         ResponseError::NotLeaderOrFollower,
         "the link of this mirror cannot forward the batch now: see walrusctl link status",
     ))
 }
 
-fn check(
+/// Rejects a batch that the link does not forward, however often it is sent.
+fn check_policy(
     links: &Links,
     metadata: &Metadata,
     link: &str,
     write: &MirrorWrite,
 ) -> Result<(), Refusal> {
-    let header = &write.batch.header;
-    let now = links.broker.clock.uptime();
-    let why = if !links.source(metadata, link).is_some_and(|it| it.settings.forwards) {
-        "write to its source until walrusctl link promote"
-    } else if metadata
-        .topic(write.partition.id().topic)
-        .and_then(|it| it.linked())
-        .is_some_and(|it| it.is_reversed)
-    {
-        // The source has got the earlier batches without their sequence numbers.
-        "it has gone back to its source; restart the producer there"
-    } else if header.is_transactional() {
-        "transactions are not forwarded"
-    } else if (0..metadata.links().shared_ids).contains(&header.producer_id.0) {
-        "both clusters have given out this producer id; restart the producer"
-    } else {
-        let before = match &write.origin {
-            Some(origin) => origin.before(now),
-            None => links.broker.leader_context().refused.before(write.partition.id(), header, now),
-        };
-        return before.map_or(Ok(()), |why| Err(Refusal::from(&why)));
+    let violation = |why: &str| {
+        let message = format!("the topic is a mirror of link {link}: {why}");
+        Err(Refusal::new(ResponseError::PolicyViolation, message))
     };
-    Err(Refusal::new(
-        ResponseError::PolicyViolation,
-        format!("the topic is a mirror of link {link}: {why}"),
-    ))
+    let header = &write.batch.header;
+    if !links.source(metadata, link).is_some_and(|source| source.settings.forwards) {
+        return violation("write to its source until walrusctl link promote");
+    }
+    let linked = metadata.topic(write.partition.id().topic).and_then(|topic| topic.linked());
+    if linked.is_some_and(|linked| linked.is_reversed) {
+        // The source has got the earlier batches without their sequence numbers.
+        return violation("it has gone back to its source; restart the producer there");
+    }
+    if header.is_transactional() {
+        return violation("transactions are not forwarded");
+    }
+    if (0..metadata.links().shared_ids).contains(&header.producer_id.0) {
+        return violation("both clusters have given out this producer id; restart the producer");
+    }
+    Ok(())
 }
 
-/// The later batches of its producer must not overtake this one.
-fn refuse_next(links: &Links, write: &MirrorWrite) {
+/// Rejects a batch that would overtake a rejected one of the same producer.
+fn check_order(links: &Links, write: &MirrorWrite) -> Result<(), Refusal> {
+    let now = links.broker.clock.uptime();
+    let header = &write.batch.header;
+    let earlier_failure = match &write.origin {
+        Some(origin) => origin.before(now),
+        None => links.broker.leader_context().refused.before(write.partition.id(), header, now),
+    };
+    earlier_failure.map_or(Ok(()), |why| Err(Refusal::from(&why)))
+}
+
+/// Records that this batch has failed, because later batches of its producer must not overtake it.
+fn reject_later_batches(links: &Links, write: &MirrorWrite) {
     let why = AppendFailure::NotLeader;
     let now = links.broker.clock.uptime();
-    links.broker.leader_context().refused.note(
-        write.partition.id(),
-        &write.batch.header,
-        &why,
-        now,
-    );
-    write.origin.iter().for_each(|origin| origin.note(&why, now));
+    let header = &write.batch.header;
+    links.broker.leader_context().refused.note(write.partition.id(), header, &why, now);
+    if let Some(origin) = &write.origin {
+        origin.note(&why, now);
+    }
 }
 
+/// Produces the batch at the source, and waits until the link has copied it back. The next batch
+/// gets its `turn` as soon as the source has responded.
 async fn send(
     links: Arc<Links>,
     mut write: MirrorWrite,
-    shared: Arc<Shared>,
-    (client, to): (Client, Located),
+    state: Arc<PartitionState>,
+    route: Route,
     turn: OwnedMutexGuard<()>,
 ) -> Result<Appended, Refusal> {
-    let records = write.batch.header.record_count.unsigned_abs();
-    shared.progress.lock().forwarded += u64::from(records);
+    let header = write.batch.header;
+    state.progress.lock().forwarded += u64::from(header.record_count.unsigned_abs());
     let high_watermark_before = write.partition.marks().high_watermark;
-    let sent = client.produce_batch(&to, std::mem::take(&mut write.batch.bytes).freeze()).await;
-    let (base, log_append_time) = sent.map_err(|why| {
-        shared.progress.lock().forwarded = 0;
-        // Kafka may have stored a batch for which it returns a retriable error.
-        let code = why
-            .code()
-            .filter(|code| !code.is_retriable() && *code != ResponseError::DuplicateSequenceNumber);
-        if code.is_none() {
-            refuse_next(&links, &write);
+    let bytes = std::mem::take(&mut write.batch.bytes).freeze();
+    let (base, log_append_time) = match route.client.produce_batch(&route.to, bytes).await {
+        Ok(response) => response,
+        Err(why) => {
+            state.progress.lock().forwarded = 0;
+            return Err(refusal_of_source(&links, &write, &why));
         }
-        Refusal::new(
-            code.unwrap_or(ResponseError::RequestTimedOut),
-            format!("at the source of the mirror: {why}"),
-        )
-    })?;
+    };
     drop(turn);
-    let partition = &write.partition;
-    let end = base.plus(records.into());
 
-    committed(partition, end, COPIED_WITHIN).await.map_err(|why| Refusal::from(&why))?;
-    let cut = links.broker.metadata().partition(partition.id()).and_then(|chain| chain.link_cut());
-    // Compaction may have rewritten a batch that is sent again. The producer state outlasts that.
-    let header = &write.batch.header;
-    let known = partition.with_leader(|it| it.producers().check(header));
-    let mut is_copied = matches!(known, Ok(Verdict::Duplicate(batch)) if batch.base == base)
-        || read(&links.broker, partition, base, 1)
-            .await
-            .is_ok_and(|ours| is_copy(&ours, base, header));
-    if !is_copied {
-        let theirs = client.fetch((&to.topic, to.index), base, 1, Isolation::Uncommitted).await;
-        is_copied = theirs.is_ok_and(|theirs| {
-            is_compacted_copy(header, base, high_watermark_before, &theirs.batches)
-        });
-    }
-    // The source may have lost the batch, and given its offsets to another one.
-    if cut.is_some_and(|cut| cut < end) || !is_copied {
+    let partition = &write.partition;
+    let batch = ForwardedBatch { header, base, high_watermark_before };
+    committed(partition, batch.end(), COPIED_WITHIN).await.map_err(|why| Refusal::from(&why))?;
+    if !is_copied(&links, partition, &route, &batch).await {
         return Err(Refusal::from(&AppendFailure::Unknown));
     }
     Ok(Appended { base, log_append_time, log_start: partition.marks().log_start, flushed_at: None })
+}
+
+/// The error for the producer. Only a definite error of the source is passed on, because Kafka may
+/// have stored a batch for which it returns a retriable one.
+fn refusal_of_source(
+    links: &Links,
+    write: &MirrorWrite,
+    why: &walrus_kafka_client::Error,
+) -> Refusal {
+    let message = format!("at the source of the mirror: {why}");
+    match why.code() {
+        Some(code) if !code.is_retriable() && code != ResponseError::DuplicateSequenceNumber => {
+            Refusal::new(code, message)
+        }
+        _ => {
+            reject_later_batches(links, write);
+            Refusal::new(ResponseError::RequestTimedOut, message)
+        }
+    }
+}
+
+/// Whether the offsets of a batch, which are committed here, hold that batch. The source may have
+/// lost it, and given its offsets to another one.
+async fn is_copied(
+    links: &Links,
+    partition: &Arc<Partition>,
+    route: &Route,
+    batch: &ForwardedBatch,
+) -> bool {
+    // The records after a cut are those of clients here, and not copies.
+    let cut = links.broker.metadata().partition(partition.id()).and_then(|chain| chain.link_cut());
+    if cut.is_some_and(|cut| cut < batch.end()) {
+        return false;
+    }
+    // Compaction here may have rewritten a batch that is sent again. The producer state outlasts that.
+    let verdict = partition.with_leader(|leader| leader.producers().check(&batch.header));
+    if matches!(verdict, Ok(Verdict::Duplicate(known)) if known.base == batch.base) {
+        return true;
+    }
+    let ours = read(&links.broker, partition, batch.base, 1).await;
+    if ours.is_ok_and(|ours| batch.is_first_of(&ours)) {
+        return true;
+    }
+    let Route { client, to } = route;
+    let theirs = client.fetch((&to.topic, to.index), batch.base, 1, Isolation::Uncommitted).await;
+    theirs.is_ok_and(|theirs| batch.is_compacted_copy(&theirs.batches))
 }

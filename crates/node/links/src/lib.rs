@@ -1,11 +1,15 @@
 //! Runs the links. `walrus-link` decides, and `docs/internals/links.md` has the rules.
 //!
 //! ```text
-//!  on each leader      run ── a task for each partition: copy, or back ── worker
-//!                      forward: the batches of producers
-//!  on coordinators     groups: committed offsets, and who may join
-//!  on the controller   topics: new topics and partitions, configs
-//!                      schemas: the registry of the source
+//!  on each node        run ──────── starts a task for each link, and for each partition it leads
+//!  for a partition     copy ─────── copies the source into a mirror
+//!                      watch ────── looks at the source after a promotion
+//!                      back ─────── sends the records of clients to the source
+//!                      forward ──── passes the batches of producers to the source
+//!  for a link          rounds ───── runs the next three at intervals
+//!   on the controller  topics ───── copies new topics, partitions and configs
+//!                      schemas ──── copies the schema registry
+//!   on coordinators    groups ───── copies committed offsets, and decides who may join
 //! ```
 //!
 //! The logs and the metadata are the only checkpoints, so each task may end anywhere. The status of
@@ -18,11 +22,13 @@ mod copy;
 mod forward;
 mod groups;
 pub mod questions;
+mod rounds;
 mod run;
 pub mod schemas;
 pub mod source;
 pub mod state;
 pub mod topics;
+mod watch;
 mod worker;
 
 pub use run::run;

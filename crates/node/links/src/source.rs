@@ -14,11 +14,11 @@ use parking_lot::Mutex;
 use tokio::{task::spawn_blocking, time::Instant};
 use walrus_admin_api::{ApiError, Code};
 use walrus_broker::{
-    Broker,
+    Broker, INTERNAL_TOPICS,
     partition::{AppendFailure, read::FetchFailure, registry::Unavailable},
 };
 use walrus_frontend::{Refusal, api::manage, groups::Unready};
-use walrus_kafka_client::{Client, Limits, Located, Session};
+use walrus_kafka_client::{Client, Limits, Located, ResponseError, Session};
 use walrus_link::settings::Settings;
 use walrus_metadata::{Command, LinkChange, LinkRefusal, Topic, link::Stop};
 
@@ -28,29 +28,45 @@ const LIMITS: Limits = Limits {
     retry: Duration::from_millis(500),
 };
 /// The metadata of the source is requested at most this often.
-const FRESH: Duration = Duration::from_millis(250);
+const CONTACT_EVERY: Duration = Duration::from_millis(250);
 /// Connections to each broker for writes. Kafka serves one request of a connection at a time.
 const WRITERS: usize = 8;
 
-/// Why the work of a link does not go on.
+/// Why the work of a link does not continue. The link tries again after all but [`Halt::Stop`].
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum Halt {
+    /// The partition rests until an operator acts.
     #[error(transparent)]
     Stop(#[from] Stop),
     #[error("the source has no such topic, or the link may not describe it")]
     Gone,
     #[error("the source has another topic with this name")]
     Recreated,
+    /// The source does not have the offset of a Fetch.
     #[error("at the source: {0}")]
-    Source(#[from] walrus_kafka_client::Error),
+    OutOfRange(walrus_kafka_client::Error),
+    /// Any other error of the source.
+    #[error("at the source: {0}")]
+    Source(#[source] walrus_kafka_client::Error),
     #[error(transparent)]
     Append(#[from] AppendFailure),
     #[error(transparent)]
     Read(#[from] FetchFailure),
     #[error(transparent)]
     Unavailable(#[from] Unavailable),
+    /// A sentence that is only shown. A cause by which a caller decides needs its own variant.
     #[error("{0}")]
     Other(String),
+}
+
+impl From<walrus_kafka_client::Error> for Halt {
+    fn from(why: walrus_kafka_client::Error) -> Self {
+        if why.code() == Some(ResponseError::OffsetOutOfRange) {
+            Self::OutOfRange(why)
+        } else {
+            Self::Source(why)
+        }
+    }
 }
 
 impl From<Refusal> for Halt {
@@ -71,27 +87,37 @@ impl From<Halt> for ApiError {
     }
 }
 
-/// Replaced when the settings of its link change.
+/// The source of one link. It is replaced when the settings of the link change.
 #[derive(Debug)]
 pub struct Source {
     pub name: String,
     pub settings: Settings,
-    /// This node's share of the link's rate; 0 without one.
-    pub rate: Arc<AtomicU64>,
-    /// When all that was fetched is within the rate.
-    paid_at: Arc<Mutex<Instant>>,
-    last: tokio::sync::Mutex<Option<(Instant, Contacted)>>,
+    pub(crate) throttle: Arc<Throttle>,
+    /// The last attempt to reach the source, and when it ended. Callers wait for one attempt.
+    last_contact: tokio::sync::Mutex<Option<(Instant, Contacted)>>,
+    /// The fetch session with each broker of the source, by its id.
     sessions: Mutex<BTreeMap<i32, Session>>,
 }
 
 type Contacted = Result<Arc<Contact>, Halt>;
 
-/// The source at one moment.
+/// Keeps the fetches of all sessions of a link within this node's share of the link's rate.
+#[derive(Debug)]
+pub(crate) struct Throttle {
+    /// 0 means that there is no limit.
+    bytes_per_second: AtomicU64,
+    /// The time from which everything that was fetched is within the rate.
+    paid_at: Mutex<Instant>,
+}
+
+/// Connections to the source, and its metadata at one moment.
 #[derive(Debug)]
 pub struct Contact {
     pub client: Client,
     writers: Arc<[Client; WRITERS]>,
+    /// The cluster id.
     pub cluster: String,
+    /// By name, without internal topics.
     pub topics: BTreeMap<String, walrus_kafka_client::Topic>,
 }
 
@@ -100,96 +126,122 @@ impl Source {
         Self {
             name: name.to_owned(),
             settings,
-            rate: Arc::default(),
-            paid_at: Arc::new(Mutex::new(Instant::now())),
-            last: tokio::sync::Mutex::default(),
+            throttle: Arc::new(Throttle::unlimited()),
+            last_contact: tokio::sync::Mutex::default(),
             sessions: Mutex::default(),
         }
     }
 
+    /// Reads the metadata of the source, unless another caller has just done so.
     pub async fn contact(&self, broker: &Broker) -> Contacted {
-        let mut last = self.last.lock().await;
-        let known = match last.clone() {
-            Some((at, result)) if at.elapsed() < FRESH => return result,
-            older => older.and_then(|(_, result)| result.ok()),
+        let mut last = self.last_contact.lock().await;
+        let previous = match last.clone() {
+            Some((at, result)) if at.elapsed() < CONTACT_EVERY => return result,
+            Some((_, result)) => result.ok(),
+            None => None,
         };
-        let result = self.connect(broker, known).await;
+        let result = self.connect(broker, previous).await;
         *last = Some((Instant::now(), result.clone()));
         result
     }
 
-    async fn connect(&self, broker: &Broker, known: Option<Arc<Contact>>) -> Contacted {
-        // After a failure the file is read again: it may have a new password.
-        let (client, writers) = if let Some(known) = known {
-            (known.client.clone(), Arc::clone(&known.writers))
+    /// Uses the connections of the `previous` contact, if that succeeded.
+    async fn connect(&self, broker: &Broker, previous: Option<Arc<Contact>>) -> Contacted {
+        let (client, writers) = if let Some(previous) = previous {
+            (previous.client.clone(), Arc::clone(&previous.writers))
         } else {
-            let Settings { source, source_config, .. } = self.settings.clone();
-            let read = spawn_blocking(move || {
-                Client::of_source(&source, source_config.as_deref().map(Path::new), LIMITS)
-            });
-            let client = read.await.map_err(|why| why.to_string()).flatten();
-            let client =
-                client.map_err(|why| Halt::Other(format!("on {}: {why}", broker.identity.node)))?;
-            (client.clone(), Arc::new(std::array::from_fn(|_| client.apart())))
+            let client = self.new_client(broker).await?;
+            let writers = Arc::new(std::array::from_fn(|_| client.apart()));
+            (client, writers)
         };
         let (cluster, topics) = client.cluster().await?;
+        self.check_cluster(broker, &cluster)?;
+        let topics = topics
+            .into_iter()
+            .filter(|topic| !topic.is_internal && !INTERNAL_TOPICS.contains(&&*topic.name))
+            .map(|topic| (topic.name.clone(), topic))
+            .collect();
+        Ok(Arc::new(Contact { client, writers, cluster, topics }))
+    }
+
+    /// Reads the file with the login each time, because a failure may mean a new password.
+    async fn new_client(&self, broker: &Broker) -> Result<Client, Halt> {
+        let Settings { source, source_config, .. } = self.settings.clone();
+        let read = spawn_blocking(move || {
+            Client::of_source(&source, source_config.as_deref().map(Path::new), LIMITS)
+        });
+        let client = read.await.map_err(|why| why.to_string()).flatten();
+        client.map_err(|why| Halt::Other(format!("on {}: {why}", broker.identity.node)))
+    }
+
+    /// An address may lead to another cluster later, whose offsets mean other records.
+    fn check_cluster(&self, broker: &Broker, cluster: &str) -> Result<(), Halt> {
         let pinned = broker.metadata().link(&self.name).and_then(|link| link.cluster.clone());
-        if let Some(pinned) = pinned.filter(|pinned| *pinned != cluster) {
+        if let Some(pinned) = pinned.filter(|pinned| pinned != cluster) {
             return Err(Halt::Other(LinkRefusal::OtherCluster(pinned).to_string()));
         }
         if cluster == broker.identity.cluster.to_string() {
             return Err(Halt::Other("the source is this cluster itself".into()));
         }
-        let topics = topics
-            .into_iter()
-            .filter(|it| !it.is_internal && !walrus_broker::INTERNAL_TOPICS.contains(&&*it.name));
-        Ok(Arc::new(Contact {
-            client,
-            writers,
-            cluster,
-            topics: topics.map(|it| (it.name.clone(), it)).collect(),
-        }))
+        Ok(())
     }
 
+    /// The fetch session that all partitions share whose leader at the source is `node`.
     pub(crate) fn session(&self, contact: &Contact, node: i32) -> Session {
-        let rate = Arc::clone(&self.rate);
-        let paid_at = Arc::clone(&self.paid_at);
-        let pace = move |bytes: usize| match rate.load(Ordering::Relaxed) {
-            0 => (Duration::ZERO, i32::MAX),
-            rate => {
-                let mut paid_at = paid_at.lock();
-                let now = Instant::now();
-                *paid_at = now.max(*paid_at) + Duration::from_secs_f64(bytes as f64 / rate as f64);
-                (*paid_at - now, i32::try_from(rate.div_ceil(10)).unwrap_or(i32::MAX))
-            }
-        };
+        let throttle = Arc::clone(&self.throttle);
+        let pace = move |bytes: usize| throttle.pace(bytes);
         let mut sessions = self.sessions.lock();
         sessions.retain(|_, session| !session.has_ended());
         sessions.entry(node).or_insert_with(|| Session::open(&contact.client, node, pace)).clone()
     }
 
+    /// Proposes a change of this link to the metadata quorum.
     pub(crate) async fn propose(&self, broker: &Broker, change: LinkChange) -> Result<(), Refusal> {
-        manage::accepted(
-            broker.raft.propose(&Command::Link(self.name.clone(), Box::new(change))).await?,
-        )
+        let command = Command::Link(self.name.clone(), Box::new(change));
+        manage::accepted(broker.raft.propose(&command).await?)
+    }
+}
+
+impl Throttle {
+    fn unlimited() -> Self {
+        Self { bytes_per_second: AtomicU64::new(0), paid_at: Mutex::new(Instant::now()) }
+    }
+
+    pub(crate) fn set_rate(&self, bytes_per_second: u64) {
+        self.bytes_per_second.store(bytes_per_second, Ordering::Relaxed);
+    }
+
+    /// Counts fetched bytes. Returns the pause before the next Fetch, and its greatest size: the
+    /// bytes of a tenth of a second.
+    fn pace(&self, bytes: usize) -> (Duration, i32) {
+        let rate = self.bytes_per_second.load(Ordering::Relaxed);
+        if rate == 0 {
+            return (Duration::ZERO, i32::MAX);
+        }
+        let mut paid_at = self.paid_at.lock();
+        let now = Instant::now();
+        *paid_at = now.max(*paid_at) + Duration::from_secs_f64(bytes as f64 / rate as f64);
+        (*paid_at - now, i32::try_from(rate.div_ceil(10)).unwrap_or(i32::MAX))
     }
 }
 
 impl Contact {
-    /// The topic that `ours` is a copy of.
+    /// The topic that `ours` is a copy of. A source without topic ids is trusted by the name.
     pub fn topic(&self, ours: &Topic) -> Result<&walrus_kafka_client::Topic, Halt> {
         let theirs = self.topics.get(&*ours.name).ok_or(Halt::Gone)?;
         if theirs.id.is_nil() || theirs.id == ours.id.0 { Ok(theirs) } else { Err(Halt::Recreated) }
     }
 
+    /// Finds the leader of a partition at the source.
     pub(crate) fn locate(&self, ours: &Topic, index: i32) -> Result<Located, Halt> {
         self.topic(ours)?
             .locate(index)
             .ok_or_else(|| Halt::Other("it has no leader at the source".into()))
     }
 
+    /// The connections for writes to a partition. It always gets the same ones, to keep its order.
     pub(crate) fn writer(&self, to: &Located) -> &Client {
-        &self.writers
-            [(usize::from(to.id.as_bytes()[0]) + to.index.unsigned_abs() as usize) % WRITERS]
+        let spread = usize::from(to.id.as_bytes()[0]) + to.index.unsigned_abs() as usize;
+        &self.writers[spread % WRITERS]
     }
 }

@@ -29,42 +29,73 @@ pub struct Links {
     pub(crate) broker: Arc<Broker>,
     /// Coordinates groups, and places the partitions of new mirrors.
     pub(crate) frontend: Arc<Frontend>,
+    /// By the name of the link.
     pub(crate) sources: Mutex<BTreeMap<String, Arc<Source>>>,
+    /// By the name of the link.
     pub rounds: Mutex<BTreeMap<String, Round>>,
-    pub partitions: Mutex<BTreeMap<TopicPartition, Arc<Shared>>>,
-    /// By the hash of a group: held from reading its offsets at the source until they are stored.
+    pub partitions: Mutex<BTreeMap<TopicPartition, Arc<PartitionState>>>,
+    /// A group holds the lock for its hash from reading its offsets at the source until they are
+    /// stored, so that older offsets never replace newer ones.
     pub(crate) group_locks: [tokio::sync::Mutex<()>; 32],
+    /// Whether mirrors must leave the rest of the disk to clients.
     pub(crate) is_disk_short: AtomicBool,
-    /// When the last whole copy of the schemas began. Held during a copy.
+    /// When the last whole copy of the schemas began. The lock is held during a copy.
     pub(crate) schemas_copied: tokio::sync::Mutex<Option<Instant>>,
 }
 
-/// The results of the last look at the topics and groups of a link.
+/// The results of the last round over the topics and groups of a link.
 #[derive(Debug, Clone, Default)]
 pub struct Round {
+    /// The groups that this node coordinates.
     pub groups: Vec<LinkGroup>,
+    /// A sentence for each topic or config that is not copied. Only the controller has any.
     pub left_out: Vec<String>,
     pub problem: Problem,
 }
 
-/// The last error, and the time of the first one since the last success.
+/// What has kept a task from working since its last success, if anything.
 #[derive(Debug, Clone, Default)]
-pub struct Problem(pub Option<(Halt, Instant)>);
+pub struct Problem(Option<Failure>);
+
+#[derive(Debug, Clone)]
+struct Failure {
+    /// The last error.
+    why: Halt,
+    /// The time of the first error.
+    since: Instant,
+}
 
 /// What the task of a partition shares with requests.
 #[derive(Debug, Default)]
-pub struct Shared {
+pub struct PartitionState {
     pub progress: Mutex<Progress>,
-    /// Held while a forwarded batch is on its way to the source.
+    /// This lock is held while a forwarded batch is on its way to the source.
     pub forwarding: Arc<tokio::sync::Mutex<()>>,
 }
 
+/// Where the batches of a partition are forwarded.
+#[derive(Debug, Clone)]
+pub struct Route {
+    pub(crate) client: Client,
+    pub(crate) to: Located,
+}
+
+/// The moment at which a partition fell behind.
+#[derive(Debug, Clone, Copy)]
+pub struct Backlog {
+    pub since: Instant,
+    /// The number of offsets that were left to copy then.
+    pub lag: u64,
+}
+
+/// What the leader of a linked partition knows about its source.
 #[derive(Debug, Default)]
 pub struct Progress {
-    /// Set while the source is known to have the same records.
-    pub route: Option<(Client, Located)>,
-    /// Only after a Fetch was out of range.
+    /// There is a route only while the source is known to have the same records.
+    pub route: Option<Route>,
+    /// The log start offset of the source. It is requested only after a Fetch was out of range.
     pub source_start: Option<Offset>,
+    /// The high watermark of the source.
     pub source_end: Option<Offset>,
     /// Since when the source has ended before the mirror.
     pub shorter_since: Option<Instant>,
@@ -75,8 +106,8 @@ pub struct Progress {
     pub problem: Problem,
     /// The copy had all of the source at this time.
     pub complete_at: Option<TimestampMs>,
-    /// When it fell behind, and by how many offsets.
-    pub behind: Option<(Instant, u64)>,
+    /// `None` while nothing is left to copy.
+    pub behind: Option<Backlog>,
     /// The timestamp of the last copied batch.
     pub newest: Option<TimestampMs>,
     /// When the source last grew by more than the forwarded records.
@@ -99,35 +130,48 @@ impl Links {
         })
     }
 
+    /// The source of a link, with the settings that the link has in `metadata`.
     pub fn source(&self, metadata: &Metadata, name: &str) -> Option<Arc<Source>> {
         let settings = Settings::of(&metadata.link(name)?.settings);
-        let mut all = self.sources.lock();
-        if all.get(name).is_none_or(|known| known.settings != settings) {
-            all.insert(name.to_owned(), Arc::new(Source::new(name, settings)));
+        let mut sources = self.sources.lock();
+        if sources.get(name).is_none_or(|known| known.settings != settings) {
+            sources.insert(name.to_owned(), Arc::new(Source::new(name, settings)));
         }
-        all.get(name).cloned()
+        sources.get(name).cloned()
+    }
+
+    /// The sources of all links.
+    pub(crate) fn all_sources(&self, metadata: &Metadata) -> Vec<Arc<Source>> {
+        metadata.links().by_name.keys().filter_map(|name| self.source(metadata, name)).collect()
     }
 }
 
 impl Problem {
-    /// Logs when a problem begins or ends.
-    pub(crate) fn set(&mut self, link: &str, of: &dyn std::fmt::Display, now: Option<Halt>) {
-        let since = self.0.take().map(|(_, since)| since);
-        match (&now, since) {
+    /// Records the outcome of an attempt. Logs only when a problem begins or ends.
+    pub(crate) fn set(&mut self, link: &str, of: &dyn std::fmt::Display, error: Option<Halt>) {
+        let since = self.0.take().map(|failure| failure.since);
+        match (&error, since) {
             (Some(why), None) => {
                 warn!(target: LOG_TARGET, link, %of, %why, "a link cannot go on now; will retry");
             }
             (None, Some(_)) => info!(target: LOG_TARGET, link, %of, "a link goes on"),
             _ => {}
         }
-        self.0 = now.map(|why| (why, since.unwrap_or_else(Instant::now)));
+        self.0 = error.map(|why| Failure { why, since: since.unwrap_or_else(Instant::now) });
     }
 
+    /// The last error.
+    pub fn why(&self) -> Option<&Halt> {
+        self.0.as_ref().map(|failure| &failure.why)
+    }
+
+    /// For how long the task has failed; 0 if it works.
     pub fn for_ms(&self) -> u64 {
-        self.0.as_ref().map_or(0, |(_, since)| elapsed_ms(*since))
+        self.0.as_ref().map_or(0, |failure| elapsed_ms(failure.since))
     }
 }
 
+/// The milliseconds that have passed since a moment.
 pub fn elapsed_ms(since: Instant) -> u64 {
     since.elapsed().as_millis().try_into().unwrap_or(u64::MAX)
 }
@@ -135,15 +179,17 @@ pub fn elapsed_ms(since: Instant) -> u64 {
 impl Progress {
     /// The source ends at `end`, and `lag` offsets are left to copy.
     pub(crate) fn saw(&mut self, end: Offset, lag: u64, now: TimestampMs) {
+        // The first end counts as a write, because nothing is known about the time before it.
         let grown = self.source_end.replace(end).map_or(u64::MAX, |before| end.since(before));
         if grown > self.forwarded {
             self.written_at = Some(Instant::now());
         }
         self.forwarded = self.forwarded.saturating_sub(grown);
         if lag == 0 {
-            (self.complete_at, self.behind) = (Some(now), None);
+            self.complete_at = Some(now);
+            self.behind = None;
         } else {
-            self.behind.get_or_insert_with(|| (Instant::now(), lag));
+            self.behind.get_or_insert_with(|| Backlog { since: Instant::now(), lag });
         }
     }
 

@@ -10,6 +10,7 @@ use walrus_broker::{
 };
 use walrus_config::topic::copied::{Copied, is_copied};
 use walrus_kafka_client::{At, Config};
+use walrus_link::settings::Settings;
 use walrus_metadata::{LinkChange, Metadata, NewMirror, NewTopic, Topic};
 use walrus_types::{Epoch, Offset, TopicId, limits::TOPIC_PARTITIONS_MAX};
 
@@ -18,113 +19,143 @@ use crate::{
     state::Links,
 };
 
-/// The sentences about what a link leaves out.
+/// The greatest number of sentences about what a link leaves out.
 const LEFT_OUT_MAX: usize = 20;
 
 /// Asks a node whether it has no files of a topic, and has applied this version of the metadata.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct IsTopicRemoved(pub(crate) TopicId, pub(crate) u64);
 
-/// The topics of the source that are or become mirrors, and why others that it names do not.
-pub fn chosen<'a>(
-    metadata: &Metadata,
-    source: &Source,
-    contact: &'a Contact,
-) -> (Vec<&'a walrus_kafka_client::Topic>, Vec<String>) {
-    let mut chosen = Vec::new();
-    let mut left_out = Vec::new();
-    let link = &source.name;
-    for (name, theirs) in &contact.topics {
-        match metadata.topic_named(name) {
-            Some(ours) if ours.linked().is_some_and(|it| it.link == *link) => {
-                chosen.extend(contact.topic(ours).ok().filter(|_| ours.mirrored_by().is_some()));
-            }
-            _ if !source.settings.topics.matches(name) => {}
-            Some(ours) if ours.id.0 == theirs.id => left_out.push(format!(
-                "{name}, which clients write here, until: walrusctl link demote {name}"
-            )),
-            Some(_) => left_out.push(format!("{name}, because another topic here has this name")),
-            None if metadata.link(link).is_some_and(|it| it.deleted.contains(name)) => {
-                left_out.push(format!(
-                    "{name}, which was deleted here, until: walrusctl link retry {name}"
-                ));
-            }
-            None => chosen.push(theirs),
-        }
-    }
-    (chosen, left_out)
+/// How much of a topic is copied.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Scope {
+    /// A topic without new partitions is left alone, which needs no request.
+    NewPartitions,
+    /// The configs are compared in any case.
+    WithConfigs,
 }
 
-/// Returns what is left out. A topic that fails does not hold up the others.
+/// What a link does with the topics of its source.
+#[derive(Debug)]
+pub struct Selection<'a> {
+    /// The topics that are or become mirrors.
+    pub mirrored: Vec<&'a walrus_kafka_client::Topic>,
+    /// A sentence for each topic that the link names, and that does not become a mirror.
+    pub left_out: Vec<String>,
+}
+
+/// Decides for each topic of the source whether the link mirrors it.
+pub fn select<'a>(metadata: &Metadata, source: &Source, contact: &'a Contact) -> Selection<'a> {
+    let mut mirrored = Vec::new();
+    let mut left_out = Vec::new();
+    for (name, theirs) in &contact.topics {
+        let ours = metadata.topic_named(name);
+        // A topic of the link stays with it, whatever the setting `topics` says.
+        if let Some(ours) = ours
+            && ours.linked().is_some_and(|linked| linked.link == source.name)
+        {
+            if ours.mirrored_by().is_some() && contact.topic(ours).is_ok() {
+                mirrored.push(theirs);
+            }
+            continue;
+        }
+        if !source.settings.topics.matches(name) {
+            continue;
+        }
+        match obstacle(metadata, &source.name, theirs) {
+            Some(sentence) => left_out.push(sentence),
+            None => mirrored.push(theirs),
+        }
+    }
+    Selection { mirrored, left_out }
+}
+
+/// Why a topic of the source cannot become a new mirror of `link`.
+fn obstacle(
+    metadata: &Metadata,
+    link: &str,
+    theirs: &walrus_kafka_client::Topic,
+) -> Option<String> {
+    let name = &theirs.name;
+    let was_deleted = metadata.link(link).is_some_and(|link| link.deleted.contains(name));
+    match metadata.topic_named(name) {
+        Some(ours) if ours.id.0 == theirs.id => {
+            Some(format!("{name}, which clients write here, until: walrusctl link demote {name}"))
+        }
+        Some(_) => Some(format!("{name}, because another topic here has this name")),
+        None if was_deleted => {
+            Some(format!("{name}, which was deleted here, until: walrusctl link retry {name}"))
+        }
+        None => None,
+    }
+}
+
+/// Copies all topics of a link, and returns what is left out. A topic that fails does not hold up
+/// the others.
 pub(crate) async fn copy(
     links: &Links,
     source: &Source,
-    with_configs: bool,
+    scope: Scope,
 ) -> Result<Vec<String>, Halt> {
     let contact = source.contact(&links.broker).await?;
     let metadata = links.broker.metadata();
     if metadata.link(&source.name).is_some_and(|link| link.cluster.is_none()) {
         source.propose(&links.broker, LinkChange::Pin(contact.cluster.clone())).await?;
     }
-    let (chosen, mut left_out) = chosen(&metadata, source, &contact);
-    let mut failed = None;
-    for theirs in chosen {
-        match copy_one(links, (source, &contact), theirs, with_configs).await {
-            Ok(refused) => left_out
-                .extend(refused.iter().map(|why| format!("a config of {}: {why}", theirs.name))),
-            Err(why) => failed = Some(Halt::Other(format!("{}: {why}", theirs.name))),
+    let Selection { mirrored, mut left_out } = select(&metadata, source, &contact);
+    let mut failure = None;
+    for theirs in mirrored {
+        let name = &theirs.name;
+        match copy_one(links, source, &contact, theirs, scope).await {
+            Ok(rejected) => {
+                left_out.extend(rejected.iter().map(|why| format!("a config of {name}: {why}")));
+            }
+            Err(why) => failure = Some(Halt::Other(format!("{name}: {why}"))),
         }
     }
     left_out.truncate(LEFT_OUT_MAX);
-    failed.map_or(Ok(left_out), Err)
+    failure.map_or(Ok(left_out), Err)
 }
 
+/// The configs that a mirror takes from a topic of the source.
 pub async fn configs(contact: &Contact, topic: &str) -> Result<Copied, Halt> {
-    Ok(Copied::of(contact.client.topic_configs(topic).await?.iter().filter_map(Config::parts)))
+    let configs = contact.client.topic_configs(topic).await?;
+    Ok(Copied::of(configs.iter().filter_map(Config::parts)))
 }
 
-/// Returns why configs were refused.
+/// Creates or updates the mirror of one topic. Returns why some of its configs were rejected.
 pub async fn copy_one(
     links: &Links,
-    (source, contact): (&Source, &Contact),
+    source: &Source,
+    contact: &Contact,
     theirs: &walrus_kafka_client::Topic,
-    with_configs: bool,
+    scope: Scope,
 ) -> Result<Vec<String>, Halt> {
     let broker = &links.broker;
-    let count = theirs.partitions.len();
     let ours = broker.metadata().topic_named(&theirs.name).cloned();
-    let has = ours.as_ref().map_or(0, |it| it.partitions().len());
-    if count <= has && !with_configs {
+    let existing = ours.as_ref().map_or(0, |topic| topic.partitions().len());
+    let missing = theirs.partitions.len().saturating_sub(existing);
+    if missing == 0 && scope == Scope::NewPartitions {
         return Ok(Vec::new());
     }
     let Copied { configs, refused, is_of_walrus } = configs(contact, &theirs.name).await?;
-    if let Some(ours) = &ours
-        && let changes = changes(ours, &configs, source.settings.keeps)
-        && !changes.is_empty()
-    {
-        source.propose(broker, LinkChange::Configs(ours.id, changes)).await?;
+    if let Some(ours) = &ours {
+        let changes = config_changes(ours, &configs, &source.settings);
+        if !changes.is_empty() {
+            source.propose(broker, LinkChange::Configs(ours.id, changes)).await?;
+        }
     }
-    if count <= has {
+    if missing == 0 {
         return Ok(refused);
     }
-    let more =
-        u16::try_from(count - has).ok().filter(|more| i32::from(*more) <= TOPIC_PARTITIONS_MAX);
-    let more = more.ok_or_else(|| {
-        Halt::Other(format!("a topic can have {TOPIC_PARTITIONS_MAX} partitions at most"))
-    })?;
+
+    let missing = checked_count(missing)?;
     let id = match &ours {
         Some(ours) => ours.id,
-        None if theirs.id.is_nil() => TopicId(uuid::Uuid::new_v4()),
-        None => unused(broker, TopicId(theirs.id), &theirs.name).await?,
+        None => id_of_new_mirror(broker, theirs).await?,
     };
-    let indexes: Vec<i32> = (0..).take(count).skip(has).collect();
-    let at = source.settings.from.map_or(At::Beginning, |from| At::Time(from.0));
-    let offsets = contact.client.offsets(&theirs.name, &indexes, at).await?;
-    let starts = indexes
-        .iter()
-        .zip(&theirs.partitions[has..])
-        .map(|(index, it)| (Offset(offsets[index]), Epoch(it.leader_epoch)));
-    let (partitions, replicas_target) = links.frontend.place_partitions(id, has, more)?;
+    let starts = starts(source, contact, theirs, existing).await?;
+    let (partitions, replicas_target) = links.frontend.place_partitions(id, existing, missing)?;
     let topic = NewTopic {
         id,
         name: theirs.name.clone(),
@@ -133,59 +164,96 @@ pub async fn copy_one(
         configs: configs.into_iter().collect(),
         at: broker.clock.now(),
     };
-    let new = NewMirror {
-        topic,
-        has: u32::try_from(has).expect("few partitions"),
-        starts: starts.collect(),
-        source_drops_markers: is_of_walrus,
-    };
-    source.propose(broker, LinkChange::Mirror(new)).await?;
+    let has = u32::try_from(existing).expect("few partitions");
+    let mirror = NewMirror { topic, has, starts, source_drops_markers: is_of_walrus };
+    source.propose(broker, LinkChange::Mirror(mirror)).await?;
     Ok(refused)
 }
 
-fn changes(
+/// The configs to set, or with `None` to remove, so that a mirror has those of its source.
+fn config_changes(
     ours: &Topic,
     theirs: &BTreeMap<String, String>,
-    keeps: bool,
+    settings: &Settings,
 ) -> Vec<(String, Option<String>)> {
-    let names =
-        theirs.keys().chain(ours.configs().keys().filter(|name| !theirs.contains_key(*name)));
-    let copied = names.filter(|name| is_copied(name) && !(keeps && name.starts_with("retention.")));
-    copied
-        .filter(|name| ours.configs().get(*name) != theirs.get(*name))
-        .map(|name| (name.clone(), theirs.get(name).cloned()))
-        .collect()
+    let only_ours = ours.configs().keys().filter(|name| !theirs.contains_key(*name));
+    let mut changes = Vec::new();
+    for name in theirs.keys().chain(only_ours) {
+        let is_decided_here = settings.keeps && name.starts_with("retention.");
+        if is_copied(name) && !is_decided_here && ours.configs().get(name) != theirs.get(name) {
+            changes.push((name.clone(), theirs.get(name).cloned()));
+        }
+    }
+    changes
 }
 
-/// The id of a deleted topic returns only when nothing of that topic is left to delete.
-async fn unused(broker: &Arc<Broker>, id: TopicId, name: &str) -> Result<TopicId, Halt> {
+fn checked_count(partitions: usize) -> Result<u16, Halt> {
+    match u16::try_from(partitions) {
+        Ok(count) if i32::from(count) <= TOPIC_PARTITIONS_MAX => Ok(count),
+        _ => {
+            Err(Halt::Other(format!("a topic can have {TOPIC_PARTITIONS_MAX} partitions at most")))
+        }
+    }
+}
+
+/// The first offset to copy and the source's epoch, for each partition after the `existing` ones.
+async fn starts(
+    source: &Source,
+    contact: &Contact,
+    theirs: &walrus_kafka_client::Topic,
+    existing: usize,
+) -> Result<Vec<(Offset, Epoch)>, Halt> {
+    let indexes: Vec<i32> = (0..).take(theirs.partitions.len()).skip(existing).collect();
+    let at = source.settings.from.map_or(At::Beginning, |from| At::Time(from.0));
+    let offsets = contact.client.offsets(&theirs.name, &indexes, at).await?;
+    let starts = indexes
+        .iter()
+        .zip(&theirs.partitions[existing..])
+        .map(|(index, partition)| (Offset(offsets[index]), Epoch(partition.leader_epoch)));
+    Ok(starts.collect())
+}
+
+/// A mirror has the id of its source, so that clients which move here see the same topic.
+async fn id_of_new_mirror(
+    broker: &Arc<Broker>,
+    theirs: &walrus_kafka_client::Topic,
+) -> Result<TopicId, Halt> {
+    if theirs.id.is_nil() {
+        return Ok(TopicId(uuid::Uuid::new_v4()));
+    }
+    let id = TopicId(theirs.id);
+    check_unused(broker, id, &theirs.name).await?;
+    Ok(id)
+}
+
+/// The id of a deleted topic may return only when nothing of that topic is left to delete.
+async fn check_unused(broker: &Arc<Broker>, id: TopicId, name: &str) -> Result<(), Halt> {
     let metadata = broker.metadata();
     if !metadata.was_deleted(name) {
-        return Ok(id);
+        return Ok(());
     }
-    if walrus_broker::backup::is_purged(broker, id)
-        .await
-        .map_err(|why| Halt::Other(why.to_string()))?
-    {
-        return Err(Halt::Other("an earlier mirror of it was purged from the bucket, so this cluster cannot use its id again".into()));
+    let is_purged = walrus_broker::backup::is_purged(broker, id).await;
+    if is_purged.map_err(|why| Halt::Other(why.to_string()))? {
+        let why = "an earlier mirror of it was purged from the bucket, so this cluster cannot use \
+                   its id again";
+        return Err(Halt::Other(why.into()));
     }
     let request = IsTopicRemoved(id, metadata.applied());
     let others = ask::others(broker, request, ANSWER_MAX).await;
     let may_remain = !others.missing.is_empty() || others.received.contains(&false);
     if may_remain || !is_removed(broker, id, 0).await {
-        return Err(Halt::Other(
-            "not all nodes have removed the files of its deleted mirror yet".into(),
-        ));
+        let why = "not all nodes have removed the files of its deleted mirror yet";
+        return Err(Halt::Other(why.into()));
     }
-    Ok(id)
+    Ok(())
 }
 
 /// Whether this node has applied a version of the metadata, and has no files of the topic.
 pub(crate) async fn is_removed(broker: &Arc<Broker>, id: TopicId, version: u64) -> bool {
     let broker = Arc::clone(broker);
-    let look = move || {
+    let check = move || {
         broker.metadata().applied() >= version
-            && broker.store.topics_on_disk().is_ok_and(|all| !all.contains(&id))
+            && broker.store.topics_on_disk().is_ok_and(|topics| !topics.contains(&id))
     };
-    spawn_blocking(look).await.unwrap_or(false)
+    spawn_blocking(check).await.unwrap_or(false)
 }

@@ -18,27 +18,29 @@ use walrus_types::{Offset, TopicPartition};
 
 use crate::{
     source::{Contact, Halt, Source},
-    state::{Links, Shared},
+    state::{Links, PartitionState, Route},
 };
 
-/// The pause between two looks at what ends in a moment, such as a roll.
+/// The pause between two checks of something that ends soon, such as a roll.
 pub(crate) const MOMENT: Duration = Duration::from_millis(5);
 /// A step here that takes longer is reported, and begun again.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(5);
 
+/// What the task of one linked partition works with. It is displayed as `topic/partition`.
 #[derive(Debug)]
 pub(crate) struct Worker {
     pub links: Arc<Links>,
     pub source: Arc<Source>,
     pub id: TopicPartition,
-    pub name: Arc<str>,
+    pub topic_name: Arc<str>,
+    /// The stage of the topic. The task is started again when that changes.
     pub stage: Stage,
-    pub shared: Arc<Shared>,
+    pub state: Arc<PartitionState>,
 }
 
 impl fmt::Display for Worker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.name, self.id.partition)
+        write!(f, "{}/{}", self.topic_name, self.id.partition)
     }
 }
 
@@ -51,6 +53,7 @@ impl Worker {
         Ok(self.links.broker.metadata().partition(self.id).cloned().ok_or(Unavailable::Unknown)?)
     }
 
+    /// The loaded partition, if this node holds its lease and has caught up with a skip or rewind.
     pub(crate) async fn partition(&self) -> Result<Arc<Partition>, Halt> {
         let partition = self.links.broker.leased(&self.topic()?, self.id.partition.0).await?;
         if self.chain()?.is_reopened_since(partition.marks().epoch) {
@@ -59,12 +62,14 @@ impl Worker {
         Ok(partition)
     }
 
+    /// Finds the leader of the partition at the source.
     pub(crate) async fn locate(&self) -> Result<(Arc<Contact>, Located), Halt> {
         let contact = self.source.contact(&self.links.broker).await?;
         let located = contact.locate(&self.topic()?.topic, self.id.partition.0)?;
         Ok((contact, located))
     }
 
+    /// Proposes a step for the open segment. The metadata rejects the step after a roll.
     pub(crate) async fn propose(
         &self,
         partition: &Partition,
@@ -91,27 +96,33 @@ impl Worker {
         self.roll_with(partition, PartitionStep::Switch(self.stage, end)).await
     }
 
-    /// Both clusters agree, and `lag` offsets are left to copy.
-    pub(crate) fn works(
+    /// Records that both clusters agree, and that `lag` offsets are left to copy.
+    pub(crate) fn note_success(
         &self,
-        (contact, located): (&Contact, &Located),
+        contact: &Contact,
+        located: &Located,
         source_end: Offset,
         lag: u64,
     ) {
-        let mut progress = self.shared.progress.lock();
+        let mut progress = self.state.progress.lock();
         progress.saw(source_end, lag, self.links.broker.clock.now());
         progress.problem.set(&self.source.name, self, None);
-        progress.route.get_or_insert_with(|| (contact.writer(located).clone(), located.clone()));
+        progress.route.get_or_insert_with(|| Route {
+            client: contact.writer(located).clone(),
+            to: located.clone(),
+        });
     }
 }
 
 /// The end of the log, if it has no open transaction.
 pub(crate) fn decided_end(partition: &Partition) -> Option<Offset> {
-    partition.with_leader(|it| {
-        it.producers().transactions().open().is_empty().then(|| it.cursors().log_end())
+    partition.with_leader(|leader| {
+        let is_decided = leader.producers().transactions().open().is_empty();
+        is_decided.then(|| leader.cursors().log_end())
     })
 }
 
+/// Waits until the partition is not rolling.
 pub(crate) async fn rolled(partition: &Partition) -> Result<(), Halt> {
     let began = Instant::now();
     while partition.is_rolling() {
@@ -137,15 +148,15 @@ pub(crate) async fn committed(
     if partition.marks().high_watermark >= end { Ok(()) } else { Err(AppendFailure::Overtaken) }
 }
 
-/// Committed batches from the one with `from` on.
+/// Reads committed batches of this cluster, beginning with the one that contains `from`.
 pub(crate) async fn read(
     broker: &Arc<Broker>,
     partition: &Arc<Partition>,
     from: Offset,
     bytes_max: usize,
 ) -> Result<Vec<u8>, Halt> {
-    let whose: HeldFor = Arc::new("a link");
-    let read = remote_read::read_committed(broker, partition, from, bytes_max, &whose).await?;
+    let held_for: HeldFor = Arc::new("a link");
+    let read = remote_read::read_committed(broker, partition, from, bytes_max, &held_for).await?;
     let (_, chunk) = read
         .filter(|(at, _)| *at == from)
         .ok_or_else(|| Halt::Other(format!("offset {from} was deleted here")))?;

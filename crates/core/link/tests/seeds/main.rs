@@ -2,12 +2,17 @@
 //! The numbers are those of the invariants in `docs/internals/links.md`.
 
 mod mirror;
+mod offsets;
 mod rules;
 mod source;
 
+use std::time::Duration;
+
 use walrus_link::{
-    back, compare, copy,
-    groups::{self, Here},
+    back,
+    bounds::{self, SourceEnd},
+    compare, copy,
+    groups::{self, LocalCommit},
 };
 use walrus_metadata::{
     PartitionStep, TopicStep,
@@ -16,10 +21,7 @@ use walrus_metadata::{
 use walrus_replication::{Accepted, Acks, AppendRefusal};
 use walrus_testing::seeds::{self, Reached};
 use walrus_types::{
-    Offset, ProducerEpoch, Sequence, TimestampMs,
-    batch::{self, BatchHeader},
-    chance::Chance,
-    marker::Ending,
+    Offset, ProducerEpoch, Sequence, TimestampMs, batch, chance::Chance, marker::Ending,
 };
 
 use self::{
@@ -97,12 +99,9 @@ fn run(seed: u64) -> Reached {
             ),
             7 if world.is_compacted => source.compact(seed % 3 == 1),
             7 => {
-                world.lost_from = world
-                    .lost_from
-                    .into_iter()
-                    .chain([source.lose_tail()])
-                    .min()
-                    .filter(|at| *at < mirror.end());
+                let new_end = source.lose_tail();
+                let lost_from = world.lost_from.map_or(new_end, |earlier| earlier.min(new_end));
+                world.lost_from = (lost_from < mirror.end()).then_some(lost_from);
             }
             8 => mirror.roll(),
             _ => world.copy(),
@@ -122,7 +121,7 @@ fn run(seed: u64) -> Reached {
 }
 
 impl World {
-    /// One response, for a new leader. An operator rewinds what has stopped.
+    /// Copies one response as a new leader would. An operator rewinds a mirror that has stopped.
     fn copy(&mut self) {
         match self.try_copy() {
             Ok(()) => {}
@@ -136,53 +135,59 @@ impl World {
             }
             Err(other) => panic!("{other}"),
         }
+        self.check_records();
+        self.check_epochs();
+        self.check_commits();
+    }
+
+    fn check_records(&self) {
         let seen = self.mirror.committed();
         let stable = self.mirror.table().last_stable();
-        let chain = self.mirror.chain();
         assert!(
-            seen.iter().all(|(at, it)| self.source.committed.get(at) == Some(it)),
+            seen.iter().all(|(offset, record)| self.source.committed.get(offset) == Some(record)),
             "1, 3: a record that the source has not committed"
         );
-        let kept = self
-            .source
-            .log
-            .iter()
-            .filter(|it| it.ending == Some(Ending::Commit))
-            .flat_map(|it| &it.records);
-        assert!(
-            kept.filter(|(at, _)| *at < stable).all(|(at, _)| seen.contains_key(at)),
-            "1, 3: a record is missing"
-        );
+        let committed = self.source.log.iter().filter(|batch| batch.ending == Some(Ending::Commit));
+        for (offset, _) in committed.flat_map(|batch| &batch.records) {
+            assert!(*offset >= stable || seen.contains_key(offset), "1, 3: a record is missing");
+        }
+    }
+
+    fn check_epochs(&self) {
+        let chain = self.mirror.chain();
         assert!(
             chain.leader_epoch() > SOURCE_EPOCH && chain.lost_from(SOURCE_EPOCH).is_none(),
             "4: a consumer is turned back"
         );
+        assert!(
+            bounds::outranks(chain.leader_epoch(), SOURCE_EPOCH),
+            "4: the mirror would roll although the epoch of the source has not changed"
+        );
+    }
+
+    fn check_commits(&mut self) {
+        let stable = self.mirror.table().last_stable();
         let theirs = Offset(self.chance.below(99).cast_signed());
         let ours = Offset(self.chance.below(99).cast_signed());
+        let copied = groups::copied(LocalCommit::Copied(ours), theirs, stable);
         assert!(
-            groups::copied(Here::Copied(ours), theirs, stable)
-                .is_some_and(|it| it <= theirs && it <= stable),
+            copied.is_some_and(|offset| offset <= theirs && offset <= stable),
             "6: a commit is ahead"
         );
-        assert_eq!(
-            groups::copied(Here::Own(ours), theirs, stable),
-            None,
-            "6: a commit is replaced"
-        );
+        let replacement = groups::copied(LocalCommit::Own(ours), theirs, stable);
+        assert_eq!(replacement, None, "6: a commit is replaced");
     }
 
     fn try_copy(&mut self) -> Result<(), Stop> {
         let end = self.mirror.end();
         let mut leader = self.mirror.leader();
-        if self.source.end() < end {
+        // The high watermark of this source never lags, so waiting for it would change nothing.
+        if bounds::check_end(self.source.end(), end, Duration::MAX) == SourceEnd::Truncated {
             return Err(Stop::Diverged(self.source.end()));
         }
         if let Some((last, ours)) = self.mirror.batches().last() {
-            compare::overlap(
-                [&self.source.fetch(last.base_offset, 3), ours],
-                last.base_offset,
-                self.is_compacted,
-            )?;
+            let theirs = self.source.fetch(last.base_offset, 3);
+            compare::overlap([&theirs, ours], last.base_offset, self.is_compacted)?;
         }
         let response = self.source.fetch(end, [1, 2, 3, 4, 99][self.chance.index(5)]);
         let copied = copy::batches(
@@ -209,10 +214,8 @@ impl World {
         }
         for round in 0.. {
             let end = self.mirror.end();
-            if copy::may_cut(
-                (self.mirror.table().last_stable() == end).then_some(end),
-                self.source.end(),
-            ) {
+            let decided_end = (self.mirror.table().last_stable() == end).then_some(end);
+            if bounds::may_cut(decided_end, self.source.end()) {
                 break;
             }
             assert!(round < 500, "3: a transaction hangs");
@@ -221,6 +224,10 @@ impl World {
         assert_eq!(self.mirror.end(), self.source.end(), "7: a promotion loses records");
         self.mirror.begin_switch(TopicStep::Promote { at: TimestampMs(2) }, Stage::Promoted);
         self.reached.count("promoted");
+        self.check_way_back();
+    }
+
+    fn check_way_back(&self) {
         let runs = back::runs(&self.mirror.log, Offset::ZERO, self.mirror.is_aborted(), 150)
             .expect("records");
         let mut sent = Vec::new();
@@ -228,14 +235,14 @@ impl World {
             let place = run.header;
             let mut bytes = run.into_batch(ProducerEpoch(1), Sequence(0));
             assert!(
-                batch::check(&bytes).is_ok_and(|it| it.base_offset == Offset::ZERO),
+                batch::check(&bytes).is_ok_and(|header| header.base_offset == Offset::ZERO),
                 "Kafka would refuse a batch of the way back"
             );
             batch::set_place(&mut bytes, place.base_offset, place.epoch);
             sent.push(bytes);
         }
         assert!(
-            sent.iter().flat_map(|it| mirror::records(it)).eq(self.mirror.committed()),
+            sent.iter().flat_map(|batch| mirror::records(batch)).eq(self.mirror.committed()),
             "the way back has other records"
         );
     }
@@ -260,8 +267,8 @@ impl World {
         let twin = self
             .mirror
             .batches()
-            .map(|(it, _)| it)
-            .filter(|it: &BatchHeader| it.producer_id.0 == 0)
+            .map(|(header, _)| header)
+            .filter(|header| header.producer_id.0 == 0)
             .last();
         let appended = leader.append(&twin.unwrap_or(batch::plain_header(1)), Acks::All, NOW);
         if self.mirror.table().last_stable() < end {

@@ -6,6 +6,7 @@ use walrus_link::{
     back,
     compare::{self, Comparison},
     copy,
+    forward::ForwardedBatch,
     settings::Patterns,
 };
 use walrus_metadata::{
@@ -23,7 +24,7 @@ use walrus_wire::records::{NewRecord, build_batch, encode_record};
 
 use crate::{
     mirror::{Mirror, NOW},
-    source::Source,
+    source::{Batch, Source},
 };
 
 #[test]
@@ -35,6 +36,8 @@ fn patterns_match_whole_names() {
         ("*b*c", "abxc", true),
         ("x, a", "a", true),
         ("*,!a*", "ab", false),
+        ("a*b*b*c", "abc", false),
+        ("a**c", "ac", true),
         ("", "a", false),
     ] {
         assert_eq!(Patterns(pattern.into()).matches(name), matches, "{pattern} {name}");
@@ -43,7 +46,7 @@ fn patterns_match_whole_names() {
 
 /// A word for each offset: key and value, `-` as the value of a tombstone, `!` if aborted, `.` for none.
 fn entries(log: &str) -> VecDeque<compare::Entry> {
-    let each = (0..).zip(log.split(' ')).filter(|(_, it)| *it != ".").flat_map(|(at, word)| {
+    let each = (0..).zip(log.split(' ')).filter(|(_, word)| *word != ".").flat_map(|(at, word)| {
         let (key, value) = word.as_bytes()[..2].split_at(1);
         let mut bytes = build_batch(&[NewRecord {
             key: Some(key),
@@ -77,8 +80,8 @@ fn a_comparison_finds_the_first_offset_that_compaction_does_not_explain() {
             let mut sides = logs.map(entries);
             let mut comparison = Comparison::new(is_compacted);
             let last = std::iter::repeat_with(|| comparison.step(sides.each_mut()))
-                .find(|it| *it != Ok(true));
-            last.unwrap().err().or(comparison.of_keys()).map(|it| it.offset.0)
+                .find(|step| *step != Ok(true));
+            last.unwrap().err().or(comparison.of_keys()).map(|difference| difference.offset.0)
         });
         assert_eq!(found, [plain, compacted], "{logs:?}");
     }
@@ -92,7 +95,7 @@ fn a_marker_is_known_after_kafka_has_set_its_delete_horizon() {
     encode_record(&mut bytes, 0, -86_400_000, &record);
     let marker = batch::build(&BatchHeader { attributes: 0x70, ..batch::plain_header(1) }, &bytes);
     assert_eq!(
-        BatchHeader::parse(&marker).unwrap().marker.map(|it| it.ending),
+        BatchHeader::parse(&marker).unwrap().marker.map(|marker| marker.ending),
         Some(Ending::Commit)
     );
 }
@@ -120,7 +123,7 @@ fn whatever_a_source_sends_is_refused_or_leaves_a_sound_log() {
         let mut mirror = Mirror::new();
         (0..3).for_each(|producer| source.write(producer, &mut chance));
         source.end_transaction(1, Ending::Abort, &mut chance);
-        let mut batches: Vec<_> = source.log.iter().map(|it| it.bytes()).collect();
+        let mut batches: Vec<_> = source.log.iter().map(Batch::bytes).collect();
         for _ in 0..3 {
             let bytes = &mut batches[chance.index(4)];
             bytes[chance.index(HEADER_BYTES + 12)] = [0, 1, 0x7f, 0x80, 0xff][chance.index(5)];
@@ -136,7 +139,7 @@ fn whatever_a_source_sends_is_refused_or_leaves_a_sound_log() {
         ));
         for batch in copy::batches(Offset(0), &response, BTreeSet::new())
             .into_iter()
-            .flat_map(|it| it.batches)
+            .flat_map(|new| new.batches)
         {
             assert_eq!(leader.copy(&batch::check_crc(&batch).unwrap(), NOW), Ok(()));
             mirror.log.extend(&*batch);
@@ -175,7 +178,8 @@ fn a_repeated_batch_that_the_source_has_compacted_counts_as_copied() {
         ("the source shows nothing", &idempotent, 9, &[], false),
     ];
     for (case, sent, high_watermark, at_source, expected) in cases {
-        let is_copied = copy::is_compacted_copy(sent, base, Offset(high_watermark), at_source);
-        assert_eq!(is_copied, expected, "{case}");
+        let forwarded =
+            ForwardedBatch { header: *sent, base, high_watermark_before: Offset(high_watermark) };
+        assert_eq!(forwarded.is_compacted_copy(at_source), expected, "{case}");
     }
 }

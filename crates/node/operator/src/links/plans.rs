@@ -1,88 +1,155 @@
-//! What a promotion or a failover means for a topic, from the status of its link. Pure.
+//! What a promotion or a failover means for a topic, from the status of its link.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use walrus_admin_api::{
     finding::count,
-    link::{LinkPartition, LinkPlan, LinkState, LinkStatus, LinkTopic},
+    link::{LinkGroup, LinkPartition, LinkPlan, LinkState, LinkStatus, LinkTopic},
     topic::listed,
 };
 use walrus_types::time::{Utc, short_span};
 
-fn span(ms: u64) -> String {
-    short_span(Duration::from_secs(ms / 1_000))
+/// Whether a partition can be promoted.
+enum Readiness {
+    Ready,
+    /// The promotion has to wait, for this reason.
+    Waiting(String),
+    /// Waiting does not help, for this reason.
+    Blocked(String),
 }
 
-/// `with` are all topics of the request. Returns why the topic cannot be promoted at all.
+/// Adds the effects of promoting one topic to the plan, and what the promotion waits for.
+/// `promoted` are all topics of the request.
+///
+/// # Errors
+/// Why the topic cannot be promoted at all.
 pub(super) fn promote(
     link: &LinkStatus,
     topic: &LinkTopic,
-    with: &[String],
+    promoted: &[String],
     quiet_ms: u64,
     plan: &mut LinkPlan,
 ) -> Result<(), String> {
     let name = &topic.sum.topic;
-    plan.effects.push(match topic.verified_at_ms.zip(topic.is_equal) {
-        Some((at, true)) => format!("{name} was equal to its source at {}", Utc::from(at)),
-        Some((_, false)) => {
-            return Err(format!(
-                "walrusctl link verify has found that {name} differs from its source"
-            ));
+    plan.effects.push(verification(&link.link, topic)?);
+    for partition in mirrors(topic) {
+        let index = partition.partition;
+        match readiness(partition, quiet_ms) {
+            Readiness::Ready => {}
+            Readiness::Waiting(why) => plan.waits_for.push(format!("{name}/{index}: {why}")),
+            Readiness::Blocked(why) => return Err(format!("{name}/{index}: {why}")),
         }
-        None => {
-            format!("{name} was not compared with its source: walrusctl link verify {}", link.link)
-        }
-    });
-    for one in topic.partitions.iter().filter(|it| it.is_mirror) {
-        let says = |what: String| format!("{name}/{}: {what}", one.partition);
-        plan.waits_for.extend(obstacle(one, quiet_ms).map_err(says)?.map(says));
     }
-    for group in link.groups.iter().filter(|it| it.works_at == "source" && it.topics.contains(name))
-    {
-        let others = listed(group.topics.iter().filter(|it| !with.contains(it)).cloned(), "");
-        let also = if others.is_empty() { others } else { format!("; it also reads {others}") };
-        plan.effects.push(format!("group {} reads {name} at the source, and gets no new records until it moves here{also}", group.group));
+    for group in &link.groups {
+        if group.works_at == "source" && group.topics.contains(name) {
+            plan.effects.push(group_left_behind(group, name, promoted));
+        }
     }
     Ok(())
 }
 
-fn obstacle(one: &LinkPartition, quiet_ms: u64) -> Result<Option<String>, String> {
-    let problem =
-        || one.problem.clone().unwrap_or_else(|| format!("its state is {}", one.state.word()));
-    Ok(Some(match one.state {
-        LinkState::Unknown | LinkState::Failing => problem(),
-        state if state >= LinkState::Paused => return Err(problem()),
-        _ if one.lag_ms > 0 => {
-            format!("{} are not copied yet", count(one.lag.unwrap_or(0), "offset"))
+/// A sentence about the last comparison with the source. It is an error if the topics differed.
+fn verification(link: &str, topic: &LinkTopic) -> Result<String, String> {
+    let name = &topic.sum.topic;
+    match topic.verified_at_ms.zip(topic.is_equal) {
+        Some((at, true)) => Ok(format!("{name} was equal to its source at {}", Utc::from(at))),
+        Some((_, false)) => {
+            Err(format!("walrusctl link verify has found that {name} differs from its source"))
         }
-        _ if !one.open_transactions.is_empty() => "a transaction is open at the source".to_owned(),
-        _ if one.quiet_ms < quiet_ms => format!(
-            "producers at the source have to rest for {}, and have for {}",
-            span(quiet_ms),
-            span(one.quiet_ms)
-        ),
-        _ => return Ok(None),
-    }))
+        None => {
+            Ok(format!("{name} was not compared with its source: walrusctl link verify {link}"))
+        }
+    }
 }
 
-pub(super) fn failover<'a>(topics: impl Iterator<Item = &'a LinkTopic>, plan: &mut LinkPlan) {
-    let mut open = BTreeMap::<i64, Vec<String>>::new();
-    for (topic, one) in topics.flat_map(|topic| {
-        topic.partitions.iter().filter(|it| it.is_mirror).map(move |it| (topic, it))
-    }) {
-        let name = format!("{}/{}", topic.sum.topic, one.partition);
-        plan.effects.push(match one.end.zip(one.source_end) {
-            Some((end, theirs)) => format!("{name} ends at offset {end}: it lacks {} that the source is known to have, and what was written in the last {}", count(theirs.since(end), "offset"), span(one.lag_ms.max(1_000))),
-            None => format!("{name} has had no contact with the source since it got its leader: what it lacks is not known"),
-        });
-        one.open_transactions.iter().for_each(|id| open.entry(*id).or_default().push(name.clone()));
+fn readiness(partition: &LinkPartition, quiet_ms: u64) -> Readiness {
+    let state = partition.state;
+    // The states are ordered by their gravity. From `Paused` on, the link does not work as asked.
+    if state >= LinkState::Paused {
+        let why =
+            partition.problem.clone().unwrap_or_else(|| format!("its state is {}", state.word()));
+        let may_pass = matches!(state, LinkState::Unknown | LinkState::Failing);
+        return if may_pass { Readiness::Waiting(why) } else { Readiness::Blocked(why) };
     }
-    plan.effects.extend(open.into_iter().map(|(id, names)| {
-        format!("the transaction of producer {id} is aborted in {}; in other partitions it may be committed", listed(names.into_iter(), ""))
-    }));
+    if partition.lag_ms > 0 {
+        let offsets = count(partition.lag.unwrap_or(0), "offset");
+        return Readiness::Waiting(format!("{offsets} are not copied yet"));
+    }
+    if !partition.open_transactions.is_empty() {
+        return Readiness::Waiting("a transaction is open at the source".to_owned());
+    }
+    if partition.quiet_ms < quiet_ms {
+        return Readiness::Waiting(format!(
+            "producers at the source have to rest for {}, and have for {}",
+            span(quiet_ms),
+            span(partition.quiet_ms)
+        ));
+    }
+    Readiness::Ready
+}
+
+/// A sentence about a group that still reads a promoted topic at the source.
+fn group_left_behind(group: &LinkGroup, topic: &str, promoted: &[String]) -> String {
+    let mut sentence = format!(
+        "group {} reads {topic} at the source, and gets no new records until it moves here",
+        group.group
+    );
+    let others = listed(group.topics.iter().filter(|name| !promoted.contains(name)).cloned(), "");
+    if !others.is_empty() {
+        sentence.push_str("; it also reads ");
+        sentence.push_str(&others);
+    }
+    sentence
+}
+
+/// Adds the effects of a failover of these topics to the plan.
+pub(super) fn failover(topics: &[LinkTopic], plan: &mut LinkPlan) {
+    let mut partitions_by_producer = BTreeMap::<i64, Vec<String>>::new();
+    for topic in topics {
+        for partition in mirrors(topic) {
+            let name = format!("{}/{}", topic.sum.topic, partition.partition);
+            plan.effects.push(loss(&name, partition));
+            for producer in &partition.open_transactions {
+                partitions_by_producer.entry(*producer).or_default().push(name.clone());
+            }
+        }
+    }
+    for (producer, partitions) in partitions_by_producer {
+        let partitions = listed(partitions.into_iter(), "");
+        plan.effects.push(format!(
+            "the transaction of producer {producer} is aborted in {partitions}; in other \
+             partitions it may be committed"
+        ));
+    }
     plan.effects.push(
         "groups go on at their last copied offsets, and read again what they have read since"
             .into(),
     );
     plan.effects.push("the source takes writes for as long as producers reach it".into());
+}
+
+/// A sentence about the records that a partition lacks after a failover.
+fn loss(name: &str, partition: &LinkPartition) -> String {
+    let Some((end, source_end)) = partition.end.zip(partition.source_end) else {
+        return format!(
+            "{name} has had no contact with the source since it got its leader: what it lacks is \
+             not known"
+        );
+    };
+    let offsets = count(source_end.since(end), "offset");
+    let time = span(partition.lag_ms.max(1_000));
+    format!(
+        "{name} ends at offset {end}: it lacks {offsets} that the source is known to have, and \
+         what was written in the last {time}"
+    )
+}
+
+/// The partitions that the link still writes.
+fn mirrors(topic: &LinkTopic) -> impl Iterator<Item = &LinkPartition> {
+    topic.partitions.iter().filter(|partition| partition.is_mirror)
+}
+
+/// A time in whole seconds, for people.
+fn span(ms: u64) -> String {
+    short_span(Duration::from_secs(ms / 1_000))
 }

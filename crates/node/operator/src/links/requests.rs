@@ -1,6 +1,6 @@
 //! The requests of operators: each is checked, described in a plan, and becomes one command.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
 use walrus_admin_api::{
     ApiError, Code,
@@ -14,10 +14,10 @@ use walrus_link::settings::{self, Settings};
 use walrus_links::{
     schemas,
     source::{Halt, Source},
-    topics,
+    topics::{self, Scope, Selection},
 };
 use walrus_metadata::{
-    Command, Feature, LinkChange, Metadata, PartitionStep, Topic, TopicStep, link::REGISTRY,
+    Chain, Command, Feature, LinkChange, Metadata, PartitionStep, Topic, TopicStep, link::REGISTRY,
 };
 use walrus_types::{Offset, PartitionIndex, TopicPartition, limits::CHANGES_PER_COMMAND_MAX};
 
@@ -27,34 +27,40 @@ use crate::{
     refusals::{refusal, refused},
 };
 
+/// The settings of a link, by their names.
 type Values = BTreeMap<String, String>;
 
-/// The settings as they are stored.
-pub(crate) fn checked(given: &Values) -> Result<Values, ApiError> {
-    let mut stored = Values::new();
-    let wrong = |why| ApiError::new(Code::BadRequest, why);
-    for (name, value) in given {
-        stored.extend(
-            settings::check(name, value).map_err(wrong)?.map(|value| (name.clone(), value)),
-        );
-    }
-    let source = stored.get("source").filter(|_| stored.contains_key("topics"));
-    Client::of_source(
-        source.ok_or_else(|| wrong("a link needs a source and topics".into()))?,
-        None,
-        Limits::default(),
-    )
-    .map_err(wrong)?;
-    Ok(stored)
-}
+/// A change of these settings may change which topics a link mirrors.
+const SELECTING_SETTINGS: [&str; 3] = ["source", "source-config", "topics"];
 
-struct Asked<'a> {
+/// Checks one request, and writes its plan meanwhile.
+struct Planner<'a> {
     operator: &'a Operator,
     metadata: &'a Metadata,
     request: &'a LinkRequest,
     plan: LinkPlan,
 }
 
+/// Checks the settings of a link, and returns them as they are stored.
+pub(crate) fn checked(given: &Values) -> Result<Values, ApiError> {
+    let bad_request = |why| ApiError::new(Code::BadRequest, why);
+    let mut stored = Values::new();
+    for (name, value) in given {
+        if let Some(value) = settings::check(name, value).map_err(bad_request)? {
+            stored.insert(name.clone(), value);
+        }
+    }
+    let source = match stored.get("source") {
+        Some(source) if stored.contains_key("topics") => source,
+        _ => return Err(bad_request("a link needs a source and topics".into())),
+    };
+    // Creating a client checks the addresses, and opens no connection.
+    Client::of_source(source, None, Limits::default()).map_err(bad_request)?;
+    Ok(stored)
+}
+
+/// Plans a request, and carries it out unless it is a dry run or has to wait.
+///
 /// # Errors
 /// The request is refused, or its outcome is unknown.
 pub async fn change(operator: &Operator, request: &LinkRequest) -> Result<LinkPlan, ApiError> {
@@ -69,12 +75,13 @@ pub async fn change(operator: &Operator, request: &LinkRequest) -> Result<LinkPl
             "a request can name {CHANGES_PER_COMMAND_MAX} topics at most"
         )));
     }
-    let mut asked = Asked { operator, metadata: &metadata, request, plan: LinkPlan::default() };
-    let change = Box::pin(asked.change()).await?;
+    let mut planner = Planner { operator, metadata: &metadata, request, plan: LinkPlan::default() };
+    let change = Box::pin(planner.change()).await?;
     let command = Command::Link(request.link.clone(), Box::new(change));
-    let mut plan = asked.plan;
-    manage::accepted(Metadata::clone(&metadata).apply(metadata.applied() + 1, &command))
-        .map_err(refused)?;
+    let mut plan = planner.plan;
+    // The command is tried on a copy, so that a dry run meets the refusals of the metadata too.
+    let reply = Metadata::clone(&metadata).apply(metadata.applied() + 1, &command);
+    manage::accepted(reply).map_err(refused)?;
     if !request.dry_run && plan.waits_for.is_empty() {
         operator.frontend.carry_out(&command).await.map_err(refused)?;
         plan.is_done = true;
@@ -82,253 +89,320 @@ pub async fn change(operator: &Operator, request: &LinkRequest) -> Result<LinkPl
     Ok(plan)
 }
 
-impl<'a> Asked<'a> {
+impl<'a> Planner<'a> {
+    /// The change of the metadata that the request asks for.
     async fn change(&mut self) -> Result<LinkChange, ApiError> {
-        let LinkRequest { link, action, topics, .. } = self.request;
+        let request = self.request;
         let at = self.operator.broker.clock.now();
-        let source = self.operator.links.source(self.metadata, link);
-        let source = source.ok_or_else(|| {
+        // Every action but the creation needs a link that exists.
+        let source = self.source();
+        match &request.action {
+            LinkAction::Create { settings } => self.create(settings).await,
+            LinkAction::Alter { settings } => {
+                source?;
+                self.alter(settings).await
+            }
+            LinkAction::Delete => source.map(|_| self.delete()),
+            LinkAction::Rewind { partition, offset, end } => {
+                self.rewind(&*source?, *partition, *offset..*end).await
+            }
+            LinkAction::Promote { quiet_ms } => {
+                self.promote(&*source?, *quiet_ms).await?;
+                let what = "clients write it here, after all records of the source";
+                Ok(self.step(TopicStep::Promote { at }, what))
+            }
+            LinkAction::Failover => {
+                source?;
+                let status = self.status().await?;
+                plans::failover(&status.topics, &mut self.plan);
+                Ok(self.step(TopicStep::Failover, "clients write it here, without the source"))
+            }
+            LinkAction::Reverse => {
+                self.reverse(&*source?).await?;
+                let what = "its records and committed offsets go back to the source";
+                Ok(self.step(TopicStep::Reverse, what))
+            }
+            LinkAction::Demote => {
+                let source_drops_markers = self.demote(&*source?).await?;
+                let what = "it becomes a mirror, and producers cannot write it here";
+                Ok(self.step(TopicStep::Demote { at, source_drops_markers }, what))
+            }
+            LinkAction::Retry => {
+                source?;
+                Ok(self.step(TopicStep::Retry, "the link tries it again"))
+            }
+            LinkAction::Verified { is_equal } => {
+                source?;
+                let step = TopicStep::Verified { at, is_equal: *is_equal };
+                Ok(self.step(step, "it was compared with its source"))
+            }
+        }
+    }
+
+    /// A step for all topics of the request. The plan says `what` it means for each.
+    fn step(&mut self, step: TopicStep, what: &str) -> LinkChange {
+        let topics = &self.request.topics;
+        self.plan.changes.extend(topics.iter().map(|topic| format!("{topic}: {what}")));
+        LinkChange::Topics(topics.clone(), step)
+    }
+
+    fn add_effect(&mut self, sentence: impl Into<String>) {
+        self.plan.effects.push(sentence.into());
+    }
+
+    fn source(&self) -> Result<Arc<Source>, ApiError> {
+        let link = &self.request.link;
+        self.operator.links.source(self.metadata, link).ok_or_else(|| {
             ApiError::new(Code::NotFound, format!("there is no link {link:?}"))
                 .hint("walrusctl link status")
-        });
-        let (step, what) = match (action, source) {
-            (LinkAction::Create { settings }, _) | (LinkAction::Alter { settings }, Ok(_)) => {
-                return self.set(settings).await;
-            }
-            (_, Err(why)) => return Err(why),
-            (LinkAction::Delete, _) => {
-                self.plan.changes.push(format!("delete link {link}"));
-                self.plan.effects.push("its topics stay; their source is not watched, no offsets are copied, and they cannot be reversed".into());
-                return Ok(LinkChange::Delete);
-            }
-            (LinkAction::Rewind { partition, offset, end }, Ok(source)) => {
-                return self.rewind(&source, *partition, *offset..*end).await;
-            }
-            (LinkAction::Promote { quiet_ms }, Ok(source)) => {
-                self.promote(&source, *quiet_ms).await?;
-                (
-                    TopicStep::Promote { at },
-                    "clients write it here, after all records of the source",
-                )
-            }
-            (LinkAction::Failover, _) => {
-                plans::failover(self.status().await?.topics.iter(), &mut self.plan);
-                (TopicStep::Failover, "clients write it here, without the source")
-            }
-            (LinkAction::Reverse, Ok(source)) => {
-                self.reverse(&source).await?;
-                (TopicStep::Reverse, "its records and committed offsets go back to the source")
-            }
-            (LinkAction::Demote, Ok(source)) => (
-                TopicStep::Demote { at, source_drops_markers: self.demote(&source).await? },
-                "it becomes a mirror, and producers cannot write it here",
-            ),
-            (LinkAction::Retry, _) => (TopicStep::Retry, "the link tries it again"),
-            (LinkAction::Verified { is_equal }, _) => {
-                (TopicStep::Verified { at, is_equal: *is_equal }, "it was compared with its source")
-            }
-        };
-        self.plan.changes.extend(topics.iter().map(|topic| format!("{topic}: {what}")));
-        Ok(LinkChange::Topics(topics.clone(), step))
+        })
     }
 
+    /// The topics that the request names.
     fn topics(&self) -> Result<Vec<&'a Topic>, ApiError> {
-        let missing = |name| ApiError::new(Code::NotFound, format!("there is no topic {name:?}"));
-        self.request
-            .topics
-            .iter()
-            .map(|name| {
-                self.metadata.topic_named(name).map(AsRef::as_ref).ok_or_else(|| missing(name))
-            })
-            .collect()
+        let mut topics: Vec<&Topic> = Vec::new();
+        for name in &self.request.topics {
+            let Some(topic) = self.metadata.topic_named(name) else {
+                return Err(ApiError::new(Code::NotFound, format!("there is no topic {name:?}")));
+            };
+            topics.push(topic);
+        }
+        Ok(topics)
     }
 
-    /// With the topics of the request only.
+    /// The status of the link, with only the topics that the request names.
     async fn status(&self) -> Result<LinkStatus, ApiError> {
-        let found = status::list(self.operator)
-            .await?
-            .items
-            .into_iter()
-            .find(|it| it.link == self.request.link);
+        let links = status::list(self.operator).await?.items;
+        let found = links.into_iter().find(|status| status.link == self.request.link);
         let mut status = found.ok_or_else(|| refusal("the link was deleted meanwhile"))?;
-        status.topics.retain(|it| self.request.topics.contains(&it.sum.topic));
+        status.topics.retain(|topic| self.request.topics.contains(&topic.sum.topic));
         Ok(status)
     }
 
-    async fn set(&mut self, given: &Values) -> Result<LinkChange, ApiError> {
-        let name = &self.request.link;
-        let is_new = matches!(self.request.action, LinkAction::Create { .. });
-        let old = self.metadata.link(name).map(|it| it.settings.clone()).unwrap_or_default();
-        let settings =
-            checked(&old.clone().into_iter().filter(|_| !is_new).chain(given.clone()).collect())?;
-        if is_new && !old.is_empty() && old != settings {
-            return Err(refusal(format!("link {name} exists, with other settings"))
+    /// Empty if the link does not exist.
+    fn stored_settings(&self) -> Values {
+        self.metadata.link(&self.request.link).map(|link| link.settings.clone()).unwrap_or_default()
+    }
+
+    /// Creating a link again with the same settings succeeds, so that a request can be repeated.
+    async fn create(&mut self, given: &Values) -> Result<LinkChange, ApiError> {
+        let old = self.stored_settings();
+        let new = checked(given)?;
+        if !old.is_empty() && old != new {
+            return Err(refusal(format!("link {} exists, with other settings", self.request.link))
                 .hint("walrusctl link alter"));
         }
-        self.plan.changes = differences(&format!("link {name}"), &old, &settings);
-        if ["source", "source-config", "topics"]
-            .iter()
-            .any(|key| old.get(*key) != settings.get(*key))
-        {
-            let source = Source::new(name, Settings::of(&settings));
-            let contact = source.contact(&self.operator.broker).await?;
-            let (chosen, left_out) = topics::chosen(self.metadata, &source, &contact);
-            let names =
-                listed(chosen.iter().map(|it| it.name.clone()), "none has a matching name yet");
-            self.plan.effects.push(format!(
-                "it mirrors {} of cluster {}: {names}",
-                count(chosen.len(), "topic"),
-                contact.cluster
-            ));
-            self.plan.effects.extend(left_out.iter().map(|what| format!("it leaves out {what}")));
-        }
-        if settings.get(REGISTRY).is_some_and(|it| old.get(REGISTRY) != Some(it)) {
-            self.plan
-                .effects
-                .push(schemas::effect(&Source::new(name, Settings::of(&settings))).await?);
-        }
-        if Settings::of(&old).keeps && !Settings::of(&settings).keeps {
-            self.plan
-                .effects
-                .push("the mirrors delete all records that the source has deleted".into());
-        }
-        Ok(LinkChange::Set { settings, random: rand::random() })
+        self.set(&old, new).await
     }
 
-    async fn promote(&mut self, source: &Source, quiet_ms: u64) -> Result<(), ApiError> {
-        let failover = |why: String| {
-            refusal(why)
-                .hint("walrusctl link status; walrusctl link failover takes a mirror as it is")
-        };
-        for ours in self
-            .topics()?
-            .into_iter()
-            .filter(|it| it.mirrored_by() == Some(&source.name) && !self.request.dry_run)
-        {
-            let last = async {
-                let contact = source.contact(&self.operator.broker).await?;
-                topics::copy_one(
-                    &self.operator.links,
-                    (source, &contact),
-                    contact.topic(ours)?,
-                    true,
-                )
-                .await
-            };
-            self.plan
-                .waits_for
-                .extend(last.await.err().map(|why| format!("the configs of {}: {why}", ours.name)));
-        }
-        if !self.request.dry_run {
-            self.plan.waits_for.extend(
-                schemas::copy(&self.operator.links, source).await.err().map(|why| why.to_string()),
-            );
-        }
-        let status = self.status().await?;
-        status
-            .topics
-            .iter()
-            .try_for_each(|topic| {
-                plans::promote(&status, topic, &self.request.topics, quiet_ms, &mut self.plan)
-            })
-            .map_err(failover)
+    /// The settings that are not given stay.
+    async fn alter(&mut self, given: &Values) -> Result<LinkChange, ApiError> {
+        let old = self.stored_settings();
+        let mut merged = old.clone();
+        merged.extend(given.clone());
+        let new = checked(&merged)?;
+        self.set(&old, new).await
     }
 
-    async fn reverse(&mut self, source: &Source) -> Result<(), ApiError> {
+    /// Plans new settings. A new source or registry is contacted, so a mistake fails the request.
+    async fn set(&mut self, old: &Values, new: Values) -> Result<LinkChange, ApiError> {
+        let name = &self.request.link;
+        self.plan.changes = differences(&format!("link {name}"), old, &new);
+        let source = Source::new(name, Settings::of(&new));
+        let differs = |setting: &str| old.get(setting) != new.get(setting);
+        if SELECTING_SETTINGS.into_iter().any(differs) {
+            self.describe_selection(&source).await?;
+        }
+        if new.contains_key(REGISTRY) && differs(REGISTRY) {
+            self.add_effect(schemas::effect(&source).await?);
+        }
+        if Settings::of(old).keeps && !source.settings.keeps {
+            self.add_effect("the mirrors delete all records that the source has deleted");
+        }
+        Ok(LinkChange::Set { settings: new, random: rand::random() })
+    }
+
+    /// Says in the plan which topics of the source become mirrors, and which do not.
+    async fn describe_selection(&mut self, source: &Source) -> Result<(), ApiError> {
         let contact = source.contact(&self.operator.broker).await?;
-        for ours in self
-            .topics()?
-            .into_iter()
-            .filter(|it| !it.has_mirror() && it.linked().is_some_and(|it| !it.is_reversed))
-        {
-            let indexes: Vec<i32> =
-                contact.topic(ours)?.partitions.iter().map(|it| it.index).collect();
-            let ends =
-                contact.client.offsets(&ours.name, &indexes, At::End).await.map_err(Halt::from)?;
-            for (index, chain) in ours.partitions() {
-                let why = match chain.link_cut().zip(ends.get(&index.0)) {
-                    None => "it was added after the promotion".to_owned(),
-                    Some((cut, end)) if cut.0 != *end => {
-                        format!("it was promoted at offset {cut}, and the source ends at {end}")
-                    }
-                    Some((cut, _)) if cut < chain.log_start() => {
-                        format!("its records from offset {cut} on are deleted here")
-                    }
-                    Some(_) => continue,
-                };
-                return Err(refusal(format!(
-                    "{}/{index} cannot go back with the same offsets: {why}",
-                    ours.name
-                )));
-            }
+        let Selection { mirrored, left_out } = topics::select(self.metadata, source, &contact);
+        let number = count(mirrored.len(), "topic");
+        let names = mirrored.iter().map(|topic| topic.name.clone());
+        let names = listed(names, "none has a matching name yet");
+        self.add_effect(format!("it mirrors {number} of cluster {}: {names}", contact.cluster));
+        for what in left_out {
+            self.add_effect(format!("it leaves out {what}"));
         }
-        self.plan.effects.push("nobody else may write these topics at the source; retention and compaction here wait for the link".into());
         Ok(())
     }
 
-    /// Returns whether the source is Walrus.
+    fn delete(&mut self) -> LinkChange {
+        self.plan.changes.push(format!("delete link {}", self.request.link));
+        self.add_effect(
+            "its topics stay; their source is not watched, no offsets are copied, and they cannot \
+             be reversed",
+        );
+        LinkChange::Delete
+    }
+
+    async fn promote(&mut self, source: &Source, quiet_ms: u64) -> Result<(), ApiError> {
+        let topics = self.topics()?;
+        if !self.request.dry_run {
+            self.copy_last_changes(source, &topics).await;
+        }
+        let status = self.status().await?;
+        for topic in &status.topics {
+            let planned =
+                plans::promote(&status, topic, &self.request.topics, quiet_ms, &mut self.plan);
+            if let Err(why) = planned {
+                let hint = "walrusctl link status; walrusctl link failover takes a mirror as it is";
+                return Err(refusal(why).hint(hint));
+            }
+        }
+        Ok(())
+    }
+
+    /// Copies the configs, partitions and schemas that the source has got since the last round,
+    /// because no round copies them after the promotion. The promotion waits for whatever fails.
+    async fn copy_last_changes(&mut self, source: &Source, topics: &[&Topic]) {
+        for ours in topics {
+            if ours.mirrored_by() != Some(&source.name) {
+                continue;
+            }
+            if let Err(why) = self.copy_topic(source, ours).await {
+                self.plan.waits_for.push(format!("the configs of {}: {why}", ours.name));
+            }
+        }
+        if let Err(why) = schemas::copy(&self.operator.links, source).await {
+            self.plan.waits_for.push(why.to_string());
+        }
+    }
+
+    async fn copy_topic(&self, source: &Source, ours: &Topic) -> Result<(), Halt> {
+        let contact = source.contact(&self.operator.broker).await?;
+        let theirs = contact.topic(ours)?;
+        topics::copy_one(&self.operator.links, source, &contact, theirs, Scope::WithConfigs)
+            .await?;
+        Ok(())
+    }
+
+    /// Checks that each partition can go back to the source with the same offsets.
+    async fn reverse(&mut self, source: &Source) -> Result<(), ApiError> {
+        let contact = source.contact(&self.operator.broker).await?;
+        for ours in self.topics()? {
+            // The metadata decides about a topic that is not promoted, or is reversed already.
+            if ours.has_mirror() || ours.linked().is_none_or(|linked| linked.is_reversed) {
+                continue;
+            }
+            let theirs = contact.topic(ours)?;
+            let indexes: Vec<i32> =
+                theirs.partitions.iter().map(|partition| partition.index).collect();
+            let ends =
+                contact.client.offsets(&ours.name, &indexes, At::End).await.map_err(Halt::from)?;
+            for (index, chain) in ours.partitions() {
+                let source_end = ends.get(&index.0).copied().map(Offset);
+                if let Some(why) = obstacle_to_reverse(chain, source_end) {
+                    return Err(refusal(format!(
+                        "{}/{index} cannot go back with the same offsets: {why}",
+                        ours.name
+                    )));
+                }
+            }
+        }
+        self.add_effect(
+            "nobody else may write these topics at the source; retention and compaction here wait \
+             for the link",
+        );
+        Ok(())
+    }
+
+    /// Checks that the source gets the records of each topic: a Walrus can mirror them, and a Kafka
+    /// needs the way back. Returns whether the source is a Walrus.
     async fn demote(&mut self, source: &Source) -> Result<bool, ApiError> {
         let contact = source.contact(&self.operator.broker).await?;
         let mut is_of_walrus = false;
         for ours in self.topics()? {
-            let theirs =
-                contact.topic(ours).map_err(|why| refusal(format!("{}: {why}", ours.name)))?;
+            let name = &ours.name;
+            let theirs = contact.topic(ours).map_err(|why| refusal(format!("{name}: {why}")))?;
             is_of_walrus = topics::configs(&contact, &theirs.name).await?.is_of_walrus;
-            if !is_of_walrus && ours.linked().is_none_or(|it| !it.is_reversed) && !ours.has_mirror()
-            {
-                return Err(refusal(format!(
-                    "the source does not get the records of {}",
-                    ours.name
-                ))
-                .hint(format!("walrusctl link reverse {}", ours.name)));
+            let is_reversed = ours.linked().is_some_and(|linked| linked.is_reversed);
+            if !is_of_walrus && !is_reversed && !ours.has_mirror() {
+                return Err(refusal(format!("the source does not get the records of {name}"))
+                    .hint(format!("walrusctl link reverse {name}")));
             }
         }
-        self.plan.effects.push("open transactions end first; the configs and log start offsets of the source apply afterwards".into());
+        self.add_effect(
+            "open transactions end first; the configs and log start offsets of the source apply \
+             afterwards",
+        );
         Ok(is_of_walrus)
     }
 
+    /// Plans to remove the `diverged` offsets, which reach to the end of the mirror.
     async fn rewind(
         &mut self,
         source: &Source,
         index: i32,
-        diverged: std::ops::Range<Offset>,
+        diverged: Range<Offset>,
     ) -> Result<LinkChange, ApiError> {
         let [ours] = self.topics()?[..] else { return Err(refusal("name one topic")) };
+        let name = &ours.name;
         let id = TopicPartition { topic: ours.id, partition: PartitionIndex(index) };
+        let is_unchanged = self.reported_end(index).await? == Some(diverged.end);
+        let chain = match ours.partition(id.partition) {
+            Some(chain) if is_unchanged => chain,
+            _ => {
+                let why = "the mirror has grown since it was compared";
+                return Err(ApiError::new(Code::Changed, why).hint("walrusctl link pause"));
+            }
+        };
+        // Compaction may have removed older records for the diverged ones, so all are copied again.
         let broker = &self.operator.broker;
-        let status = self.status().await?;
-        let is_same = status
-            .topics
-            .iter()
-            .flat_map(|it| &it.partitions)
-            .any(|it| it.partition == index && it.end == Some(diverged.end));
-        let chain = ours.partition(id.partition).filter(|_| is_same);
-        let chain = chain.ok_or_else(|| {
-            ApiError::new(Code::Changed, "the mirror has grown since it was compared")
-                .hint("walrusctl link pause")
-        })?;
-        // Compaction may have removed older records for the diverged ones.
-        let is_compacted = broker.topic_by_id(ours.id).is_some_and(|it| it.config.cleanup.compact);
+        let is_compacted =
+            broker.topic_by_id(ours.id).is_some_and(|topic| topic.config.cleanup.compact);
         let from =
             if is_compacted { chain.log_start().min(diverged.start) } else { diverged.start };
         let end = chain.rewound_end(from);
+
         let contact = source.contact(broker).await?;
-        let start = contact
-            .client
-            .offset(&contact.topic(ours)?.name, index, At::Beginning)
-            .await
-            .map_err(Halt::from)?;
-        if source.settings.keeps && start > end {
+        let theirs = contact.topic(ours)?;
+        let source_start =
+            contact.client.offset(&theirs.name, index, At::Beginning).await.map_err(Halt::from)?;
+        if source.settings.keeps && source_start > end {
             return Err(refusal(format!(
-                "{}/{index} would be copied again from offset {end}, and the source begins at {start}",
-                ours.name
+                "{name}/{index} would be copied again from offset {end}, and the source begins at \
+                 {source_start}"
             )));
         }
         self.plan.changes.push(format!(
-            "{}/{index}: remove the records from offset {} on, and copy again from {end}",
-            ours.name, diverged.start
+            "{name}/{index}: remove the records from offset {} on, and copy again from {end}",
+            diverged.start
         ));
         let step = PartitionStep::Rewind { diverged: diverged.start, from, at: broker.clock.now() };
         Ok(LinkChange::Partition(id, chain.open().key.epoch, step))
     }
+
+    /// The end that the leader reports for a partition of the request's only topic.
+    async fn reported_end(&self, index: i32) -> Result<Option<Offset>, ApiError> {
+        let status = self.status().await?;
+        let mut partitions = status.topics.iter().flat_map(|topic| &topic.partitions);
+        let reported = partitions.find(|partition| partition.partition == index);
+        Ok(reported.and_then(|partition| partition.end))
+    }
+}
+
+/// Why the records after the cut of a partition cannot get the same offsets at the source.
+fn obstacle_to_reverse(chain: &Chain, source_end: Option<Offset>) -> Option<String> {
+    let Some((cut, source_end)) = chain.link_cut().zip(source_end) else {
+        return Some("it was added after the promotion".to_owned());
+    };
+    if cut != source_end {
+        return Some(format!(
+            "it was promoted at offset {cut}, and the source ends at {source_end}"
+        ));
+    }
+    if cut < chain.log_start() {
+        return Some(format!("its records from offset {cut} on are deleted here"));
+    }
+    None
 }

@@ -1,0 +1,97 @@
+//! The task of a link on each node. It copies what is not records: topics, configs and schemas on
+//! the controller, and committed offsets on their coordinators.
+
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
+
+use tokio::{
+    task::spawn_blocking,
+    time::{Instant, sleep},
+};
+use walrus_broker::disk;
+
+use crate::{
+    groups, schemas,
+    source::{Halt, Source},
+    state::{Links, Round},
+    topics::{self, Scope},
+};
+
+/// The interval for new topics and partitions, and for committed offsets.
+const ROUND_EVERY: Duration = Duration::from_secs(5);
+const CONFIGS_EVERY: Duration = Duration::from_secs(30);
+/// The copies of the schemas begin this many times their duration apart, to spare the registry.
+const SCHEMAS_SPACING: u32 = 10;
+
+struct Rounds<'a> {
+    links: &'a Links,
+    source: &'a Source,
+    configs_due: Instant,
+    schemas_due: Instant,
+}
+
+/// Runs until the task is aborted.
+pub(crate) async fn run(links: &Links, source: &Source) {
+    let now = Instant::now();
+    let mut rounds = Rounds { links, source, configs_due: now, schemas_due: now };
+    loop {
+        check_disk(links).await;
+        let mut round = links.rounds.lock().get(&source.name).cloned().unwrap_or_default();
+        let problem = rounds.copy(&mut round).await.err();
+        round.problem.set(&source.name, &"topics and groups", problem);
+        links.rounds.lock().insert(source.name.clone(), round);
+        sleep(ROUND_EVERY).await;
+    }
+}
+
+/// Mirrors stop at twice the reserve of the disk, so that they do not take the room of clients.
+async fn check_disk(links: &Links) {
+    let broker = Arc::clone(&links.broker);
+    let is_short = spawn_blocking(move || {
+        let reserve_bytes = broker.config.storage.disk_reserve_bytes;
+        disk::space(&broker).is_some_and(|space| space.free_bytes / 2 < reserve_bytes)
+    });
+    links.is_disk_short.store(is_short.await.unwrap_or(true), Ordering::Relaxed);
+}
+
+impl Rounds<'_> {
+    /// Runs one round. A step that fails does not hold up the others; the first error is returned.
+    async fn copy(&mut self, round: &mut Round) -> Result<(), Halt> {
+        if self.source.settings.is_paused {
+            round.left_out.clear();
+            return Ok(());
+        }
+        let of_controller = if self.links.broker.controller.is_controller() {
+            let of_topics = self.copy_topics(round).await;
+            let of_schemas = self.copy_schemas().await;
+            of_topics.and(of_schemas)
+        } else {
+            round.left_out.clear();
+            Ok(())
+        };
+        let of_groups = groups::copy_all(self.links, self.source, &mut round.groups).await;
+        of_controller.and(of_groups)
+    }
+
+    async fn copy_topics(&mut self, round: &mut Round) -> Result<(), Halt> {
+        if Instant::now() < self.configs_due {
+            // The list of what is left out stays, because this one would lack the configs.
+            topics::copy(self.links, self.source, Scope::NewPartitions).await?;
+            return Ok(());
+        }
+        round.left_out = topics::copy(self.links, self.source, Scope::WithConfigs).await?;
+        self.configs_due = Instant::now() + CONFIGS_EVERY;
+        Ok(())
+    }
+
+    async fn copy_schemas(&mut self) -> Result<(), Halt> {
+        let began = Instant::now();
+        if began >= self.schemas_due {
+            schemas::copy(self.links, self.source).await?;
+            self.schemas_due = began + began.elapsed() * SCHEMAS_SPACING;
+        }
+        Ok(())
+    }
+}
