@@ -33,15 +33,24 @@ impl ForwardedBatch {
             && (stored.is_log_append_time() || stored.base_timestamp == sent.base_timestamp)
     }
 
-    /// Whether the batch counts as copied although the mirror does not have it, because the source
-    /// compacted it before the link read it. Otherwise its producer would repeat it for ever.
+    /// Whether the source may have compacted the batch before the link read it. That takes a batch
+    /// which the source can recognise as repeated, at offsets which the mirror had already passed.
+    ///
+    /// In a topic without compaction, a batch that neither cluster has is lost.
+    pub fn may_be_compacted(&self, is_topic_compacted: bool) -> bool {
+        is_topic_compacted
+            && self.header.producer_id.is_some()
+            && self.end() <= self.high_watermark_before
+    }
+
+    /// Whether the source shows something else in place of the batch. A batch that
+    /// [may be compacted](Self::may_be_compacted) then counts as copied although the mirror does not
+    /// have it, because its producer would otherwise repeat it for ever.
     ///
     /// `at_source` is what the source has at the base offset after its response. A source that
     /// returns offsets which the mirror already had has either recognised a repeated batch, or has
     /// lost records and stored the batch again. In the second case the batch is still there.
-    pub fn is_compacted_copy(&self, at_source: &[u8]) -> bool {
-        let is_repeated =
-            self.header.producer_id.is_some() && self.end() <= self.high_watermark_before;
-        is_repeated && BatchHeader::parse(at_source).is_ok() && !self.is_first_of(at_source)
+    pub fn is_gone_from(&self, at_source: &[u8]) -> bool {
+        BatchHeader::parse(at_source).is_ok() && !self.is_first_of(at_source)
     }
 }

@@ -184,7 +184,11 @@ async fn is_copied(
     if ours.is_ok_and(|ours| batch.is_first_of(&ours)) {
         return true;
     }
+    let topic = links.broker.topic_by_id(partition.id().topic);
+    if !batch.may_be_compacted(topic.is_some_and(|topic| topic.config.cleanup.compact)) {
+        return false;
+    }
     let Route { client, to } = route;
     let theirs = client.fetch((&to.topic, to.index), batch.base, 1, Isolation::Uncommitted).await;
-    theirs.is_ok_and(|theirs| batch.is_compacted_copy(&theirs.batches))
+    theirs.is_ok_and(|theirs| batch.is_gone_from(&theirs.batches))
 }

@@ -180,6 +180,19 @@ fn a_repeated_batch_that_the_source_has_compacted_counts_as_copied() {
     for (case, sent, high_watermark, at_source, expected) in cases {
         let forwarded =
             ForwardedBatch { header: *sent, base, high_watermark_before: Offset(high_watermark) };
-        assert_eq!(forwarded.is_compacted_copy(at_source), expected, "{case}");
+        let is_copied = forwarded.may_be_compacted(true) && forwarded.is_gone_from(at_source);
+        assert_eq!(is_copied, expected, "{case}");
+    }
+}
+
+#[test]
+fn only_a_compacted_topic_explains_a_forwarded_batch_that_neither_cluster_has() {
+    let header = BatchHeader { producer_id: ProducerId(7), ..batch::plain_header(2) };
+    for (is_topic_compacted, high_watermark, expected) in
+        [(true, 7, true), (true, 6, false), (false, 7, false)]
+    {
+        let high_watermark_before = Offset(high_watermark);
+        let forwarded = ForwardedBatch { header, base: Offset(5), high_watermark_before };
+        assert_eq!(forwarded.may_be_compacted(is_topic_compacted), expected, "{forwarded:?}");
     }
 }
