@@ -57,7 +57,11 @@ fn begins_with_packed_let(code: &[Piece<'_>]) -> bool {
 fn begins_with_nameless_value(code: &[Piece<'_>]) -> bool {
     matches!(
         code,
-        [Piece::Sign('|' | '(' | ',' | '&') | Piece::Word("let" | "mut" | "for"), Piece::Word("it"), ..]
+        [
+            Piece::Sign('|' | '(' | ',' | '&') | Piece::Word("let" | "mut" | "for"),
+            Piece::Word("it"),
+            ..
+        ]
     )
 }
 

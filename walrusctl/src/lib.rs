@@ -21,7 +21,7 @@ use std::{
     time::Duration,
 };
 
-use walrus_admin_api::{Endpoint, health::ClusterHealth};
+use walrus_admin_api::{Endpoint, finding::FindingCode, health::ClusterHealth};
 use walrus_admin_client::{
     Client, Credentials,
     context::{Asked, Chosen},
@@ -156,7 +156,8 @@ async fn with_cause(mut failure: Failure, client: &walrus_admin_client::Client) 
     }
     let health = client.get::<ClusterHealth>("/v1/cluster/health");
     if let Ok(Ok(health)) = tokio::time::timeout(std::time::Duration::from_secs(3), health).await
-        && let Some(lost) = health.findings.into_iter().find(|one| one.code == "quorum_lost")
+        && let Some(lost) =
+            health.findings.into_iter().find(|finding| finding.code == FindingCode::QuorumLost)
     {
         failure.message = format!("{}; {}", lost.message, failure.message);
         return failure.next(lost.next.unwrap_or_default());

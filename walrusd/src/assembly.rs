@@ -9,7 +9,7 @@ use walrus_broker::{
     counters::Metrics,
     lease::Lease,
     partition::{
-        follower_events::Partitions,
+        follower_events::LeaderEvents,
         leader_context::{LeaderContext, ScheduledTicks},
         roll::{self, RollWorker},
     },
@@ -95,9 +95,9 @@ pub(crate) fn assemble(
         streams,
         leader_context,
     });
-    let partitions = Partitions::of(&broker);
-    broker.replicas.set_own_leadership(Arc::<Partitions>::clone(&partitions));
-    broker.streams.start(partitions);
+    let leader_events = LeaderEvents::of(&broker);
+    broker.replicas.set_own_leadership(Arc::<LeaderEvents>::clone(&leader_events));
+    broker.streams.start(leader_events);
     peer_port.node.register_replicas(Arc::clone(&broker.replicas));
     peer_port.node.register_heartbeats(Arc::<ControllerState>::clone(&broker.controller));
     peer_port.node.register_rolls(Arc::new(RollHandler(Arc::downgrade(&broker))));

@@ -22,7 +22,7 @@ use tokio::{
 };
 use walrus_admin_api::{
     Code, Endpoint,
-    cluster::{RunState, SelfStatus},
+    cluster::{ProcessState, SelfStatus},
     event::{Event, EventList, Repeats},
     node::Addresses,
     snapshot::Snapshot,
@@ -212,7 +212,7 @@ impl Asked {
         }
         while let Some(Ok((place, answer))) = asked.join_next().await {
             if let Ok(Ok(SelfStatus { state, identity: Some(who), .. })) = answer
-                && state == RunState::Ready
+                && state == ProcessState::Ready
                 && who.cluster == snapshot.cluster
             {
                 self.order.swap(1, place);

@@ -1,7 +1,7 @@
 //! `walrusctl cluster`.
 
 use walrus_admin_api::{
-    cluster::{BootstrapRequest, ClusterStatus, FormAnswer, JoinRequest, SelfStatus},
+    cluster::{BootstrapRequest, ClusterStatus, FormAnswer, JoinRequest, ProcessState, SelfStatus},
     finding::Finding,
     health::{ClusterHealth, Verdict},
     printable,
@@ -68,7 +68,8 @@ async fn form(
     }
     console.note(format_args!("the node at {at} will {what}"));
     // One that still looks for its cluster takes another address.
-    let may_accept = myself.awaits_bootstrap || (peer.is_some() && myself.state == "starting");
+    let may_accept =
+        myself.awaits_bootstrap || (peer.is_some() && myself.state == ProcessState::Starting);
     if consent.dry_run && may_accept {
         return Ok(());
     }
@@ -84,9 +85,11 @@ async fn form(
     if !wait.wait {
         return console.show(&answer, |_| format!("accepted: the node will {what}\n"));
     }
-    let ended = |told: &SelfStatus| match (&*told.state, &told.identity) {
-        ("ready", Some(who)) => Some(Ok(who.clone())),
-        ("failed", _) => Some(Err(not_formed(told.reason.as_deref().unwrap_or("the node failed")))),
+    let ended = |told: &SelfStatus| match (ProcessState::find(&told.state), &told.identity) {
+        (Some(ProcessState::Ready), Some(who)) => Some(Ok(who.clone())),
+        (Some(ProcessState::Failed), _) => {
+            Some(Err(not_formed(told.reason.as_deref().unwrap_or("the node failed"))))
+        }
         _ => None,
     };
     let left = |told: Option<&SelfStatus>| {

@@ -9,7 +9,7 @@ use serde::Serialize;
 use tokio::time::sleep;
 use walrus_admin_api::{
     Endpoint, Kind,
-    cluster::ClusterStatus,
+    cluster::{ClusterStatus, ProcessState},
     health::{ClusterHealth, Verdict},
     in_shell,
     node::Node,
@@ -187,7 +187,7 @@ impl Restarter<'_> {
         let is_ready = |health: &ClusterHealth| {
             let check = health.checks.iter().find(|check| check.node == id)?;
             let is_node_ready = match &check.answer {
-                Some(answer) => answer.state == "ready",
+                Some(answer) => answer.state == ProcessState::Ready,
                 // Its admin port cannot be reached from here, so the view of other nodes counts.
                 None => check.runs(),
             };

@@ -13,7 +13,7 @@ use crate::{
 
 names! {
     /// Whether the process of a node serves clients: the values of [`SelfStatus::state`].
-    pub enum RunState {
+    pub enum ProcessState {
         Starting = "starting",
         Ready = "ready",
         /// No metadata quorum answers the node, so it refuses clients.
@@ -91,7 +91,7 @@ pub struct SelfStatus {
 impl SelfStatus {
     /// Whether the node serves clients.
     pub fn is_ready(&self) -> bool {
-        self.state == RunState::Ready
+        self.state == ProcessState::Ready
     }
 }
 

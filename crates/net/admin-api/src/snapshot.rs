@@ -13,7 +13,7 @@ use walrus_types::{Epoch, NodeId, Offset, PartitionIndex, TimestampMs};
 pub use crate::gc::DiskView;
 use crate::{
     bucket::BucketView,
-    cluster::{MetadataQuorum, RunState, SelfStatus},
+    cluster::{MetadataQuorum, ProcessState, SelfStatus},
     gc::GcView,
     health::{ClusterHealth, NodeCheck},
     kind,
@@ -217,7 +217,7 @@ impl NodeEntry {
             // Older versions send no status with their stats.
             None => SelfStatus {
                 version: stats.version.clone(),
-                state: RunState::Ready.into(),
+                state: ProcessState::Ready.into(),
                 disk_full: stats.store.disk_full,
                 retention_pause: stats.gc.as_ref().and_then(|gc| gc.pause),
                 ..SelfStatus::default()

@@ -6,7 +6,9 @@ use std::{
 };
 
 use tokio::task::spawn_blocking;
-use walrus_admin_api::{ApiError, finding::count, impact::NodeImpact, topic::listed};
+use walrus_admin_api::{
+    ApiError, cluster::ProcessState, finding::count, impact::NodeImpact, topic::listed,
+};
 use walrus_broker::ask;
 use walrus_metadata::{Chain, Metadata, NodeState, ReplicaId, Topic};
 use walrus_types::NodeId;
@@ -58,7 +60,7 @@ pub async fn of(
     down.extend(stats.missing.iter().map(|missing| missing.node));
     for reported in stats.received {
         if let Some(status) = reported.status
-            && status.state != "ready"
+            && status.state != ProcessState::Ready
             && let Some(identity) = status.identity
         {
             down.insert(identity.node);

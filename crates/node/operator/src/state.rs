@@ -1,5 +1,7 @@
 //! Whether a node serves clients.
 
+use walrus_admin_api::cluster::ProcessState;
+
 /// The state of a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum State {
@@ -18,13 +20,14 @@ pub enum State {
 impl State {
     /// The name in JSON and metrics.
     pub fn name(&self) -> &'static str {
-        match self {
-            Self::Starting(_) => "starting",
-            Self::Ready => "ready",
-            Self::NoQuorum => "no_quorum",
-            Self::Draining => "draining",
-            Self::Failed(_) => "failed",
-        }
+        let state = match self {
+            Self::Starting(_) => ProcessState::Starting,
+            Self::Ready => ProcessState::Ready,
+            Self::NoQuorum => ProcessState::NoQuorum,
+            Self::Draining => ProcessState::Draining,
+            Self::Failed(_) => ProcessState::Failed,
+        };
+        state.name()
     }
 
     /// Why the node does not serve clients; `None` if it does.

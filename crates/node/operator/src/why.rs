@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use walrus_admin_api::{
     ApiError, Code,
-    finding::{Object, ObjectKind},
+    finding::{FindingCode, Object, ObjectKind},
+    link::WorksAt,
     why::Why,
 };
 use walrus_broker::ask;
@@ -29,8 +30,11 @@ use crate::{
 /// There is no such thing, or the node that knows it does not respond.
 pub async fn explain(operator: &Arc<Operator>, object: &Object) -> Result<Why, ApiError> {
     let look = health::look(operator, PATIENCE).await?;
-    if let Some((lost, rest)) =
-        look.health.findings.split_first().filter(|(first, _)| first.code == "quorum_lost")
+    if let Some((lost, rest)) = look
+        .health
+        .findings
+        .split_first()
+        .filter(|(first, _)| first.code == FindingCode::QuorumLost)
     {
         return Ok(Why::new(
             lost.clone(),
@@ -78,7 +82,7 @@ async fn with_links(
     for link in crate::links::status::list(operator).await?.items {
         if *kind == ObjectKind::Group {
             for group in &link.groups {
-                if group.group == *name && group.works_at == "source" {
+                if group.group == *name && group.works_at == WorksAt::Source {
                     let evidence = format!(
                         "{name} has members at the source of link {}: none can join here until \
                          they have left",

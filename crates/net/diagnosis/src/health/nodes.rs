@@ -1,7 +1,7 @@
 //! The findings about one node, from the metadata and from the node's own response.
 
 use walrus_admin_api::{
-    cluster::{RunState, SelfStatus},
+    cluster::{ProcessState, SelfStatus},
     finding::{Finding, FindingCode, critical, millis, note, warning},
     gc::RetentionPause,
     health::{NodeCheck, Relayed},
@@ -137,23 +137,23 @@ fn slow_disk(id: NodeId, us: u64) -> Finding {
 
 fn not_ready(id: NodeId, answer: &SelfStatus) -> Option<Finding> {
     let SelfStatus { state, reason, .. } = answer;
-    let (code, next) = match RunState::find(state) {
-        Some(RunState::Ready) => return None,
-        Some(RunState::Failed) => (
+    let (code, next) = match ProcessState::find(state) {
+        Some(ProcessState::Ready) => return None,
+        Some(ProcessState::Failed) => (
             FindingCode::NodeFailed,
             format!(
                 "read the log of {id}, solve the problem that it names, and start walrusd again"
             ),
         ),
-        Some(RunState::Draining) => (
+        Some(ProcessState::Draining) => (
             FindingCode::NodeNotReady,
             format!("wait until it has stopped, then start walrusd on {id} again"),
         ),
-        Some(RunState::NoQuorum) => (
+        Some(ProcessState::NoQuorum) => (
             FindingCode::NodeNotReady,
             "check the other nodes, and the network between the peer ports".to_owned(),
         ),
-        Some(RunState::Starting) | None => {
+        Some(ProcessState::Starting) | None => {
             (FindingCode::NodeNotReady, "wait: it is starting".to_owned())
         }
     };

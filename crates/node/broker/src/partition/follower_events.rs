@@ -41,9 +41,6 @@ const DISK_HANGS: Range<Duration> = Duration::from_millis(500)..Duration::from_s
 #[derive(Debug)]
 pub struct LeaderEvents(Weak<Broker>);
 
-/// The name under which `walrusd` imports [`LeaderEvents`].
-pub type Partitions = LeaderEvents;
-
 impl LeaderEvents {
     /// The receiver of events for the partitions of `broker`.
     pub fn of(broker: &Arc<Broker>) -> Arc<Self> {

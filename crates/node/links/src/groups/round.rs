@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures::{StreamExt as _, stream};
-use walrus_admin_api::link::LinkGroup;
+use walrus_admin_api::link::{LinkGroup, WorksAt};
 
 use super::{
     ends::{Ends, all_ends},
@@ -132,15 +132,15 @@ async fn copy_one(
     let is_held_back = has_members_at_source && !returned.offsets.is_empty();
 
     let works_at = match (has_members_at_source, group.has_members) {
-        (true, true) => "both",
-        (true, false) => "source",
-        (false, true) => "here",
-        (false, false) => "none",
+        (true, true) => WorksAt::Both,
+        (true, false) => WorksAt::Source,
+        (false, true) => WorksAt::Here,
+        (false, false) => WorksAt::Nowhere,
     };
     let topics: BTreeSet<_> = at_source.iter().map(|commit| commit.topic.clone()).collect();
     Ok(Some(LinkGroup {
         group: name.clone(),
-        works_at: works_at.to_owned(),
+        works_at: works_at.into(),
         is_current: is_copied && returned.is_complete && !is_held_back,
         topics: topics.into_iter().collect(),
     }))

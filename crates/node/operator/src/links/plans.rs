@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use walrus_admin_api::{
     finding::count,
-    link::{LinkGroup, LinkPartition, LinkPlan, LinkState, LinkStatus, LinkTopic},
+    link::{LinkGroup, LinkPartition, LinkPlan, LinkState, LinkStatus, LinkTopic, WorksAt},
     topic::listed,
 };
 use walrus_types::time::{Utc, short_span};
@@ -41,7 +41,7 @@ pub(super) fn promote(
         }
     }
     for group in &link.groups {
-        if group.works_at == "source" && group.topics.contains(name) {
+        if group.works_at == WorksAt::Source && group.topics.contains(name) {
             plan.effects.push(group_left_behind(group, name, promoted));
         }
     }

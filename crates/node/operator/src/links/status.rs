@@ -6,7 +6,9 @@ use serde::{Deserialize, Serialize};
 use walrus_admin_api::{
     ApiError,
     finding::Finding,
-    link::{LinkGroup, LinkList, LinkPartition, LinkState, LinkStatus, LinkSum, LinkTopic},
+    link::{
+        LinkGroup, LinkList, LinkPartition, LinkState, LinkStatus, LinkSum, LinkTopic, WorksAt,
+    },
 };
 use walrus_broker::ask::{self, ANSWER_MAX};
 use walrus_diagnosis::health::links::{self, FAILING_MS_MAX};
@@ -71,7 +73,7 @@ fn part_here(operator: &Operator, metadata: &Metadata, link: &str, settings: &Se
     }
     findings.extend(round.left_out.iter().map(|what| links::left_out(link, what)));
     for group in &round.groups {
-        if group.works_at == "both" {
+        if group.works_at == WorksAt::Both {
             findings.push(links::group_at_both(link, &group.group));
         }
     }

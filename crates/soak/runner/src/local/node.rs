@@ -11,7 +11,10 @@ use std::{
 
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::time::sleep;
-use walrus_admin_api::{Endpoint, cluster::SelfStatus};
+use walrus_admin_api::{
+    Endpoint,
+    cluster::{ProcessState, SelfStatus},
+};
 use walrus_admin_client::{Client, Credentials};
 use walrus_types::NodeId;
 
@@ -107,7 +110,7 @@ impl Node {
                 return Err(Error::failed(format_args!("{id} did not start"), why));
             }
             let status = client.get_at::<SelfStatus>(&admin, "/v1/self").await;
-            if status.is_ok_and(|status| status.state == "ready") {
+            if status.is_ok_and(|status| status.state == ProcessState::Ready) {
                 return Ok(());
             }
             sleep(POLL_EVERY).await;
