@@ -49,7 +49,7 @@ impl Runner for Running {
         self.node.to_string()
     }
 
-    fn progress(&self, operation: &Operation, _facts: Facts<'_>, _now: TimestampMs) -> Progress {
+    fn progress(&self, _operation: &Operation, _facts: Facts<'_>, _now: TimestampMs) -> Progress {
         // The command that begins the operation does all of its work.
         over(1, format!("{} is active", self.node), Outcome::Done)
     }

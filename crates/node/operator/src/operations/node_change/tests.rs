@@ -5,7 +5,7 @@ use walrus_metadata::{
 };
 use walrus_raft::RaftPeer;
 use walrus_types::{
-    BrokerEpoch, ClusterId, Offset, PartitionIndex, StorageId, TimestampMs, TopicId, TopicPartition,
+    BrokerEpoch, ClusterId, Offset, PartitionIndex, StorageId, TimestampMs, TopicId,
 };
 
 use super::{super::census, *};
