@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use walrus_testing::wait::eventually;
 use walrus_tests::{
-    Cluster, NodeSettings, batches, cluster,
+    Cluster, NodeSettings, batches, folder,
     raw::{self, RawClient},
 };
 
@@ -14,7 +14,7 @@ const TOPICS: usize = 9;
 #[ignore = "kills a node"]
 fn a_partition_that_is_first_used_after_the_death_of_its_only_follower_takes_records() -> Result<()>
 {
-    let folder = cluster::folder()?;
+    let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
     cluster.wait_until_all_vote()?;
     let controller = cluster.controller()?;
