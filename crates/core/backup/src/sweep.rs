@@ -10,7 +10,7 @@ use std::{
     sync::Arc,
 };
 
-use walrus_metadata::{Chain, Metadata, Segment as Link};
+use walrus_metadata::{Chain, Metadata, Segment};
 use walrus_types::{Offset, TimestampMs, TopicId, TopicPartition, planted};
 
 use crate::names::{Object, ObjectName, owners};
@@ -139,8 +139,8 @@ impl Sweep {
 
 /// Whether the chain records an object, or may do so later.
 fn is_needed(metadata: &Metadata, id: TopicPartition, chain: &Chain, name: &ObjectName) -> bool {
-    let Some(link) = chain.segment_at(name.segment.base) else { return false };
-    if let Link::Sealed(key, sealed) = link {
+    let Some(segment) = chain.segment_at(name.segment.base) else { return false };
+    if let Segment::Sealed(key, sealed) = segment {
         // A manifest may be written again and recorded while its first segment is in the chain.
         if sealed.is_folded() || name.is_manifest() {
             return name.may_be_listed(id, chain);
@@ -151,7 +151,7 @@ fn is_needed(metadata: &Metadata, id: TopicPartition, chain: &Chain, name: &Obje
         }
     }
     // An upload that is not recorded yet may be repeated and recorded at any moment.
-    link.key().of(id) == name.segment
+    segment.key().of(id) == name.segment
         && Some(name.folder) == metadata.cluster()
         && !planted::is("unrecorded-upload-swept")
 }

@@ -45,23 +45,22 @@ pub(crate) struct Connector {
 impl HttpConnector for Connector {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
         let connect = |options: &ClientOptions| ReqwestConnector::default().connect(options);
-        let options = &self
-            .further
-            .iter()
-            .cloned()
-            .fold(options.clone(), ClientOptions::with_root_certificate);
+        let options = trusting(options.clone(), &self.further);
         let trusting_none = options.clone().with_no_system_certificates(true);
-        let client = match self.trusted.clone() {
-            Some(all) => {
-                connect(&all.into_iter().fold(trusting_none, ClientOptions::with_root_certificate))
-            }
+        let client = match &self.trusted {
+            Some(trusted) => connect(&trusting(trusting_none, trusted)),
             // A machine without a trust store can still use an endpoint without TLS.
-            None => connect(options).or_else(|_no_trust_store| connect(&trusting_none)),
+            None => connect(&options).or_else(|_no_trust_store| connect(&trusting_none)),
         };
         Ok(HttpClient::new(WholeResponses(client?)))
     }
 }
 
+fn trusting(options: ClientOptions, authorities: &[object_store::Certificate]) -> ClientOptions {
+    authorities.iter().cloned().fold(options, ClientOptions::with_root_certificate)
+}
+
+/// Reads each body before it returns, so that the library repeats a request whose body breaks off.
 #[derive(Debug)]
 struct WholeResponses(HttpClient);
 

@@ -6,7 +6,7 @@ const SEGMENTS: usize = 40;
 
 fn values(world: &World, topic: &str) -> Result<Vec<String>> {
     let read = reading::committed(&world.cluster.client(), topic, 1)?;
-    Ok(read.into_iter().filter_map(|one| one.value).collect())
+    Ok(read.into_iter().filter_map(|record| record.value).collect())
 }
 
 fn manifests(world: &World) -> Vec<PathBuf> {
@@ -68,7 +68,8 @@ fn reads_lookups_forks_restores_and_retention_find_the_segments() -> Result<()> 
     world.restore(" --verify --hold-retention 1s")?;
     assert_eq!(values(&world, "copy")?, committed);
 
-    let bytes: u64 = items[25..SEGMENTS].iter().filter_map(|one| one["bytes"].as_u64()).sum();
+    let bytes: u64 =
+        items[25..SEGMENTS].iter().filter_map(|segment| segment["bytes"].as_u64()).sum();
     world.ctl(&format!("topic alter copy --set retention.bytes={bytes} --yes"))?.text()?;
     until("retention", || offsets::listed(address, "copy", -2).is_ok_and(|start| start == 50))?;
     assert_eq!(values(&world, "copy")?, committed[16..]);

@@ -50,7 +50,7 @@ pub(super) async fn page(
     } else {
         Vec::new()
     };
-    usage.retain(|one| only.is_none_or(|only| only == one.node));
+    usage.retain(|client| only.is_none_or(|only| only == client.node));
     Ok(ClientList { answered_by: operator.broker.identity.node, items, next, missing, usage })
 }
 
@@ -120,8 +120,8 @@ mod tests {
         let at = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
         let listed: Vec<_> =
             (0..count).map(|port| clients.enter(at(port), false, UptimeMs(0))).collect();
-        let look = |one: &walrus_frontend::net::clients::Listed<'_>| {
-            one.connection().statistics(NodeId(node), UptimeMs(0))
+        let look = |listed: &walrus_frontend::net::clients::Listed<'_>| {
+            listed.connection().statistics(NodeId(node), UptimeMs(0))
         };
         (NodeId(node), Ok(ClientPage { items: listed.iter().map(look).collect(), more }))
     }

@@ -27,7 +27,11 @@ pub(super) fn page(operator: &Operator, page: Page, wanted: impl Fn(&Event) -> b
         answered_by: operator.broker.identity.node,
         metadata_version: through,
         truncated,
-        items: events.iter().filter(|one| wanted(one)).map(|one| Event::clone(one)).collect(),
+        items: events
+            .iter()
+            .filter(|event| wanted(event))
+            .map(|event| Event::clone(event))
+            .collect(),
         next: is_more.then_some(through),
     }
 }

@@ -62,9 +62,9 @@ fn page(metadata: &Metadata, wanted: &Wanted) -> PartitionList {
     let Wanted { topic, leader, after, limit } = wanted;
     let mut items = Vec::new();
     let mut next = None;
-    let topics = metadata.topics().filter(|one| {
-        topic.as_deref().is_none_or(|wanted| *one.name == *wanted)
-            && after.as_ref().is_none_or(|(name, _)| *one.name >= **name)
+    let topics = metadata.topics().filter(|candidate| {
+        topic.as_deref().is_none_or(|wanted| *candidate.name == *wanted)
+            && after.as_ref().is_none_or(|(name, _)| *candidate.name >= **name)
     });
     let partitions = topics.flat_map(|topic| {
         topic.partitions().iter().map(move |(index, chain)| (topic, *index, chain))

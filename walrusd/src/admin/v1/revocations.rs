@@ -15,8 +15,8 @@ use super::{
 
 fn all(operator: &Operator) -> RevocationList {
     let mut list = RevocationList::default();
-    for one in operator.broker.metadata().security().revoked() {
-        match one {
+    for revoked in operator.broker.metadata().security().revoked() {
+        match revoked {
             Revoked::Serial(serial) => list.serials.push(serial.clone()),
             Revoked::Role(subject) => list.subjects.push(subject.clone()),
         }

@@ -127,7 +127,7 @@ pub(super) async fn tokens(Live(operator): Live, uri: Uri) -> Answer<TokenList> 
     parameters(&uri, &[])?;
     let metadata = operator.broker.metadata();
     let tokens = metadata.security().tokens().iter();
-    Ok(Reply(TokenList { items: tokens.map(|(name, one)| token(name, one)).collect() }))
+    Ok(Reply(TokenList { items: tokens.map(|(name, stored)| token(name, stored)).collect() }))
 }
 
 pub(super) async fn set_token(
@@ -159,7 +159,7 @@ pub(super) async fn delete_token(
 ) -> Answer<Token> {
     let name = name_of(named)?;
     let metadata = operator.broker.metadata();
-    let known = metadata.security().tokens().get(&name).map(|one| token(&name, one));
+    let known = metadata.security().tokens().get(&name).map(|stored| token(&name, stored));
     let known = known.ok_or_else(|| {
         ApiError::new(Code::NotFound, format!("there is no token {name}"))
             .hint("walrusctl token list")

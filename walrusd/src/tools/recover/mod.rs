@@ -49,7 +49,8 @@ pub fn run(command: &RecoverCommand, config: &Config, out: &mut dyn io::Write) -
     if let Some(topic) = old.topic_named(TRANSACTIONS_TOPIC).map(|topic| topic.id) {
         old.apply(old.applied() + 1, &Command::DeleteTopics(vec![topic]));
     }
-    let disks = all.iter().map(|one| (one.replica, one.segments.iter().copied().collect()));
+    let disks =
+        all.iter().map(|survivor| (survivor.replica, survivor.segments.iter().copied().collect()));
     let recovery = old.recover(me, &disks.collect(), now)?;
     let cuts = Disks { me, store: &folder.store()?.store }.cuts(&old, &recovery);
     let mut plan = Plan::of(&old, &all, &recovery, cuts);
@@ -93,8 +94,10 @@ fn with_others(own: Survivor, command: &RecoverCommand) -> Result<Vec<Survivor>>
             all.push(other);
         }
     }
-    let newer = all.iter().filter(|one| one.last_entry > all[0].last_entry);
-    if let Some(newest) = newer.max_by_key(|one| one.last_entry).map(|one| one.replica.node) {
+    let newer = all.iter().filter(|survivor| survivor.last_entry > all[0].last_entry);
+    if let Some(newest) =
+        newer.max_by_key(|survivor| survivor.last_entry).map(|survivor| survivor.replica.node)
+    {
         bail!("{newest} has the newest metadata\n  next: run --export here, and recover {newest}");
     }
     Ok(all)

@@ -40,9 +40,9 @@ impl Plan {
         recovery: &Recovery,
         cuts: Vec<PlannedCut>,
     ) -> Self {
-        let survivors: Vec<NodeId> = all.iter().map(|one| one.replica.node).collect();
-        let there = old.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed);
-        let removed = there.map(|(id, _)| *id).filter(|id| !survivors.contains(id)).collect();
+        let survivors: Vec<NodeId> = all.iter().map(|survivor| survivor.replica.node).collect();
+        let members = old.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed);
+        let removed = members.map(|(id, _)| *id).filter(|id| !survivors.contains(id)).collect();
         let mut topics: BTreeMap<String, Vec<Kept>> = BTreeMap::new();
         for (id, kept) in &recovery.partitions {
             let topic = old.topic(id.topic).expect("a partition has a topic");
@@ -67,18 +67,21 @@ impl Plan {
             let kept = self.topics.get(&topic.name).map_or(&[][..], Vec::as_slice);
             let length = |start: Offset, end: Offset| end.max(start).since(start);
             let pairs = kept.iter().zip(&topic.partitions);
-            let both: u64 =
-                pairs.map(|(a, b)| length(a.start.max(b.start), a.end.min(b.end))).sum();
-            let all: u64 = topic
+            let in_both: u64 = pairs
+                .map(|(ours, theirs)| {
+                    length(ours.start.max(theirs.start), ours.end.min(theirs.end))
+                })
+                .sum();
+            let in_bucket: u64 = topic
                 .partitions
                 .iter()
                 .map(|partition| length(partition.start, partition.end))
                 .sum();
-            fewer +=
-                kept.iter().map(|partition| length(partition.start, partition.end)).sum::<u64>()
-                    - both;
-            if all > both {
-                more.insert(topic.name, all - both);
+            let in_recovery: u64 =
+                kept.iter().map(|partition| length(partition.start, partition.end)).sum();
+            fewer += in_recovery - in_both;
+            if in_bucket > in_both {
+                more.insert(topic.name, in_bucket - in_both);
             }
         }
         for (topic, offsets) in &more {
@@ -102,9 +105,10 @@ fn warnings(old: &Metadata, all: &[Survivor], recovery: &Recovery) -> Vec<String
             .to_owned(),
         "a transaction is aborted in each partition that lacks its commit marker, and may be partly visible".to_owned(),
     ];
-    warnings.extend(old.newest_opening().map(|at| {
-        format!("changes of topics, users and ACLs after {} may be lost", Utc::from(at))
-    }));
+    if let Some(at) = old.newest_opening() {
+        warnings
+            .push(format!("changes of topics, users and ACLs after {} may be lost", Utc::from(at)));
+    }
     let beyond_gap: u64 = recovery.partitions.values().map(|kept| kept.beyond_gap).sum();
     if beyond_gap > 0 {
         warnings.push(format!(
@@ -118,9 +122,9 @@ fn warnings(old: &Metadata, all: &[Survivor], recovery: &Recovery) -> Vec<String
             "the upgrade to feature level {newest} is finished: all nodes need this walrusd"
         ));
     }
-    for one in all {
-        let node = one.replica.node;
-        warnings.extend(one.damaged.iter().map(|why| format!("not used on {node}: {why}")));
+    for survivor in all {
+        let node = survivor.replica.node;
+        warnings.extend(survivor.damaged.iter().map(|why| format!("not used on {node}: {why}")));
     }
     warnings
 }
@@ -145,6 +149,6 @@ impl fmt::Display for Plan {
         for sentence in cut::sentences(&self.cuts) {
             write!(f, "\n{}", printable(&sentence))?;
         }
-        self.warnings.iter().try_for_each(|one| write!(f, "\nwarning: {}", printable(one)))
+        self.warnings.iter().try_for_each(|warning| write!(f, "\nwarning: {}", printable(warning)))
     }
 }

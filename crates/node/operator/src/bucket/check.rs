@@ -142,7 +142,7 @@ async fn try_store(
     bucket.create(name, "first".into()).await?;
     let listed = bucket.list(name.rsplit_once('/').map_or(name, |(parent, _)| parent)).await?;
     let now = operator.broker.clock.now();
-    let listed = listed.into_iter().find(|one| one.name == name);
+    let listed = listed.into_iter().find(|object| object.name == name);
     let listed =
         listed.ok_or_else(|| unfit("the store does not list an object that it has just stored"))?;
     let off_ms = listed.at.0.abs_diff(now.0);

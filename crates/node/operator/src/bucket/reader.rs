@@ -39,7 +39,7 @@ pub(super) fn each<'a, T: Send + 'a>(
     work: Vec<Work<'a, T>>,
 ) -> Work<'a, Vec<T>> {
     task.step(step, work.len());
-    for_all(work, |one| one.inspect(|_| task.advance()).boxed())
+    for_all(work, |future| future.inspect(|_| task.advance()).boxed())
 }
 
 /// `None` with a note for an object that is damaged, or was deleted since it was listed.
@@ -82,7 +82,8 @@ impl Reader {
         let mut objects = BTreeMap::new();
         for folder in names::folders_of(metadata, id, chain) {
             let all = self.bucket.list(&folder).await?.into_iter();
-            objects.extend(all.filter_map(|one| Some((ObjectName::parse(&one.name)?, one))));
+            objects
+                .extend(all.filter_map(|listed| Some((ObjectName::parse(&listed.name)?, listed))));
         }
         objects.retain(|name, _| !name.is_manifest() || manifests.listed(name).is_some());
         Ok((objects, manifests))
@@ -173,8 +174,8 @@ impl Reader {
         let entries =
             remote.filter_map(|(key, sealed)| Object::in_chain(metadata, id, chain, *key, sealed));
         Ok(entries
-            .flat_map(|one| manifests.with_listed(one))
-            .filter(|one| one.end > chain.log_start())
+            .flat_map(|object| manifests.with_listed(object))
+            .filter(|object| object.end > chain.log_start())
             .collect())
     }
 }

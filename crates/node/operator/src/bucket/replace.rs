@@ -126,14 +126,16 @@ fn plan(operator: &Operator, task: &Task, url: Option<&Url>, discard: bool) -> R
         "What only the old bucket has is {}: {only}.",
         if discard { "LOST" } else { "kept" }
     ));
-    for topic in metadata.topics().filter(|_| discard) {
-        let lost: u64 = topic
-            .partitions()
-            .iter()
-            .map(|(_, chain)| chain.local_start().since(chain.log_start()))
-            .sum();
-        if lost > 0 {
-            task.note(format!("{} loses its oldest {lost} offsets.", topic.name));
+    if discard {
+        for topic in metadata.topics() {
+            let lost: u64 = topic
+                .partitions()
+                .iter()
+                .map(|(_, chain)| chain.local_start().since(chain.log_start()))
+                .sum();
+            if lost > 0 {
+                task.note(format!("{} loses its oldest {lost} offsets.", topic.name));
+            }
         }
     }
     Ok(())
@@ -157,15 +159,15 @@ async fn copy_all(
         let mut done = std::collections::BTreeSet::new();
         loop {
             let mut objects = reader.only_stored(&metadata, id, chain).await?;
-            objects.retain(|one| done.insert(one.name));
+            objects.retain(|object| done.insert(object.name));
             if objects.is_empty() {
                 break;
             }
             let turns = &turns;
-            for_all(objects, |one| {
+            for_all(objects, |object| {
                 async move {
                     let _turn = turns.acquire().await;
-                    copy(old, new, one).await
+                    copy(old, new, object).await
                 }
                 .boxed()
             })

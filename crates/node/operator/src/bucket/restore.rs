@@ -131,12 +131,15 @@ fn warn_if_open(operator: &Operator, task: &Task, source: &Security, only_plan: 
 
 /// Before the restore, so that no revoked certificate ever reads its records.
 async fn revoke(operator: &Operator, source: &Security) -> Result<(), BucketFailure> {
-    let mut changes: Vec<_> =
-        source.revoked().iter().map(|one| Ok(Change::SetRevoked(one.clone(), true))).collect();
+    let mut changes: Vec<_> = source
+        .revoked()
+        .iter()
+        .map(|revoked| Ok(Change::SetRevoked(revoked.clone(), true)))
+        .collect();
     operator.frontend.change_security(&mut changes).await;
     changes
         .into_iter()
-        .try_for_each(|one| one.map(drop).map_err(|why| BucketFailure::local(why.message)))
+        .try_for_each(|result| result.map(drop).map_err(|why| BucketFailure::local(why.message)))
 }
 
 /// The format of a restore has no place for them.
@@ -187,7 +190,8 @@ async fn source(bucket: &Bucket, named: Option<&str>) -> Result<ClusterId, Faile
     }
     let all: Vec<_> = folders.iter().map(|(folder, _)| folder.to_string()).collect();
     let found = match named {
-        Some(named) => ClusterId::parse(named).filter(|_| all.iter().any(|one| one == named)),
+        Some(named) if all.iter().any(|folder| folder == named) => ClusterId::parse(named),
+        Some(_) => None,
         None => <[ClusterId; 1]>::try_from(newest_folders(&folders)).ok().map(|[only]| only),
     };
     found.ok_or_else(|| match all[..] {

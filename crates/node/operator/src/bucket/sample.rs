@@ -33,11 +33,11 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         loop {
             sleep(FOLLOW_UP_EVERY).await;
             let all = broker.bucket.unreadable();
-            damaged.retain(|name, _| all.iter().any(|one| one.object.name == *name));
-            for one in &all {
-                // Otherwise it stays a finding.
-                if follow_up(&broker, one, &mut damaged).await.is_ok() {
-                    broker.bucket.forget_unreadable(one);
+            damaged.retain(|name, _| all.iter().any(|unreadable| unreadable.object.name == *name));
+            for unreadable in &all {
+                // An object whose follow-up fails stays a finding.
+                if follow_up(&broker, unreadable, &mut damaged).await.is_ok() {
+                    broker.bucket.forget_unreadable(unreadable);
                 }
             }
         }
@@ -49,6 +49,8 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     }
 }
 
+/// Checks the oldest object and a random one of a partition that this node leads.
+///
 /// A store that is down is reported by the uploads, which use it every minute.
 async fn sample(broker: &Broker) -> Option<()> {
     let bucket = broker.bucket.store().ok()?;
@@ -70,7 +72,8 @@ async fn sample(broker: &Broker) -> Option<()> {
     Some(())
 }
 
-/// `damaged` has the versions that were read whole in vain.
+/// Succeeds if the object is readable again, or is marked for another upload. `damaged` has the
+/// versions that were read whole and found damaged, so that none of them is downloaded twice.
 async fn follow_up(
     broker: &Broker,
     Unreadable { partition, object, why }: &Unreadable,
@@ -92,11 +95,9 @@ async fn follow_up(
     }
     let metadata = broker.metadata();
     let sealed = metadata.partition(*partition).and_then(|chain| chain.sealed().get(&id.into()));
+    let has_replicas = sealed.is_some_and(|segment| !segment.replicas.is_empty());
     match outcome {
-        Err(why)
-            if why.of_object().is_some()
-                && sealed.is_some_and(|segment| !segment.replicas.is_empty()) =>
-        {
+        Err(why) if why.of_object().is_some() && has_replicas => {
             propose(broker, BucketChange::Lost(id)).await
         }
         outcome => outcome,

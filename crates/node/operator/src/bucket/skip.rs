@@ -58,7 +58,7 @@ pub(super) async fn run(
     // Credentials may have expired since.
     check_access().await?;
     let start = chain.log_start();
-    let to = lost.iter().map(|(one, _)| one.end).max();
+    let to = lost.iter().map(|(object, _)| object.end).max();
     let to = to.ok_or_else(|| {
         Failed::new(
             Code::Refused,
@@ -67,7 +67,7 @@ pub(super) async fn run(
         )
     })?;
     let unread: u64 =
-        lost.iter().map(|(one, _)| one.end.since(one.name.segment.base.max(start))).sum();
+        lost.iter().map(|(object, _)| object.end.since(object.name.segment.base.max(start))).sum();
     task.note(format!(
         "This deletes offsets {start} to {} of {topic}/{partition}, of which {} can still be read. \
          Consumers before offset {to} go on by their auto.offset.reset: with latest they skip all \
@@ -75,8 +75,12 @@ pub(super) async fn run(
         to.plus(-1),
         to.since(start).saturating_sub(unread),
     ));
-    for (one, why) in lost {
-        task.note(format!("Offsets {} to {}: {why}.", one.name.segment.base, one.end.plus(-1)));
+    for (object, why) in lost {
+        task.note(format!(
+            "Offsets {} to {}: {why}.",
+            object.name.segment.base,
+            object.end.plus(-1)
+        ));
     }
     // Every transaction keeps its marker, because the end of the log stays.
     let sketch =

@@ -38,10 +38,11 @@ pub fn of(operator: &Operator) -> BucketStatus {
             operator.broker.bucket.view()
         } else {
             let cached = operator.node_stats.of(*node);
-            cached
-                .stats
-                .filter(|_| cached.error.is_none())
-                .and_then(|(stats, _)| stats.bucket.clone())
+            if cached.error.is_none() {
+                cached.stats.and_then(|(stats, _)| stats.bucket.clone())
+            } else {
+                None
+            }
         };
         for Exposed { topic, age_ms } in view.iter().flat_map(|view| &view.exposed) {
             let known = oldest.entry(topic.clone()).or_default();
@@ -50,6 +51,6 @@ pub fn of(operator: &Operator) -> BucketStatus {
         status.nodes.push(NodeBucket { node: *node, view });
     }
     status.exposed = oldest.into_iter().map(|(topic, age_ms)| Exposed { topic, age_ms }).collect();
-    status.exposed.sort_by_key(|one| std::cmp::Reverse(one.age_ms));
+    status.exposed.sort_by_key(|exposed| std::cmp::Reverse(exposed.age_ms));
     status
 }

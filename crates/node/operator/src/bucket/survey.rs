@@ -50,14 +50,14 @@ pub(super) async fn newest_snapshot(
         let why = format!("the bucket has cluster {folder} from {first} on, and not at {at}");
         return Err(Failed::new(Code::NotFound, why, "choose a later time"));
     }
-    all.retain(|one| at.is_none_or(|at| one.at <= at));
+    all.retain(|listed| at.is_none_or(|at| listed.at <= at));
     task.step("reading snapshots", all.len());
-    for one in all.iter().rev() {
-        let snapshot = usable(task, contents::snapshot(bucket, &one.name).await)?;
+    for listed in all.iter().rev() {
+        let snapshot = usable(task, contents::snapshot(bucket, &listed.name).await)?;
         if let Some(snapshot) =
             snapshot.filter(|snapshot| snapshot.cluster() == Some(folder) && fits(snapshot))
         {
-            return Ok(Some((Arc::new(snapshot), one.at)));
+            return Ok(Some((Arc::new(snapshot), listed.at)));
         }
         task.advance();
     }
@@ -98,8 +98,8 @@ pub(super) struct Terms {
 }
 
 impl Terms {
-    fn is_in_time(self, one: &Listed) -> bool {
-        self.at.is_none_or(|at| one.at <= at)
+    fn is_in_time(self, object: &Listed) -> bool {
+        self.at.is_none_or(|at| object.at <= at)
     }
 }
 
@@ -231,10 +231,11 @@ impl Survey {
         let bucket = self.reader.bucket.clone();
         let cluster = self.snapshot.cluster().unwrap_or_default();
         let mut snapshots = contents::snapshots(&bucket, cluster).await?;
-        snapshots
-            .retain(|one| one.name < Area::Snapshots.numbered(cluster, self.snapshot.applied()));
-        for one in snapshots.iter().rev().take(EARLIER_SNAPSHOTS_MAX) {
-            let read = contents::snapshot(&bucket, &one.name).await;
+        snapshots.retain(|earlier| {
+            earlier.name < Area::Snapshots.numbered(cluster, self.snapshot.applied())
+        });
+        for listed in snapshots.iter().rev().take(EARLIER_SNAPSHOTS_MAX) {
+            let read = contents::snapshot(&bucket, &listed.name).await;
             let Some(earlier) = usable(&self.reader.task, read)? else { continue };
             for id in &short {
                 let Some(known) = earlier.partition(*id) else { continue };
@@ -295,17 +296,17 @@ impl Survey {
         let snapshot = &*self.snapshot;
         let chain = self.chain(id);
         let (mut listed, manifests) = self.reader.partition(snapshot, id, chain).await?;
-        listed.retain(|name, one| {
+        listed.retain(|name, object| {
             // An object that the snapshot records may have been written again later. A compacted
             // segment of the snapshot has only records that the bucket had before.
             let is_compacted = name.segment.revision > 0 && chain.contains(name.segment.into());
-            self.terms.is_in_time(one)
+            self.terms.is_in_time(object)
                 || name.is_manifest()
                 || name.is_recorded_in(snapshot)
                 || is_compacted
         });
         let mut holdings = Holdings {
-            objects: listed.iter().map(|(name, one)| (*name, one.bytes)).collect(),
+            objects: listed.iter().map(|(name, object)| (*name, object.bytes)).collect(),
             manifests,
             pieces: [(id, self.pieces.get(&id).cloned().unwrap_or_default())].into(),
             ..Holdings::default()
@@ -344,7 +345,8 @@ impl Survey {
             for entry in plan.objects(&self.snapshot, self.chain(plan.id)) {
                 let listed = holdings.manifests.with_listed(entry);
                 unread.extend(
-                    listed.filter(|one| !one.name.is_manifest() && intact.insert(one.name)),
+                    listed
+                        .filter(|object| !object.name.is_manifest() && intact.insert(object.name)),
                 );
             }
             let damaged = self.reader.damaged(unread).await?;

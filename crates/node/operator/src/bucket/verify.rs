@@ -87,25 +87,30 @@ impl Check<'_> {
         let mut found = Found::default();
         let mut chosen = Vec::new();
         for (entry, object) in Object::all_in(self.metadata, id, chain) {
-            for one in manifests.with_listed(object) {
-                let is_missing = !listed.contains_key(&one.name);
-                if one.name.is_manifest() {
-                    chosen.extend(is_missing.then_some((entry, one)));
+            for candidate in manifests.with_listed(object) {
+                let is_missing = !listed.contains_key(&candidate.name);
+                if candidate.name.is_manifest() {
+                    if is_missing {
+                        chosen.push((entry, candidate));
+                    }
                     continue;
                 }
                 if is_missing || number.is_multiple_of(self.every) {
-                    chosen.push((entry, one));
-                    (found.read, found.bytes) = (found.read + 1, found.bytes + one.bytes);
+                    chosen.push((entry, candidate));
+                    found.read += 1;
+                    found.bytes += candidate.bytes;
                 } else {
                     self.reader.task.advance();
                 }
                 number += 1;
             }
         }
-        let failed =
-            self.reader.unreadable(chosen.iter().map(|(_, one)| *one).collect(), true).await?;
+        let failed = self
+            .reader
+            .unreadable(chosen.iter().map(|(_, object)| *object).collect(), true)
+            .await?;
         let mut failed: BTreeMap<_, _> =
-            failed.into_iter().map(|(one, why)| (one.name, why)).collect();
+            failed.into_iter().map(|(object, why)| (object.name, why)).collect();
         for (entry, object) in chosen {
             let Some(why) = failed.remove(&object.name) else { continue };
             self.reader.task.note(format!(
