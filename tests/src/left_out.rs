@@ -20,8 +20,8 @@ pub fn cannot_run(why: &str) -> Result<()> {
     not_reached(why)
 }
 
-/// The machine was too busy to set up what the test is about. Says so past what captures the output
-/// of a test.
+/// Reports that the machine was too busy to set up what the test is about. It writes to standard
+/// error directly, because the output of `eprintln!` is hidden for a test that passes.
 ///
 /// # Errors
 /// That cannot be written.

@@ -17,6 +17,7 @@ impl io::Write for Writer {
         let mut tail = TAIL.lock().unwrap_or_else(PoisonError::into_inner);
         tail.extend(bytes);
         if let Some(over) = tail.len().checked_sub(BYTES_MAX) {
+            // The rest of the oldest line goes too, so that the tail begins with a whole line.
             let rest_of_line =
                 tail.range(over..).position(|byte| *byte == b'\n').map_or(0, |at| at + 1);
             tail.drain(..over + rest_of_line);
@@ -30,6 +31,6 @@ impl io::Write for Writer {
 }
 
 pub(crate) fn text() -> String {
-    String::from_utf8_lossy(TAIL.lock().unwrap_or_else(PoisonError::into_inner).make_contiguous())
-        .into_owned()
+    let mut tail = TAIL.lock().unwrap_or_else(PoisonError::into_inner);
+    String::from_utf8_lossy(tail.make_contiguous()).into_owned()
 }

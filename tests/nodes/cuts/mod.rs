@@ -149,8 +149,8 @@ fn affected(plan: &Value) -> Vec<String> {
     for (list, name, fact) in
         [("transactions", "transactional_id", "outcome"), ("groups", "group", "position")]
     {
-        for one in cut[list].as_array().into_iter().flatten() {
-            named.push(format!("{} {}", one[name], one[fact]).replace('"', ""));
+        for affected in cut[list].as_array().into_iter().flatten() {
+            named.push(format!("{} {}", affected[name], affected[fact]).replace('"', ""));
         }
     }
     named.sort();

@@ -52,7 +52,8 @@ pub struct Policy {
 
 impl Policy {
     pub fn new(config: &Config) -> Self {
-        let advertised = config.client_listeners().into_iter().filter_map(|one| one.advertised());
+        let advertised =
+            config.client_listeners().into_iter().filter_map(|listener| listener.advertised());
         let advertised = advertised.map(|at| at.host);
         let own = [config.admin.host.clone(), config.raft.advertised().host];
         let hosts = own.into_iter().chain(advertised).chain(config.admin.hosts.iter().cloned());

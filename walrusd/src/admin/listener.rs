@@ -71,9 +71,10 @@ impl Encryption {
         }
         let address = stream.peer_addr().ok()?.ip().to_canonical();
         match self.acceptor.accept(stream).await {
-            Ok((stream, shown)) => {
-                Some((stream, shown.and_then(|one| Identity::of_certificate(&one, &self.rules))))
-            }
+            Ok((stream, shown)) => Some((
+                stream,
+                shown.and_then(|certificate| Identity::of_certificate(&certificate, &self.rules)),
+            )),
             Err(error) => {
                 let (logged, clock) = &*FAILED_HANDSHAKES;
                 if let Some(count) = logged.note(format!("{address} {error}"), clock.uptime()) {

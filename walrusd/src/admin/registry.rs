@@ -54,22 +54,22 @@ async fn serve(
     ConnectInfo(caller): ConnectInfo<Caller>,
     request: Request,
 ) -> Response {
-    let kind = [(header::CONTENT_TYPE, "application/vnd.schemaregistry.v1+json")];
+    let content_type = [(header::CONTENT_TYPE, "application/vnd.schemaregistry.v1+json")];
     match port.respond(&caller, request).await {
-        Ok(body) => (kind, body).into_response(),
+        Ok(body) => (content_type, body).into_response(),
         Err(why) => {
             let status =
                 StatusCode::from_u16(why.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-            let how = (why.code == Code::NotLoggedIn)
+            let challenge = (why.code == Code::NotLoggedIn)
                 .then_some([(header::WWW_AUTHENTICATE, "Basic realm=\"Walrus\"")]);
-            (status, kind, how, why.body().to_string()).into_response()
+            (status, content_type, challenge, why.body().to_string()).into_response()
         }
     }
 }
 
 impl Port {
     async fn respond(&self, caller: &Caller, request: Request) -> Result<String, Error> {
-        let with = |code: Code| {
+        let with_code = |code: Code| {
             move |why: ApiError| {
                 code.because(format_args!("{}; {}", why.message, why.hint.unwrap_or_default()))
             }
@@ -79,8 +79,8 @@ impl Port {
         self.policy
             .check_host(caller, &head.headers)
             .and(check_origin(&head.headers))
-            .map_err(with(Code::Denied))?;
-        let operator = live(&self.sources).map_err(with(Code::Unavailable))?;
+            .map_err(with_code(Code::Denied))?;
+        let operator = live(&self.sources).map_err(with_code(Code::Unavailable))?;
         let identity = self
             .identify(&operator, caller, &head.headers)
             .await
@@ -122,8 +122,9 @@ impl Port {
                 (_, shown) => shown,
             };
         // Clients of another registry keep their logins when they move to an open cluster.
-        let Some(given) = headers.get(header::AUTHORIZATION).filter(|_| logins.are_possible())
-        else {
+        let authorization =
+            if logins.are_possible() { headers.get(header::AUTHORIZATION) } else { None };
+        let Some(given) = authorization else {
             let known = certificate.or_else(|| (!logins.are_required()).then(Identity::nobody));
             return known
                 .ok_or("this port needs a login: set basic.auth.user.info to USER:PASSWORD");

@@ -106,7 +106,7 @@ fn response(code: StatusCode, state: &State) -> Response {
 }
 
 async fn metrics(Extract(sources): Extract<Sources>, headers: HeaderMap) -> Response {
-    let accept = headers.get_all(header::ACCEPT).iter().filter_map(|one| one.to_str().ok());
+    let accept = headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
     let format = Format::accepted(&accept.collect::<Vec<_>>().join(","));
     // Reads the file system's free space, so it does not run on the threads that serve clients.
     let operator = sources.operator.get().and_then(Weak::upgrade);

@@ -68,8 +68,8 @@ impl Chain {
     /// coordinators went on working.
     pub fn has_lost_records_since(&self, epoch: Epoch) -> bool {
         self.cuts().iter().any(|cut| {
-            let is_alone = matches!(cut.cause, CutCause::LossySeal | CutCause::Gap);
-            is_alone && cut.epochs.contains(&epoch)
+            let spares_coordinators = matches!(cut.cause, CutCause::LossySeal | CutCause::Gap);
+            spares_coordinators && cut.epochs.contains(&epoch)
         })
     }
 

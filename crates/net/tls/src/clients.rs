@@ -86,8 +86,10 @@ impl ProducesTickets for Handshake {
     fn decrypt(&self, ticket: &[u8]) -> Option<Vec<u8>> {
         let plain = self.tickets.decrypt(ticket)?;
         let (until, session) = plain.strip_prefix(&[self.clients as u8])?.split_first_chunk()?;
-        let until =
-            Some(u64::from_le_bytes(*until)).filter(|until| *until >= UnixTime::now().as_secs())?;
+        let until = u64::from_le_bytes(*until);
+        if until < UnixTime::now().as_secs() {
+            return None;
+        }
         self.until.store(until, Relaxed);
         Some(session.to_vec())
     }
@@ -102,8 +104,8 @@ impl ClientCertVerifier for Handshake {
         self.clients == Clients::MustShow
     }
 
-    /// A client that knows whom the node trusts shows no other certificate, and nobody learns that
-    /// its own is not accepted.
+    /// No CA is named. Otherwise a client with a certificate of another CA would show none, and
+    /// nobody would learn why it is not accepted.
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
         &[]
     }

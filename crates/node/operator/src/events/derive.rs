@@ -42,8 +42,9 @@ pub(super) fn between(
             // Only the journal has these changes.
             Difference::Security => {}
             Difference::Operation(id) => {
-                let shown =
-                    |of: &Metadata| of.operations().get(&id).map(|one| document(of, id, one));
+                let shown = |of: &Metadata| {
+                    of.operations().get(&id).map(|operation| document(of, id, operation))
+                };
                 let Some(now) = shown(new) else { continue };
                 operation(seen, shown(old).as_ref(), &now, &mut out);
             }
@@ -163,7 +164,8 @@ fn of_partition(
 fn why_pruned(was: &Chain, log_start: Offset, keep: &Keep, now: TimestampMs) -> Option<String> {
     let sealed = monitor::sealed_of(was);
     let decision = retention::judge(&sealed, None, was.log_start(), keep, now);
-    let taken = sealed.iter().zip(&decision.drop).take_while(|(one, _)| one.end <= log_start);
+    let taken =
+        sealed.iter().zip(&decision.drop).take_while(|(segment, _)| segment.end <= log_start);
     let (_, (_, why)) = taken.last()?;
     (!matches!(why, Why::BelowLogStart { .. })).then(|| why.to_string())
 }

@@ -75,7 +75,9 @@ pub async fn run(operator: Arc<Operator>) {
         let view = Arc::clone(&views.borrow_and_update());
         let seen = Seen { version: view.applied(), at_ms: operator.broker.clock.now() };
         let Some(mut events) = differences(&operator, &known, &view, seen).await else { return };
-        for event in events.iter().filter(|one| one.by.is_some() || one.severity > Severity::Info) {
+        for event in
+            events.iter().filter(|event| event.by.is_some() || event.severity > Severity::Info)
+        {
             audit(&operator, event);
             unlogged.push(event);
             log_at.get_or_insert_with(|| Instant::now() + LOG_EVERY);
@@ -149,5 +151,5 @@ fn leads(operator: &Operator, term: u64, view: &Metadata) -> Option<NodeId> {
     }
     let group = operator.broker.raft.quorum();
     let leader = group.leader()?;
-    group.members().into_iter().find(|one| one.id == leader).map(|one| one.peer.node)
+    group.members().into_iter().find(|member| member.id == leader).map(|member| member.peer.node)
 }

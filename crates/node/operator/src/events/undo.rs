@@ -1,4 +1,4 @@
-//! The command that takes back an entry of the journal. Pure.
+//! The command that takes back an entry of the journal.
 //!
 //! The journal has text. Where that is cut or can be read in two ways, there is no command.
 
@@ -47,18 +47,21 @@ pub(super) fn command(Value { of, name, key, old, new }: &Value) -> Option<Strin
     edit.commands().pop()
 }
 
-/// From `user=alice,client-id=app`.
+/// Parses a text like `user=alice,client-id=app`.
 fn entity(text: &str) -> Option<QuotaEntity> {
     let mut entity = QuotaEntity::default();
     let (kind, mut name) = text.split_once('=')?;
-    if let Some((user, id)) = name.split_once(",client-id=").filter(|_| kind == "user") {
-        (name, entity.client_id) = (user, Some(id.to_owned()));
+    if kind == "user"
+        && let Some((user, id)) = name.split_once(",client-id=")
+    {
+        name = user;
+        entity.client_id = Some(id.to_owned());
     }
     *entity.part_mut(kind)? = Some(name.to_owned());
     Some(entity)
 }
 
-/// From `ACL "allow User:alice to read topic orders* from 10.0.0.1"`.
+/// Parses a key like `ACL "allow User:alice to read topic orders* from 10.0.0.1"`.
 fn rule(principal: &str, key: &str) -> Option<Rule> {
     let (permission, rest) = key.strip_prefix("ACL \"")?.strip_suffix('"')?.split_once(' ')?;
     let words: Vec<&str> = rest.strip_prefix(principal)?.split(' ').collect();

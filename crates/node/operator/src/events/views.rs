@@ -29,9 +29,11 @@ impl Views {
     /// The newest remembered version that is not greater than `version`. `None` if `version` is
     /// older than all of them, or greater than `now`.
     pub fn not_after(&self, version: u64, now: &Metadata) -> Option<Arc<Metadata>> {
+        if version > now.applied() {
+            return None;
+        }
         let kept = self.0.lock();
-        let mut known = kept.views.iter().rev().filter(|_| version <= now.applied());
-        known.find(|view| view.applied() <= version).cloned()
+        kept.views.iter().rev().find(|view| view.applied() <= version).cloned()
     }
 
     /// Remembers a version that was sent to a client.

@@ -41,6 +41,7 @@ impl Survey {
             let Some(topic) = metadata.topic(partition.topic) else { continue };
             let assigned = metadata.assigned(chain);
             let wish = Wish { target: topic.replicas_target.into(), assigned: &assigned };
+            // A judgement that depends on an assignment holds only for this partition.
             let mut judged_here = BTreeMap::new();
             let judged = if assigned.is_empty() { &mut judged } else { &mut judged_here };
             for (key, sealed) in
@@ -60,10 +61,11 @@ impl Survey {
                 if let Some(urgency) = *urgency
                     && !paused.contains(&id)
                 {
-                    let equal =
-                        by_urgency.entry((urgency, !topic.name.starts_with("__"))).or_default();
-                    if equal.len() < BACKLOG_MAX {
-                        equal.push(id);
+                    // Among equally urgent segments, those of internal topics sort first.
+                    let is_user_topic = !topic.name.starts_with("__");
+                    let equally_urgent = by_urgency.entry((urgency, is_user_topic)).or_default();
+                    if equally_urgent.len() < BACKLOG_MAX {
+                        equally_urgent.push(id);
                     }
                 } else if let Some(node) = *tight
                     && !paused.contains(&id)

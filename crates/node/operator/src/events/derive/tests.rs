@@ -77,7 +77,7 @@ fn events_between(old: &Metadata, new: &Metadata) -> Vec<Event> {
 }
 
 fn words(events: &[Event]) -> Vec<String> {
-    events.iter().map(|one| format!("{}: {}", one.subject, one.message)).collect()
+    events.iter().map(|event| format!("{}: {}", event.subject, event.message)).collect()
 }
 
 #[test]
@@ -144,7 +144,7 @@ fn a_first_view_tells_when_the_newest_segments_were_opened_and_who_is_fenced() {
     let fence = Fence { node: NodeId(3), broker_epoch: BrokerEpoch(1), at: TimestampMs(77) };
     apply(&mut metadata, &Command::Fence(fence));
     let events = past(&metadata, TimestampMs(9_999));
-    let found: Vec<_> = events.iter().map(|one| (one.id.as_str(), one.at_ms.0)).collect();
+    let found: Vec<_> = events.iter().map(|event| (event.id.as_str(), event.at_ms.0)).collect();
     let id = TopicId(uuid(1));
     let expected = [(format!("lease/{id}/0/1"), 0), ("node/n3/fenced/1".to_owned(), 77)];
     let newest = (format!("lease/{id}/1/4"), 300);
@@ -207,7 +207,7 @@ fn who_goes_on_at_a_node_that_took_other_batches_is_spared_nothing() {
             (events, looks)
         };
         let (truth, _) = node(1);
-        let (one, looks) = node(4);
+        let (of_first_node, looks) = node(4);
         let (other, _) = node(4);
         let numbered = |event: &&Event| {
             // A change that is undone within one batch has no event, like two restarts of a node.
@@ -217,7 +217,7 @@ fn who_goes_on_at_a_node_that_took_other_batches_is_spared_nothing() {
             truth.iter().filter(numbered).map(|event| event.id.as_str()).collect();
         assert!(all.len() > 10, "seed {seed}");
         for after in looks {
-            let first = one.iter().filter(|event| event.version <= after);
+            let first = of_first_node.iter().filter(|event| event.version <= after);
             let then = other.iter().filter(|event| event.version > after);
             let received: BTreeSet<&str> =
                 first.chain(then).filter(numbered).map(|event| event.id.as_str()).collect();
