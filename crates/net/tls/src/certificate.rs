@@ -51,9 +51,9 @@ impl Certificate {
         let certificate = x509_cert::Certificate::from_der(der).ok()?;
         let body = &certificate.tbs_certificate;
         let attributes = body.subject.0.iter().flat_map(|part| part.0.iter());
-        let organisations = attributes.filter(|one| one.oid == ORGANISATION);
+        let organisations = attributes.filter(|attribute| attribute.oid == ORGANISATION);
         let organisations = organisations
-            .filter_map(|one| String::from_utf8(one.value.value().to_vec()).ok())
+            .filter_map(|attribute| String::from_utf8(attribute.value.value().to_vec()).ok())
             .collect();
         let names = body.get::<SubjectAltName>().ok().flatten();
         let names = names.into_iter().flat_map(|(_critical, names)| names.0);
@@ -92,7 +92,7 @@ impl Certificate {
 pub fn serial_number(given: &str) -> Option<String> {
     let given = given.trim().to_uppercase().replace(':', "");
     let digits = given.trim_start_matches("SERIAL=").trim_start_matches("0X");
-    let is_number = !digits.is_empty() && digits.bytes().all(|one| one.is_ascii_hexdigit());
+    let is_number = !digits.is_empty() && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
     let digits = digits.trim_start_matches('0');
     let zeros = if digits.is_empty() { 2 } else { digits.len() % 2 };
     is_number.then(|| "0".repeat(zeros) + digits)

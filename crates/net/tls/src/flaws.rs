@@ -51,8 +51,9 @@ pub(crate) fn path(chain: &[CertificateDer<'_>], trust: &Trust) -> Vec<Certifica
     let mut path = facts(chain);
     let mut rest = [path.split_off(1), trust.authorities.clone()].concat();
     while let Some(last) = path.last().filter(|last| last.issuer != last.subject)
-        && let Some(next) =
-            rest.extract_if(.., |one| one.subject == last.issuer).max_by_key(|one| one.valid.1)
+        && let Some(next) = rest
+            .extract_if(.., |issuer| issuer.subject == last.issuer)
+            .max_by_key(|issuer| issuer.valid.1)
     {
         path.push(next);
     }
@@ -74,7 +75,7 @@ pub(crate) fn of(
     });
     let as_client = if connects { trust.check(chain, now) } else { trust.check_revoked(&path) };
     // The library does not look at the dates of a CA, but OpenSSL does.
-    let ends = path.iter().map(|one| UnixTime::since_unix_epoch(one.valid.1));
+    let ends = path.iter().map(|certificate| UnixTime::since_unix_epoch(certificate.valid.1));
     let expired = ends
         .filter(|end| *end < now)
         .map(|not_after| Invalid::ExpiredContext { time: now, not_after }.into());

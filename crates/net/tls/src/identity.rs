@@ -54,7 +54,7 @@ fn has_subject(der: &CertificateDer<'_>, subject: &str) -> bool {
 
 fn mismatch(files: &Files, chain: &Chain) -> TlsError {
     let (why, next) =
-        match chain.iter().find_map(|one| ParsedCertificate::try_from(one).err()).map(Failure) {
+        match chain.iter().find_map(|der| ParsedCertificate::try_from(der).err()).map(Failure) {
             Some(why) => (format!("cannot be used: {}", why.cause()), why.next()),
             None => (
                 format!("has no certificate for the key in {}", files.key.display()),
@@ -103,7 +103,7 @@ fn key_store(
             "use the key store, not the trust store",
         )
     })?;
-    let chain = entry.certs().iter().map(|one| one.as_der().to_vec().into());
+    let chain = entry.certs().iter().map(|certificate| certificate.as_der().to_vec().into());
     Ok((chain.collect(), PrivateKeyDer::Pkcs8(entry.key().as_der().to_vec().into())))
 }
 
@@ -142,7 +142,7 @@ impl Certificate {
         } else {
             files::certificates(path, &files::read(path)?)?
         };
-        let all: Option<Vec<_>> = chain.iter().map(|one| Self::read(one)).collect();
+        let all: Option<Vec<_>> = chain.iter().map(|der| Self::read(der)).collect();
         all.ok_or_else(|| TlsError::NoCertificate { path: path.into() })
     }
 }

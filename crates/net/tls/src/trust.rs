@@ -68,10 +68,10 @@ impl Trust {
 
     /// Serial numbers are unique only within a CA, so those of the cluster never hit an intermediate.
     pub(crate) fn check_revoked(&self, chain: &[Certificate]) -> Result<(), Error> {
-        let is_listed = |one: &Certificate| {
-            self.lists
-                .iter()
-                .any(|(ca, serials)| *ca == one.issuer && serials.contains(&one.serial))
+        let is_listed = |certificate: &Certificate| {
+            self.lists.iter().any(|(ca, serials)| {
+                *ca == certificate.issuer && serials.contains(&certificate.serial)
+            })
         };
         let is_revoked = chain.iter().any(is_listed)
             || chain.first().is_some_and(|own| self.revoked.read().contains(&own.serial));
@@ -80,19 +80,20 @@ impl Trust {
 
     /// Whether a chain that was refused is meant for other services.
     pub(crate) fn is_foreign(&self, chain: &[CertificateDer<'_>], why: &Error) -> bool {
-        let is_ours =
-            |one: &Certificate| self.authorities.iter().any(|ca| ca.subject == one.issuer);
+        let is_ours = |certificate: &Certificate| {
+            self.authorities.iter().any(|ca| ca.subject == certificate.issuer)
+        };
         Failure(why.clone()).is_unknown_ca() || !facts(chain).iter().any(is_ours)
     }
 }
 
 pub(crate) fn facts(chain: &[CertificateDer<'_>]) -> Vec<Certificate> {
-    chain.iter().filter_map(|one| Certificate::read(one)).collect()
+    chain.iter().filter_map(|der| Certificate::read(der)).collect()
 }
 
 /// The second in which the next certificate of a chain ends.
 pub(crate) fn next_end(chain: &[CertificateDer<'_>], now: UnixTime) -> u64 {
-    let ends = facts(chain).into_iter().map(|one| one.valid.1.as_secs());
+    let ends = facts(chain).into_iter().map(|certificate| certificate.valid.1.as_secs());
     ends.filter(|end| *end >= now.as_secs()).min().unwrap_or(0)
 }
 
@@ -100,10 +101,10 @@ pub(crate) fn next_end(chain: &[CertificateDer<'_>], now: UnixTime) -> u64 {
 fn lists_in(file: &[u8]) -> Option<Vec<(String, BTreeSet<String>)>> {
     let read = |der: &[u8]| {
         let ([], list) = x509_parser::parse_x509_crl(der).ok()? else { return None };
-        let serials = list.iter_revoked_certificates().map(|one| serial_of(one.raw_serial()));
+        let serials = list.iter_revoked_certificates().map(|entry| serial_of(entry.raw_serial()));
         Some((whole_name(&Name::from_der(list.issuer().as_raw()).ok()?), serials.collect()))
     };
-    let in_pem = CertificateRevocationListDer::pem_slice_iter(file).map(|one| read(&one.ok()?));
+    let in_pem = CertificateRevocationListDer::pem_slice_iter(file).map(|der| read(&der.ok()?));
     let in_pem: Vec<_> = in_pem.collect::<Option<_>>()?;
     Some(if in_pem.is_empty() { vec![read(file)?] } else { in_pem })
 }

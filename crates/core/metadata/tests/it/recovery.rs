@@ -20,7 +20,7 @@ fn cluster() -> Metadata {
 
 fn segments(metadata: &Metadata) -> Vec<SegmentId> {
     let chain = metadata.partition(partition(0)).unwrap().chain();
-    chain.map(|link| link.key().of(partition(0))).collect()
+    chain.map(|segment| segment.key().of(partition(0))).collect()
 }
 
 /// For nodes 1, 2 and so on, the end of their copy of each segment; 0 for none.

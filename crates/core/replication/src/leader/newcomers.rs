@@ -20,9 +20,12 @@ pub(super) struct Newcomers(BTreeMap<ProducerId, (ProducerEpoch, Sequence)>);
 impl PartitionLeader {
     pub(super) fn check_first_batch(&mut self, batch: &BatchHeader) -> Result<(), AppendRefusal> {
         let id = batch.producer_id;
-        let this = (batch.producer_epoch, batch.base_sequence);
+        let attempt = (batch.producer_epoch, batch.base_sequence);
         let refused = &mut self.newcomers.0;
-        if !id.is_some() || this.1.0 <= 0 || self.producers.remembered(id).next().is_some() {
+        if !id.is_some()
+            || batch.base_sequence.0 <= 0
+            || self.producers.remembered(id).next().is_some()
+        {
             refused.remove(&id);
             return Ok(());
         }
@@ -30,6 +33,7 @@ impl PartitionLeader {
             // Those who still wait are refused once more.
             refused.clear();
         }
-        if refused.insert(id, this) == Some(this) { Ok(()) } else { Err(AppendRefusal::NotFirst) }
+        let is_retry = refused.insert(id, attempt) == Some(attempt);
+        if is_retry { Ok(()) } else { Err(AppendRefusal::NotFirst) }
     }
 }

@@ -23,7 +23,8 @@ pub struct Copied {
 }
 
 impl Copied {
-    /// From the name and the value of each config at the source, and whether the topic itself sets it.
+    /// Chooses the configs of a mirror. `theirs` has the name and the value of each config at the
+    /// source, and whether the topic itself sets it.
     pub fn of<'a>(theirs: impl Iterator<Item = (&'a str, &'a str, bool)>) -> Self {
         let mut copied = Self::default();
         let defaults = TopicConfig::defaults(&crate::Config::default());

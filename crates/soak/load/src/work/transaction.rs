@@ -119,29 +119,31 @@ impl Transactor {
     }
 }
 
-/// How the transactions end, in even intervals, so that a short time has each kind. Pure.
+/// How the transactions end, in even intervals, so that a short time has each kind.
 #[derive(Debug)]
 struct Turns {
     plan: Transactions,
-    /// Millionths of an abort and of a death that are due.
-    due: (u64, u64),
+    /// The millionths of an abort that are due.
+    aborts_due: u64,
+    /// The millionths of a death that are due.
+    deaths_due: u64,
     deaths: u64,
 }
 
 impl Turns {
     const fn new(plan: Transactions) -> Self {
-        Self { plan, due: (0, 0), deaths: 0 }
+        Self { plan, aborts_due: 0, deaths_due: 0, deaths: 0 }
     }
 
     const fn next(&mut self) -> Ended {
-        self.due.0 += self.plan.aborts_per_million;
-        self.due.1 += self.plan.deaths_per_million;
-        if self.due.1 >= MILLION {
-            self.due.1 -= MILLION;
+        self.aborts_due += self.plan.aborts_per_million;
+        self.deaths_due += self.plan.deaths_per_million;
+        if self.deaths_due >= MILLION {
+            self.deaths_due -= MILLION;
             self.deaths += 1;
             Ended::Dead
-        } else if self.due.0 >= MILLION {
-            self.due.0 -= MILLION;
+        } else if self.aborts_due >= MILLION {
+            self.aborts_due -= MILLION;
             Ended::Aborted
         } else {
             Ended::Committed

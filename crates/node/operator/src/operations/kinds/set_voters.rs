@@ -56,10 +56,9 @@ impl Planner for Request {
         let mut judged = planned(work, 1, effect.to_owned());
         let is_needed =
             |rack: &&&str| 2 * racks.iter().filter(|other| other == rack).count() >= ids.len();
-        let needed = racks.iter().find(is_needed);
-        judged
-            .warnings
-            .extend(needed.map(|rack| format!("the loss of rack {rack} stops the cluster")));
+        if let Some(rack) = racks.iter().find(is_needed) {
+            judged.warnings.push(format!("the loss of rack {rack} stops the cluster"));
+        }
         Ok(judged)
     }
 }

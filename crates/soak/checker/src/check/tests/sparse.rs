@@ -60,7 +60,7 @@ pub(super) fn sparse(tombstone_ms: Option<u64>, words: &str) -> Vec<Entry> {
 fn check(tombstone_ms: Option<u64>, log: &str, cases: &[(&str, &[Kind])]) {
     for (words, expected) in cases {
         let verdict = judged(&sparse(tombstone_ms, &format!("{log}, {words}")), &limits());
-        let found: Vec<Kind> = verdict.anomalies.iter().map(|one| one.kind).collect();
+        let found: Vec<Kind> = verdict.anomalies.iter().map(|anomaly| anomaly.kind).collect();
         assert_eq!(found, *expected, "{words}\n{verdict:#?}");
     }
 }
