@@ -22,7 +22,7 @@ use crate::Operator;
 
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
-/// What it would cut to give up the failed disks of this node.
+/// The cuts that follow if the failed disks of this node are given up.
 pub(crate) async fn planned(operator: &Arc<Operator>) -> Vec<PlannedCut> {
     let metadata = operator.broker.metadata();
     let mut sketches: Vec<Sketch> = Vec::new();
@@ -57,16 +57,7 @@ pub(crate) async fn run(operator: Arc<Operator>) {
     let work = async {
         loop {
             sleep(LOOK_EVERY).await;
-            let mut by_partition: BTreeMap<TopicPartition, BTreeSet<SegmentKey>> = BTreeMap::new();
-            for segment in lost_segments(&operator, Loss::GivenUp) {
-                by_partition.entry(segment.partition).or_default().insert(segment.into());
-            }
-            for (partition, keys) in by_partition {
-                // Health shows these records as lost for as long as this fails.
-                if let Err(why) = cut(&operator, partition, &keys).await {
-                    debug!(%partition, %why, "cannot give up the segments of a lost disk now; will retry");
-                }
-            }
+            cut_all(&operator).await;
         }
     };
     tokio::select! {
@@ -75,6 +66,20 @@ pub(crate) async fn run(operator: Arc<Operator>) {
     }
 }
 
+async fn cut_all(operator: &Arc<Operator>) {
+    let mut by_partition: BTreeMap<TopicPartition, BTreeSet<SegmentKey>> = BTreeMap::new();
+    for segment in lost_segments(operator, Loss::GivenUp) {
+        by_partition.entry(segment.partition).or_default().insert(segment.into());
+    }
+    for (partition, keys) in by_partition {
+        // Health shows these records as lost for as long as this fails.
+        if let Err(why) = cut(operator, partition, &keys).await {
+            debug!(%partition, %why, "cannot give up the segments of a lost disk now; will retry");
+        }
+    }
+}
+
+/// Gives up the segments `keys` of one partition.
 async fn cut(
     operator: &Arc<Operator>,
     id: TopicPartition,
@@ -107,7 +112,8 @@ async fn cut(
             }
         }
     }
-    // Now, and not with the first client, so that no group or transaction misses the cut.
+    // Loading the partition seals its open segment. That must not wait for the first client, or a
+    // group or a transaction could miss the cut.
     if keys.contains(&chain.open().key) {
         broker
             .partition(&topic, id.partition.0)

@@ -24,7 +24,7 @@ use super::{
 use crate::Operator;
 
 /// How long a node may take to look at the segments of a partition.
-const LOOK_MAX: Duration = Duration::from_secs(5);
+const REMAINS_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// What can be given up in a partition.
 #[derive(Debug)]
@@ -43,7 +43,7 @@ struct Answer {
 
 /// The start of a segment that one node has. The order of the fields decides which one is kept.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Start {
+struct Remnant {
     end: Offset,
     is_member: bool,
     leads: bool,
@@ -74,8 +74,8 @@ pub(crate) async fn find(
         give_up: GiveUp { partition: id, asked, segments: Vec::new() },
         sketches: Vec::new(),
     };
-    for (at, key) in keys.into_iter().enumerate() {
-        let Some(mut segment) = longest_start(chain, key, &answers, at)? else { continue };
+    for (index, key) in keys.into_iter().enumerate() {
+        let Some(mut segment) = lost_segment(chain, key, &answers, index)? else { continue };
         let Gap { from, to, .. } = segment.gap;
         let follows_gap =
             lost.give_up.segments.last().is_some_and(|before| before.gap.to == key.base);
@@ -92,8 +92,8 @@ pub(crate) async fn find(
     Ok(lost)
 }
 
-/// Asks all running nodes, because one that is no member may have the start of a segment, from
-/// a copy that did not end.
+/// Asks all running nodes, because a node that is not a replica may have the start of a segment
+/// from an unfinished copy.
 async fn ask_all(
     operator: &Arc<Operator>,
     metadata: &Metadata,
@@ -104,7 +104,7 @@ async fn ask_all(
     let running: Vec<_> = metadata.nodes().iter().filter(|(_, node)| node.state.serves()).collect();
     let asked: Vec<_> = running
         .iter()
-        .map(|(node, _)| questions::ask(operator, **node, request.clone(), LOOK_MAX))
+        .map(|(node, _)| questions::ask(operator, **node, request.clone(), REMAINS_WAIT_MAX))
         .collect();
     let mut answers = Vec::new();
     for ((node, known), remains) in running.iter().zip(join_all(asked).await) {
@@ -121,21 +121,21 @@ async fn ask_all(
     Ok(answers)
 }
 
-/// The segment with a gap after the most that a node has; `None` if it is not lost. `at` is its
-/// place in each answer.
-fn longest_start(
+/// The segment with a gap after the most that a node has; `None` if it is not lost. `index` is its
+/// position in each answer.
+fn lost_segment(
     chain: &Chain,
     key: SegmentKey,
     answers: &[Answer],
-    at: usize,
+    index: usize,
 ) -> Result<Option<LostSegment>, ApiError> {
     let Some(sealed) = chain.sealed().get(&key) else { return Ok(None) };
-    let mut starts = Vec::new();
+    let mut remnants = Vec::new();
     let mut obstacle = None;
     for answer in answers {
         let node = answer.replica.node;
         let is_member = chain.is_member(key, answer.replica);
-        match answer.remains.get(at) {
+        match answer.remains.get(index) {
             Some(Remains::Start { end, .. }) if *end >= sealed.end => return Ok(None),
             // This member is about to fill the gap that the segment has.
             Some(Remains::Start { end, .. })
@@ -145,7 +145,7 @@ fn longest_start(
             }
             Some(Remains::Start { end, bytes }) => {
                 let leads = node == chain.open().leader.node;
-                starts.push(Start {
+                remnants.push(Remnant {
                     end: *end,
                     is_member,
                     leads,
@@ -169,7 +169,7 @@ fn longest_start(
     if let Some(obstacle) = obstacle {
         return Err(obstacle);
     }
-    let Some(best) = starts.into_iter().max() else { return Ok(None) };
+    let Some(best) = remnants.into_iter().max() else { return Ok(None) };
     let gap = Gap { from: best.end, to: sealed.end, markers: Vec::new() };
     Ok(Some(LostSegment { key, keeper: best.replica, kept_bytes: best.bytes, gap }))
 }
@@ -192,7 +192,8 @@ async fn markers(
     let metadata = operator.broker.metadata();
     let mut markers = Vec::new();
     for transaction in open {
-        let ending = match verdicts.of(&metadata, id, transaction).1 {
+        let (_, verdict) = verdicts.of(&metadata, id, transaction);
+        let ending = match verdict {
             Verdict::Decided(ending) => ending,
             Verdict::Unknown => Ending::Abort,
             Verdict::Ongoing => continue,

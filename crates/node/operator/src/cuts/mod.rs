@@ -35,7 +35,7 @@ use self::{
 };
 use crate::Operator;
 
-/// The cuts of one plan whose effects are looked up. A plan has to be made within seconds.
+/// The most cuts of one plan whose effects are looked up, because a plan may take only seconds.
 pub(crate) const DESCRIBED_MAX: usize = 1_000;
 
 /// A cut that is planned, as its partition sees it.
@@ -104,8 +104,8 @@ impl Sketch {
         cut
     }
 
-    /// The same for a log that is put together from copies, where no coordinator knows an outcome.
-    /// `None` if the cut affects nobody.
+    /// The document for a log that is put together from copies, where no coordinator knows an
+    /// outcome. `None` if the cut affects nobody.
     pub fn planned_alone(&self, readers: &Readers) -> Option<PlannedCut> {
         let cut = self.planned(|_| (None, Verdict::Unknown), readers, Listed::Beyond);
         cut.affects_somebody().then_some(cut)
@@ -170,7 +170,7 @@ pub(crate) async fn describe(operator: &Arc<Operator>, sketches: &[Sketch]) -> V
     cuts
 }
 
-/// The same with readers that are known.
+/// Like [`describe`], for a caller that has the positions of the readers already.
 pub(crate) async fn describe_for(
     operator: &Operator,
     sketches: &[Sketch],
@@ -211,8 +211,12 @@ async fn verdicts(operator: &Operator, sketches: &[Sketch]) -> Result<Verdicts, 
 
 /// Adds the unfinished transactions of which the partition has no record before the cut.
 fn add_ongoing(cut: &mut PlannedCut, metadata: &Metadata, id: TopicPartition, verdicts: &Verdicts) {
-    let with_gap = cut.to.and_then(|_| metadata.partition(id)?.segment_at(cut.from));
-    let gap_epoch = with_gap.map(|segment| segment.key().epoch);
+    let gap_epoch = match metadata.partition(id) {
+        Some(chain) if cut.to.is_some() => {
+            chain.segment_at(cut.from).map(|segment| segment.key().epoch)
+        }
+        _ => None,
+    };
     for ongoing in verdicts.ongoing.iter().filter(|ongoing| ongoing.partition == id) {
         let outcome = outcome(ongoing.verdict);
         let is_listed = |listed: &CutTransaction| {

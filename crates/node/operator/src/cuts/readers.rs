@@ -14,7 +14,7 @@ use walrus_types::{NodeId, PartitionIndex};
 use super::questions::{self, Read};
 use crate::Operator;
 
-/// Every cut of a plan repeats these sentences.
+/// The most sentences about missing groups, because every cut of a plan repeats them.
 const UNCHECKED_MAX: usize = 3;
 
 /// The positions that were found.
@@ -46,7 +46,7 @@ impl Readers {
         found.map_or(&[], Vec::as_slice)
     }
 
-    /// For a topic that is brought back under another name.
+    /// Moves the positions of a topic that is brought back under another name.
     pub(crate) fn rename(&mut self, old: &str, new: &str) {
         if let Some(of_topic) = self.by_topic.remove(old) {
             self.by_topic.insert(new.to_owned(), of_topic);

@@ -14,7 +14,7 @@ use crate::Operator;
 /// Partitions whose open transactions are looked up at the same time.
 const AT_ONCE: usize = 16;
 
-/// Empty unless `work` is an unsafe seal.
+/// The cuts that `work` would make. There are none unless it is an unsafe seal.
 pub(crate) async fn sketches(
     operator: &Arc<Operator>,
     metadata: &Metadata,

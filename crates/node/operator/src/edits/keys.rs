@@ -11,9 +11,9 @@ use walrus_wire::records::Records;
 
 use crate::{Operator, unavailable::Unavailable};
 
-/// Partitions that one node reads, from their first record on.
+/// The most partitions that one node reads, each from its first record on.
 const PARTITIONS_MAX: usize = 8;
-/// Reads of one partition. Each ends with its segment.
+/// The most reads of one partition. A read does not go beyond its segment.
 const READS_MAX: usize = 4;
 const READ_BYTES_MAX: usize = 256 << 10;
 const INFLATED_BYTES_MAX: usize = 32 << 20;
@@ -28,10 +28,11 @@ pub(crate) struct Sample {
     pub without_key: u64,
 }
 
+/// Reads the first records of some partitions of the topic that this node leads.
 pub(crate) async fn here(operator: &Operator, topic: TopicId) -> Result<Sample, Unavailable> {
     let broker = &operator.broker;
     let mut sample = Sample::default();
-    let whose: HeldFor = Arc::new("a plan");
+    let held_for: HeldFor = Arc::new("a plan");
     let view = broker
         .topic_by_id(topic)
         .ok_or_else(|| Unavailable::because("it does not know the topic"))?;
@@ -45,7 +46,7 @@ pub(crate) async fn here(operator: &Operator, topic: TopicId) -> Result<Sample, 
         let partition = broker.leased(&view, index).await.map_err(Unavailable::because)?;
         let mut from = Offset(0);
         for _ in 0..READS_MAX {
-            let read = read_committed(broker, &partition, from, READ_BYTES_MAX, &whose).await;
+            let read = read_committed(broker, &partition, from, READ_BYTES_MAX, &held_for).await;
             let Some((first, chunk)) = read.map_err(Unavailable::because)? else { break };
             from = chunk.next;
             sample = spawn_blocking(move || counted(sample, first, &chunk))
@@ -56,6 +57,7 @@ pub(crate) async fn here(operator: &Operator, topic: TopicId) -> Result<Sample, 
     Ok(sample)
 }
 
+/// Adds the records of `chunk` to `sample`. Its first batch may begin before the offset `first`.
 fn counted(mut sample: Sample, first: Offset, chunk: &Chunk) -> Result<Sample, Unavailable> {
     for batch in chunk.bytes.iter().flat_map(|bytes| batches(bytes)) {
         let (header, bytes) = batch.map_err(Unavailable::because)?;

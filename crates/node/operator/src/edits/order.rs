@@ -68,7 +68,7 @@ pub(super) fn ordered(config: &Config, overrides: &Overrides, edits: Vec<Edit>) 
         };
         staged.push((stage, edit));
     }
-    staged.sort_by(|one, other| one.0.cmp(&other.0));
+    staged.sort_by(|left, right| left.0.cmp(&right.0));
     staged.into_iter().map(|(_, edit)| edit).collect()
 }
 
@@ -106,7 +106,7 @@ mod tests {
             let setting = Edit::Settings { node: None, values };
             let topic = Edit::TopicConfigs { topic: "a".into(), values: Values::new() };
             let all = ordered(&Config::default(), &overrides, vec![topic.clone(), setting.clone()]);
-            let at = |edit| all.iter().position(|one| one == edit).unwrap();
+            let at = |edit| all.iter().position(|staged| staged == edit).unwrap();
             assert_eq!(at(&setting) < at(&topic), is_first, "{value:?}");
         }
     }
