@@ -69,12 +69,17 @@ impl Certificates {
 
     /// Days until the first certificate of both chains expires.
     pub fn days_left(&self) -> u64 {
-        self.both().iter().flat_map(|one| one.path()).map(|one| days_left(&one)).min().unwrap_or(0)
+        self.both()
+            .iter()
+            .flat_map(|identity| identity.path())
+            .map(|certificate| days_left(&certificate))
+            .min()
+            .unwrap_or(0)
     }
 
     /// Whether this node shows the certificate with this serial number.
     pub fn shows(&self, serial: &str) -> bool {
-        self.both().iter().any(|one| one.path()[0].serial == serial)
+        self.both().iter().any(|identity| identity.path()[0].serial == serial)
     }
 
     /// Why files that have changed cannot be used. The earlier certificates are still in use.
@@ -85,10 +90,11 @@ impl Certificates {
     /// Why others refuse a certificate that is in use. Which CAs and names clients accept, the node
     /// cannot know.
     pub(crate) fn refusal(&self) -> Option<String> {
-        let of_server = self.server.flaws(&[]).into_iter().find(|one| one.kind != FlawKind::Chain);
+        let of_server =
+            self.server.flaws(&[]).into_iter().find(|flaw| flaw.kind != FlawKind::Chain);
         let peers = self.peers.acceptor();
-        let of_peers = || peers.flaws(&peer_names()).first().map(|one| named(peers, one));
-        of_server.map(|one| named(&self.server, &one)).or_else(of_peers)
+        let of_peers = || peers.flaws(&peer_names()).first().map(|flaw| named(peers, flaw));
+        of_server.map(|flaw| named(&self.server, &flaw)).or_else(of_peers)
     }
 
     /// Applies the revocations of this broker's cluster now; the result goes on until it stops.
@@ -112,8 +118,8 @@ impl Certificates {
 
     fn revoke(&self, security: &Security) {
         let serials = security.revoked_serials().map(str::to_owned).collect();
-        for one in self.both() {
-            one.set_revoked(&serials);
+        for identity in self.both() {
+            identity.set_revoked(&serials);
         }
     }
 
@@ -174,14 +180,17 @@ impl Certificates {
     }
 
     fn warn(&self) {
-        for (one, hosts) in self.both().into_iter().zip([&self.shared.hosts[..], &peer_names()]) {
-            for flaw in one.flaws(hosts) {
-                warn!("others may refuse this node: {}", named(one, &flaw));
+        for (identity, hosts) in
+            self.both().into_iter().zip([&self.shared.hosts[..], &peer_names()])
+        {
+            for flaw in identity.flaws(hosts) {
+                warn!("others may refuse this node: {}", named(identity, &flaw));
             }
-            for ends in one.path().iter().filter(|certificate| days_left(certificate) <= WARN_DAYS)
+            for ends in
+                identity.path().iter().filter(|certificate| days_left(certificate) <= WARN_DAYS)
             {
                 warn!(
-                    days = days_left(ends), subject = ends.subject, chain_of = %one.files().certificate.display(),
+                    days = days_left(ends), subject = ends.subject, chain_of = %identity.files().certificate.display(),
                     "a certificate of this node expires soon; next: walrusctl tls rotate, or replace \
                      the files in --tls-dir; no restart is needed"
                 );
@@ -204,8 +213,8 @@ fn named(of: &Acceptor, flaw: &Flaw) -> String {
 
 /// Refuses a flaw that the certificate in use does not have, unless that one has expired.
 fn check_no_worse(old: &Acceptor, new: &Acceptor, hosts: &[String]) -> Result<(), String> {
-    let known: Vec<_> = old.flaws(hosts).into_iter().map(|one| one.kind).collect();
-    match new.flaws(hosts).iter().find(|one| !known.contains(&one.kind)) {
+    let known: Vec<_> = old.flaws(hosts).into_iter().map(|flaw| flaw.kind).collect();
+    match new.flaws(hosts).iter().find(|flaw| !known.contains(&flaw.kind)) {
         Some(flaw) if !known.contains(&FlawKind::Dates) => Err(named(new, flaw)),
         _ => Ok(()),
     }
@@ -231,8 +240,8 @@ async fn check_others_accept(broker: &Broker, new: &PeerTls) -> Result<(), Strin
 
 fn hosts(config: &Config) -> Vec<String> {
     let listeners = config.client_listeners().into_iter();
-    let encrypted = listeners.filter(|one| config.security_of(one).0 != Tls::Off);
-    let advertised = encrypted.filter_map(|one| one.advertised());
+    let encrypted = listeners.filter(|listener| config.security_of(listener).0 != Tls::Off);
+    let advertised = encrypted.filter_map(|listener| listener.advertised());
     let operators = Some(config.admin.listen()).filter(|at| !at.host.is_wildcard());
     advertised.chain(operators).map(|at| at.host.as_str().to_owned()).collect()
 }

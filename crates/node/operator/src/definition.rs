@@ -44,7 +44,7 @@ pub fn of(metadata: &Metadata) -> Definition {
                 .collect(),
         })
         .collect();
-    quotas.sort_by(|one, other| one.entity.cmp(&other.entity));
+    quotas.sort_by(|quota, other| quota.entity.cmp(&other.entity));
     Definition {
         settings: settings.map(|(key, value)| (key.clone(), value.clone())).collect(),
         topics: topics.map(|topic| (topic.name.to_string(), of_topic(topic))).collect(),

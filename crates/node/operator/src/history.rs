@@ -128,9 +128,11 @@ impl Writer {
         let page = operator.events.page(self.events_after, EVENTS_PAGE_MAX);
         // After a start, what is older is in the parts of the run before.
         let since = now.0.saturating_sub_unsigned(look.at.0);
-        let events =
-            page.events.iter().filter(|one| self.events_after.is_some() || one.at_ms.0 >= since);
-        let events = Update::Events(Some(events.map(|one| Event::clone(one)).collect()));
+        let events = page
+            .events
+            .iter()
+            .filter(|event| self.events_after.is_some() || event.at_ms.0 >= since);
+        let events = Update::Events(Some(events.map(|event| Event::clone(event)).collect()));
         self.events_after = Some(page.through);
         for update in [Update::Snapshot(snapshot), events].into_iter().chain(lists) {
             let record =

@@ -29,7 +29,7 @@ fn uses(operator: &Operator) -> Vec<(Limit, u64, u64)> {
     let coordinators = frontend.transactions.loaded().into_iter();
     let ids = coordinators.filter_map(|shard| shard.look(|groups| groups.list().len()).ok());
     let led = broker.partitions().all().into_iter();
-    let producers = led.map(|one| one.with_leader(|leader| leader.producers().len()));
+    let producers = led.map(|partition| partition.with_leader(|leader| leader.producers().len()));
     let counts = [
         (Limit::Partitions, metadata.partitions_total(), PARTITIONS_MAX),
         (Limit::SchemaVersions, metadata.schemas().versions().len(), SCHEMA_VERSIONS_MAX),

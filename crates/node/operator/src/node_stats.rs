@@ -104,7 +104,7 @@ fn busiest(operator: &Operator, now: UptimeMs) -> Vec<Busy> {
         Some((busy.per_second(), led.id().topic, busy))
     });
     let mut written: Vec<_> = written.collect();
-    written.sort_by(|(one, ..), (other, ..)| other.total_cmp(one));
+    written.sort_by(|(rate, ..), (other, ..)| other.total_cmp(rate));
     written.truncate(BUSIEST_MAX);
     let metadata = operator.broker.metadata();
     let named = written.into_iter().filter_map(|(_, topic, busy)| {

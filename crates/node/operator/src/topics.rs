@@ -79,7 +79,7 @@ pub(crate) async fn gather(
     };
     let mut items: Vec<TopicStatus> = topics.iter().map(status).collect();
     for part in others.received.into_iter().flatten().chain(own) {
-        if let Ok(at) = items.binary_search_by(|one| one.topic.cmp(&part.topic)) {
+        if let Ok(at) = items.binary_search_by(|status| status.topic.cmp(&part.topic)) {
             items[at].add(part);
         }
     }
@@ -142,13 +142,17 @@ fn parts(
             .map(|window| operator.windows.lock().topic(window, topic.id));
         let mut part =
             TopicStatus { topic: topic.name.to_string(), now, minutes, ..TopicStatus::default() };
-        for (index, chain) in topic.partitions().iter().filter(|_| has_quorum) {
-            let id = TopicPartition { topic: topic.id, partition: *index };
-            let Some(led) = partition(operator, id, chain) else { continue };
-            part.count(&led);
-            if depth == Depth::Partitions {
-                part.items
-                    .push(PartitionStatus { now: operator.windows.lock().partition(id), ..led });
+        if has_quorum {
+            for (index, chain) in topic.partitions() {
+                let id = TopicPartition { topic: topic.id, partition: *index };
+                let Some(led) = partition(operator, id, chain) else { continue };
+                part.count(&led);
+                if depth == Depth::Partitions {
+                    part.items.push(PartitionStatus {
+                        now: operator.windows.lock().partition(id),
+                        ..led
+                    });
+                }
             }
         }
         parts.insert(topic.id, part);

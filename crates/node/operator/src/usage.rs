@@ -66,8 +66,8 @@ pub async fn clients(operator: &Operator, only: Option<&str>) -> (Vec<ClientUsag
     let others = ask::others(&operator.broker, request, ask::QUICK).await;
     let mut all = clients_here(operator, only);
     all.extend(others.received.into_iter().flatten());
-    let bytes = |one: &ClientUsage| one.now.flow.bytes_in + one.now.flow.bytes_out;
-    all.sort_by(|one, other| bytes(other).total_cmp(&bytes(one)));
+    let bytes = |client: &ClientUsage| client.now.flow.bytes_in + client.now.flow.bytes_out;
+    all.sort_by(|client, other| bytes(other).total_cmp(&bytes(client)));
     all.truncate(CLIENTS_MAX);
     (all, others.missing)
 }

@@ -202,7 +202,10 @@ impl Windows {
 
     /// When the disk is full, at the lower of the rates of both windows.
     pub fn full_in_ms(&self) -> Option<u64> {
-        let disk = self.disk.filter(|_| self.ms(Window::Minutes) >= NOW_MS)?;
+        let disk = self.disk?;
+        if self.ms(Window::Minutes) < NOW_MS {
+            return None;
+        }
         let time = |window| {
             let filled =
                 u64::try_from(self.slices(window).map(|slice| slice.filled).sum::<i64>()).ok()?;
@@ -256,8 +259,10 @@ mod tests {
         let id = TopicPartition { topic: TopicId::default(), partition: PartitionIndex(3) };
         for second in 0..40 {
             let mut clients = Tallies::default();
-            for client in (0..1_000).filter(|_| second >= 30) {
-                clients.of(&format!("{second}-{client}")).wrote(id, 2, 10);
+            if second >= 30 {
+                for client in 0..1_000 {
+                    clients.of(&format!("{second}-{client}")).wrote(id, 2, 10);
+                }
             }
             windows.push(1_000, clients, Disk::default(), |_| true);
         }

@@ -210,7 +210,7 @@ async fn watch(operator: &Arc<Operator>) -> u64 {
     let mut own = obstacles::here(operator);
     own.holds.retain(|hold| hold.for_ms >= troubles::HOLD_MS_MIN);
     let holds = own.named(operator).await.holds;
-    let causes = statuses.iter().filter_map(|one| one.group.cause.clone());
+    let causes = statuses.iter().filter_map(|status| status.group.cause.clone());
     let found = causes
         .filter(|cause| cause.severity > Severity::Note)
         .chain(holds.iter().filter_map(troubles::holding));

@@ -70,8 +70,11 @@ impl Place {
         let committed = lag.committed.map(|at| Offset(at.0.saturating_add_unsigned(finished)));
         if self.committed != committed || records == 0 {
             self.usual_ms = self.waits_since.take().map_or(self.usual_ms, |since| now.since(since));
-            self.grows_since = self.grows_since.filter(|_| records > self.lag).or(Some(now));
-            (self.committed, self.lag) = (committed, records);
+            if records <= self.lag || self.grows_since.is_none() {
+                self.grows_since = Some(now);
+            }
+            self.committed = committed;
+            self.lag = records;
         }
         if records > 0 {
             let since = *self.waits_since.get_or_insert(now);

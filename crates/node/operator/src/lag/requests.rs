@@ -146,7 +146,7 @@ pub(super) async fn ends(
         let response = ask(operator, node, GetEnds(part.to_vec()), LOOK_MAX).await;
         found.extend(one_for_each(node, part.len(), response));
     }
-    found.into_iter().map(|one| one.map_err(Into::into)).collect()
+    found.into_iter().map(|result| result.map_err(Into::into)).collect()
 }
 
 /// The positions of records in segments that `node` has, in the same order.
@@ -169,7 +169,7 @@ pub(super) async fn spots(
         };
         found.extend(one_for_each(node, part.len(), response));
     }
-    found.into_iter().map(|one| one.map_err(Into::into)).collect()
+    found.into_iter().map(|result| result.map_err(Into::into)).collect()
 }
 
 fn spots_of_batches(batches: Each<(u64, TimestampMs)>) -> Each<Spot> {

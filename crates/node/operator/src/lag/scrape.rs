@@ -26,17 +26,18 @@ pub async fn scraped(operator: &Arc<Operator>) -> Option<LagFacts> {
 
 fn facts(statuses: &[GroupStatus]) -> LagFacts {
     let all = || {
-        let places = statuses.iter().flat_map(|one| one.items.iter().map(move |lag| (one, lag)));
+        let places =
+            statuses.iter().flat_map(|status| status.items.iter().map(move |lag| (status, lag)));
         places.filter(|(_, lag)| lag.state != ReadState::Unknown)
     };
     let over = all().count().saturating_sub(SCRAPED_MAX);
     // Partitions that were not measured.
-    let unseen = |one: &GroupStatus| {
-        let seen = u64::try_from(one.items.len()).unwrap_or(u64::MAX);
-        one.group.partitions.saturating_sub(seen)
+    let unseen = |status: &GroupStatus| {
+        let seen = u64::try_from(status.items.len()).unwrap_or(u64::MAX);
+        status.group.partitions.saturating_sub(seen)
     };
     let unseen: u64 = statuses.iter().map(unseen).sum();
-    let unknown = statuses.iter().map(|one| one.group.unknown).sum();
+    let unknown = statuses.iter().map(|status| status.group.unknown).sum();
     let place = |(group, lag): (&GroupStatus, &PartitionLag)| PlaceLag {
         group: group.group.group.clone(),
         topic: lag.topic.clone(),

@@ -44,15 +44,15 @@ pub(super) async fn measured(operator: &Arc<Operator>, groups: &[GroupOffsets]) 
         .map(|(group, status)| add_queues(operator, group, status))
         .collect();
     join_all(each).await;
-    statuses.sort_by(|one, other| one.group.group.cmp(&other.group.group));
+    statuses.sort_by(|status, other| status.group.group.cmp(&other.group.group));
     let uptime = operator.broker.clock.uptime();
     let now = operator.broker.clock.now();
     for status in &mut statuses {
         operator.lags.progress.lock().observe(status, uptime);
     }
-    let waits = |one: &GroupStatus| {
-        (one.group.members > 0 && one.items.iter().any(|lag| lag.stuck_ms.is_some()))
-            || why::is_too_slow(one, now)
+    let waits = |status: &GroupStatus| {
+        (status.group.members > 0 && status.items.iter().any(|lag| lag.stuck_ms.is_some()))
+            || why::is_too_slow(status, now)
     };
     let obstacles = if statuses.iter().any(waits) {
         obstacles::all(operator).await
@@ -192,9 +192,10 @@ pub(super) async fn list_here(
     limit: usize,
 ) -> Result<GroupList, Unavailable> {
     let statuses = super::statuses(operator).await?;
-    let behind = statuses.iter().filter(|one| after.is_none_or(|after| *one.group.group > *after));
+    let behind =
+        statuses.iter().filter(|status| after.is_none_or(|after| *status.group.group > *after));
     let mut items: Vec<group::GroupSummary> =
-        behind.take(limit.saturating_add(1)).map(|one| one.group.clone()).collect();
+        behind.take(limit.saturating_add(1)).map(|status| status.group.clone()).collect();
     let more = items.len() > limit;
     items.truncate(limit);
     let next = if more { items.last().map(|last| last.group.clone()) } else { None };
@@ -395,7 +396,7 @@ mod tests {
         }
         let (places, _) = places_of(offsets(), &members, &mut 9);
         let shown: Vec<_> =
-            places.values().map(|one| (one.committed, one.member.as_deref())).collect();
+            places.values().map(|place| (place.committed, place.member.as_deref())).collect();
         assert_eq!(
             shown,
             [(Some(committed), None), (Some(committed), Some("m")), (None, Some("m"))]

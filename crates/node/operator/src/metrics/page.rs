@@ -31,10 +31,13 @@ fn the_docs_have_every_metric() {
     for (subject, families) in SUBJECTS {
         writeln!(current, "### {subject}\n\n| Metric | Type | Unit | Value |\n|---|---|---|---|")
             .unwrap();
-        families.iter().filter(|one| !one.is_old()).for_each(|one| row(&mut current, one));
+        families
+            .iter()
+            .filter(|family| !family.is_old())
+            .for_each(|family| row(&mut current, family));
         current.push('\n');
     }
     old.push_str("| Metric | Type | Unit | Value |\n|---|---|---|---|\n");
-    families().filter(|one| one.is_old()).for_each(|one| row(&mut old, one));
+    families().filter(|family| family.is_old()).for_each(|family| row(&mut old, family));
     docs::check("metrics.md", &[("metrics", current.trim_end().to_owned() + "\n"), ("old", old)]);
 }

@@ -60,13 +60,15 @@ mod tests {
             let help = family.help();
             assert!(seen.insert(family.base_name()), "{name} is there twice");
             assert_eq!(name.ends_with("_total"), family.kind == Kind::Counter, "{name}");
-            let letter = |one: char| one.is_ascii_lowercase() || one.is_ascii_digit() || one == '_';
+            let letter = |character: char| {
+                character.is_ascii_lowercase() || character.is_ascii_digit() || character == '_'
+            };
             assert!(name.chars().all(letter), "{name}");
             assert!(family.is_old() || !name.contains("milli"), "{name} is not in a base unit");
             assert!(family.kind != Kind::Histogram || family.unit() == Some("seconds"), "{name}");
             assert!(!help.ends_with('.') && !help.contains(['\n', '\\', '"', '|']), "{name}");
             if let About::OldNameOf(new) = family.about {
-                assert!(families().any(|one| one.name == new), "{name} is replaced by {new}");
+                assert!(families().any(|family| family.name == new), "{name} is replaced by {new}");
             }
         }
     }

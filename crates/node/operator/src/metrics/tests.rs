@@ -15,7 +15,7 @@ fn page(metrics: &Metrics, facts: &NodeFacts) -> String {
 
 #[track_caller]
 fn has(text: &str, line: &str) {
-    assert!(text.lines().any(|one| one == line), "no line {line:?} in:\n{text}");
+    assert!(text.lines().any(|written| written == line), "no line {line:?} in:\n{text}");
 }
 
 #[test]
@@ -166,7 +166,7 @@ fn what_is_known_of_groups_is_told_by_group_topic_and_partition() {
         "walrus_group_partitions_left_out 3".to_owned(),
         "walrus_group_partitions_unknown 1".to_owned(),
     ] {
-        assert!(text.lines().any(|one| one == line), "no line {line:?} in:\n{text}");
+        assert!(text.lines().any(|written| written == line), "no line {line:?} in:\n{text}");
     }
     assert!(!text.contains("walrus_group_lag_records{group=\"b\""), "unknown is not zero");
     let nobody = page(&Metrics::default(), &NodeFacts::default());

@@ -82,11 +82,11 @@ mod tests {
     #[test]
     fn stats_are_requested_once_for_all_clients_at_the_same_time() {
         let cache = StatsCache::default();
-        let one = NodeId(1);
+        let node = NodeId(1);
         let now = UptimeMs(5_000);
-        assert!(cache.is_due(one, now));
-        assert!(!cache.is_due(one, UptimeMs(now.0 + FRESH_MS - 1)));
-        assert!(cache.is_due(one, UptimeMs(now.0 + FRESH_MS)));
+        assert!(cache.is_due(node, now));
+        assert!(!cache.is_due(node, UptimeMs(now.0 + FRESH_MS - 1)));
+        assert!(cache.is_due(node, UptimeMs(now.0 + FRESH_MS)));
     }
 
     #[test]

@@ -124,5 +124,8 @@ pub(crate) fn clients_here(operator: &Operator, after: Option<u64>, limit: usize
     let (page, more) = operator.frontend.clients.page(after, limit.min(CLIENTS_PAGE_MAX));
     let node = operator.broker.identity.node;
     let now = operator.broker.clock.uptime();
-    ClientPage { items: page.iter().map(|one| one.statistics(node, now)).collect(), more }
+    ClientPage {
+        items: page.iter().map(|connection| connection.statistics(node, now)).collect(),
+        more,
+    }
 }

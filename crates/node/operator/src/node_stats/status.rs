@@ -32,21 +32,18 @@ pub fn of(operator: &Operator, state: &State) -> SelfStatus {
     let disk_full = broker.store.stats().disk_full;
     let (throttled, full_in_ms, slow_flush_us) = {
         let windows = operator.windows.lock();
-        (windows.throttled(), windows.full_in_ms().filter(|_| !disk_full), windows.slow_flush_us())
+        let full_in_ms = if disk_full { None } else { windows.full_in_ms() };
+        (windows.throttled(), full_in_ms, windows.slow_flush_us())
     };
     let mut found: Vec<_> =
         full_in_ms.and_then(|ms| troubles::disk_filling(me.node, ms)).into_iter().collect();
     found.extend(throttled.iter().map(|(client, quota)| troubles::throttled(client, quota)));
     found.extend(operator.lags.watched().troubles.iter().cloned());
-    found.extend(
-        operator
-            .history
-            .problem
-            .lock()
-            .as_ref()
-            .filter(|_| !disk_full)
-            .map(|why| troubles::no_history(me.node, why)),
-    );
+    if !disk_full {
+        found.extend(
+            operator.history.problem.lock().as_ref().map(|why| troubles::no_history(me.node, why)),
+        );
+    }
     found.extend(broker.settings().disagreements.iter().map(|setting| {
         troubles::settings_differ(setting.key, &setting.values, setting.applies.as_deref())
     }));
@@ -87,7 +84,11 @@ fn findings(operator: &Operator) -> Vec<Finding> {
     all.extend(crate::schemas::usage::findings(operator));
     all.extend(crate::links::status::findings(operator));
     // Without the quorum nobody fences the nodes that have stopped.
-    all.extend(operator.reach.finding(broker).filter(|_| operator.silent_ms().is_none()));
+    if let Some(finding) = operator.reach.finding(broker)
+        && operator.silent_ms().is_none()
+    {
+        all.push(finding);
+    }
     all.extend(reported::unreadable(broker.identity.node, &broker.bucket.unreadable_segments()));
     all
 }

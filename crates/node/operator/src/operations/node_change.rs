@@ -99,7 +99,8 @@ pub(super) fn leaders_of(metadata: &Metadata, id: NodeId) -> (usize, usize) {
                 .is_some_and(|node| node.state == NodeState::Active && !node.has_leaders_drained())
     };
     let led = || metadata.led_by(|leader| leader.node == id).map(|(_, chain)| chain.open());
-    let free = led().filter(|open| open.replicas.iter().any(|one| may_lead(one.node))).count();
+    let free =
+        led().filter(|open| open.replicas.iter().any(|replica| may_lead(replica.node))).count();
     (free, led().count() - free)
 }
 

@@ -42,7 +42,7 @@ impl<'a> Racks<'a> {
         let rack = |node: NodeId| self.metadata.node(node)?.rack.as_deref();
         let of_leader = rack(open.leader.node);
         let beside = open.replicas.iter().filter(|replica| rack(replica.node) == of_leader).count();
-        let has_quorum = of_leader.filter(|_| beside >= usize::from(open.write_quorum));
+        let has_quorum = if beside >= usize::from(open.write_quorum) { of_leader } else { None };
         let needed = self
             .outside
             .iter()

@@ -118,7 +118,7 @@ mod tests {
         }));
         let at = |world: &World, node, ms| {
             let due = due(&world.metadata, NodeId(node), TimestampMs(ms));
-            due.iter().map(|one| one.partition.topic.0.as_u128()).collect::<Vec<_>>()
+            due.iter().map(|target| target.partition.topic.0.as_u128()).collect::<Vec<_>>()
         };
         // One per second, the first at once. A clock that is behind delays nothing.
         for (node, ms, expected) in [

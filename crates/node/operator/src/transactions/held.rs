@@ -56,7 +56,7 @@ pub fn look(operator: &Operator) {
 /// The hanging transactions in the partitions that this node leads.
 pub fn hanging(operator: &Operator) -> Vec<HangingTransaction> {
     let hanging = operator.held.hanging(operator.broker.clock.uptime());
-    hanging.into_iter().filter_map(|one| named(operator, one)).collect()
+    hanging.into_iter().filter_map(|transaction| named(operator, transaction)).collect()
 }
 
 /// The transactions that have held a partition of this node back for at least this time.
@@ -64,14 +64,14 @@ pub fn holds(operator: &Operator, ms_min: u64) -> Vec<Hold> {
     let metadata = operator.broker.metadata();
     let now = operator.broker.clock.uptime();
     let held = operator.held.0.lock();
-    let old = held.iter().filter(|(_, one)| now.since(one.since) >= ms_min).take(SUSPECTS_MAX);
-    let holds = old.filter_map(|(id, one)| {
+    let old = held.iter().filter(|(_, hold)| now.since(hold.since) >= ms_min).take(SUSPECTS_MAX);
+    let holds = old.filter_map(|(id, hold)| {
         Some(Hold {
             topic: metadata.topic(id.topic)?.name.to_string(),
             partition: id.partition,
-            producer_id: one.open.producer.id.0,
-            first_offset: one.open.first,
-            for_ms: now.since(one.since),
+            producer_id: hold.open.producer.id.0,
+            first_offset: hold.open.first,
+            for_ms: now.since(hold.since),
             id: None,
             client: None,
         })
@@ -108,10 +108,10 @@ impl Held {
         let mut held = self.0.lock();
         let due = held
             .iter_mut()
-            .filter(|(_, one)| !one.hangs && now.since(one.asked_at) >= ASK_AFTER_MS);
-        let asked = due.take(SUSPECTS_MAX).map(|(id, one)| {
-            one.asked_at = now;
-            (*id, one.open)
+            .filter(|(_, hold)| !hold.hangs && now.since(hold.asked_at) >= ASK_AFTER_MS);
+        let asked = due.take(SUSPECTS_MAX).map(|(id, hold)| {
+            hold.asked_at = now;
+            (*id, hold.open)
         });
         asked.collect()
     }
@@ -126,10 +126,10 @@ impl Held {
         let mut held = self.0.lock();
         let mut hanging = suspects.to_vec();
         hanging.retain(|(id, open)| {
-            let same = held.get_mut(id).filter(|one| one.open == *open);
-            same.is_some_and(|one| {
-                one.hangs = !known.contains(&(open.producer.id.0, *id));
-                one.hangs
+            let same = held.get_mut(id).filter(|hold| hold.open == *open);
+            same.is_some_and(|hold| {
+                hold.hangs = !known.contains(&(open.producer.id.0, *id));
+                hold.hangs
             })
         });
         hanging
@@ -138,22 +138,23 @@ impl Held {
     /// The greatest age, and the number of hanging transactions.
     pub fn figures(&self, now: UptimeMs) -> (u64, usize) {
         let held = self.0.lock();
-        let age_ms = held.values().map(|one| now.since(one.since)).max();
-        (age_ms.unwrap_or(0), held.values().filter(|one| one.hangs).count())
+        let age_ms = held.values().map(|hold| now.since(hold.since)).max();
+        (age_ms.unwrap_or(0), held.values().filter(|hold| hold.hangs).count())
     }
 
     /// The hanging transactions with their ages.
     pub fn hanging(&self, now: UptimeMs) -> Vec<(TopicPartition, Open, u64)> {
         let held = self.0.lock();
-        let hanging = held.iter().filter(|(_, one)| one.hangs).take(HANGING_MAX);
-        hanging.map(|(id, one)| (*id, one.open, now.since(one.since))).collect()
+        let hanging = held.iter().filter(|(_, hold)| hold.hangs).take(HANGING_MAX);
+        hanging.map(|(id, hold)| (*id, hold.open, now.since(hold.since))).collect()
     }
 }
 
 /// The figures of this node.
 pub fn view(operator: &Operator) -> TransactionsView {
     let shards = operator.frontend.transactions.loaded();
-    let open = shards.iter().filter_map(|shard| shard.look(|one| one.open_count()).ok());
+    let open =
+        shards.iter().filter_map(|shard| shard.look(|coordinator| coordinator.open_count()).ok());
     let (stable_age_ms, hanging) = operator.held.figures(operator.broker.clock.uptime());
     let count = |count: usize| u64::try_from(count).unwrap_or(u64::MAX);
     TransactionsView { open: count(open.sum()), stable_age_ms, hanging: count(hanging) }

@@ -117,7 +117,7 @@ pub async fn list(
             Err(why) => list.missing.push(Missing { node, why: why.message }),
         }
     }
-    list.items.sort_by(|one, other| one.id.cmp(&other.id));
+    list.items.sort_by(|transaction, other| transaction.id.cmp(&other.id));
     if list.items.len() > limit {
         list.items.truncate(limit);
         list.next = list.items.last().map(|last| last.id.clone());

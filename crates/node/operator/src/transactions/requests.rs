@@ -108,14 +108,15 @@ async fn list(
     let mut items: Vec<TransactionStatus> = Vec::new();
     for shard in operator.frontend.transactions.all(&operator.broker).await.map_err(unavailable)? {
         let looked = shard.look(|coordinator| {
-            let wanted = coordinator
-                .list()
-                .filter(|(id, one)| Some(*id) > after && (all || one.state.is_open()));
-            items
-                .extend(wanted.take(limit).map(|one| status(operator, one, LISTED_PARTITIONS_MAX)));
+            let wanted = coordinator.list().filter(|(id, transaction)| {
+                Some(*id) > after && (all || transaction.state.is_open())
+            });
+            items.extend(
+                wanted.take(limit).map(|entry| status(operator, entry, LISTED_PARTITIONS_MAX)),
+            );
         });
         looked.map_err(unavailable)?;
-        items.sort_by(|one, other| one.id.cmp(&other.id));
+        items.sort_by(|transaction, other| transaction.id.cmp(&other.id));
         items.truncate(limit);
     }
     Ok(TransactionList { items, hanging: held::hanging(operator), ..TransactionList::default() })
@@ -129,7 +130,9 @@ async fn one(
     let shard =
         operator.frontend.transactions.shard(&operator.broker, id).await.map_err(unavailable)?;
     let decided = shard.decide(id, |coordinator, at, out| {
-        let is_meant = coordinator.describe(id).is_some_and(|one| Some(one.started_at) == abort);
+        let is_meant = coordinator
+            .describe(id)
+            .is_some_and(|transaction| Some(transaction.started_at) == abort);
         if is_meant && coordinator.abort(id, at, out) {
             warn!(transactional_id = id, "an operator has aborted a transaction");
         }
@@ -148,21 +151,21 @@ async fn one(
 
 fn status(
     operator: &Operator,
-    (id, one): (&str, &Transaction),
+    (id, transaction): (&str, &Transaction),
     partitions_max: usize,
 ) -> TransactionStatus {
-    let started_ms = one.state.is_open().then_some(one.started_at);
+    let started_ms = transaction.state.is_open().then_some(transaction.started_at);
     let age_ms =
         |at: TimestampMs| u64::try_from(operator.broker.clock.now().0.saturating_sub(at.0));
-    let named = one.partitions.iter().take(partitions_max);
-    let left_out = one.partitions.len().saturating_sub(partitions_max);
+    let named = transaction.partitions.iter().take(partitions_max);
+    let left_out = transaction.partitions.len().saturating_sub(partitions_max);
     TransactionStatus {
         id: id.to_owned(),
         coordinator: operator.broker.identity.node,
-        state: one.state.name().to_owned(),
-        producer_id: one.producer.id.0,
-        producer_epoch: one.producer.epoch.0,
-        timeout_ms: one.timeout_ms,
+        state: transaction.state.name().to_owned(),
+        producer_id: transaction.producer.id.0,
+        producer_epoch: transaction.producer.epoch.0,
+        timeout_ms: transaction.timeout_ms,
         started_ms,
         open_ms: started_ms.map(|at| age_ms(at).unwrap_or(0)),
         partitions: named.map(|(topic, index)| format!("{topic}/{index}")).collect(),
@@ -175,16 +178,19 @@ async fn open(operator: &Arc<Operator>, producers: &BTreeSet<i64>) -> Result<Ope
     let metadata = operator.broker.metadata();
     for shard in operator.frontend.transactions.all(&operator.broker).await.map_err(unavailable)? {
         let looked = shard.look(|coordinator| {
-            let asked =
-                coordinator.list().filter(|(_, one)| producers.contains(&one.producer.id.0));
-            for (_, one) in asked {
-                open.producers.extend(one.partitions.iter().filter_map(|(topic, index)| {
-                    let topic = metadata.topic_named(topic)?.id;
-                    Some((
-                        one.producer.id.0,
-                        TopicPartition { topic, partition: PartitionIndex(*index) },
-                    ))
-                }));
+            let asked = coordinator
+                .list()
+                .filter(|(_, transaction)| producers.contains(&transaction.producer.id.0));
+            for (_, transaction) in asked {
+                open.producers.extend(transaction.partitions.iter().filter_map(
+                    |(topic, index)| {
+                        let topic = metadata.topic_named(topic)?.id;
+                        Some((
+                            transaction.producer.id.0,
+                            TopicPartition { topic, partition: PartitionIndex(*index) },
+                        ))
+                    },
+                ));
             }
         });
         looked.map_err(unavailable)?;
@@ -201,7 +207,8 @@ pub(super) async fn abort_hanging(
     held::look(operator);
     let mut hanging = operator.held.hanging(operator.broker.clock.uptime()).into_iter();
     let found = hanging.find(|(id, open, _)| (*id, open.first) == (partition, first));
-    let Some((open, shown)) = found.and_then(|one| Some((one.1, held::named(operator, one)?)))
+    let Some((open, shown)) =
+        found.and_then(|hanging| Some((hanging.1, held::named(operator, hanging)?)))
     else {
         let why = format!("no transaction hangs at offset {first} of this partition");
         return Err(ApiError::new(Code::NotFound, why).hint("walrusctl txn list"));

@@ -106,7 +106,7 @@ impl Look {
         let has_news = changed.as_ref().is_none_or(|changed| changed.operations);
         let operations = operations(operator, metadata, &self.census, has_news);
         Snapshot {
-            since: known.filter(|_| changed.is_some()).map(|known| known.version),
+            since: if changed.is_some() { known.map(|known| known.version) } else { None },
             gone: changed.map_or_else(Vec::new, |changed| changed.gone.into_iter().collect()),
             cluster: operator.broker.identity.cluster.to_string(),
             answered_by: operator.broker.identity.node,
@@ -162,9 +162,9 @@ fn operations(
     let facts = Facts { metadata, census, members: &members, leader };
     let mut operations = documents::all(facts, operator.broker.clock.now());
     let mut ended = 0;
-    operations.retain(|one| {
-        ended += usize::from(one.state != OperationState::Running);
-        one.state == OperationState::Running || ended <= OPERATIONS_MAX
+    operations.retain(|operation| {
+        ended += usize::from(operation.state != OperationState::Running);
+        operation.state == OperationState::Running || ended <= OPERATIONS_MAX
     });
     Some(operations)
 }
@@ -199,7 +199,7 @@ fn topics(
             })
             .collect(),
     };
-    topics.sort_by(|one, other| one.topic.cmp(&other.topic));
+    topics.sort_by(|entry, other| entry.topic.cmp(&other.topic));
     topics
 }
 

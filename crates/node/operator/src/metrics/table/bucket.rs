@@ -14,8 +14,8 @@ pub(super) const BUCKET: &[Family] = &[
         "Age of the oldest acknowledged record that the bucket lacks, in partitions that this node \
          leads; for the 100 topics with the oldest",
         |node, out| {
-            for one in node.facts.bucket.iter().flat_map(|view| &view.exposed) {
-                out.of(&[&one.topic], seconds(one.age_ms));
+            for exposed in node.facts.bucket.iter().flat_map(|view| &view.exposed) {
+                out.of(&[&exposed.topic], seconds(exposed.age_ms));
             }
         },
     )

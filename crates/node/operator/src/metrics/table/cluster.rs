@@ -67,13 +67,13 @@ pub(super) const CLUSTER: &[Family] = &[
     Family::gauge(
         "partition_isr_size",
         "In-sync replicas of each partition that this node leads",
-        |node, out| led(node, out, |one| one.in_sync),
+        |node, out| led(node, out, |partition| partition.in_sync),
     )
     .by(PARTITION),
     Family::gauge(
         "partition_has_min_isr",
         "1 if the partition has min.insync.replicas, else 0",
-        |node, out| led(node, out, |one| u64::from(one.has_min_in_sync)),
+        |node, out| led(node, out, |partition| u64::from(partition.has_min_in_sync)),
     )
     .by(PARTITION),
 ];
@@ -85,8 +85,8 @@ fn cluster(node: &Scrape<'_>, out: &mut Samples<'_>, of: fn(&ClusterFacts) -> u6
 }
 
 fn led(node: &Scrape<'_>, out: &mut Samples<'_>, of: fn(&PartitionFacts) -> u64) {
-    for one in &node.facts.led {
-        out.of(&[&one.topic, &one.partition.to_string()], of(one));
+    for partition in &node.facts.led {
+        out.of(&[&partition.topic, &partition.partition.to_string()], of(partition));
     }
 }
 

@@ -22,8 +22,8 @@ pub(super) const HEALTH: &[Family] = &[
         "walrus_health_finding",
         "1 for each finding; caused_by is empty for a cause",
         |node, out| {
-            for one in node.facts.health.iter().flat_map(|health| &health.findings) {
-                sample(out, one, one.caused_by.as_deref().or(Some("")));
+            for finding in node.facts.health.iter().flat_map(|health| &health.findings) {
+                sample(out, finding, finding.caused_by.as_deref().or(Some("")));
             }
         },
     )
@@ -32,8 +32,8 @@ pub(super) const HEALTH: &[Family] = &[
         "walrus_health_trouble",
         "1 for each trouble of a group, a client, a transaction or a disk",
         |node, out| {
-            for one in node.facts.health.iter().flat_map(|health| &health.troubles) {
-                sample(out, one, None);
+            for trouble in node.facts.health.iter().flat_map(|health| &health.troubles) {
+                sample(out, trouble, None);
             }
         },
     )

@@ -13,10 +13,10 @@ pub(super) const LINKS: &[Family] = &[
         "walrus_link_lag_offsets",
         "Offsets that a link has not copied yet, in partitions that this node leads",
         |node, out| {
-            for (one, lag) in
+            for (mirror, lag) in
                 node.facts.links.iter().filter_map(|mirror| Some((mirror, mirror.lag?)))
             {
-                out.of(&[&one.link, &one.topic], lag);
+                out.of(&[&mirror.link, &mirror.topic], lag);
             }
         },
     )
@@ -25,8 +25,11 @@ pub(super) const LINKS: &[Family] = &[
         "walrus_link_lag_seconds",
         "For how long the copy of these partitions has been behind",
         |node, out| {
-            for one in &node.facts.links {
-                out.of(&[&one.link, &one.topic], Duration::from_millis(one.lag_ms).as_secs_f64());
+            for mirror in &node.facts.links {
+                out.of(
+                    &[&mirror.link, &mirror.topic],
+                    Duration::from_millis(mirror.lag_ms).as_secs_f64(),
+                );
             }
         },
     )
@@ -35,8 +38,11 @@ pub(super) const LINKS: &[Family] = &[
         "walrus_link_problem",
         "1 if one of these partitions fails, has stopped or is stale",
         |node, out| {
-            for one in &node.facts.links {
-                out.of(&[&one.link, &one.topic], u64::from(one.state > LinkState::Unknown));
+            for mirror in &node.facts.links {
+                out.of(
+                    &[&mirror.link, &mirror.topic],
+                    u64::from(mirror.state > LinkState::Unknown),
+                );
             }
         },
     )

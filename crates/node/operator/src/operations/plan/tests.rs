@@ -124,7 +124,7 @@ fn partitions_are_rolled_over_by_name_by_leader_or_all_each_once() {
     let topics = |which| {
         judged(&world, &rollover(which)).map(|plan| match plan.work {
             Some(Work::Rollover(rollover)) => {
-                let ids = rollover.targets.iter().map(|one| one.partition.topic.0.as_u128());
+                let ids = rollover.targets.iter().map(|target| target.partition.topic.0.as_u128());
                 ids.collect::<Vec<_>>()
             }
             None => Vec::new(),

@@ -101,8 +101,8 @@ fn all_partitions_are_told_by_name_with_what_is_sealed() {
     assert!(topics.is_sorted_by_key(|topic| topic.topic.clone()));
     let partitions: Vec<_> = topics.iter().flat_map(|topic| &topic.partitions).collect();
     assert_eq!(partitions.len(), 10_000);
-    let all = |one: &&PartitionEntry| {
-        (one.segments, one.sealed_bytes, one.oldest_ms) == (11, 5_000, Some(TimestampMs(7)))
+    let all = |entry: &&PartitionEntry| {
+        (entry.segments, entry.sealed_bytes, entry.oldest_ms) == (11, 5_000, Some(TimestampMs(7)))
     };
     assert!(partitions.iter().all(all));
     assert_eq!((census.segments.total, census.segments.below_target), (110_000, 0));
