@@ -18,9 +18,7 @@ use walrus_storage::{
 };
 use walrus_types::{TimestampMs, TopicPartition};
 
-use super::{
-    Attempt, Partition, cut, members, mirror, read::segment_id, registry::Unavailable, roll,
-};
+use super::{Attempt, Partition, cut, mirror, read::segment_id, registry::Unavailable, roll};
 use crate::{
     broker::{Broker, INTERNAL_TOPICS, TopicView},
     nodes,
@@ -96,7 +94,7 @@ pub async fn load(
     leader.set_written_by(written_by);
     leader.set_divided_before(cut::divided_before(&metadata, chain));
     for member in &record.replicas {
-        leader.set_live(*member, members::serves(&metadata, *member));
+        leader.set_live(*member, nodes::is_up(&metadata, *member));
     }
     let context = Arc::clone(broker.leader_context());
     let is_read_only = metadata.is_read_only() && !INTERNAL_TOPICS.contains(&&*topic.topic.name);

@@ -6,16 +6,10 @@
 use std::sync::Arc;
 
 use tracing::info;
-use walrus_metadata::Metadata;
 use walrus_replication::{ReplicaId, RollReason};
 
 use super::Partition;
-use crate::broker::Broker;
-
-pub(super) fn serves(metadata: &Metadata, member: ReplicaId) -> bool {
-    let node = metadata.node(member.node);
-    node.is_some_and(|node| node.state.serves() && node.storage == member.storage)
-}
+use crate::{broker::Broker, nodes::is_up};
 
 impl Broker {
     /// Tells the partition which members of its open segment serve and are connected. If too few
@@ -28,10 +22,14 @@ impl Broker {
         }
         // The metadata is read under the lock, so an older version never replaces a newer one.
         let metadata = self.raft.state();
+        if metadata.partition(partition.id()).is_none() {
+            // Its topic is deleted, and the partition will be closed in a moment.
+            return;
+        }
         let replicas = core.leader.cursors().replicas();
         let members: Vec<ReplicaId> = replicas.map(|(member, _durable, _live)| member).collect();
         for member in &members {
-            core.leader.set_live(*member, serves(&metadata, *member));
+            core.leader.set_live(*member, is_up(&metadata, *member));
         }
         let now = self.clock.uptime();
         if !core.leader.has_quorum()

@@ -154,6 +154,8 @@ impl Order {
         match self {
             // Loading the partition fails and may be retried.
             Self::Restart { .. } => None,
+            // A partition whose topic was deleted would never get a next segment.
+            Self::Drained { partition, .. } if partition.is_closed() => None,
             Self::Drained { partition, proposal } => Some((partition, proposal)),
         }
     }
