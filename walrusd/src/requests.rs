@@ -69,7 +69,9 @@ async fn carry_out(
         NodeRequest::Operator => operations::requests::answer(&operator, &payload).await,
         NodeRequest::TransactionTools => transactions::answer(&operator, &payload).await,
         NodeRequest::Bucket => bucket::check::answer(&operator, &payload).await,
-        NodeRequest::Queue => walrus_frontend::share::answer(&operator.frontend, &payload).await,
+        NodeRequest::Queue => {
+            walrus_frontend::api::share::answer(&operator.frontend, &payload).await
+        }
         NodeRequest::Disk => disks::answer(&operator, &payload).await,
         NodeRequest::Leave(leave) => {
             keeper::roll(&operator.broker, leave).await;

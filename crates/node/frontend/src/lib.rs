@@ -29,7 +29,7 @@ pub mod plan_lines;
 mod producer_ids;
 pub mod schema_edits;
 pub mod shards;
-pub mod share;
+mod share;
 pub mod text;
 mod throttle;
 pub mod transactions;

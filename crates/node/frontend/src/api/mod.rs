@@ -22,7 +22,7 @@ pub(crate) mod produce;
 mod quirks;
 mod quotas;
 pub(crate) mod security;
-mod share;
+pub mod share;
 mod telemetry;
 pub(crate) mod topics;
 pub mod transactions;

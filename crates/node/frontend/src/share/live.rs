@@ -147,7 +147,7 @@ impl LiveQueue {
     }
 
     /// Starts from the state that the coordinator has returned with a claim.
-    pub(super) fn load(&self, claim: u64, saved: &Saved) {
+    pub(crate) fn load(&self, claim: u64, saved: &Saved) {
         self.run_event(|slot, now| {
             let queue = slot.insert(Queue::load(saved, now));
             // The first write stores the epoch of this leader, and a cut if there was one.
@@ -160,7 +160,7 @@ impl LiveQueue {
     }
 
     /// Drops the state of the queue, and wakes everything that waits for it.
-    pub(super) fn end(&self) {
+    pub(crate) fn end(&self) {
         let mut state = self.state.lock();
         state.queue = None;
         for fetch in &state.line {
@@ -187,12 +187,12 @@ impl LiveQueue {
         last.is_ok_and(|progress| is_saved(&progress))
     }
 
-    pub(super) fn set_saved(&self, serial: u64) {
+    pub(crate) fn set_saved(&self, serial: u64) {
         self.progress.send_modify(|progress| progress.saved_serial = Some(serial));
     }
 
     /// The number of the claim, once the coordinator has granted one.
-    pub(super) fn claim(&self) -> Option<u64> {
+    pub(crate) fn claim(&self) -> Option<u64> {
         self.progress.borrow().claim
     }
 
@@ -201,16 +201,16 @@ impl LiveQueue {
         self.progress.borrow().save_failure.clone()
     }
 
-    pub(super) fn set_save_failure(&self, failure: Option<Refusal>) {
+    pub(crate) fn set_save_failure(&self, failure: Option<Refusal>) {
         self.update_silently(|progress| progress.save_failure = failure);
     }
 
     /// Why dead letters are not written.
-    pub(super) fn letters_failure(&self) -> Option<String> {
+    pub(crate) fn letters_failure(&self) -> Option<String> {
         self.progress.borrow().letters_failure.clone()
     }
 
-    pub(super) fn set_letters_failure(&self, failure: Option<String>) {
+    pub(crate) fn set_letters_failure(&self, failure: Option<String>) {
         self.update_silently(|progress| progress.letters_failure = failure);
     }
 
@@ -223,7 +223,7 @@ impl LiveQueue {
     }
 
     /// The time since a request has last used the queue. It is zero while a fetch waits.
-    pub(super) fn unused_for(&self) -> Duration {
+    pub(crate) fn unused_for(&self) -> Duration {
         let state = self.state.lock();
         if state.line.is_empty() { state.used_at.elapsed() } else { Duration::ZERO }
     }

@@ -1,22 +1,9 @@
 //! What a leader keeps for share groups: their queues and the sessions of their members.
 //!
-//! ```text
-//!  member ── ShareFetch, ShareAcknowledge ──> leader of the partition (live.rs, session.rs)
-//!                                               │ task.rs                │ letters.rs
-//!                                               ▼                        ▼
-//!                                 coordinator of the group     leader of the dead letter topic
-//! ```
-//!
-//! `walrus-queues` decides. The requests of clients are in `api/share/`. Those between nodes are
-//! declared in `peers.rs` and handled in `serve.rs`. The admin API uses `tools.rs`.
+//! `walrus-queues` decides. The requests, and the task of each queue, are in `api/share/`.
 
-mod letters;
 mod live;
-pub(crate) mod peers;
-pub(crate) mod serve;
 mod session;
-pub(crate) mod task;
-mod tools;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -29,10 +16,6 @@ use walrus_wire::kafka_protocol::error::ResponseError;
 pub(crate) use self::{
     live::{LiveQueue, WaitingFetch},
     session::{FIRST_EPOCH, Session, SessionId, SessionPartition},
-};
-pub use self::{
-    serve::answer,
-    tools::{redeliver, statuses},
 };
 use crate::{codes::Refusal, net::clients::Connection};
 
@@ -62,7 +45,7 @@ impl QueueId {
 }
 
 /// The result of [`Shares::open`].
-enum Opened {
+pub(crate) enum Opened {
     Existing(Arc<LiveQueue>),
     /// The caller must start the task of this queue.
     New(Arc<LiveQueue>),
@@ -80,7 +63,7 @@ impl Shares {
     }
 
     /// Finds or creates the queue of a group. It replaces the queue of an earlier leadership.
-    fn open(
+    pub(crate) fn open(
         &self,
         broker: &Arc<Broker>,
         group: &Arc<str>,
@@ -105,7 +88,7 @@ impl Shares {
     }
 
     /// Ends a queue. If a queue of a later leadership has replaced it, that one stays.
-    fn remove(&self, live: &Arc<LiveQueue>) {
+    pub(crate) fn remove(&self, live: &Arc<LiveQueue>) {
         let mut queues = self.queues.lock();
         let id = QueueId::new(live.partition.id(), &live.group);
         if queues.get(&id).is_some_and(|current| Arc::ptr_eq(current, live)) {
@@ -126,7 +109,7 @@ impl Shares {
             .collect()
     }
 
-    fn queues_of_group(&self, group: &Arc<str>) -> Vec<Arc<LiveQueue>> {
+    pub(crate) fn queues_of_group(&self, group: &Arc<str>) -> Vec<Arc<LiveQueue>> {
         self.queues.lock().values().filter(|live| live.group == *group).cloned().collect()
     }
 

@@ -26,7 +26,7 @@ use walrus_admin_api::{
     queue::{OFFSETS_MAX, Redelivery},
 };
 use walrus_diagnosis::health::troubles;
-use walrus_frontend::{groups, share};
+use walrus_frontend::{api::share, groups};
 use walrus_types::NodeId;
 use walrus_wire::kafka_protocol::error::ResponseError;
 

@@ -8,7 +8,7 @@ use walrus_admin_api::group::{
 };
 use walrus_controller::consumer_lag::{self, ConsumerLag, DeletionTime, Rate, State};
 use walrus_diagnosis::why;
-use walrus_frontend::{groups::Shard, share};
+use walrus_frontend::{api::share, groups::Shard};
 use walrus_groups::{Coordinator, Described, DescribedMember};
 use walrus_types::{NodeId, Offset, PartitionIndex, TimestampMs, hash::hash_64};
 

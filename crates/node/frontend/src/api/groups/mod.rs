@@ -3,14 +3,14 @@
 mod commit;
 mod consumer_describe;
 mod consumer_heartbeat;
-pub(crate) mod convert;
-pub(crate) mod coordinator;
+pub(super) mod convert;
+pub(super) mod coordinator;
 mod delete;
 mod describe;
 mod fetch;
 mod heartbeat;
 mod join;
-pub(crate) mod journal;
+pub(super) mod journal;
 mod leave;
 mod list;
 pub(super) mod share;

@@ -32,13 +32,14 @@ use walrus_types::{
 };
 use walrus_wire::kafka_protocol::error::ResponseError;
 
+use super::queue::{serve::led_partition, task};
 use crate::{
     Frontend, Refusal,
     api::{
         Head,
         fetch::{BUCKET_WAIT_MAX, NO_MEMORY, SLOW_BUCKET},
     },
-    share::{LiveQueue, Session, SessionPartition, WaitingFetch, serve::led_partition, task},
+    share::{LiveQueue, Session, SessionPartition, WaitingFetch},
 };
 
 /// The least that one read of a partition asks for, if the response has room for it.

@@ -34,6 +34,7 @@ use walrus_wire::{
     },
 };
 
+use super::queue::{serve, tools::statuses};
 use crate::{
     Frontend, Refusal,
     api::{
@@ -41,7 +42,6 @@ use crate::{
         groups::{convert::code, coordinator, journal},
     },
     net::{client::Client, replies::Reply},
-    share::{serve, statuses},
 };
 
 /// The most partitions that one request describes, in all its groups.

@@ -23,6 +23,7 @@ use walrus_wire::{
 
 use super::{
     gather::{AcquiredRecords, Gathering},
+    queue::peers::{leader_of, outcome_unknown},
     response::{self, ResponseBuilder},
 };
 use crate::{
@@ -37,10 +38,7 @@ use crate::{
         local_endpoint::LocalEndpoint,
         replies::{Frames, Reply},
     },
-    share::{
-        FIRST_EPOCH, LiveQueue, Session, SessionId,
-        peers::{leader_of, outcome_unknown},
-    },
+    share::{FIRST_EPOCH, LiveQueue, Session, SessionId},
 };
 
 /// How long acknowledgements wait for the coordinator. This is enough for its failover.

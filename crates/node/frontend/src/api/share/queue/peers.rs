@@ -147,7 +147,7 @@ pub(crate) async fn ask<T, R: Request<Response = Outcome<T>>>(
     request: R,
 ) -> Result<T, Refusal> {
     let response = if node == frontend.broker.identity.node {
-        super::answer(frontend, &ask::encode(request)).await.decode::<R>(node)
+        super::serve::answer(frontend, &ask::encode(request)).await.decode::<R>(node)
     } else {
         ask::node(&frontend.broker, node, request, 2 * HANDLER_TIME_MAX).await
     };

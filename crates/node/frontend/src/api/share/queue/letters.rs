@@ -18,13 +18,11 @@ use walrus_types::{
 };
 use walrus_wire::records::{NewRecord, Record, Records, encode_record};
 
-use super::{
-    LiveQueue,
-    peers::{AppendLetters, ask, leader_of, outcome_unknown},
-};
+use super::peers::{AppendLetters, ask, leader_of, outcome_unknown};
 use crate::{
     Frontend, Refusal,
     api::topics::{check_letters_name, find_or_create},
+    share::LiveQueue,
 };
 
 /// The most letters in one batch.

@@ -16,10 +16,14 @@ use walrus_types::hash::hash_64;
 use walrus_wire::kafka_protocol::error::ResponseError;
 
 use super::{
-    LiveQueue, Opened, letters,
+    letters,
     peers::{Claim, ClaimQueue, WriteQueue, ask_coordinator},
 };
-use crate::{Frontend, Refusal, api::list_offsets::offset_of};
+use crate::{
+    Frontend, Refusal,
+    api::list_offsets::offset_of,
+    share::{LiveQueue, Opened},
+};
 
 /// The pause after a claim or a write has failed.
 const RETRY_AFTER: Duration = Duration::from_millis(50);
