@@ -10,10 +10,7 @@ use walrus_admin_api::{
 };
 use walrus_admin_client::Client;
 
-use super::{
-    ROUTE,
-    find::{self, Selection},
-};
+use super::find::{self, ROUTE, Selection};
 use crate::{
     cli::{Consent, LinkTopics},
     consent::confirm,

@@ -6,11 +6,13 @@ use walrus_admin_api::link::{LinkList, LinkStatus};
 use walrus_admin_client::Client;
 use walrus_link::settings::{Patterns, Settings};
 
-use super::ROUTE;
 use crate::{
     cli::LinkTopics,
     failure::{Exit, Failure},
 };
+
+/// The route of the admin API that lists and changes links.
+pub(super) const ROUTE: &str = "/v1/links";
 
 /// A link, and those of its topics that a command is for.
 #[derive(Debug)]

@@ -26,9 +26,6 @@ use crate::{
     out::Console,
 };
 
-/// The route of the admin API that lists and changes links.
-const ROUTE: &str = "/v1/links";
-
 pub(super) async fn run(verb: Link, client: &Client, console: &Console) -> Result<(), Failure> {
     let of_link = |link, action, consent| change::of_link(client, console, link, action, consent);
     let of_topics = |which, action| change::of_topics(client, console, which, action);

@@ -19,9 +19,9 @@ use walrus_link::compare::{Comparison, Difference};
 use walrus_types::{Offset, TimestampMs, limits::BATCH_BYTES_MAX};
 
 use super::{
-    ROUTE, change,
+    change,
     clusters::{Clusters, TopicPartition},
-    find::{self, Selection},
+    find::{self, ROUTE, Selection},
 };
 use crate::{
     cli::{LinkTopics, SourceLogin},

@@ -22,9 +22,8 @@ use walrus_link::{
 use walrus_types::Offset;
 
 use super::{
-    ROUTE,
     clusters::{Clusters, OffsetPair, TopicPartition},
-    find,
+    find::{self, ROUTE},
 };
 use crate::{
     cli::SourceLogin,

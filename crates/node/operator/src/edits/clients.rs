@@ -89,7 +89,7 @@ fn deleted_users([before, after]: [&Metadata; 2], clients: &Clients<'_>) -> Opti
 /// What a client does with a topic or a group, for which it needs a permission.
 type Access<'a> = (Operation, ResourceType, &'a String);
 
-/// What each client id has used lately.
+/// What each client id has used recently.
 fn accesses(survey: &Survey) -> BTreeMap<&str, BTreeSet<Access<'_>>> {
     let mut by_client = BTreeMap::<&str, BTreeSet<Access<'_>>>::new();
     for usage in &survey.usage {

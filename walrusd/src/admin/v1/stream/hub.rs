@@ -32,7 +32,7 @@ const LOOK_FRESH_MS: u64 = 200;
 
 /// The state that watchers share.
 #[derive(Debug, Clone)]
-pub(in crate::admin::v1) struct Hub(Arc<Shared>);
+pub(crate) struct Hub(Arc<Shared>);
 
 #[derive(Debug)]
 struct Shared {
