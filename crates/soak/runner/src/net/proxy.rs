@@ -84,8 +84,8 @@ impl Ends {
     /// The node that connected and the node that accepted, if a network fault is active.
     /// Connections that do not come from a node have no faults.
     ///
-    /// Finding the source can take seconds on a busy machine, which is longer than nodes wait for a
-    /// connection. So no byte waits for it while there is no fault.
+    /// Finding the source reads the open files of all nodes, which is slow on a busy machine, and nodes
+    /// give up a connection after two seconds. So no byte waits for it while there is no fault.
     async fn nodes_under_fault(&self, rules: &mut Rules) -> Option<(NodeId, NodeId)> {
         let find_source = self.source_node.get_or_init(|| self.owners.of(self.source));
         tokio::select! {
