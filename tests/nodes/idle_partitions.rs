@@ -1,11 +1,8 @@
 //! Partitions that their leader has not loaded while something happens to their replicas.
 
 use anyhow::{Result, ensure};
-use walrus_testing::wait::eventually;
-use walrus_tests::{
-    Cluster, NodeSettings, batches, folder,
-    raw::{self, RawClient},
-};
+use walrus_testing::wait::{eventually, until};
+use walrus_tests::{Cluster, NodeSettings, batches, folder, raw::RawClient};
 
 /// Enough for each node to be a follower of some.
 const TOPICS: usize = 9;
@@ -32,11 +29,8 @@ fn a_partition_that_is_first_used_after_the_death_of_its_only_follower_takes_rec
     ensure!(!followed.is_empty(), "n{follower} follows no partition");
 
     cluster.kill([follower])?;
-    eventually("the fence", || {
-        let brokers = raw::brokers(cluster.node(controller).client_address())?;
-        ensure!(!brokers.contains_key(&follower), "{brokers:?}");
-        Ok(())
-    })?;
+    // Metadata responses hide the node earlier, and a batch that comes then would load its partition.
+    until("the fence", || cluster.node(controller).log().contains("broker fenced"))?;
     // The batches must arrive before the controller asks for other replicas, so all are sent at once.
     let mut connections = Vec::new();
     for (topic, leader) in &followed {
