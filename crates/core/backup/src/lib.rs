@@ -4,8 +4,8 @@
 //!
 //! [`names`] has the layout of the bucket. [`object`], [`tail`], [`manifest`] and [`footer`] have the
 //! formats. [`upload`] decides which node uploads a segment, [`sweep`] what is deleted, [`restore`]
-//! what comes back, and [`follow`] what a read-only cluster takes over. [`exposure`] tells how old
-//! the records are that only nodes have.
+//! what comes back, and [`follow`] what a read-only cluster takes over. [`exposure`] computes the age
+//! of the records that only nodes have.
 
 pub mod exposure;
 pub mod follow;

@@ -21,7 +21,8 @@ pub enum Verdict {
     Renew = 4,
 }
 
-/// The acknowledgements of one request for one partition. Their ranges ascend and do not overlap.
+/// The acknowledgements of one request for one partition. The offset ranges ascend and do not
+/// overlap.
 #[derive(Debug, Clone, Default)]
 pub struct Verdicts(Vec<(Range<Offset>, Verdict)>);
 

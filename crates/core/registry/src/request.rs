@@ -97,7 +97,7 @@ impl Request {
         }
     }
 
-    /// The subject that a request by id names. It tells in which context the id is meant.
+    /// The subject that a request by id names. The id is looked up in that subject's context.
     pub(crate) fn subject_of_id(&self) -> String {
         qualified(&self.context, self.parameter("subject").unwrap_or(""))
     }

@@ -159,8 +159,8 @@ impl Group {
 }
 
 impl UndeletedTopic {
-    /// Whether this position belongs to the deleted topic, and to a partition that is back. Its epoch
-    /// tells it from a position in another deleted topic with the same name.
+    /// Whether this position belongs to the deleted topic, and to a partition that is back. The
+    /// leader epoch distinguishes it from a position in another deleted topic with the same name.
     fn takes(&self, (topic, partition): &NamedPartition, position: &Position) -> bool {
         *topic == self.deleted_name
             && *partition < self.shape.partitions

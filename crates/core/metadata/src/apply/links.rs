@@ -103,7 +103,7 @@ impl Metadata {
         self.next_producer = ProducerId(PRODUCER_ID_MIN.0 + range * PRODUCER_RANGE_IDS);
     }
 
-    /// The promoted topics of the link become ordinary ones. Their partitions keep their cuts.
+    /// The promoted topics of the link become ordinary topics. Each partition keeps its cut.
     fn delete_link(&mut self, name: &str) -> Result<(), LinkRefusal> {
         let mut promoted = Vec::new();
         for (topic, _) in self.topics_of_link(name) {

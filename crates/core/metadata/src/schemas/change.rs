@@ -34,7 +34,7 @@ pub enum SchemaChange {
     /// Marks versions as soft-deleted, or removes them. A version that does not exist is ignored.
     Delete {
         subject: Arc<str>,
-        /// Their numbers, the oldest first.
+        /// The numbers of the versions to delete, the oldest first.
         versions: Vec<i32>,
         is_permanent: bool,
     },
@@ -62,7 +62,7 @@ pub enum SchemaRefusal {
 }
 
 impl SchemaChange {
-    /// Cuts changes into lists that each fit into a command. Their order stays.
+    /// Splits changes into lists that each fit into a command, and keeps their order.
     pub fn in_commands(changes: Vec<Self>) -> Vec<Vec<Self>> {
         let mut commands = Vec::new();
         let mut current = Vec::new();

@@ -80,7 +80,7 @@ impl Schemas {
         imports
     }
 
-    /// Whether both states have the same version at `place`. Their revisions do not count.
+    /// Whether both states have the same version at `place`. Revisions are not compared.
     fn agrees_at(&self, place: &SubjectVersion, source: &Self) -> bool {
         let Some((ours, our_schema)) = self.at(place) else { return false };
         let Some((theirs, their_schema)) = source.at(place) else { return false };

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::map::Map;
 
-/// The stored fields of [`Schemas`]. Their order is that of the bytes, and must not change.
+/// The stored fields of [`Schemas`]. They are encoded in this order, so it must not change.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Image {
     schemas: Vec<(SchemaId, Arc<Schema>)>,

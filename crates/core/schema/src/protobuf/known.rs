@@ -1,8 +1,8 @@
-//! The files that serializers import without a reference, beside `google/protobuf/*`. Their sources
-//! are generated here, with only the names and numbers that records need.
+//! The files that serializers import without a reference, beside `google/protobuf/*`. This module
+//! generates them, with only the names and numbers that records need.
 
-/// The file that defines the options of Confluent's converters. Their schemas use these options
-/// even without an import.
+/// The file that defines the options of Confluent's converters. The schemas that they register
+/// use these options even without an import.
 pub(super) const CONFLUENT_META: &str = "confluent/meta.proto";
 
 /// The text of the file with this path, if it is a known one.

@@ -50,7 +50,8 @@ impl Broker {
                 Err(_) => {}
             }
             let partition = loaded?;
-            // Until now, changes of the metadata have found no partition to update.
+            // A fence, a roll or a cut that was applied before or during the load has not reached
+            // this partition, because it was not registered yet.
             self.look_at_members(&partition);
             roll::settle(self, &partition, partition.marks().epoch).await;
             self.obey_cuts(&partition);

@@ -217,19 +217,20 @@ fn recover(
 fn seal_on_disk(store: &Stores, chain: &walrus_metadata::Chain, id: TopicPartition) {
     let segments: Vec<_> = chain.chain().collect();
     for segment in segments.iter().rev() {
-        let is_here = segment.replicas().iter().any(|one| one.node == chain.open().leader.node);
+        let is_here =
+            segment.replicas().iter().any(|replica| replica.node == chain.open().leader.node);
         if !is_here {
             continue;
         }
         let Some(end) = segment.end() else { continue };
-        let segment = store.segment(segment_id(id, *segment));
-        let sealed = match segment.is_sealed() {
+        let stored = store.segment(segment_id(id, *segment));
+        let sealed = match stored.is_sealed() {
             Ok(true) => return,
-            Ok(false) => segment.seal(end).map_err(|why| why.to_string()),
+            Ok(false) => stored.seal(end).map_err(|why| why.to_string()),
             Err(why) => Err(why.to_string()),
         };
         if let Err(why) = sealed {
-            warn!(segment = %segment.id(), why, "cannot mark a segment as sealed on disk");
+            warn!(segment = %stored.id(), why, "cannot mark a segment as sealed on disk");
         }
     }
 }
