@@ -132,7 +132,9 @@ impl RaftNetworkV2<TypeConfig> for Connection {
     ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
         // openraft's timeout for entries is that of a heartbeat. A member that needs longer,
         // because of a slow flush or a slow network, would never acknowledge any.
-        let limit = if request.entries.is_empty() { option.soft_ttl() } else { ENTRIES_MAX };
+        // A heartbeat gets all the time that openraft allows. A later response does not count, and
+        // a leader without responses rejects all proposals, although nobody replaces it.
+        let limit = if request.entries.is_empty() { option.hard_ttl() } else { ENTRIES_MAX };
         match self.ask(&Request::Append(request), Lane::Control, limit).await? {
             Response::Append(answer) => Ok(answer),
             other => Err(self.other(other)),

@@ -267,8 +267,8 @@ impl Peers {
                 |why: &dyn std::fmt::Display| CallError::NotSent(format!("{host}:{port}: {why}"));
             let peers = self.own.upgrade().ok_or_else(|| not_sent(&"this broker is stopping"))?;
             let at = host.to_owned();
-            // A heartbeat waits only 75 ms. A slower connection attempt continues in the background,
-            // for the next request.
+            // A heartbeat waits only 100 ms. A slower connection attempt continues in the
+            // background, for the next request.
             let connecting = tokio::spawn(async move {
                 let opened = peers.open(me, &at, port, lane).await?;
                 debug!(host = at, port, peer = %opened.peer.node, ?lane, "connected to a broker");

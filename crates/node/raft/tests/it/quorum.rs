@@ -71,6 +71,21 @@ fn members_agree_although_answers_take_longer_than_a_heartbeat() {
 }
 
 #[test]
+fn a_response_counts_until_the_next_heartbeat_is_due() {
+    let group = Quorum::of(3, quick());
+    group.life(1).propose(&register(1)).unwrap();
+    // Heartbeats are 100 ms apart.
+    group.stretch(Duration::from_millis(82));
+    // After this time, only slow responses can keep the lease of the leader valid.
+    std::thread::sleep(2 * VOTE_LEASE);
+    group.eventually("a recent response of a majority", |group| {
+        let age = group.leader().and_then(|at| group.life(at).node.quorum().quorum_ack_age());
+        age.is_some_and(|age| age < VOTE_LEASE)
+    });
+    make(&group, 1, 1).unwrap();
+}
+
+#[test]
 fn the_group_goes_on_without_a_leader_that_was_killed_and_takes_it_back() {
     let mut group = Quorum::of(3, quick());
     group.life(1).propose(&register(1)).unwrap();
