@@ -10,7 +10,16 @@ use rdkafka::{
 };
 use walrus_load::topic;
 use walrus_testing::wait::{PATIENCE, eventually};
-use walrus_tests::{Cluster, NodeSettings, folder, load::Topics};
+use walrus_tests::{Cluster, NodeSettings, folder, load::Topics, raw::RawClient};
+use walrus_wire::kafka_protocol::{
+    error::ResponseError,
+    messages::{
+        ApiVersionsRequest, FetchRequest, TopicName,
+        fetch_request::{FetchPartition, FetchTopic},
+        fetch_response::PartitionData,
+    },
+    protocol::StrBytes,
+};
 
 const FETCHED: &str = "walrus_fetched_bytes_total";
 
@@ -52,4 +61,47 @@ fn a_consumer_gets_every_record_once_from_its_rack_and_then_from_the_leader() ->
     }
     cluster.node_mut(near).kill()?;
     (0..5).try_for_each(|_| pass_one())
+}
+
+/// The response of a node to a client of `library` that knows the leader epoch `epoch`.
+fn fetch(cluster: &Cluster, node: i32, library: &'static str, epoch: i32) -> Result<PartitionData> {
+    let mut client = RawClient::connect(cluster.node(node).client_address())?;
+    let software = ApiVersionsRequest::default()
+        .with_client_software_name(StrBytes::from_static_str(library))
+        .with_client_software_version(StrBytes::from_static_str("2.12.1"));
+    client.ask(3, &software)?;
+    let partition = FetchPartition::default().with_current_leader_epoch(epoch);
+    let topic = FetchTopic::default()
+        .with_topic(TopicName(StrBytes::from_static_str("t")))
+        .with_partitions(vec![partition]);
+    let response = client.ask(12, &FetchRequest::default().with_topics(vec![topic]))?;
+    Ok(response.responses[0].partitions[0].clone())
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn librdkafka_is_sent_to_the_leader_if_it_knows_the_leader_and_asks_another_node() -> Result<()> {
+    let folder = folder()?;
+    let cluster = Cluster::start_each(folder.path(), 3, |_| NodeSettings::default())?;
+    topic::create(&cluster.client(), &Topics::one("t", 1), 3, &[])?;
+    let leader = cluster.leader(1, "t", 0)?;
+    let other = leader % 3 + 1;
+    let epoch = eventually("the leader hint", || {
+        let hint = fetch(&cluster, other, "librdkafka", -1)?.current_leader;
+        ensure!(hint.leader_id.0 == leader, "{hint:?}");
+        Ok(hint.leader_epoch)
+    })?;
+    for (library, known, expected) in [
+        ("librdkafka", epoch, leader),
+        // The client has to refresh its metadata, which a redirect would prevent.
+        ("librdkafka", epoch - 1, -1),
+        // The client may know a newer leader than this node.
+        ("librdkafka", epoch + 1, -1),
+        ("apache-kafka-java", epoch, -1),
+    ] {
+        let refused = fetch(&cluster, other, library, known)?;
+        ensure!(refused.error_code == ResponseError::NotLeaderOrFollower.code(), "{refused:?}");
+        ensure!(refused.preferred_read_replica.0 == expected, "{library}, {known}: {refused:?}");
+    }
+    Ok(())
 }

@@ -6,7 +6,10 @@ use walrus_types::Offset;
 use walrus_wire::kafka_protocol::error::ResponseError;
 
 use super::leader_wait::Tries;
-use crate::{codes::Refusal, net::client::Client};
+use crate::{
+    codes::Refusal,
+    net::{client::Client, clients::Connection},
+};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Library {
@@ -18,7 +21,11 @@ pub enum Library {
 
 impl Library {
     pub(crate) fn of(client: &Client) -> Self {
-        match client.connection.software() {
+        Self::of_connection(&client.connection)
+    }
+
+    pub(crate) fn of_connection(connection: &Connection) -> Self {
+        match connection.software() {
             Some(name) if name.contains("rdkafka") || name.starts_with("confluent-kafka") => {
                 Self::Librdkafka
             }
@@ -54,6 +61,17 @@ impl Library {
     /// before, which it has not delivered.
     pub(crate) fn end_without_loss(self, log_end: Offset) -> Offset {
         if self == Self::Librdkafka { Offset(i64::MAX) } else { log_end }
+    }
+
+    /// Fetch: whether a client that knows the leader, and asks another node in vain, must be given
+    /// the leader as its preferred read replica.
+    ///
+    /// If librdkafka learns that a node leads while it moves a partition away from that node, it
+    /// completes the move but believes that it is with the leader. No error and no metadata makes it
+    /// return until the leader changes again. It does follow a preferred read replica, which it
+    /// reads before the error code.
+    pub(crate) fn needs_redirect_to_leader(self) -> bool {
+        self == Self::Librdkafka
     }
 
     /// The code at which a transactional producer stops and shows the message.

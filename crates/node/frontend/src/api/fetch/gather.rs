@@ -37,7 +37,7 @@ use super::{
     sessions::{Key, LastResponse, PartitionRequest, Scope, Session, TopicKey},
 };
 use crate::{
-    api::Head,
+    api::{Head, quirks::Library},
     codes::Refusal,
     frontend::Frontend,
     net::{clients::Connection, local_endpoint::LocalEndpoint, replies::Frames},
@@ -477,19 +477,24 @@ impl Gathering {
             aborted: is_unknown.then(Vec::new),
             ..FetchedPartition::default()
         };
-        if let Some(topic) = &found.topic
-            && self.head.version >= 12
+        let Some(topic) = &found.topic else { return answer };
+        let partition =
+            TopicPartition { topic: topic.id(), partition: walrus_types::PartitionIndex(index) };
+        let Some((leader, epoch)) = self.frontend.leader_hint(refusal.code, partition) else {
+            return answer;
+        };
+        let knows_leader = found.wanted.leader_epoch == epoch.0;
+        if knows_leader
+            && leader != self.frontend.broker.identity.node
+            && Library::of_connection(&self.connection).needs_redirect_to_leader()
         {
-            let partition = TopicPartition {
-                topic: topic.id(),
-                partition: walrus_types::PartitionIndex(index),
-            };
-            if let Some((leader, epoch)) = self.frontend.leader_hint(refusal.code, partition) {
-                answer.current_leader = Some(Leader { id: leader.0, epoch: epoch.0 });
-                if self.head.version >= 16 && fetched.node_endpoints.is_empty() {
-                    fetched.node_endpoints = endpoints_of(&self.frontend, self.local);
-                }
-            }
+            answer.preferred_read_replica = leader.0;
+        }
+        if self.head.version >= 12 {
+            answer.current_leader = Some(Leader { id: leader.0, epoch: epoch.0 });
+        }
+        if self.head.version >= 16 && fetched.node_endpoints.is_empty() {
+            fetched.node_endpoints = endpoints_of(&self.frontend, self.local);
         }
         answer
     }
