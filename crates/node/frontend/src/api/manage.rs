@@ -1,20 +1,12 @@
 //! Offers the rules of Kafka's admin requests to the admin port.
 //!
-//! Each function builds the Kafka request and calls the code behind its handler, so that both
-//! ports accept the same changes.
+//! Each function calls the same rules as the handler of the Kafka request, so that both ports
+//! accept the same changes.
 
 use walrus_admin_api::{definition::TopicDefinition, edit::Values};
 use walrus_config::{dynamic::Settings, group::GroupConfig};
 use walrus_metadata::{Command, Metadata, Placement, Reply, Topic};
 use walrus_types::TopicId;
-use walrus_wire::kafka_protocol::{
-    messages::{
-        TopicName,
-        create_partitions_request::CreatePartitionsTopic,
-        create_topics_request::{CreatableTopic, CreatableTopicConfig},
-    },
-    protocol::StrBytes,
-};
 
 pub use super::configs::Resource;
 use super::{
@@ -23,6 +15,7 @@ use super::{
     topics::{
         add_partitions, check_together, creation,
         plan::{PARTITIONS_PER_REQUEST_MAX, Planner},
+        spec::{PartitionsSpec, TopicSpec, unless_default},
     },
 };
 use crate::{Frontend, codes::Refusal};
@@ -30,8 +23,6 @@ use crate::{Frontend, codes::Refusal};
 /// The operations of IncrementalAlterConfigs.
 const OPERATION_SET: i8 = 0;
 const OPERATION_DELETE: i8 = 1;
-/// The replication factor with which CreateTopics asks for the default.
-const DEFAULT_REPLICATION_FACTOR: i16 = -1;
 
 /// A topic to create, with its name.
 pub type NewTopic = (String, TopicDefinition);
@@ -71,9 +62,9 @@ pub fn check_topics(
 ) -> Vec<Result<(), Refusal>> {
     let defaults = &settings.config.topics;
     let mut results = Vec::new();
-    for request in create_requests(settings, topics) {
+    for batch in batches(settings, topics) {
         let mut planner = Planner::new(metadata, defaults.partitions, 1);
-        for topic in &request {
+        for topic in &batch {
             let result = planner
                 .plan(topic)
                 .and_then(|planned| check_together(metadata, &settings.topics, &planned.configs));
@@ -88,7 +79,7 @@ pub fn check_topics(
 /// # Errors
 /// The error that CreatePartitions would return.
 pub fn check_partitions(metadata: &Metadata, topic: &Topic, count: i32) -> Result<(), Refusal> {
-    add_partitions::judge(metadata, topic, &partitions_request(&topic.name, count))?;
+    add_partitions::judge(metadata, topic, count, None)?;
     Ok(())
 }
 
@@ -153,8 +144,8 @@ impl Frontend {
     /// # Errors
     /// The error of the first topic that has failed. Other topics may have been created.
     pub async fn create_topics(&self, topics: &[NewTopic]) -> Result<(), Refusal> {
-        for request in create_requests(&self.broker.settings(), topics) {
-            first_refusal(creation::create(&self.broker, &request, false).await)?;
+        for batch in batches(&self.broker.settings(), topics) {
+            first_refusal(creation::create(&self.broker, &batch, false).await)?;
         }
         Ok(())
     }
@@ -164,7 +155,8 @@ impl Frontend {
     /// # Errors
     /// The error that CreatePartitions would return.
     pub async fn add_partitions(&self, topic: &str, count: i32) -> Result<(), Refusal> {
-        add_partitions::add(self, &partitions_request(topic, count), false, &mut 0).await
+        let spec = PartitionsSpec { topic, count, assignments: None };
+        add_partitions::add(self, &spec, false, &mut 0).await
     }
 }
 
@@ -186,51 +178,39 @@ fn check_config_name(resource: &Resource<'_>, name: &str) -> Result<(), Refusal>
     Ok(())
 }
 
-/// Splits topics into CreateTopics requests that each stay within the limit of partitions.
-fn create_requests(settings: &Settings, topics: &[NewTopic]) -> Vec<Vec<CreatableTopic>> {
-    let mut requests = Vec::new();
-    let mut request = Vec::new();
-    let mut request_partitions = 0;
+/// Splits topics into batches that each stay within the limit of partitions for one request.
+fn batches(settings: &Settings, topics: &[NewTopic]) -> Vec<Vec<TopicSpec>> {
+    let mut batches = Vec::new();
+    let mut batch = Vec::new();
+    let mut batch_partitions = 0;
     for (name, definition) in topics {
-        let topic = creatable(settings, name, definition);
-        let partitions = usize::try_from(topic.num_partitions).unwrap_or(0);
-        if !request.is_empty() && request_partitions + partitions > PARTITIONS_PER_REQUEST_MAX {
-            requests.push(std::mem::take(&mut request));
-            request_partitions = 0;
+        let topic = topic_spec(settings, name, definition);
+        let partitions = usize::try_from(topic.partitions.unwrap_or(0)).unwrap_or(0);
+        if !batch.is_empty() && batch_partitions + partitions > PARTITIONS_PER_REQUEST_MAX {
+            batches.push(std::mem::take(&mut batch));
+            batch_partitions = 0;
         }
-        request.push(topic);
-        request_partitions += partitions;
+        batch.push(topic);
+        batch_partitions += partitions;
     }
-    if !request.is_empty() {
-        requests.push(request);
+    if !batch.is_empty() {
+        batches.push(batch);
     }
-    requests
+    batches
 }
 
-fn creatable(settings: &Settings, name: &str, definition: &TopicDefinition) -> CreatableTopic {
+fn topic_spec(settings: &Settings, name: &str, definition: &TopicDefinition) -> TopicSpec {
     let defaults = &settings.config.topics;
     // Only the default may exceed the number of nodes, so a factor that equals it asks for it.
     let replication_factor = match definition.replication_factor {
-        Some(factor) if factor != defaults.replication_factor => factor,
-        _ => DEFAULT_REPLICATION_FACTOR,
+        Some(factor) if factor != defaults.replication_factor => unless_default(factor),
+        _ => None,
     };
-    let configs = definition.config.iter().map(|(name, value)| {
-        CreatableTopicConfig::default().with_name(text(name)).with_value(Some(text(value)))
-    });
-    CreatableTopic::default()
-        .with_name(TopicName(text(name)))
-        .with_num_partitions(definition.partitions.unwrap_or(defaults.partitions))
-        .with_replication_factor(replication_factor)
-        .with_configs(configs.collect())
-}
-
-fn partitions_request(topic: &str, count: i32) -> CreatePartitionsTopic {
-    CreatePartitionsTopic::default()
-        .with_name(TopicName(text(topic)))
-        .with_count(count)
-        .with_assignments(None)
-}
-
-fn text(text: &str) -> StrBytes {
-    StrBytes::from_string(text.to_owned())
+    let configs = definition.config.iter().map(|(name, value)| (name.clone(), Some(value.clone())));
+    TopicSpec {
+        partitions: unless_default(definition.partitions.unwrap_or(defaults.partitions)),
+        replication_factor,
+        configs: configs.collect(),
+        ..TopicSpec::named(name)
+    }
 }

@@ -2,28 +2,22 @@
 
 use walrus_groups::{Answer, GroupError, Tasked};
 use walrus_wire::{
-    kafka_protocol::{
-        error::ResponseError,
-        messages::{
-            TopicName,
-            create_topics_request::{CreatableTopic, CreatableTopicConfig},
-        },
-    },
+    kafka_protocol::error::ResponseError,
     streams::{
         DescribeRequest, DescribeResponse, DescribedGroup, HeartbeatRequest, HeartbeatResponse,
         InternalTopic, Topology,
     },
 };
 
-use super::{
-    convert::{text, unexpected},
-    coordinator,
-};
+use super::{convert::unexpected, coordinator};
 use crate::{
     Frontend, Refusal,
     api::{
         Head,
-        topics::{check_name, creation, is_internal},
+        topics::{
+            check_name, creation, is_internal,
+            spec::{TopicSpec, unless_default},
+        },
     },
     net::{client::Client, replies::Reply},
 };
@@ -102,7 +96,7 @@ async fn create_internal_topics(
     let mut topics = Vec::new();
     for topic in missing {
         head.access.create_topic(&topic.name)?;
-        topics.push(creatable(topic));
+        topics.push(topic_spec(topic));
     }
 
     let results = creation::create(&frontend.broker, &topics, false).await;
@@ -119,20 +113,19 @@ async fn create_internal_topics(
     Ok(())
 }
 
-fn creatable(topic: InternalTopic) -> CreatableTopic {
+fn topic_spec(topic: InternalTopic) -> TopicSpec {
     let InternalTopic { name, partitions, replication_factor, configs } = topic;
-    // A topology asks for the default with 0, and CreateTopics with -1.
-    let replication_factor = if replication_factor == 0 { -1 } else { replication_factor };
-    let configs = configs.into_iter().map(|config| {
-        CreatableTopicConfig::default()
-            .with_name(text(config.key))
-            .with_value(Some(text(config.value)))
-    });
-    CreatableTopic::default()
-        .with_name(TopicName(text(name)))
-        .with_num_partitions(partitions)
-        .with_replication_factor(replication_factor)
-        .with_configs(configs.collect())
+    // A topology also asks for the default replication factor with 0.
+    let replication_factor =
+        if replication_factor == 0 { None } else { unless_default(replication_factor) };
+    let configs = configs.into_iter().map(|config| (config.key, Some(config.value)));
+    TopicSpec {
+        name,
+        partitions: unless_default(partitions),
+        replication_factor,
+        assignments: Vec::new(),
+        configs: configs.collect(),
+    }
 }
 
 /// Handles StreamsGroupDescribe.

@@ -6,12 +6,11 @@ use std::{
 };
 
 use walrus_metadata::{AddPartitions, AddRefusal, Command, Metadata, Reply as Answer, Topic};
-use walrus_types::limits::TOPIC_PARTITIONS_MAX;
+use walrus_types::{NodeId, limits::TOPIC_PARTITIONS_MAX};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
         CreatePartitionsRequest, CreatePartitionsResponse,
-        create_partitions_request::CreatePartitionsTopic,
         create_partitions_response::CreatePartitionsTopicResult,
     },
 };
@@ -23,7 +22,8 @@ use crate::{
         topics::{
             place,
             place::{PLACEMENT_RETRIES_MAX, PartitionsToPlace},
-            plan::{PARTITIONS_PER_REQUEST_MAX, check_assignments, nodes_of},
+            plan::{PARTITIONS_PER_REQUEST_MAX, check_assignments},
+            spec::PartitionsSpec,
         },
     },
     codes::Refusal,
@@ -58,7 +58,7 @@ pub(crate) async fn begin(
         } else if let Err(refusal) = head.access.topic(&topic.name).and(may.clone()) {
             Err(refusal)
         } else {
-            add(frontend, &topic, request.validate_only, &mut added).await
+            add(frontend, &PartitionsSpec::from(&topic), request.validate_only, &mut added).await
         };
         let (code, message) = match outcome {
             Ok(()) => (0, None),
@@ -77,15 +77,17 @@ pub(crate) async fn begin(
     )
 }
 
+/// Checks and adds the partitions of one topic. `added` counts those of the whole request.
 pub(crate) async fn add(
     frontend: &Frontend,
-    asked: &CreatePartitionsTopic,
+    asked: &PartitionsSpec<'_>,
     validate_only: bool,
     added: &mut usize,
 ) -> Result<(), Refusal> {
     let metadata = frontend.broker.metadata();
-    let topic = metadata.topic_named(&asked.name).ok_or_else(Refusal::unknown_topic)?;
-    let more = judge(&metadata, topic, asked)?;
+    let topic = metadata.topic_named(asked.topic).ok_or_else(Refusal::unknown_topic)?;
+    let assignments = asked.assignments.as_deref();
+    let more = judge(&metadata, topic, asked.count, assignments)?;
     *added += more;
     if *added > PARTITIONS_PER_REQUEST_MAX {
         let message = format!(
@@ -98,15 +100,13 @@ pub(crate) async fn add(
         return Ok(());
     }
     let has = topic.partitions().len();
-    let assigned = asked.assignments.iter().flatten();
-    let assigned: Vec<_> = assigned.map(|one| nodes_of(&one.broker_ids)).collect();
     let wanted = PartitionsToPlace {
         topic: topic.id,
         has,
         more,
         target: topic.replicas_target,
         min_insync: frontend.broker.view(topic).config.min_insync_replicas,
-        assigned: &assigned,
+        assigned: assignments.unwrap_or_default(),
     };
     let mut round = 0;
     loop {
@@ -129,28 +129,29 @@ pub(crate) async fn add(
     }
 }
 
-/// The number of partitions to add.
+/// Checks whether a topic can grow to `count` partitions. Returns the number of partitions to add.
 pub(crate) fn judge(
     metadata: &Metadata,
     topic: &Topic,
-    asked: &CreatePartitionsTopic,
+    count: i32,
+    assignments: Option<&[Vec<NodeId>]>,
 ) -> Result<usize, Refusal> {
     let refuse = |why: String| Err(Refusal::new(ResponseError::InvalidPartitions, why));
     let has = topic.partitions().len();
-    let count = usize::try_from(asked.count).unwrap_or(0);
-    if count == has {
+    let wanted = usize::try_from(count).unwrap_or(0);
+    if wanted == has {
         return refuse(format!("Topic already has {has} partition(s)."));
     }
-    let Some(more) = count.checked_sub(has) else {
+    let Some(more) = wanted.checked_sub(has) else {
         return refuse(format!(
-            "The topic {} currently has {has} partition(s); {} would not be an increase.",
-            topic.name, asked.count
+            "The topic {} currently has {has} partition(s); {count} would not be an increase.",
+            topic.name
         ));
     };
-    if asked.count > TOPIC_PARTITIONS_MAX {
+    if count > TOPIC_PARTITIONS_MAX {
         return refuse(format!("a topic can have {TOPIC_PARTITIONS_MAX} partitions at most"));
     }
-    if let Some(assignments) = &asked.assignments {
+    if let Some(assignments) = assignments {
         if assignments.len() != more {
             let message = format!(
                 "Attempted to add {more} additional partition(s), but only {} assignment(s) were \
@@ -159,7 +160,7 @@ pub(crate) fn judge(
             );
             return Err(Refusal::new(ResponseError::InvalidReplicaAssignment, message));
         }
-        check_assignments(assignments.iter().map(|one| one.broker_ids.as_slice()), metadata)?;
+        check_assignments(assignments.iter().map(Vec::as_slice), metadata)?;
     }
     Ok(more)
 }
@@ -168,7 +169,8 @@ pub(crate) fn judge(
 mod tests {
     use walrus_testing::cluster::TestCluster;
     use walrus_wire::kafka_protocol::messages::{
-        BrokerId, create_partitions_request::CreatePartitionsAssignment,
+        BrokerId,
+        create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic},
     };
 
     use super::*;
@@ -202,8 +204,9 @@ mod tests {
             });
             let asked = CreatePartitionsTopic::default();
             let asked = asked.with_count(count).with_assignments(assignments);
-            let judged = judge(&metadata, topic, &asked).map_err(|refusal| refusal.code);
-            assert_eq!(judged, expected, "{count} {brokers:?}");
+            let spec = PartitionsSpec::from(&asked);
+            let judged = judge(&metadata, topic, spec.count, spec.assignments.as_deref());
+            assert_eq!(judged.map_err(|refusal| refusal.code), expected, "{count} {brokers:?}");
         }
     }
 }

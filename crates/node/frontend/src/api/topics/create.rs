@@ -19,7 +19,7 @@ use crate::{
     api::{
         Head,
         configs::show::{self, ConfigView},
-        topics::{creation, creation::Created},
+        topics::{creation, creation::Created, spec::TopicSpec},
     },
     codes::Refusal,
     net::replies::Reply,
@@ -44,7 +44,7 @@ pub(crate) async fn begin(
         .map(|topic| head.access.topic(&topic.name).and(may.clone()).err())
         .collect();
     let allowed = request.topics.iter().zip(&denied).filter(|(_, denied)| denied.is_none());
-    let allowed: Vec<_> = allowed.map(|(topic, _)| topic.clone()).collect();
+    let allowed: Vec<_> = allowed.map(|(topic, _)| TopicSpec::from(topic)).collect();
     let made = creation::create(&frontend.broker, &allowed, request.validate_only).await;
     let planned_partitions: usize =
         made.iter().flatten().map(|topic| topic.planned.partitions).sum();

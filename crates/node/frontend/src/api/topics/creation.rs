@@ -9,17 +9,12 @@ use walrus_controller::placement::Nodes;
 use walrus_metadata::{Command, CreateRefusal, NewTopic, Placement, Reply, TopicCreated};
 use walrus_raft::ProposeError;
 use walrus_types::{TimestampMs, TopicId};
-use walrus_wire::kafka_protocol::{
-    messages::{
-        TopicName,
-        create_topics_request::{CreatableTopic, CreatableTopicConfig},
-    },
-    protocol::StrBytes,
-};
+use walrus_wire::kafka_protocol::messages::TopicName;
 
 use super::{
     place::{self, PLACEMENT_RETRIES_MAX, PartitionsToPlace},
     plan::{PlannedTopic, Planner, check_together},
+    spec::{TopicSpec, unless_default},
 };
 use crate::codes::Refusal;
 
@@ -45,15 +40,7 @@ pub(crate) async fn create_with_defaults(
     broker: &Broker,
     names: &[TopicName],
 ) -> Vec<Result<TopicId, Refusal>> {
-    let topics: Vec<CreatableTopic> = names
-        .iter()
-        .map(|name| {
-            CreatableTopic::default()
-                .with_name(name.clone())
-                .with_num_partitions(-1)
-                .with_replication_factor(-1)
-        })
-        .collect();
+    let topics: Vec<TopicSpec> = names.iter().map(|name| TopicSpec::named(name.as_str())).collect();
     let made = create(broker, &topics, false).await;
     made.into_iter().map(|made| made.map(|made| made.id)).collect()
 }
@@ -68,15 +55,12 @@ pub(crate) async fn find_or_create(
     partitions: i32,
     configs: &[(&str, &str)],
 ) -> Result<TopicView, Refusal> {
-    let text = |text: &str| StrBytes::from_string(text.to_owned());
-    let configs = configs.iter().map(|(name, value)| {
-        CreatableTopicConfig::default().with_name(text(name)).with_value(Some(text(value)))
-    });
-    let topic = CreatableTopic::default()
-        .with_name(TopicName(text(name)))
-        .with_num_partitions(partitions)
-        .with_replication_factor(-1)
-        .with_configs(configs.collect());
+    let configs = configs.iter().map(|&(name, value)| (name.to_owned(), Some(value.to_owned())));
+    let topic = TopicSpec {
+        partitions: unless_default(partitions),
+        configs: configs.collect(),
+        ..TopicSpec::named(name)
+    };
     let made = create(broker, &[topic], false).await.into_iter().next();
     if let Some(topic) = broker.topic_by_name(name) {
         return Ok(topic);
@@ -91,7 +75,7 @@ pub(crate) async fn find_or_create(
 /// `topics`.
 pub(crate) async fn create(
     broker: &Broker,
-    topics: &[CreatableTopic],
+    topics: &[TopicSpec],
     validate_only: bool,
 ) -> Vec<Result<Created, Refusal>> {
     let metadata = broker.metadata();
@@ -103,7 +87,7 @@ pub(crate) async fn create(
     let twice = names_given_twice(topics);
     let mut nodes = None;
     for topic in topics {
-        let planned = if twice.contains_key(&topic.name) {
+        let planned = if twice.contains_key(topic.name.as_str()) {
             Err(Refusal::invalid("Duplicate topic name."))
         } else {
             planner.plan(topic).and_then(|planned| {
@@ -264,10 +248,10 @@ fn commands(placed: Vec<Placed>) -> Vec<Vec<Placed>> {
 }
 
 /// Names that a request contains more than once. As in Kafka, none of these topics is created.
-fn names_given_twice(topics: &[CreatableTopic]) -> BTreeMap<&TopicName, usize> {
+fn names_given_twice(topics: &[TopicSpec]) -> BTreeMap<&str, usize> {
     let mut times = BTreeMap::new();
     for topic in topics {
-        *times.entry(&topic.name).or_insert(0) += 1;
+        *times.entry(topic.name.as_str()).or_insert(0) += 1;
     }
     times.retain(|_, times| *times > 1);
     times
@@ -381,11 +365,9 @@ mod tests {
 
     #[test]
     fn every_repeated_name_is_found() {
-        let topics = ["a", "b", "a", "c", "c", "c"].map(|name| {
-            CreatableTopic::default().with_name(TopicName(StrBytes::from_static_str(name)))
-        });
+        let topics = ["a", "b", "a", "c", "c", "c"].map(TopicSpec::named);
         let twice = names_given_twice(&topics);
-        let names: Vec<&str> = twice.keys().map(|name| name.as_str()).collect();
+        let names: Vec<&str> = twice.into_keys().collect();
         assert_eq!(names, ["a", "c"]);
     }
 }

@@ -2,7 +2,8 @@
 //!
 //! New topics are checked with Kafka's rules and messages against this node's copy of the metadata.
 //! The metadata checks the command again when it is applied, so a change in between causes an
-//! error, never a wrong topic. `plan.rs` checks new topics, `place.rs` places their partitions.
+//! error, never a wrong topic. `spec.rs` has what is asked for, `plan.rs` checks new topics, and
+//! `place.rs` places their partitions.
 
 pub(super) mod add_partitions;
 mod create;
@@ -13,6 +14,7 @@ pub(super) mod describe_partitions;
 mod names;
 pub(crate) mod place;
 pub(crate) mod plan;
+pub(crate) mod spec;
 
 pub(crate) use self::{
     add_partitions::begin as add_partitions, create::begin as create, delete::begin as delete,

@@ -1,5 +1,4 @@
-//! Checks new topics of CreateTopics and the assignments of CreatePartitions, with Kafka's rules
-//! and messages. Pure.
+//! Checks new topics and the assignments of new partitions, with Kafka's rules and messages. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,15 +9,12 @@ use walrus_types::{
     NodeId,
     limits::{PARTITIONS_MAX, TOPIC_PARTITIONS_MAX},
 };
-use walrus_wire::kafka_protocol::{
-    error::ResponseError,
-    messages::{
-        BrokerId,
-        create_topics_request::{CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig},
-    },
-};
+use walrus_wire::kafka_protocol::error::ResponseError;
 
-use super::names::{self, Collisions};
+use super::{
+    names::{self, Collisions},
+    spec::{Assignment, TopicSpec},
+};
 use crate::codes::Refusal;
 
 /// Most partitions that one request can create, as in Kafka.
@@ -57,7 +53,7 @@ impl<'a> Planner<'a> {
     }
 
     /// Checks one topic of the request.
-    pub(crate) fn plan(&mut self, topic: &CreatableTopic) -> Result<PlannedTopic, Refusal> {
+    pub(crate) fn plan(&mut self, topic: &TopicSpec) -> Result<PlannedTopic, Refusal> {
         let name = topic.name.as_str();
         names::check(name)?;
         if self.metadata.topic_named(name).is_some() {
@@ -70,19 +66,19 @@ impl<'a> Planner<'a> {
         self.collisions.check(name, self.metadata)?;
         let configs = check_configs(self.metadata, &topic.configs)?;
         let (partitions, replicas_target) = if topic.assignments.is_empty() {
-            (self.partitions(topic.num_partitions)?, self.replicas(topic.replication_factor)?)
+            (self.partitions(topic.partitions)?, self.replicas(topic.replication_factor)?)
         } else {
             self.assigned(topic)?
         };
         self.reserve(partitions)?;
         let mut assigned: Vec<_> = topic.assignments.iter().collect();
-        assigned.sort_by_key(|one| one.partition_index);
-        let assigned = assigned.into_iter().map(|one| nodes_of(&one.broker_ids)).collect();
+        assigned.sort_by_key(|assignment| assignment.partition);
+        let assigned = assigned.into_iter().map(|assignment| assignment.nodes.clone()).collect();
         Ok(PlannedTopic { name: name.to_owned(), partitions, replicas_target, assigned, configs })
     }
 
-    fn partitions(&self, given: i32) -> Result<usize, Refusal> {
-        let count = if given == -1 { self.partitions_default } else { given };
+    fn partitions(&self, given: Option<i32>) -> Result<usize, Refusal> {
+        let count = given.unwrap_or(self.partitions_default);
         if count < 1 {
             let why = "Number of partitions was set to an invalid non-positive value.";
             return Err(Refusal::new(ResponseError::InvalidPartitions, why));
@@ -90,11 +86,9 @@ impl<'a> Planner<'a> {
         of_topic(count)
     }
 
-    fn replicas(&self, given: i16) -> Result<u8, Refusal> {
+    fn replicas(&self, given: Option<i16>) -> Result<u8, Refusal> {
         let refuse = |why: String| Refusal::new(ResponseError::InvalidReplicationFactor, why);
-        if given == -1 {
-            return Ok(self.replicas_default);
-        }
+        let Some(given) = given else { return Ok(self.replicas_default) };
         if given < 1 {
             let why = "Replication factor must be larger than 0, or -1 to use the default value.";
             return Err(refuse(why.into()));
@@ -115,12 +109,12 @@ impl<'a> Planner<'a> {
         }
     }
 
-    fn assigned(&self, topic: &CreatableTopic) -> Result<(usize, u8), Refusal> {
-        for (given, what) in [
-            (i32::from(topic.replication_factor), "replication factor"),
-            (topic.num_partitions, "numPartitions"),
+    fn assigned(&self, topic: &TopicSpec) -> Result<(usize, u8), Refusal> {
+        for (is_given, what) in [
+            (topic.replication_factor.is_some(), "replication factor"),
+            (topic.partitions.is_some(), "numPartitions"),
         ] {
-            if given != -1 {
+            if is_given {
                 return Err(Refusal::invalid(format!(
                     "A manual partition assignment was specified, but {what} was not set to -1."
                 )));
@@ -128,7 +122,7 @@ impl<'a> Planner<'a> {
         }
         let refuse = |why: String| Refusal::new(ResponseError::InvalidReplicaAssignment, why);
         let mut indexes = BTreeSet::new();
-        for CreatableReplicaAssignment { partition_index: index, .. } in &topic.assignments {
+        for Assignment { partition: index, .. } in &topic.assignments {
             if !indexes.insert(*index) {
                 let why =
                     format!("Found multiple manual partition assignments for partition {index}");
@@ -140,7 +134,7 @@ impl<'a> Planner<'a> {
                 "partitions should be a consecutive 0-based integer sequence".into(),
             ));
         }
-        let lists = topic.assignments.iter().map(|one| one.broker_ids.as_slice());
+        let lists = topic.assignments.iter().map(|assignment| assignment.nodes.as_slice());
         let replicas = check_assignments(lists, self.metadata)?;
         let partitions = i32::try_from(indexes.len()).unwrap_or(i32::MAX);
         Ok((of_topic(partitions)?, replicas))
@@ -190,14 +184,9 @@ pub(super) fn alive(metadata: &Metadata) -> impl Iterator<Item = NodeId> {
         .map(|(id, _)| *id)
 }
 
-/// Converts broker ids.
-pub(crate) fn nodes_of(brokers: &[BrokerId]) -> Vec<NodeId> {
-    brokers.iter().map(|broker| NodeId(broker.0)).collect()
-}
-
 /// Checks manual assignments. Returns the number of replicas, which must be the same for all.
 pub(crate) fn check_assignments<'r>(
-    lists: impl Iterator<Item = &'r [BrokerId]>,
+    lists: impl Iterator<Item = &'r [NodeId]>,
     metadata: &Metadata,
 ) -> Result<u8, Refusal> {
     let refuse = |why: String| {
@@ -208,7 +197,7 @@ pub(crate) fn check_assignments<'r>(
     let mut before = None;
     for brokers in lists {
         let mut seen = BTreeSet::new();
-        for BrokerId(broker) in brokers {
+        for NodeId(broker) in brokers {
             if !known.contains(broker) {
                 return refuse(format!("broker {broker}, but no such broker is registered."));
             }
@@ -234,15 +223,15 @@ pub(crate) fn check_assignments<'r>(
 /// Checks the configs of a new topic. The last of several with the same name wins.
 fn check_configs(
     metadata: &Metadata,
-    given: &[CreatableTopicConfig],
+    given: &[(String, Option<String>)],
 ) -> Result<BTreeMap<String, String>, Refusal> {
     let mut configs = BTreeMap::new();
-    for CreatableTopicConfig { name, value, .. } in given {
+    for (name, value) in given {
         let Some(value) = value else {
             let message = format!("Null value not supported for topic configs: {name}");
             return Err(Refusal::new(ResponseError::InvalidConfig, message));
         };
-        configs.insert(name.to_string(), check_config(metadata, name, value)?);
+        configs.insert(name.clone(), check_config(metadata, name, value)?);
     }
     Ok(configs)
 }

@@ -1,7 +1,13 @@
 //! Tables of valid and invalid CreateTopics requests.
 
 use walrus_testing::cluster::TestCluster;
-use walrus_wire::kafka_protocol::{messages::TopicName, protocol::StrBytes};
+use walrus_wire::kafka_protocol::{
+    messages::{
+        BrokerId, TopicName,
+        create_topics_request::{CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig},
+    },
+    protocol::StrBytes,
+};
 
 use super::*;
 
@@ -28,7 +34,7 @@ fn config(name: &'static str, value: Option<&'static str>) -> CreatableTopicConf
 
 fn plan(topic: &CreatableTopic) -> Result<PlannedTopic, Refusal> {
     let TestCluster { metadata, .. } = TestCluster::with_topics(&[("there", 1), ("a.b", 1)]);
-    Planner::new(&metadata, 4, 3).plan(topic)
+    Planner::new(&metadata, 4, 3).plan(&TopicSpec::from(topic))
 }
 
 #[track_caller]
@@ -107,7 +113,7 @@ fn the_partitions_of_a_request_are_limited() {
     for (name, partitions, fits) in
         [("a", 9_000, true), ("b", 1_001, false), ("c", 1_000, true), ("d", 1, false)]
     {
-        let planned = planner.plan(&topic(name, partitions, 1));
+        let planned = planner.plan(&TopicSpec::from(&topic(name, partitions, 1)));
         let refused = planned.err().map(|refusal| refusal.code);
         assert_eq!(refused, (!fits).then_some(ResponseError::PolicyViolation), "{name}");
     }
