@@ -10,7 +10,11 @@ use walrus_types::TopicId;
 
 pub use super::configs::Resource;
 use super::{
-    configs::{self, change, node_configs},
+    configs::{
+        self,
+        change::{self, Operation},
+        node_configs,
+    },
     topics::place::{PartitionsToPlace, place},
     topics::{
         add_partitions, check_together, creation,
@@ -19,10 +23,6 @@ use super::{
     },
 };
 use crate::{Frontend, codes::Refusal};
-
-/// The operations of IncrementalAlterConfigs.
-const OPERATION_SET: i8 = 0;
-const OPERATION_DELETE: i8 = 1;
 
 /// A topic to create, with its name.
 pub type NewTopic = (String, TopicDefinition);
@@ -99,7 +99,7 @@ impl Frontend {
             check_config_name(resource, name)?;
         }
         let operations = values.iter().map(|(name, value)| {
-            let operation = if value.is_some() { OPERATION_SET } else { OPERATION_DELETE };
+            let operation = if value.is_some() { Operation::Set } else { Operation::Delete };
             (name.as_str(), operation, value.as_deref())
         });
         configs::command(self, known, resource, |set, rules| change::alter(set, rules, operations))

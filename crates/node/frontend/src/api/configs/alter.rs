@@ -16,7 +16,11 @@ use walrus_wire::kafka_protocol::{
     protocol::StrBytes,
 };
 
-use super::{Resource, change, loggers, permit, resource, this_node, topic};
+use super::{
+    Resource,
+    change::{self, Operation},
+    loggers, permit, resource, this_node, topic,
+};
 use crate::{Frontend, access::Access, api::Head, codes::Refusal, net::replies::Reply};
 
 /// Resources per metadata command. With the longest values a command stays below two megabytes.
@@ -73,8 +77,9 @@ pub(crate) async fn begin_incrementally(
     let twice = times(names);
     let parts = request.resources.iter().map(|one| {
         let key = (one.resource_type, &one.resource_name);
-        let given = one.configs.iter();
-        let given = given.map(|one| (&*one.name, one.config_operation, one.value.as_deref()));
+        let given = one.configs.iter().map(|config| {
+            (&*config.name, Operation::from_code(config.config_operation), config.value.as_deref())
+        });
         let outcome = target(&head.access, key, &twice).and_then(|resource| {
             let Resource::Loggers(id) = resource else {
                 return command(frontend, (&metadata, &settings), &resource, |set, rules| {
@@ -84,7 +89,7 @@ pub(crate) async fn begin_incrementally(
             this_node(frontend, id)?;
             let filter = frontend.broker.settings.under(&metadata).config.log.filter;
             let filter = given.into_iter().try_fold(filter, loggers::alter)?.to_string();
-            let given = [("log.filter", 0, Some(filter.as_str()))].into_iter();
+            let given = [("log.filter", Operation::Set, Some(filter.as_str()))].into_iter();
             command(frontend, (&metadata, &settings), &Resource::Node(Some(id)), |set, rules| {
                 change::alter(set, rules, given)
             })

@@ -129,26 +129,26 @@ fn check_level(metadata: &Metadata, name: &str) -> Result<(), Refusal> {
     )))
 }
 
-/// What IncrementalAlterConfigs does with a value.
+/// What an incremental change does with a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Operation {
+pub(crate) enum Operation {
     Set,
     Delete,
     Append,
     Subtract,
+    /// A code that Kafka does not define. It is rejected in its turn, after the configs before it.
+    Unknown(i8),
 }
 
 impl Operation {
-    fn from_code(code: i8) -> Result<Self, Refusal> {
+    /// Reads the code of IncrementalAlterConfigs.
+    pub(super) const fn from_code(code: i8) -> Self {
         match code {
-            0 => Ok(Self::Set),
-            1 => Ok(Self::Delete),
-            2 => Ok(Self::Append),
-            3 => Ok(Self::Subtract),
-            other => Err(Refusal::invalid(format!(
-                "unknown config operation {other}: use 0 (set), 1 (delete), 2 (append) or 3 \
-                 (subtract)"
-            ))),
+            0 => Self::Set,
+            1 => Self::Delete,
+            2 => Self::Append,
+            3 => Self::Subtract,
+            other => Self::Unknown(other),
         }
     }
 }
@@ -175,14 +175,14 @@ pub(crate) fn replace<'a>(
 pub(crate) fn alter<'a>(
     set: &Set,
     rules: Rules<'_>,
-    given: impl Iterator<Item = (&'a str, i8, Option<&'a str>)>,
+    given: impl Iterator<Item = (&'a str, Operation, Option<&'a str>)>,
 ) -> Result<Changes, Refusal> {
     let mut changes = Changes::new();
     let mut seen = BTreeSet::new();
     for (name, operation, value) in given {
         let name = rules.stored_name(name);
         once(&mut seen, name)?;
-        let value = match Operation::from_code(operation)? {
+        let value = match operation {
             // As in Kafka, deleting a config that is not set succeeds, even with an unknown name.
             Operation::Delete if !set.contains_key(name) => continue,
             Operation::Delete => None,
@@ -202,6 +202,12 @@ pub(crate) fn alter<'a>(
                 let mut words = rules.words(set, name)?;
                 words.retain(|word| !gone.contains(&word.as_str()));
                 Some(words.join(","))
+            }
+            Operation::Unknown(code) => {
+                return Err(Refusal::invalid(format!(
+                    "unknown config operation {code}: use 0 (set), 1 (delete), 2 (append) or 3 \
+                     (subtract)"
+                )));
             }
         };
         let value = value.map(|value| rules.check(name, &value)).transpose()?;
@@ -318,7 +324,9 @@ mod tests {
             ),
         ];
         for (given, expected) in cases {
-            let altered = alter(&set, rules, given.iter().copied()).map_err(|refusal| refusal.code);
+            let operations =
+                given.iter().map(|&(name, code, value)| (name, Operation::from_code(code), value));
+            let altered = alter(&set, rules, operations).map_err(|refusal| refusal.code);
             assert_eq!(altered, expected.map(changes), "{given:?}");
         }
     }
@@ -336,7 +344,7 @@ mod tests {
         ] {
             let set = |metadata| {
                 let rules = Rules::Topic(metadata, &defaults);
-                alter(&Set::new(), rules, [(name, 0, Some(value))].into_iter())
+                alter(&Set::new(), rules, [(name, Operation::Set, Some(value))].into_iter())
             };
             assert_eq!(set(&before).is_err(), waits, "{name}={value}");
             assert!(set(&after).is_ok(), "{name}={value}");
@@ -349,12 +357,14 @@ mod tests {
         let config = Config::default();
         let metadata = Metadata::default();
         let rules = Rules::Node(&metadata, &config, None);
-        let rate = ("leader.replication.throttled.rate", 0, Some(" 7 "));
-        let altered = alter(&set, rules, [rate, ("num.io.threads", 1, None)].into_iter());
+        let rate = ("leader.replication.throttled.rate", Operation::Set, Some(" 7 "));
+        let threads = ("num.io.threads", Operation::Delete, None);
+        let altered = alter(&set, rules, [rate, threads].into_iter());
         let expected =
             changes(&[("leader.replication.throttled.rate", Some("7")), ("num.io.threads", None)]);
         assert_eq!(altered.unwrap(), expected);
-        let refused = alter(&set, rules, [("log.retention.ms", 0, Some("7"))].into_iter());
+        let retention = ("log.retention.ms", Operation::Set, Some("7"));
+        let refused = alter(&set, rules, [retention].into_iter());
         assert_eq!(refused.unwrap_err().code, ResponseError::InvalidRequest);
         let replaced = replace(&set, rules, std::iter::empty()).unwrap();
         assert_eq!(replaced, changes(&[("num.io.threads", None)]));

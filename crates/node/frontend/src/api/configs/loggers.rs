@@ -4,7 +4,10 @@ use tracing::level_filters::LevelFilter;
 use walrus_config::{KafkaKind, LogFilter};
 use walrus_wire::kafka_protocol::error::ResponseError;
 
-use super::show::{ConfigView, Source};
+use super::{
+    change::Operation,
+    show::{ConfigView, Source},
+};
 use crate::codes::Refusal;
 
 const ROOT: &str = "root";
@@ -41,7 +44,7 @@ pub(super) fn shown(filter: &LogFilter) -> Vec<ConfigView> {
 /// The filter after one operation of IncrementalAlterConfigs.
 pub(super) fn alter(
     filter: LogFilter,
-    (logger, operation, level): (&str, i8, Option<&str>),
+    (logger, operation, level): (&str, Operation, Option<&str>),
 ) -> Result<LogFilter, Refusal> {
     let refuse = |why: String| Refusal::new(ResponseError::InvalidConfig, why);
     let is_path = logger.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_:".contains(&byte));
@@ -52,11 +55,11 @@ pub(super) fn alter(
         )));
     }
     let level = match (operation, level) {
-        (0, Some("FATAL")) => Some(LevelFilter::OFF),
-        (0, Some(level)) => Some(level.parse().map_err(|_unknown| {
+        (Operation::Set, Some("FATAL")) => Some(LevelFilter::OFF),
+        (Operation::Set, Some(level)) => Some(level.parse().map_err(|_unknown| {
             refuse(format!("{level} is not one of TRACE, DEBUG, INFO, WARN, ERROR and FATAL"))
         })?),
-        (1, _) if logger != ROOT => None,
+        (Operation::Delete, _) if logger != ROOT => None,
         _ => {
             return Err(Refusal::invalid(
                 "a log level can be set, and removed unless it is that of root",
