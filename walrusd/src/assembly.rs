@@ -67,8 +67,6 @@ pub(crate) fn assemble(
         me,
         broker_epoch: identity.broker_epoch,
         sources: Arc::new(PeerSources(Arc::clone(&peers))),
-        // All records are flushed before they are acknowledged, so an unclean stop loses none.
-        unclean_stop: false,
         metrics: metrics.clone(),
     });
     let (rolls, roll_worker) = roll::orders();

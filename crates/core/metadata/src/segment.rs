@@ -272,8 +272,7 @@ pub enum Coverage {
     /// [unconfirmed members](crate::Chain::unconfirmed).
     Narrow(Vec<ReplicaId>),
     /// Committed records may be missing on every replica that answered: an operator forced the seal
-    /// without enough answers (L19), or disks lost records that `walrus.durability` does not
-    /// protect (L17).
+    /// without enough answers (L19).
     Lossy {
         /// The replicas that have what was found, if there are any. If they are fewer than a write
         /// quorum, only these stay replicas.

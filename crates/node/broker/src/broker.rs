@@ -336,7 +336,6 @@ impl Broker {
         TopicTerms {
             min_insync: usize::try_from(config.min_insync_replicas).unwrap_or(1),
             policy: config.rollover_leader.unwrap_or(default),
-            lax: false,
         }
     }
 
@@ -373,7 +372,7 @@ impl Broker {
         let metadata = self.metadata();
         let topic = metadata.topic(id.topic).ok_or(placement::Refusal::NobodyLives)?;
         let chain = topic.partition(id.partition).ok_or(placement::Refusal::NobodyLives)?;
-        let TopicTerms { min_insync, policy, lax: _ } = self.terms_of(topic);
+        let TopicTerms { min_insync, policy } = self.terms_of(topic);
         let stays = policy == LeaderPolicy::LeastLoaded
             && self.clients().is_some_and(|clients| clients.has_queues(id));
         let policy = if stays { LeaderPolicy::Keep } else { policy };

@@ -17,8 +17,6 @@ pub struct TopicTerms {
     pub min_insync: usize,
     /// Which replica leads the next segment.
     pub policy: LeaderPolicy,
-    /// Acknowledged records may not be on disk yet: a power failure can lose them (L17).
-    pub lax: bool,
 }
 
 /// The disk of each broker, and the bytes per second of the partitions that it leads.

@@ -274,7 +274,6 @@ impl Raft {
                     replicas: record.open.replicas.clone(),
                     write_quorum: record.open.write_quorum,
                     hotness: 0,
-                    lax: false,
                 });
             }
         }

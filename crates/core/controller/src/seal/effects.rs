@@ -14,9 +14,6 @@ pub struct UnsealedSegment {
     pub write_quorum: usize,
     /// Its traffic, for example in bytes per second: the busiest is sealed first.
     pub hotness: u64,
-    /// The topic's durability is `interval` or `os`, so a power failure loses acknowledged records
-    /// (L17).
-    pub lax: bool,
 }
 
 /// A node's report about one segment after a fence request. The node has flushed both the fence and
@@ -25,7 +22,8 @@ pub struct UnsealedSegment {
 pub enum Report {
     /// It has the segment. Without batches it ends at its base offset.
     Held(Held),
-    /// The same, but its machine went down uncleanly after the segment was opened (L17).
+    /// Means the same as [`Report::Held`]. No release sends it, but it must keep its place, because
+    /// the variants are numbered in messages between nodes.
     Unclean(Held),
     /// It has another disk (M2).
     LostDisk {
@@ -107,7 +105,7 @@ pub struct SealDecision {
     /// (I7).
     pub short: bool,
     /// Records from this offset on may have been acknowledged and lost: an operator sealed without
-    /// enough votes, or the durability was relaxed. The metadata records it.
+    /// enough votes. The metadata records it.
     pub may_lack_from: Option<Offset>,
 }
 
@@ -125,9 +123,6 @@ pub enum Problem {
     Error,
     /// It knows of no such segment.
     NoReplica,
-    /// Its machine went down uncleanly, so it does not count before all others have responded
-    /// (L17).
-    Unclean,
     /// It alone had the last records, and then stopped responding.
     Gone {
         /// The log end that it reported.
@@ -192,9 +187,6 @@ impl fmt::Display for Problem {
             }
             Self::Error => f.write_str("it cannot read or flush"),
             Self::NoReplica => f.write_str("it has no replica of the segment"),
-            Self::Unclean => {
-                f.write_str("its machine went down uncleanly and may have lost records")
-            }
             Self::Gone { had } => {
                 write!(f, "it stopped responding; it had all records below offset {had}")
             }

@@ -56,7 +56,6 @@ enum Again {
 struct Voter {
     replica: ReplicaId,
     report: Result<Held, Problem>,
-    unclean: bool,
     again: Again,
     /// Since when it has been copying.
     copying: Option<UptimeMs>,
@@ -93,7 +92,6 @@ impl SegmentSeal {
         let voter = |replica: &ReplicaId| Voter {
             replica: *replica,
             report: Err(Problem::Silent),
-            unclean: false,
             again: Again::No,
             copying: None,
             failures: 0,
@@ -138,18 +136,16 @@ impl SegmentSeal {
             Err(Problem::Shrunk { had } | Problem::Gone { had }) => had,
             Err(_) => base,
         };
-        let (held, unclean) = match report {
-            Report::Held(held) => (Ok(held), voter.unclean),
-            Report::Unclean(held) => (Ok(held), true),
-            Report::LostDisk { found } => (Err(Problem::LostDisk { found }), voter.unclean),
-            Report::Error => (Err(Problem::Error), voter.unclean),
-            Report::NoReplica => (Err(Problem::NoReplica), voter.unclean),
+        let held = match report {
+            Report::Held(held) | Report::Unclean(held) => Ok(held),
+            Report::LostDisk { found } => Err(Problem::LostDisk { found }),
+            Report::Error => Err(Problem::Error),
+            Report::NoReplica => Err(Problem::NoReplica),
             Report::Sealed => return,
         };
         if voter.again == Again::Asked {
             voter.again = Again::Answered;
         }
-        voter.unclean = unclean;
         voter.report = held.and_then(|held| match held {
             Held { storage: found, .. } if found != voter.replica.storage => {
                 Err(Problem::LostDisk { found })
@@ -191,22 +187,14 @@ impl SegmentSeal {
         self.unsealed.replicas.len() - self.unsealed.write_quorum + usize::from(!fenced_too_few)
     }
 
-    /// Whether the report of this replica is a vote.
-    fn counts(&self, voter: &Voter) -> bool {
-        let all = || self.voters.iter().all(|voter| voter.report.is_ok());
-        voter.report.is_ok() && (!(voter.unclean && self.unsealed.lax) || all())
-    }
-
     fn votes(&self) -> usize {
-        self.voters.iter().filter(|voter| self.counts(voter)).count()
+        self.voters.iter().filter(|voter| voter.report.is_ok()).count()
     }
 
     /// Whether the votes decide: there are enough, and one replica has everything that is known to
-    /// be committed. The second follows from the first, unless a disk loses data; with relaxed
-    /// durability that can happen.
+    /// be committed. The second follows from the first, unless a disk loses data.
     fn is_decided(&self) -> bool {
-        let lost_by_promise = self.unsealed.lax && self.votes() == self.voters.len();
-        self.votes() >= self.need() && (self.committed().is_none() || lost_by_promise)
+        self.votes() >= self.need() && self.committed().is_none()
     }
 
     /// The high watermark, if it is past all reported log ends.
@@ -389,7 +377,7 @@ impl SegmentSeal {
             max_timestamp: held.map_or(TimestampMs::NONE, |held| held.max_timestamp),
             short,
             holders: if narrow { self.sure_holders(end) } else { all },
-            may_lack_from: (!safe || self.committed().is_some()).then_some(end),
+            may_lack_from: if safe { None } else { Some(end) },
         }
     }
 
@@ -403,7 +391,6 @@ impl SegmentSeal {
         let committed = self.committed();
         let problem = |voter: &Voter| match voter.report {
             Err(problem) => Some((voter.replica, problem)),
-            Ok(_) if !self.counts(voter) => Some((voter.replica, Problem::Unclean)),
             Ok(_) => None,
         };
         let missing = self.voters.iter().filter_map(problem).collect();

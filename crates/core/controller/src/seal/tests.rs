@@ -23,7 +23,7 @@ fn id(epoch: i32) -> SegmentId {
 
 fn unsealed(epoch: i32, n: i32, w: usize) -> UnsealedSegment {
     let replicas = (1..=n).map(member).collect();
-    UnsealedSegment { id: id(epoch), replicas, write_quorum: w, hotness: 0, lax: false }
+    UnsealedSegment { id: id(epoch), replicas, write_quorum: w, hotness: 0 }
 }
 
 fn fenced() -> Writer {
@@ -108,9 +108,9 @@ fn say(effect: &Effect) -> String {
 
 /// Plays events against the seal of one segment and compares what is to be done after each.
 #[track_caller]
-fn check_unsealed(unsealed: UnsealedSegment, script: &[(&str, &str)]) -> ForcedSeal {
+fn check(n: i32, w: usize, script: &[(&str, &str)]) -> ForcedSeal {
     let mut now = UptimeMs(0);
-    let (mut seal, effects) = ForcedSeal::begin(fenced(), vec![unsealed], now);
+    let (mut seal, effects) = ForcedSeal::begin(fenced(), vec![unsealed(1, n, w)], now);
     assert!(effects.iter().all(|effect| matches!(effect, Effect::AskFence { .. })));
     for (at, (event, expected)) in script.iter().enumerate() {
         let effects = play(&mut seal, &mut now, event);
@@ -118,11 +118,6 @@ fn check_unsealed(unsealed: UnsealedSegment, script: &[(&str, &str)]) -> ForcedS
         assert_eq!(said.join(", "), *expected, "step {at}: {event}");
     }
     seal
-}
-
-#[track_caller]
-fn check(n: i32, w: usize, script: &[(&str, &str)]) -> ForcedSeal {
-    check_unsealed(unsealed(1, n, w), script)
 }
 
 #[test]
@@ -317,34 +312,10 @@ fn votes_that_contradict_what_is_known_to_be_committed_decide_nothing() {
 }
 
 #[test]
-fn who_went_down_uncleanly_votes_in_a_lax_segment_only_when_all_have_answered() {
-    // L17.
-    let lax = || UnsealedSegment { lax: true, ..unsealed(1, 3, 2) };
-    check_unsealed(lax(), &[("2 unclean 2", ""), ("3 has 5", ""), ("1 has 5", "end 5 on 1+3")]);
-    check_unsealed(
-        lax(),
-        &[
-            ("2 unclean 7", ""),
-            ("3 unclean 5", ""),
-            (
-                "at 2000",
-                "ask 1, 0 of 2 required votes; n1: no response; \
-              n2: its machine went down uncleanly and may have lost records; \
-               n3: its machine went down uncleanly and may have lost records",
-            ),
-            ("1 unclean 2", "copy 2>3 5..7"),
-        ],
-    );
+fn a_report_after_an_unclean_stop_is_a_vote_like_any_other() {
     check(3, 2, &[("2 unclean 5", ""), ("3 unclean 5", "end 5 on 2+3")]);
-    // All have answered, and the power cut took what was committed: that is what lax means.
-    check_unsealed(
-        lax(),
-        &[
-            ("2 unclean 5", ""),
-            ("3 has 4 of 6", ""),
-            ("1 unclean 5", "end 5 on 1+2, may lack from 5"),
-        ],
-    );
+    // Even when all have answered, only an operator gives up committed records.
+    check(3, 2, &[("2 unclean 5", ""), ("3 has 4 of 6", ""), ("1 unclean 5", "")]);
 }
 
 #[test]

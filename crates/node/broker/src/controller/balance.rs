@@ -186,11 +186,8 @@ mod tests {
             return BTreeMap::new();
         }
         let nodes = nodes::nodes(metadata, &nodes::NodeReports::default(), fake::NOW);
-        let terms = |_: &Arc<Topic>| TopicTerms {
-            min_insync: 1,
-            policy: LeaderPolicy::LeastLoaded,
-            lax: false,
-        };
+        let terms =
+            |_: &Arc<Topic>| TopicTerms { min_insync: 1, policy: LeaderPolicy::LeastLoaded };
         let view = Arc::new(metadata.clone());
         let unsequenced = [fake::partition(0)].into();
         let loads = PartitionLoads { unsequenced, ..PartitionLoads::default() };

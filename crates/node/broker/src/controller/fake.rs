@@ -190,7 +190,7 @@ impl Cluster for Fake {
     }
 
     fn terms_of(&self, _: &Arc<Topic>) -> TopicTerms {
-        TopicTerms { min_insync: 1, policy: LeaderPolicy::LeastLoaded, lax: false }
+        TopicTerms { min_insync: 1, policy: LeaderPolicy::LeastLoaded }
     }
 
     fn repair_config(&self) -> RepairConfig {

@@ -40,7 +40,6 @@ pub(crate) fn unsealed_segment(
     id: TopicPartition,
     partition: &Chain,
     topic: &Topic,
-    lax: bool,
 ) -> UnsealedSegment {
     let open = partition.open();
     UnsealedSegment {
@@ -48,7 +47,6 @@ pub(crate) fn unsealed_segment(
         replicas: open.replicas.to_vec(),
         write_quorum: usize::from(open.write_quorum),
         hotness: hotness(topic, partition),
-        lax,
     }
 }
 
@@ -165,7 +163,7 @@ mod tests {
     }
 
     fn terms(_: &Arc<Topic>) -> TopicTerms {
-        TopicTerms { min_insync: 1, policy: LeaderPolicy::LeastLoaded, lax: false }
+        TopicTerms { min_insync: 1, policy: LeaderPolicy::LeastLoaded }
     }
 
     fn fenced(nodes: i32, partitions: usize) -> Metadata {

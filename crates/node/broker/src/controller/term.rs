@@ -300,7 +300,7 @@ impl<C: Cluster> ControllerTerm<C> {
             if self.sealing.contains_key(&leader) {
                 continue;
             }
-            let unsealed = self.unsealed(metadata, leader);
+            let unsealed = Self::unsealed(metadata, leader);
             if unsealed.is_empty() {
                 continue;
             }
@@ -315,13 +315,12 @@ impl<C: Cluster> ControllerTerm<C> {
         }
     }
 
-    fn unsealed(&self, metadata: &Metadata, leader: Leader) -> Vec<UnsealedSegment> {
+    fn unsealed(metadata: &Metadata, leader: Leader) -> Vec<UnsealedSegment> {
         let open = metadata.led_by(|other| other == leader);
         let open = open.filter(|(_, chain)| !metadata.is_left_to_its_node(chain));
         let unsealed_segment = |(id, chain): (TopicPartition, &Arc<walrus_metadata::Chain>)| {
             let topic = metadata.topic(id.topic)?;
-            let lax = self.cluster.terms_of(topic).lax;
-            Some(rolls::unsealed_segment(id, chain, topic, lax))
+            Some(rolls::unsealed_segment(id, chain, topic))
         };
         open.filter_map(unsealed_segment).collect()
     }

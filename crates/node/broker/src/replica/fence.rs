@@ -12,12 +12,12 @@ use tokio::{sync::oneshot, time::Instant};
 use tracing::{error, warn};
 use walrus_controller::seal::Report;
 use walrus_metadata::{Leader, Metadata};
-use walrus_replication::{FenceAnswer, Fences, NoAnswer, Writer};
+use walrus_replication::{Fences, NoAnswer, Writer};
 use walrus_storage::{
     segment::Segment,
     store::{ControlError, Stores},
 };
-use walrus_types::{SegmentId, TopicId};
+use walrus_types::SegmentId;
 
 use super::{
     OpenError, Replicas,
@@ -36,8 +36,6 @@ const BUSY_PAUSE: Duration = Duration::from_millis(2);
 const BUSY_MAX: Duration = Duration::from_secs(5);
 /// Flushes that a report waits for while records are still being copied.
 const FLUSHES_MAX: usize = 4;
-/// The topic setting for the durability of acknowledged records. See `walrus_config::topic`.
-const DURABILITY: &str = "walrus.durability";
 
 /// Reads the fences from this disk.
 ///
@@ -168,11 +166,6 @@ impl Replicas {
         };
         for _ in 0..FLUSHES_MAX {
             match replica.answer_fence(&self.fences) {
-                Ok(FenceAnswer::Held(held))
-                    if self.may_have_forgotten(&metadata, id.partition.topic) =>
-                {
-                    return Report::Unclean(held);
-                }
                 Ok(answer) => {
                     tracing::debug!(segment = %id, writer = ?replica.writer(), ?answer, "reported the end of a segment to the controller");
                     return answer.into();
@@ -187,13 +180,6 @@ impl Replicas {
             }
         }
         Report::Error
-    }
-
-    /// Whether acknowledged records of the topic may be missing on this disk (L17).
-    fn may_have_forgotten(&self, metadata: &Metadata, topic: TopicId) -> bool {
-        let topic = metadata.topic(topic);
-        let durability = topic.and_then(|topic| topic.configs().get(DURABILITY));
-        self.unclean_stop && durability.is_some_and(|durability| durability != "fsync")
     }
 }
 

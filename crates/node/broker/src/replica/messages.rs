@@ -198,6 +198,14 @@ mod tests {
         assert_eq!(decode_reply(&encode_reply(refused.clone())), refused);
     }
 
+    #[test]
+    fn reports_keep_the_numbers_that_released_nodes_send() {
+        for (report, number) in [(Report::Sealed, 3_u8), (Report::Error, 4), (Report::NoReplica, 5)]
+        {
+            assert_eq!(postcard::to_stdvec(&report).unwrap(), [number], "{report:?}");
+        }
+    }
+
     /// The released version also takes a response without bytes for an error.
     #[test]
     fn a_broker_that_is_not_ready_sends_no_bytes_and_is_asked_again() {

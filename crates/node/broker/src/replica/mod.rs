@@ -83,9 +83,6 @@ pub struct Parts {
     pub broker_epoch: BrokerEpoch,
     /// Reads from other brokers.
     pub sources: Arc<dyn Sources>,
-    /// The machine was not shut down cleanly before this start: records that were not flushed are
-    /// lost (L17).
-    pub unclean_stop: bool,
     /// Counts truncated replicas and copied bytes.
     pub metrics: Metrics,
 }
@@ -97,7 +94,6 @@ pub struct Replicas {
     me: ReplicaId,
     broker_epoch: BrokerEpoch,
     sources: Arc<dyn Sources>,
-    unclean_stop: bool,
     metrics: Metrics,
     /// Locked for reading while an append is checked and stored, and for writing while a fence
     /// is added. So the record of a fence follows everything that was accepted before it.
@@ -125,7 +121,7 @@ impl Replicas {
     /// # Panics
     /// Outside of a runtime.
     pub fn open(parts: Parts) -> Arc<Self> {
-        let Parts { store, metadata, me, broker_epoch, sources, unclean_stop, metrics } = parts;
+        let Parts { store, metadata, me, broker_epoch, sources, metrics } = parts;
         let fences = RwLock::new(fence::restore(&store));
         let replicas = Arc::new(Self {
             store,
@@ -133,7 +129,6 @@ impl Replicas {
             me,
             broker_epoch,
             sources,
-            unclean_stop,
             metrics,
             fences,
             fencing: AsyncMutex::default(),

@@ -168,7 +168,6 @@ impl Slow {
             me: member(2),
             broker_epoch: BrokerEpoch(1),
             sources: Arc::new(Reach(Arc::clone(&world.others))),
-            unclean_stop: false,
             metrics: Metrics::default(),
         });
         replicas.replica(segment(0, 1)).await.unwrap();

@@ -205,7 +205,6 @@ impl World {
             me,
             broker_epoch: self.metadata.node(me.node).unwrap().broker_epoch,
             sources: Arc::new(Reach(Arc::clone(&self.others))),
-            unclean_stop: false,
             metrics: Metrics::default(),
         });
         self.others.0.lock().insert(port(number), Arc::clone(&replicas));
