@@ -3,8 +3,7 @@
 use std::{collections::BTreeMap, str::FromStr, time::SystemTime};
 
 use serde::Serialize;
-use walrus_admin_api::{Kind, printable};
-
+use walrus_admin_api::{kind, printable};
 use walrus_types::{TimestampMs, units};
 
 use crate::{client::Client, error::Error, groups::GroupOffset, offsets::At};
@@ -160,9 +159,7 @@ pub struct Reset {
     pub items: Vec<Move>,
 }
 
-impl Kind for Reset {
-    const KIND: &'static str = "GroupReset";
-}
+kind!(Reset, "GroupReset");
 
 impl Reset {
     /// The offsets to commit, by topic.
