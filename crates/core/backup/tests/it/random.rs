@@ -26,6 +26,7 @@ use walrus_metadata::{
 };
 use walrus_testing::{
     metadata::{CLUSTER, apply, cluster, member, partition, register, seal, upgrade},
+    planted_bugs,
     seeds::{self, Reached},
 };
 use walrus_types::{
@@ -303,26 +304,18 @@ fn no_deletion_takes_what_a_restore_within_the_window_needs() {
     seeds::run(200, run, &["uploaded twice", "object deleted", "cut before a gap", "followed"]);
 }
 
-#[cfg(feature = "planted")]
-#[test]
-fn every_planted_bug_is_caught() {
-    let planted = [
+// Planted bugs, and the number of seeds within which each must be caught.
+planted_bugs!(
+    |seed| {
+        compacted::run(seed);
+        run(seed)
+    },
+    [
         ("replicas-dropped-early", 20),
         ("young-objects-swept", 200),
         ("snapshots-not-read", 200),
         ("unrecorded-upload-swept", 500),
         ("epoch-not-raised", 20),
         ("revisions-mixed", 200),
-    ];
-    walrus_types::planted::assert_each_is_caught(&planted, "random::one_planted_bug_is_caught");
-}
-
-#[cfg(feature = "planted")]
-#[test]
-#[ignore = "run by every_planted_bug_is_caught, with a bug"]
-fn one_planted_bug_is_caught() {
-    seeds::catch(walrus_types::planted::bug_and_seeds(), |seed| {
-        compacted::run(seed);
-        run(seed)
-    });
-}
+    ]
+);

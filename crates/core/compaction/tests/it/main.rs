@@ -12,7 +12,10 @@
 mod log;
 mod world;
 
-use walrus_testing::seeds::{self, Reached};
+use walrus_testing::{
+    planted_bugs,
+    seeds::{self, Reached},
+};
 
 fn run(seed: u64) -> Reached {
     let mut world = world::World::new(seed);
@@ -31,20 +34,8 @@ fn a_compacted_partition_always_has_the_newest_value_of_every_key() {
     );
 }
 
-#[cfg(feature = "planted")]
-#[test]
-fn every_planted_bug_is_caught() {
-    let planted = [
-        ("aborted-record-kept", 20),
-        ("undecided-compacted", 200),
-        ("tombstone-removed-early", 200),
-    ];
-    walrus_types::planted::assert_each_is_caught(&planted, "one_planted_bug_is_caught");
-}
-
-#[cfg(feature = "planted")]
-#[test]
-#[ignore = "run by every_planted_bug_is_caught, with a bug"]
-fn one_planted_bug_is_caught() {
-    seeds::catch(walrus_types::planted::bug_and_seeds(), run);
-}
+// Planted bugs, and the number of seeds within which each must be caught.
+planted_bugs!(
+    run,
+    [("aborted-record-kept", 20), ("undecided-compacted", 200), ("tombstone-removed-early", 200)]
+);

@@ -10,7 +10,10 @@ use walrus_groups::{
     Answer, AppendId, At, Coordinator, Effect, GroupError, GroupLimits, Heartbeat, Loader, Outcome,
     TopicShape, Topics, Waiter, records::Record,
 };
-use walrus_testing::seeds::{self, Reached};
+use walrus_testing::{
+    planted_bugs,
+    seeds::{self, Reached},
+};
 use walrus_types::{TimestampMs, TopicId, TopicPartition, UptimeMs, chance::Chance};
 
 const PARTITIONS: usize = 12;
@@ -213,18 +216,5 @@ fn no_two_members_read_one_partition_and_each_gets_its_share() {
     seeds::run(200, run, &["joined", "left", "moved", "refused", "lost"]);
 }
 
-#[cfg(feature = "planted")]
-#[test]
-fn every_planted_bug_is_caught() {
-    walrus_types::planted::assert_each_is_caught(
-        &[("revocation-assumed", 20)],
-        "consumers::one_planted_bug_is_caught",
-    );
-}
-
-#[cfg(feature = "planted")]
-#[test]
-#[ignore = "run by every_planted_bug_is_caught, with a bug"]
-fn one_planted_bug_is_caught() {
-    seeds::catch(walrus_types::planted::bug_and_seeds(), run);
-}
+// Planted bugs, and the number of seeds within which each must be caught.
+planted_bugs!(run, [("revocation-assumed", 20)]);

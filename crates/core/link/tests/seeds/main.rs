@@ -19,7 +19,10 @@ use walrus_metadata::{
     link::{PRODUCER_ID_MIN, Stage, Stop},
 };
 use walrus_replication::{Accepted, Acks, AppendRefusal};
-use walrus_testing::seeds::{self, Reached};
+use walrus_testing::{
+    planted_bugs,
+    seeds::{self, Reached},
+};
 use walrus_types::{
     Offset, ProducerEpoch, Sequence, TimestampMs, batch, chance::Chance, marker::Ending,
 };
@@ -38,34 +41,23 @@ fn a_mirror_has_what_its_source_had() {
     );
 }
 
-#[cfg(feature = "planted")]
-#[test]
-fn every_planted_bug_is_caught() {
-    let planted = [
-        "joined-batch-skipped",
-        "divergence-ignored",
-        "late-copy-appended",
-        "lost-marker-ignored",
-        "empty-batch-opens-transaction",
-        "mirror-epoch-too-low",
-        "producer-ids-not-moved",
-        "copied-producer-kept",
-        "own-commit-replaced",
-        "cut-before-end",
-        "skip-goes-back",
-    ];
-    walrus_types::planted::assert_each_is_caught(
-        &planted.map(|bug| (bug, 300)),
-        "one_planted_bug_is_caught",
-    );
-}
-
-#[cfg(feature = "planted")]
-#[test]
-#[ignore = "run by every_planted_bug_is_caught, with a bug"]
-fn one_planted_bug_is_caught() {
-    seeds::catch(walrus_types::planted::bug_and_seeds(), run);
-}
+// Planted bugs, and the number of seeds within which each must be caught.
+planted_bugs!(
+    run,
+    [
+        ("joined-batch-skipped", 300),
+        ("divergence-ignored", 300),
+        ("late-copy-appended", 300),
+        ("lost-marker-ignored", 300),
+        ("empty-batch-opens-transaction", 300),
+        ("mirror-epoch-too-low", 300),
+        ("producer-ids-not-moved", 300),
+        ("copied-producer-kept", 300),
+        ("own-commit-replaced", 300),
+        ("cut-before-end", 300),
+        ("skip-goes-back", 300)
+    ]
+);
 
 struct World {
     source: Source,

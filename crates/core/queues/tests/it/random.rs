@@ -6,7 +6,10 @@ use std::{collections::BTreeSet, ops::Range, sync::Arc};
 use walrus_queues::{
     Delivery, Demand, Now, Queue, Read, Rules, Saved, State, Stored, Verdict, Verdicts,
 };
-use walrus_testing::seeds::{self, Reached};
+use walrus_testing::{
+    planted_bugs,
+    seeds::{self, Reached},
+};
 use walrus_types::{Epoch, Offset, TimestampMs, UptimeMs, chance::Chance};
 
 const OFFSETS: usize = 150;
@@ -336,30 +339,19 @@ fn a_queue_keeps_its_ten_invariants() {
     seeds::run(300, run, &["expired", "exhausted", "deleted", "refused", "late", "fenced"]);
 }
 
-#[cfg(feature = "planted")]
-#[test]
-fn every_planted_bug_is_caught() {
-    let bugs = [
-        "accept-not-saved",
-        "held-acquired",
-        "hole-skips-records",
-        "held-not-saved",
-        "acquisition-saved",
-        "unreadable-acquired",
-        "old-claim-writes",
-        "refused-but-applied",
-        "archived-before-letter",
-        "released-not-read",
-    ];
-    walrus_types::planted::assert_each_is_caught(
-        &bugs.map(|bug| (bug, 100)),
-        "random::one_planted_bug_is_caught",
-    );
-}
-
-#[cfg(feature = "planted")]
-#[test]
-#[ignore = "run by every_planted_bug_is_caught, with a bug"]
-fn one_planted_bug_is_caught() {
-    seeds::catch(walrus_types::planted::bug_and_seeds(), run);
-}
+// Planted bugs, and the number of seeds within which each must be caught.
+planted_bugs!(
+    run,
+    [
+        ("accept-not-saved", 100),
+        ("held-acquired", 100),
+        ("hole-skips-records", 100),
+        ("held-not-saved", 100),
+        ("acquisition-saved", 100),
+        ("unreadable-acquired", 100),
+        ("old-claim-writes", 100),
+        ("refused-but-applied", 100),
+        ("archived-before-letter", 100),
+        ("released-not-read", 100)
+    ]
+);

@@ -2,7 +2,10 @@
 
 use std::sync::{Arc, Mutex};
 
-use walrus_testing::seeds::{self, Reached};
+use walrus_testing::{
+    planted_bugs,
+    seeds::{self, Reached},
+};
 use walrus_transactions::{
     At, Coordinator, Divided, Effect, Loader, LogEnd, Logs, NamedPartition, Protocol, Record,
     Sender, TransactionError, Verdict,
@@ -286,16 +289,5 @@ fn after_a_cut_of_its_own_log_a_coordinator_commits_nothing_that_it_may_not_know
     }
 }
 
-#[cfg(feature = "planted")]
-#[test]
-fn every_planted_bug_is_caught() {
-    let planted = [("abort-forgotten", 20), ("cut-transaction-committed", 20)];
-    walrus_types::planted::assert_each_is_caught(&planted, "cuts::one_planted_bug_is_caught");
-}
-
-#[cfg(feature = "planted")]
-#[test]
-#[ignore = "run by every_planted_bug_is_caught, with a bug"]
-fn one_planted_bug_is_caught() {
-    seeds::catch(walrus_types::planted::bug_and_seeds(), run);
-}
+// Planted bugs, and the number of seeds within which each must be caught.
+planted_bugs!(run, [("abort-forgotten", 20), ("cut-transaction-committed", 20)]);

@@ -12,7 +12,7 @@ mod reached;
 mod world;
 
 use reached::Reached;
-use walrus_testing::seeds;
+use walrus_testing::{planted_bugs, seeds};
 use world::World;
 
 const STEPS: usize = 3_000;
@@ -37,24 +37,13 @@ fn each_partition_has_one_owner_and_commits_survive_faults() {
     }
 }
 
-/// Each planted bug, and the number of seeds that must find it.
-#[cfg(feature = "planted")]
-const PLANTED: &[(&str, u64)] = &[
-    ("old-generation-commits", 50),
-    ("second-assignment", 50),
-    ("commit-answered-early", 50),
-    ("old-offset-committed", 50),
-];
-
-#[cfg(feature = "planted")]
-#[test]
-fn every_planted_bug_is_caught() {
-    walrus_types::planted::assert_each_is_caught(PLANTED, "random::one_planted_bug_is_caught");
-}
-
-#[cfg(feature = "planted")]
-#[test]
-#[ignore = "run by every_planted_bug_is_caught, with a bug"]
-fn one_planted_bug_is_caught() {
-    seeds::catch(walrus_types::planted::bug_and_seeds(), run);
-}
+// Planted bugs, and the number of seeds within which each must be caught.
+planted_bugs!(
+    run,
+    [
+        ("old-generation-commits", 50),
+        ("second-assignment", 50),
+        ("commit-answered-early", 50),
+        ("old-offset-committed", 50)
+    ]
+);

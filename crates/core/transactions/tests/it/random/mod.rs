@@ -15,7 +15,10 @@ mod message;
 mod partition;
 mod world;
 
-use walrus_testing::seeds::{self, Reached};
+use walrus_testing::{
+    planted_bugs,
+    seeds::{self, Reached},
+};
 
 fn run(seed: u64) -> Reached {
     let mut world = world::World::new(seed);
@@ -31,10 +34,10 @@ fn a_transaction_is_read_whole_or_not_at_all_and_none_stays_open() {
     seeds::run(200, run, &events);
 }
 
-#[cfg(feature = "planted")]
-#[test]
-fn every_planted_bug_is_caught() {
-    let planted = [
+// Planted bugs, and the number of seeds within which each must be caught.
+planted_bugs!(
+    run,
+    [
         ("old-coordinator-accepted", 2_000),
         ("open-transaction-served", 20),
         ("old-permit-used", 2_000),
@@ -44,13 +47,5 @@ fn every_planted_bug_is_caught() {
         ("markers-before-decision", 2_000),
         ("delayed-request-served", 2_000),
         ("move-forgets-connections", 5_000),
-    ];
-    walrus_types::planted::assert_each_is_caught(&planted, "random::one_planted_bug_is_caught");
-}
-
-#[cfg(feature = "planted")]
-#[test]
-#[ignore = "run by every_planted_bug_is_caught, with a bug"]
-fn one_planted_bug_is_caught() {
-    seeds::catch(walrus_types::planted::bug_and_seeds(), run);
-}
+    ]
+);
