@@ -168,7 +168,8 @@ impl Guard {
         let mut count = None;
         if let Some(refused) = refused {
             let repeated = format!("{address} {what} {why}");
-            count = operator.frontend.failed_logins.note(repeated, operator.broker.clock.uptime());
+            let now = operator.broker.clock.uptime();
+            count = operator.frontend.warnings.failed_logins.note(repeated, now);
             if count.is_none() {
                 return;
             }

@@ -40,7 +40,6 @@ use crate::{
     deleted_topics::DeletedTopics,
     groups::Groups,
     linked::ServesLinks,
-    log_limit::LogLimit,
     login::Identity,
     login::{LoginError, Provider, Users},
     net::{
@@ -93,8 +92,6 @@ pub struct Frontend {
     pub usage: Arc<Usage>,
     /// The audit log.
     pub audit: Arc<Audit>,
-    /// Limits the log lines about failed logins.
-    pub failed_logins: LogLimit,
     /// The open client connections.
     pub clients: Clients,
     /// The cursors of GET in the text protocol.
@@ -108,7 +105,7 @@ pub struct Frontend {
     /// When this node first saw the current controller.
     pub controller_age: ControllerAge,
     /// Limits the warnings about clients in the log.
-    pub(crate) warnings: ClientWarnings,
+    pub warnings: ClientWarnings,
     /// Checks records against schemas.
     pub validator: Validator,
     /// The certificate for clients; `None` without TLS.
@@ -150,7 +147,6 @@ impl Frontend {
             authorizer: Authorizer::new(&broker.config, Arc::clone(&audit)),
             usage: Usage::new(broker.clock),
             audit,
-            failed_logins: LogLimit::default(),
             clients: Clients::default(),
             text_cursors: TextCursors::default(),
             shares: Shares::default(),
@@ -427,7 +423,8 @@ impl Frontend {
         let user = why.user();
         let why = &*why.cause();
         let what = format!("{address} {how} {user} {why}");
-        let Some(count) = self.failed_logins.note(what, self.broker.clock.uptime()) else { return };
+        let now = self.broker.clock.uptime();
+        let Some(count) = self.warnings.failed_logins.note(what, now) else { return };
         warn!(%address, user, how, why, count, "a login failed");
         let principal = walrus_security::user(user);
         let event = Event {

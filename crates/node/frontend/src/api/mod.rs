@@ -54,7 +54,9 @@ pub async fn begin(frontend: &Arc<Frontend>, client: &mut Client, frame: Bytes) 
     if !sasl::may_ask(client, &frame) {
         let address = client.peer.ip().to_canonical();
         let now = frontend.broker.clock.uptime();
-        if let Some(count) = frontend.failed_logins.note(format!("{address} no login"), now) {
+        if let Some(count) =
+            frontend.warnings.failed_logins.note(format!("{address} no login"), now)
+        {
             info!(
                 %address, count,
                 "a client that did not log in was refused; next: set security.protocol=SASL_SSL, or \

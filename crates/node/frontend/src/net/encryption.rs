@@ -53,7 +53,7 @@ pub(crate) async fn begin(
     frontend.broker.metrics.handshake_failed();
     let address = peer.ip().to_canonical();
     let now = frontend.broker.clock.uptime();
-    if let Some(count) = frontend.failed_logins.note(format!("{address} no TLS"), now) {
+    if let Some(count) = frontend.warnings.failed_logins.note(format!("{address} no TLS"), now) {
         info!(
             %address, count,
             "a client without TLS was refused; next: set security.protocol=SSL or SASL_SSL in the \
@@ -69,7 +69,7 @@ fn note_foreign(frontend: &Frontend, stream: &Stream, peer: SocketAddr) {
     let Some(Certificate { subject, issuer, .. }) = stream.unverified_certificate() else { return };
     let address = peer.ip().to_canonical();
     let now = frontend.broker.clock.uptime();
-    if let Some(count) = frontend.failed_logins.note(format!("{address} foreign"), now) {
+    if let Some(count) = frontend.warnings.failed_logins.note(format!("{address} foreign"), now) {
         info!(
             %address, subject, issuer, count,
             "a client's certificate has no chain to ca.pem and is ignored; the client can still log \
@@ -105,7 +105,7 @@ async fn encrypted(
     frontend.broker.metrics.handshake_failed();
     let address = peer.ip().to_canonical();
     let now = frontend.broker.clock.uptime();
-    if let Some(count) = frontend.failed_logins.note(format!("{address} TLS {why}"), now) {
+    if let Some(count) = frontend.warnings.failed_logins.note(format!("{address} TLS {why}"), now) {
         info!(%address, why, count, "a TLS handshake failed");
     }
     None
