@@ -6,12 +6,13 @@ use std::{
 };
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use walrus_admin_api::finding;
 
 use crate::out::{Console, bytes};
 
 /// Formats a count, like `1 record`.
 pub fn records(count: u64) -> String {
-    format!("{count} record{}", if count == 1 { "" } else { "s" })
+    finding::count(count, "record")
 }
 
 /// The line; empty where standard error is not a terminal.

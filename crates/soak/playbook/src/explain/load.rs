@@ -1,5 +1,7 @@
 //! Describes the cluster, and each topic and workload in a line.
 
+use walrus_admin_api::finding::count;
+
 use crate::{
     spec::{Acks, Codec, Does, Produce, Target, Topic, Transactions, Workload},
     words::{bytes, span},
@@ -130,9 +132,4 @@ const fn codec_name(codec: Codec) -> &'static str {
         Codec::Lz4 => "lz4",
         Codec::Zstd => "zstd",
     }
-}
-
-fn count(number: impl Into<u64>, what: &str) -> String {
-    let number = number.into();
-    format!("{number} {what}{}", if number == 1 { "" } else { "s" })
 }
