@@ -19,9 +19,9 @@ use crate::{
     compaction::Compact,
     encoding::{DecodeError, Versions},
     features::{Feature, FeatureLevel},
-    journal::{Author, Value},
+    journal::{Author, Subject, Value},
     node::{Addresses, Leader, ReplicaId},
-    operation::{BeginOperation, EndOperation, Steer, Work},
+    operation::{BeginOperation, EndOperation, Work},
     partition::Assignment,
     segment::{Coverage, Digest, Reason, SealedAt, SegmentKey},
 };
@@ -234,11 +234,8 @@ impl Command {
     /// the command is not proposed.
     pub fn needs(&self) -> FeatureLevel {
         match self {
-            Self::BeginOperation(BeginOperation {
-                work: Work::Steer(Steer::GiveUp(_)), ..
-            }) => Feature::Cuts.since(),
-            Self::BeginOperation(BeginOperation { work: Work::Steer(_), .. }) => {
-                Feature::Steering.since()
+            Self::BeginOperation(BeginOperation { work: Work::Steer(steer), .. }) => {
+                steer.feature().since()
             }
             Self::Register(_)
             | Self::CreateTopics(_)
@@ -269,6 +266,9 @@ impl Command {
             Self::SetGroupConfigs(..) => Feature::Settings.since(),
             Self::Bucket(change) => change.needs().since(),
             Self::Link(..) => Feature::Links.since(),
+            Self::Note(values) if values.iter().any(|value| value.of == Subject::Command) => {
+                Feature::Reasons.since()
+            }
             Self::Signed(..) | Self::Note(_) => Feature::Journal.since(),
         }
     }

@@ -160,6 +160,10 @@ pub enum Feature {
     /// Chains have unconfirmed replicas and segments that were given up. Committed offsets and the
     /// records of transactions say where in the chain they belong.
     Cuts,
+    /// The drain of a disk and the promotion of mirrors are operations.
+    DiskAndLinkOperations,
+    /// The journal has the commands of operators, with their reasons.
+    Reasons,
 }
 
 impl Feature {
@@ -196,7 +200,7 @@ impl Feature {
             | Self::Links
             | Self::Schemas
             | Self::Queues => FeatureLevel(3),
-            Self::Cuts => FeatureLevel(4),
+            Self::Cuts | Self::DiskAndLinkOperations | Self::Reasons => FeatureLevel(4),
         }
     }
 }

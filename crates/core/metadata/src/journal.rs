@@ -88,6 +88,9 @@ pub enum Subject {
     GroupConfig,
     Link,
     Schema,
+    /// A change that an operator has made. The key describes it, and the new value is the reason.
+    /// Since [`Feature::Reasons`](crate::Feature::Reasons).
+    Command,
 }
 
 impl Value {

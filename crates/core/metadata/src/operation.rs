@@ -7,10 +7,10 @@
 
 use serde::{Deserialize, Serialize};
 use walrus_types::{
-    Epoch, NodeId, Offset, OperationId, PlanId, StorageId, TimestampMs, TopicPartition,
+    Epoch, NodeId, Offset, OperationId, PlanId, StorageId, TimestampMs, TopicId, TopicPartition,
 };
 
-use crate::gap::GiveUp;
+use crate::{features::Feature, gap::GiveUp};
 
 /// What an operation does.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,7 +43,7 @@ pub enum Work {
     Steer(Steer),
 }
 
-/// The operations since [`Feature::Steering`](crate::Feature::Steering). Add new ones at the end.
+/// The operations since [`Feature::Steering`]. Add new ones at the end.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Steer {
     /// Moves the leaderships away from a node, until it is undrained. Its replicas stay.
@@ -65,8 +65,34 @@ pub enum Steer {
         node: NodeId,
         seals: Vec<(Target, Offset)>,
     },
-    /// Ends as soon as it begins. Since [`Feature::Cuts`](crate::Feature::Cuts).
+    /// Ends as soon as it begins.
     GiveUp(GiveUp),
+    /// Follows a node that moves the segments of a disk to its other disks.
+    DrainDisk {
+        node: NodeId,
+        path: String,
+    },
+    /// Follows promoted mirrors until clients write all their partitions.
+    Promote {
+        link: String,
+        /// Emptied when the operation ends.
+        topics: Vec<TopicId>,
+    },
+}
+
+impl Steer {
+    /// What every node has to know before the operation may begin.
+    pub const fn feature(&self) -> Feature {
+        match self {
+            Self::DrainLeaders(_)
+            | Self::Relieve { .. }
+            | Self::MoveLeader { .. }
+            | Self::SetVoters(_)
+            | Self::UnsafeSealWithout { .. } => Feature::Steering,
+            Self::GiveUp(_) => Feature::Cuts,
+            Self::DrainDisk { .. } | Self::Promote { .. } => Feature::DiskAndLinkOperations,
+        }
+    }
 }
 
 /// Open segments that are sealed at a limited rate.
@@ -159,6 +185,7 @@ impl Work {
                 Self::UnsafeSeal { partition, epoch, .. },
                 Self::UnsafeSeal { partition: other_partition, epoch: other_epoch, .. },
             ) => partition == other_partition && epoch == other_epoch,
+            (Self::Steer(Steer::DrainDisk { .. }), _) => self == other,
             (
                 Self::Drain(_)
                 | Self::Undrain(_)
@@ -211,7 +238,7 @@ pub struct EndOperation {
 
 #[cfg(test)]
 mod tests {
-    use walrus_types::{PartitionIndex, TopicId};
+    use walrus_types::PartitionIndex;
 
     use super::*;
 

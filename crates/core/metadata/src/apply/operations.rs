@@ -172,6 +172,9 @@ impl Metadata {
         if let Work::Steer(Steer::UnsafeSealWithout { seals, .. }) = &mut operation.work {
             *seals = Vec::new();
         }
+        if let Work::Steer(Steer::Promote { topics, .. }) = &mut operation.work {
+            *topics = Vec::new();
+        }
         operation.end = Some(End { outcome, at });
         self.operations.insert(id, Arc::new(operation));
         Ok(id)

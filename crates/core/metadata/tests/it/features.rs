@@ -1,12 +1,14 @@
 //! Feature levels: what is written before and after one is finalised, and what an older program says.
 
 use walrus_metadata::{
-    Command, ConfigRefusal, ConfigResource, DecodeError, Feature, FeatureLevel, Metadata, Reply,
-    SetConfigs, features::CONFIG,
+    BeginOperation, Command, ConfigRefusal, ConfigResource, DecodeError, Feature, FeatureLevel,
+    Metadata, Reply, SetConfigs, Steer, Work,
+    features::CONFIG,
+    journal::{Subject, Value},
 };
-use walrus_types::batch::crc32c;
+use walrus_types::{NodeId, PlanId, batch::crc32c};
 
-use crate::world::{apply, world};
+use crate::world::{NOW, apply, world};
 
 fn finalise(level: Option<&str>) -> Command {
     let changes = vec![(CONFIG.to_owned(), level.map(str::to_owned))];
@@ -73,5 +75,29 @@ fn a_command_of_a_known_feature_level_is_decoded() {
     assert_eq!(Command::decode(&levelled), Ok(Command::ProducerIds));
     for cut in 0..levelled.len() {
         assert!(Command::decode(&levelled[..cut]).is_err(), "cut at {cut}");
+    }
+}
+
+#[test]
+fn what_a_node_of_level_three_cannot_read_needs_level_four() {
+    let begin = |steer| {
+        Command::BeginOperation(BeginOperation {
+            work: Work::Steer(steer),
+            plan: PlanId::of(1),
+            actor: String::new(),
+            reason: String::new(),
+            segments: 0,
+            at: NOW,
+        })
+    };
+    let note = |subject| Command::Note(vec![Value::presence(subject, "name", "key", true)]);
+    for (command, level) in [
+        (begin(Steer::DrainLeaders(NodeId(1))), 3),
+        (begin(Steer::DrainDisk { node: NodeId(1), path: "/a".to_owned() }), 4),
+        (begin(Steer::Promote { link: "old".to_owned(), topics: Vec::new() }), 4),
+        (note(Subject::Group), 3),
+        (note(Subject::Command), 4),
+    ] {
+        assert_eq!(command.needs(), FeatureLevel(level), "{command:?}");
     }
 }
