@@ -53,7 +53,7 @@ pub enum Code {
     LeadsRaft,
     /// The node is not a voter of the metadata quorum.
     NotAVoter,
-    /// The node's metadata is too far behind.
+    /// The node's metadata is too far behind, or a mirror has not caught up with its source.
     Lags,
     /// Something changed since the plan was made: a node restarted, or the plan would have other
     /// effects now.

@@ -35,6 +35,7 @@ pub mod operation;
 pub mod partition;
 pub mod plan;
 pub mod playbook;
+pub mod preview;
 pub mod queue;
 pub mod raft;
 pub mod schema;

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use walrus_types::{NodeId, PartitionIndex, PlanId, TimestampMs};
 
-use crate::{cut::PlannedCut, error::ApiError, kind};
+use crate::{cut::PlannedCut, error::ApiError, in_shell, kind};
 
 /// How long a plan can be run after it was made. Running it checks it again.
 pub const PLAN_LIVES_MS: u64 = 300_000;
@@ -15,6 +15,8 @@ pub const PLAN_LIVES_MS: u64 = 300_000;
 pub const ROLLOVER_PARTITIONS_MAX: usize = 10_000;
 /// Segments that a rollover rolls per minute, by default.
 pub const ROLLOVER_PER_MINUTE: u32 = 1_200;
+/// For how long nothing may have been written at the source before a promotion, by default.
+pub const PROMOTE_QUIET_MS: u64 = 10_000;
 
 /// The change that an operator wants.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -54,6 +56,20 @@ pub enum Wanted {
     MoveLeader { topic: String, partition: PartitionIndex, to: NodeId },
     /// Choose the voters of the metadata quorum. Without any, the controller chooses.
     SetVoters { nodes: Vec<NodeId> },
+    /// Move all segments of a disk to the other disks of its node.
+    DrainDisk {
+        node: NodeId,
+        /// An absolute path on that node.
+        path: String,
+    },
+    /// Let clients write mirrors of a link. It is rejected with the code `lags` until all records
+    /// of the source are copied.
+    Promote {
+        link: String,
+        topics: Vec<String>,
+        /// Nothing may have been written at the source for this time.
+        quiet_ms: u64,
+    },
 }
 
 fn per_minute() -> u32 {
@@ -108,7 +124,51 @@ impl Wanted {
             Self::Relieve { .. } => "relieve",
             Self::MoveLeader { .. } => "move_leader",
             Self::SetVoters { .. } => "set_voters",
+            Self::DrainDisk { .. } => "drain_disk",
+            Self::Promote { .. } => "promote",
         }
+    }
+
+    /// The change in a few words, with its subject.
+    pub fn title(&self) -> String {
+        let words = match self {
+            Self::TransferRaft { .. } => "transfer the metadata leader to",
+            Self::UnsafeSeal { .. } => "unsafe-seal",
+            Self::UnsafeSealWithout { .. } => "unsafe-seal without",
+            Self::GiveUpSegments { .. } => "give up the lost segments of",
+            Self::DrainLeaders { .. } => "drain the leaders of",
+            Self::MoveLeader { .. } => "move the leader of",
+            Self::SetVoters { .. } => "set the voters to",
+            Self::DrainDisk { .. } => "drain the disk",
+            Self::Promote { .. } => "promote mirrors of link",
+            _ => self.verb(),
+        };
+        format!("{words} {}", self.subject())
+    }
+
+    /// Who may plan and run the change. What removes a node, chooses voters or gives up records
+    /// takes an administrator.
+    pub const fn permission(&self) -> Permission {
+        match self {
+            Self::Drain { .. }
+            | Self::Undrain { .. }
+            | Self::Rollover { .. }
+            | Self::TransferRaft { .. }
+            | Self::DrainLeaders { .. }
+            | Self::Relieve { .. }
+            | Self::MoveLeader { .. } => Permission::OperatorRuns,
+            Self::Remove { .. }
+            | Self::UnsafeSeal { .. }
+            | Self::UnsafeSealWithout { .. }
+            | Self::GiveUpSegments { .. }
+            | Self::SetVoters { .. } => Permission::AdminRuns,
+            Self::DrainDisk { .. } | Self::Promote { .. } => Permission::AdminPlansAndRuns,
+        }
+    }
+
+    /// Whether the numbers of [`Impact`] describe the change.
+    pub const fn has_impact(&self) -> bool {
+        !matches!(self, Self::GiveUpSegments { .. } | Self::DrainDisk { .. } | Self::Promote { .. })
     }
 
     /// How dangerous the change is.
@@ -118,13 +178,15 @@ impl Wanted {
             | Self::Rollover { .. }
             | Self::DrainLeaders { .. }
             | Self::Relieve { .. }
-            | Self::MoveLeader { .. } => Danger::Low,
+            | Self::MoveLeader { .. }
+            | Self::DrainDisk { .. } => Danger::Low,
             Self::TransferRaft { .. } | Self::SetVoters { .. } => Danger::Moderate,
             Self::Drain { .. }
             | Self::Remove { .. }
             | Self::UnsafeSeal { .. }
             | Self::UnsafeSealWithout { .. }
-            | Self::GiveUpSegments { .. } => Danger::Severe,
+            | Self::GiveUpSegments { .. }
+            | Self::Promote { .. } => Danger::Severe,
         }
     }
 
@@ -139,6 +201,8 @@ impl Wanted {
             | Self::DrainLeaders { node }
             | Self::Relieve { node, .. } => node.to_string(),
             Self::TransferRaft { to } => to.to_string(),
+            Self::DrainDisk { node, path } => format!("{node}:{path}"),
+            Self::Promote { link, .. } => link.clone(),
             Self::UnsafeSeal { topic, partition }
             | Self::GiveUpSegments { topic, partition }
             | Self::MoveLeader { topic, partition, .. } => {
@@ -197,8 +261,34 @@ impl Wanted {
                 };
                 format!("walrusctl rollover {which}{rate}")
             }
+            Self::DrainDisk { node, path } => {
+                format!("walrusctl disk drain {} {}", node.0, in_shell(path))
+            }
+            Self::Promote { link, topics, quiet_ms } => {
+                let topics: Vec<_> = topics.iter().map(|topic| in_shell(topic)).collect();
+                let flags = format!("--link={} --idle {quiet_ms}ms", in_shell(link));
+                format!("walrusctl link promote {} {flags}", topics.join(" "))
+            }
         }
     }
+
+    /// The `walrusctl` command that carries out a plan of this change.
+    pub fn command_for(&self, plan: PlanId) -> String {
+        match self {
+            // These commands also work in clusters without such operations, so they take no plan.
+            Self::DrainDisk { .. } | Self::Promote { .. } => self.command(),
+            _ => format!("{} --plan {plan}", self.command()),
+        }
+    }
+}
+
+/// The roles that a change needs. Unless a variant says otherwise, every role may plan it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Permission {
+    OperatorRuns,
+    AdminRuns,
+    /// The change also has a route of its own, on which even a dry run takes an administrator.
+    AdminPlansAndRuns,
 }
 
 /// How dangerous a change is, which decides how it must be confirmed.
@@ -345,6 +435,21 @@ mod tests {
         for wrong in [r#"{"verb":"drain"}"#, r#"{"verb":"drain","node":1,"x":2}"#, r#"{"node":1}"#]
         {
             assert!(serde_json::from_str::<Wanted>(wrong).is_err(), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn only_a_command_that_takes_a_plan_is_shown_with_one() {
+        for (json, command) in [
+            (r#"{"verb":"drain","node":2}"#, "walrusctl node drain 2 --plan 000000000007"),
+            (r#"{"verb":"drain_disk","node":2,"path":"/a b"}"#, "walrusctl disk drain 2 '/a b'"),
+            (
+                r#"{"verb":"promote","link":"old","topics":["a","b"],"quiet_ms":5}"#,
+                "walrusctl link promote a b --link=old --idle 5ms",
+            ),
+        ] {
+            let wanted: Wanted = serde_json::from_str(json).unwrap();
+            assert_eq!(wanted.command_for(PlanId::of(7)), command);
         }
     }
 }

@@ -64,7 +64,7 @@ pub enum EventKind {
     Topic,
     /// Settings of a topic, a node or the cluster changed.
     Config,
-    /// An operation started or ended.
+    /// An operation started or ended, or an operator has noted a change in the journal.
     Operation,
     /// The metadata quorum has another leader, or none.
     Raft,
@@ -165,7 +165,7 @@ pub struct Event {
     /// The first offset of the new segment, or the new log start offset.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub offset: Option<Offset>,
-    /// Why the new segment was created.
+    /// Why the new segment was created, or the reason that an operator gave for a change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
     /// The Raft term.
@@ -263,6 +263,26 @@ pub struct EventList {
 }
 
 kind!(EventList, "EventList");
+
+/// The body of `POST /v1/journal`. Long texts are cut.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct JournalNote {
+    /// What the operator has changed, in one line.
+    pub change: String,
+    /// Why the operator has done that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+}
+
+/// The response to `POST /v1/journal`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Noted {
+    /// A metadata version that has the entry.
+    pub metadata_version: u64,
+}
+
+kind!(Noted, "Noted");
 
 #[cfg(test)]
 mod tests {
