@@ -283,6 +283,8 @@ mod tests {
         let changes =
             ROUTES.iter().filter(|(route, role)| !route.starts_with("GET") && *role < Role::Admin);
         let harmless = [
+            // It adds an entry with the name of its caller.
+            "POST /v1/journal",
             // Its producer learns of it, and no committed record is lost.
             "POST /v1/transactions/{id}/abort",
             // It tests compatibility for all, and asks for an administrator itself.

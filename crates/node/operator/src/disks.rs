@@ -1,6 +1,6 @@
 //! The disks of all nodes: lists them, and passes a change to the node that has the disk.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
@@ -19,7 +19,8 @@ use walrus_broker::{
     node_events,
 };
 use walrus_diagnosis::health::reported;
-use walrus_metadata::{Feature, NodeState};
+use walrus_metadata::{Feature, Metadata, NodeState, Steer, Work};
+use walrus_types::NodeId;
 
 use crate::{
     Operator, cuts,
@@ -45,27 +46,57 @@ impl Request for ChangeDisk {
 
 /// Lists the disks of all nodes. Each node is asked, because the metadata does not know them.
 pub async fn list(operator: &Arc<Operator>) -> DiskList {
-    let disks_of = |node| async move {
-        let broker = Arc::clone(&operator.broker);
-        let disks = if node == broker.identity.node {
-            spawn_blocking(move || broker.disks.view()).await.map_err(|why| why.to_string())
-        } else {
-            let stats = ask::node(&broker, node, GetStats, PATIENCE);
-            stats.await.map(|stats| stats.disks).map_err(|why| why.to_string())
-        };
-        match disks {
-            Ok(disks) if disks.is_empty() => {
-                let why = "its walrusd is too old to report them".to_owned();
-                NodeDisks { node, silent: Some(why), disks }
-            }
-            Ok(disks) => NodeDisks { node, silent: None, disks },
-            Err(why) => NodeDisks { node, silent: Some(why), disks: Vec::new() },
-        }
-    };
     let metadata = operator.broker.metadata();
     let nodes = metadata.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed);
     let nodes: Vec<_> = nodes.map(|(id, _)| *id).collect();
-    DiskList { items: join_all(nodes.into_iter().map(disks_of)).await }
+    DiskList { items: join_all(nodes.into_iter().map(|node| of_node(operator, node))).await }
+}
+
+/// Asks one node for its disks.
+pub(crate) async fn of_node(operator: &Operator, node: NodeId) -> NodeDisks {
+    let broker = Arc::clone(&operator.broker);
+    let disks = if node == broker.identity.node {
+        spawn_blocking(move || broker.disks.view()).await.map_err(|why| why.to_string())
+    } else {
+        let stats = ask::node(&broker, node, GetStats, PATIENCE);
+        stats.await.map(|stats| stats.disks).map_err(|why| why.to_string())
+    };
+    match disks {
+        Ok(disks) if disks.is_empty() => {
+            let why = "its walrusd is too old to report them".to_owned();
+            NodeDisks { node, silent: Some(why), disks }
+        }
+        Ok(disks) => NodeDisks { node, silent: None, disks },
+        Err(why) => NodeDisks { node, silent: Some(why), disks: Vec::new() },
+    }
+}
+
+/// The nodes of which a running operation drains a disk.
+pub(crate) fn draining_nodes(metadata: &Metadata) -> BTreeSet<NodeId> {
+    let mut nodes = BTreeSet::new();
+    for (_, operation) in metadata.operations() {
+        if operation.is_running()
+            && let Work::Steer(Steer::DrainDisk { node, .. }) = &operation.work
+        {
+            nodes.insert(*node);
+        }
+    }
+    nodes
+}
+
+/// The disks of the [`draining_nodes`], as these have last reported them. No node is asked.
+pub(crate) fn last_reported(operator: &Operator, metadata: &Metadata) -> Vec<NodeDisks> {
+    let mut reports = Vec::new();
+    for node in draining_nodes(metadata) {
+        if node == operator.broker.identity.node {
+            reports.push(NodeDisks { node, disks: operator.broker.disks.states(), silent: None });
+            continue;
+        }
+        let cached = operator.node_stats.of(node);
+        let disks = cached.stats.map(|(stats, _)| stats.disks.clone()).unwrap_or_default();
+        reports.push(NodeDisks { node, disks, silent: cached.error.map(Into::into) });
+    }
+    reports
 }
 
 /// Has the node that owns a disk add, drain or remove it.

@@ -9,6 +9,7 @@
 //!  lag ─────────── how far consumer groups are behind
 //!  node_stats ──── traffic, disks and clients of each node
 //!  events ──────── what has changed
+//!  notes ───────── what operators add to the journal
 //!  operations ──── plans, drains and rollovers
 //!  cuts ────────── what a cut of a log affects; gives up lost segments
 //!  definition ──── settings, and all else that operators have configured
@@ -42,6 +43,7 @@ pub mod links;
 pub mod metrics;
 pub mod metrics_source;
 pub mod node_stats;
+pub mod notes;
 pub mod obstacles;
 pub mod operations;
 mod operator;

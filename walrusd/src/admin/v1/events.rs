@@ -1,10 +1,10 @@
-//! Events in pages.
+//! Events in pages, and notes for the journal.
 
 use axum::http::Uri;
-use walrus_admin_api::event::{EVENTS_PAGE_MAX, Event, EventList};
-use walrus_operator::{Operator, events::Page};
+use walrus_admin_api::event::{EVENTS_PAGE_MAX, Event, EventList, JournalNote, Noted};
+use walrus_operator::{Operator, events::Page, notes};
 
-use super::answer::{Answer, Live, Reply, parameter, parameters};
+use super::answer::{Answer, Live, Reply, Sent, parameter, parameters};
 
 pub(super) async fn list(Live(operator): Live, uri: Uri) -> Answer<EventList> {
     let given = parameters(&uri, &["after", "limit", "routine"])?;
@@ -18,6 +18,10 @@ pub(super) async fn list(Live(operator): Live, uri: Uri) -> Answer<EventList> {
         list.items.drain(..list.items.len().saturating_sub(limit));
     }
     Ok(Reply(list))
+}
+
+pub(super) async fn note(Live(operator): Live, Sent(note): Sent<JournalNote>) -> Answer<Noted> {
+    Ok(Reply(notes::write(&operator, note).await?))
 }
 
 /// A page as a document, with only the `wanted` events.

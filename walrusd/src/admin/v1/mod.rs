@@ -6,7 +6,7 @@
 //! | `cluster.rs` | `/v1/self`, `/v1/why`, `/v1/cluster` with health, features, upgrade, bootstrap and join |
 //! | `snapshot.rs` | `/v1/snapshot`, `/v1/self/vitals` |
 //! | `history.rs` | `/v1/self/history`, `/v1/self/diagnostics` |
-//! | `events.rs`, `stream/` | `/v1/events`, `/v1/stream` |
+//! | `events.rs`, `stream/` | `/v1/events`, `/v1/journal`, `/v1/stream` |
 //! | `nodes.rs`, `partitions.rs`, `raft.rs`, `gc.rs` | `/v1/nodes`, `/v1/partitions`, segments, `/v1/raft`, `/v1/gc` |
 //! | `topics.rs`, `groups.rs`, `clients.rs` | `/v1/topics`, `/v1/groups`, `/v1/clients` |
 //! | `transactions.rs` | `/v1/transactions`, and the abort of hanging ones |
@@ -115,6 +115,11 @@ routes! {
         .query(number("after", VERSION, "only events after this metadata version; by default the newest events"))
         .query(number("limit", (1, 1_000), "events in the page; it is longer if that completes a metadata version"))
         .returns::<api::event::EventList>()
+    }
+    POST "/v1/journal" Operator events::note {
+        "Adds an entry to the journal: a change that the caller has made, and its reason"
+        .takes::<api::event::JournalNote>()
+        .returns::<api::event::Noted>()
     }
     GET "/v1/stream" Viewer stream::stream {
         "Snapshots, events and node stats as server-sent events, as they change"
@@ -294,6 +299,7 @@ routes! {
         "The metadata quorum as this node sees it"
         .returns::<api::raft::RaftStatus>()
     }
+    // Some plans need more: see `Wanted::permission`.
     POST "/v1/plans" Viewer operations::plan {
         "Plans a change: returns its effects and changes nothing"
         .takes::<api::plan::Wanted>()
@@ -303,7 +309,7 @@ routes! {
         "A plan that can still be run"
         .returns::<api::plan::Plan>()
     }
-    // Some plans need more: see `operations.rs`.
+    // Some plans need more: see `Wanted::permission`.
     POST "/v1/plans/{plan}/run" Operator operations::run {
         "Runs a plan: starts a long-running operation"
         .takes::<api::plan::RunRequest>()
@@ -341,6 +347,7 @@ routes! {
         "An operation"
         .returns::<api::operation::Operation>()
     }
+    // Some kinds need more: see `operations.rs`.
     POST "/v1/operations/{operation}/cancel" Operator operations::cancel {
         "Cancels an operation; steps that were done are not undone"
         .takes::<api::operation::CancelRequest>()

@@ -10,14 +10,14 @@ use axum::{
 use walrus_admin_api::{
     ApiError, Code,
     operation::{CancelRequest, Operation, OperationList},
-    plan::{Plan, RunRequest, Wanted},
+    plan::{Permission, Plan, RunRequest, Wanted},
 };
 use walrus_metadata::security::Role;
 use walrus_operator::{
-    Operator, operations,
+    Operator,
     operations::{
         Look, documents,
-        requests::{get_plan, make_plan, run_plan},
+        requests::{self, get_plan, make_plan, role_to_cancel, run_plan},
     },
 };
 use walrus_types::{OperationId, PlanId};
@@ -32,7 +32,14 @@ fn id<T: FromStr<Err: std::fmt::Display>>(named: Named) -> Result<T, ApiError> {
     named.parse().map_err(|why| ApiError::new(Code::BadRequest, format!("{why}")))
 }
 
-pub(super) async fn plan(Live(operator): Live, Sent(wanted): Sent<Wanted>) -> Answer<Plan> {
+pub(super) async fn plan(
+    Live(operator): Live,
+    Extension(who): Extension<Who>,
+    Sent(wanted): Sent<Wanted>,
+) -> Answer<Plan> {
+    if wanted.permission() == Permission::AdminPlansAndRuns {
+        who.need(Role::Admin)?;
+    }
     Ok(Reply(make_plan(&operator, wanted).await?))
 }
 
@@ -51,7 +58,9 @@ pub(super) async fn run(
     let id: PlanId = id(named)?;
     if who.role < Role::Admin {
         let plan = get_plan(&operator, id).await?;
-        who.need(role_for(&plan.wanted))?;
+        if plan.wanted.permission() != Permission::OperatorRuns {
+            who.need(Role::Admin)?;
+        }
     }
     let request = RunRequest { actor: who.actor(request.actor), ..request };
     let operation = run_plan(&operator, id, request).await?;
@@ -62,25 +71,6 @@ pub(super) async fn run(
         ApiError::new(Code::Stopping, "the node is stopping").hint("use another node")
     })?;
     Ok(Reply(look(&operator, operation).await?))
-}
-
-/// The role that may run a plan. What removes a node, chooses voters or gives up records takes an
-/// administrator.
-const fn role_for(wanted: &Wanted) -> Role {
-    match wanted {
-        Wanted::Remove { .. }
-        | Wanted::UnsafeSeal { .. }
-        | Wanted::UnsafeSealWithout { .. }
-        | Wanted::GiveUpSegments { .. }
-        | Wanted::SetVoters { .. } => Role::Admin,
-        Wanted::Drain { .. }
-        | Wanted::Undrain { .. }
-        | Wanted::Rollover { .. }
-        | Wanted::TransferRaft { .. }
-        | Wanted::DrainLeaders { .. }
-        | Wanted::Relieve { .. }
-        | Wanted::MoveLeader { .. } => Role::Operator,
-    }
 }
 
 pub(super) async fn list(Live(operator): Live, uri: Uri) -> Answer<OperationList> {
@@ -111,6 +101,7 @@ pub(super) async fn cancel(
     Sent(request): Sent<CancelRequest>,
 ) -> Answer<Operation> {
     let id = id(named)?;
-    operations::requests::cancel(&operator, id, who.actor(request.actor)).await?;
+    who.need(role_to_cancel(&operator, id).await?)?;
+    requests::cancel(&operator, id, who.actor(request.actor)).await?;
     Ok(Reply(look(&operator, id).await?))
 }

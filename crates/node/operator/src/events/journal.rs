@@ -68,6 +68,7 @@ fn of_value(seen: Seen, number: u64, value: Value) -> Event {
         Subject::User => EventKind::User,
         Subject::Acl => EventKind::Acl,
         Subject::Quota => EventKind::Quota,
+        Subject::Command => return of_note(seen, number, name, &key, new),
     };
     let text = changes::value(&key, old.as_deref(), new.as_deref());
     Event {
@@ -79,6 +80,16 @@ fn of_value(seen: Seen, number: u64, value: Value) -> Event {
         new,
         ..Event::new(seen, (kind, Severity::Info), format!("journal/{number}"), name, text)
     }
+}
+
+/// The event for a change that an operator has noted.
+fn of_note(seen: Seen, number: u64, name: String, change: &str, reason: Option<String>) -> Event {
+    let text = match &reason {
+        Some(reason) => format!("{change}; reason: {reason}"),
+        None => change.to_owned(),
+    };
+    let kind = (EventKind::Operation, Severity::Info);
+    Event { reason, ..Event::new(seen, kind, format!("journal/{number}"), name, text) }
 }
 
 pub(super) fn facts(of: journal::NodeFacts) -> NodeFacts {

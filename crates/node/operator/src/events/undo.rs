@@ -42,7 +42,9 @@ pub(super) fn command(Value { of, name, key, old, new }: &Value) -> Option<Strin
                 old.as_deref().unwrap_or("none")
             ));
         }
-        Subject::Topic | Subject::User | Subject::Link | Subject::Schema => return None,
+        Subject::Topic | Subject::User | Subject::Link | Subject::Schema | Subject::Command => {
+            return None;
+        }
     };
     edit.commands().pop()
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use walrus_admin_api::ApiError;
-use walrus_metadata::{Metadata, Operation, Outcome};
+use walrus_metadata::{Metadata, Operation, Outcome, security::Role};
 use walrus_types::{NodeId, TimestampMs};
 
 use crate::{
@@ -23,6 +23,9 @@ pub(super) type Inquiry<'a> = BoxFuture<'a, Result<Vec<Sketch>, ApiError>>;
 
 /// The result of [`Runner::step`]: an outcome if the operation has to end.
 pub(super) type Step<'a> = BoxFuture<'a, Result<Option<Outcome>, ApiError>>;
+
+/// The result of [`Planner::begin`] and [`Runner::after_cancel`].
+pub(super) type Action<'a> = BoxFuture<'a, Result<(), ApiError>>;
 
 /// A request for a change, which can be planned.
 pub(super) trait Planner: Send + Sync {
@@ -43,6 +46,12 @@ pub(super) trait Planner: Send + Sync {
 
     /// The effects of the change. Fails if the request names something that does not exist.
     fn plan(&self, known: Known<'_>) -> Result<Judged, ApiError>;
+
+    /// Starts work that the operation only follows. The operation is recorded afterwards, so a
+    /// repeated request calls this again, and that must do no harm.
+    fn begin<'a>(&'a self, _operator: &'a Arc<Operator>) -> Action<'a> {
+        Box::pin(async { Ok(()) })
+    }
 }
 
 /// An operation that has begun.
@@ -59,5 +68,15 @@ pub(super) trait Runner: Send + Sync {
     /// What the controller does when the progress says `Next::OwnStep`.
     fn step<'a>(&'a self, _operator: &'a Operator, _look: &'a Look) -> Step<'a> {
         Box::pin(async { Ok(None) })
+    }
+
+    /// The role that may cancel the operation, or why nobody can.
+    fn role_to_cancel(&self) -> Result<Role, ApiError> {
+        Ok(Role::Operator)
+    }
+
+    /// Stops what [`Planner::begin`] has started.
+    fn after_cancel<'a>(&'a self, _operator: &'a Arc<Operator>) -> Action<'a> {
+        Box::pin(async { Ok(()) })
     }
 }

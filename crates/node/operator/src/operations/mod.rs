@@ -10,9 +10,10 @@
 //! ```
 //!
 //! Each kind of operation has one file in `kinds/`, behind the traits of `kind.rs`. Its plan and its
-//! progress are pure, and the progress follows from the metadata, the [`census`] and the metadata
-//! quorum alone, so a new controller continues with the same step. [`node_change`] has the effects
-//! of drains, undrains and removals. The other modules carry the decisions out.
+//! progress are pure, and the progress follows from the metadata, the [`census`], the metadata
+//! quorum and what nodes report about their disks, so a new controller continues with the same
+//! step. [`node_change`] has the effects of drains, undrains and removals. The other modules carry
+//! the decisions out.
 
 pub(crate) mod census;
 pub mod documents;
@@ -34,13 +35,13 @@ mod tally;
 use std::sync::Arc;
 
 use tokio::task::spawn_blocking;
-use walrus_admin_api::ApiError;
+use walrus_admin_api::{ApiError, disk::NodeDisks};
 use walrus_metadata::{Metadata, Topic};
 use walrus_raft::{QuorumMember, RaftId};
 
 pub use self::state::Operations;
 use self::{census::Census, node_change::Facts, refusal::broken_off};
-use crate::operator::Operator;
+use crate::{disks, node_stats::others, operator::Operator};
 
 /// The state of the cluster that decisions are based on.
 #[derive(Debug, Clone)]
@@ -49,6 +50,7 @@ pub struct Look {
     pub census: Arc<Census>,
     members: Vec<QuorumMember>,
     leader: Option<RaftId>,
+    disks: Vec<NodeDisks>,
 }
 
 impl Look {
@@ -62,13 +64,17 @@ impl Look {
         let counted = Arc::clone(&metadata);
         let count = move || census_of(&counting, &counted);
         let census = spawn_blocking(count).await.map_err(|why| broken_off(&why))?;
+        if !disks::draining_nodes(&metadata).is_empty() {
+            others::gather(operator, others::PATIENCE).await;
+        }
+        let disks = disks::last_reported(operator, &metadata);
         let group = operator.broker.raft.quorum();
-        Ok(Self { metadata, census, members: group.members(), leader: group.leader() })
+        Ok(Self { metadata, census, members: group.members(), leader: group.leader(), disks })
     }
 
     pub fn facts(&self) -> Facts<'_> {
-        let Self { metadata, census, members, leader } = self;
-        Facts { metadata, census, members, leader: *leader }
+        let Self { metadata, census, members, leader, disks } = self;
+        Facts { metadata, census, members, leader: *leader, disks }
     }
 }
 

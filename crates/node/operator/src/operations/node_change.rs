@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use walrus_admin_api::{
     ApiError, Code,
+    disk::NodeDisks,
     health::count,
     node::{Change, Holding},
     topic::listed,
@@ -25,6 +26,8 @@ pub struct Facts<'a> {
     pub members: &'a [QuorumMember],
     /// The leader of the metadata quorum.
     pub leader: Option<RaftId>,
+    /// The last reports of the nodes of which an operation drains a disk.
+    pub disks: &'a [NodeDisks],
 }
 
 impl Facts<'_> {

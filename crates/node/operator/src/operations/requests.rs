@@ -14,7 +14,9 @@ use walrus_broker::{
     requests,
     rpc::RequestError,
 };
-use walrus_metadata::{BeginOperation, Command, EndOperation, Outcome, Reply, Work};
+use walrus_metadata::{
+    BeginOperation, Command, EndOperation, Metadata, Outcome, Reply, Work, security::Role,
+};
 use walrus_types::{NodeId, OperationId, PlanId, TimestampMs};
 
 use crate::{
@@ -22,7 +24,9 @@ use crate::{
     cuts::{self, Sketch},
     node_stats::others,
     operations::{
-        Look, kinds,
+        Look,
+        kind::Planner,
+        kinds,
         plan::{Judged, Known},
         plans::Kept,
         refusal::{not_begun, not_proposed, unexpected},
@@ -200,7 +204,7 @@ async fn make(operator: &Arc<Operator>, wanted: Wanted) -> Result<PlanResponse, 
         id,
         subject: wanted.subject(),
         danger: wanted.danger(),
-        command: format!("{} --plan {id}", wanted.command()),
+        command: wanted.command_for(id),
         wanted,
         made_by: operator.broker.identity.node,
         metadata_version: look.metadata.applied(),
@@ -233,6 +237,7 @@ async fn run(
     let kept = kept.ok_or_else(|| expired(id))?;
     let RunRequest { actor, reason, confirm } = request;
     confirmed(&kept.plan, confirm.as_deref())?;
+    let planner = kinds::planner(&kept.plan.wanted);
     let (work, segments) = still_so(operator, kept).await?;
     let begin = BeginOperation {
         work,
@@ -242,16 +247,33 @@ async fn run(
         segments,
         at: operator.broker.clock.now(),
     };
-    let author = begin.actor.clone();
     let command = Command::BeginOperation(begin);
-    match walrus_raft::on_behalf_of(author, operator.broker.raft.propose(&command)).await {
-        Ok(Reply::Operation(Ok(operation))) => {
-            info!(%operation, plan = %id, actor, reason, "operation started");
-            Ok(operation)
-        }
-        Ok(Reply::Operation(Err(refused))) => Err(not_begun(&refused)),
-        Ok(other) => Err(unexpected(&other)),
-        Err(why) => Err(not_proposed(&why)),
+    let begun = Box::pin(start(operator, planner.as_ref(), &command));
+    let operation = walrus_raft::on_behalf_of(actor.clone(), begun).await?;
+    info!(%operation, plan = %id, actor, reason, "operation started");
+    Ok(operation)
+}
+
+/// Starts the work of a kind, and records its operation with `command`.
+async fn start(
+    operator: &Arc<Operator>,
+    planner: &dyn Planner,
+    command: &Command,
+) -> Result<OperationId, ApiError> {
+    // The command is tried on a copy, so that no work starts whose operation would be rejected.
+    let metadata = operator.broker.metadata();
+    let tried = Metadata::clone(&metadata).apply(metadata.applied() + 1, command);
+    operation_of(tried)?;
+    planner.begin(operator).await?;
+    let reply = operator.broker.raft.propose(command).await;
+    operation_of(reply.map_err(|why| not_proposed(&why))?)
+}
+
+/// The operation that a command has started or ended.
+fn operation_of(reply: Reply) -> Result<OperationId, ApiError> {
+    match reply {
+        Reply::Operation(result) => result.map_err(|refused| not_begun(&refused)),
+        other => Err(unexpected(&other)),
     }
 }
 
@@ -283,22 +305,42 @@ async fn still_so(operator: &Arc<Operator>, kept: Kept) -> Result<(Work, u64), A
     Ok((work, segments))
 }
 
+/// The role that may cancel an operation.
+///
+/// # Errors
+/// Its kind cannot be cancelled, or there is no metadata quorum.
+pub async fn role_to_cancel(operator: &Operator, id: OperationId) -> Result<Role, ApiError> {
+    let mut metadata = operator.broker.metadata();
+    // Another node may have started the operation a moment ago.
+    if metadata.applied() < id.0 {
+        metadata = operator.current_metadata().await?;
+    }
+    let running = metadata.operations().get(&id).filter(|operation| operation.is_running());
+    // For any other id the request fails, and its error says why.
+    let Some(operation) = running else { return Ok(Role::Operator) };
+    let kind = kinds::runner(&operation.work);
+    kind.role_to_cancel()
+}
+
 /// Cancels an operation.
 ///
 /// # Errors
-/// It does not exist or has ended.
-pub async fn cancel(operator: &Operator, id: OperationId, actor: String) -> Result<(), ApiError> {
+/// It does not exist or has ended, or its work could not be stopped.
+pub async fn cancel(
+    operator: &Arc<Operator>,
+    id: OperationId,
+    actor: String,
+) -> Result<(), ApiError> {
     let outcome = Outcome::Cancelled { by: actor.clone() };
     let end = EndOperation { id, outcome, at: operator.broker.clock.now() };
-    match operator.broker.raft.propose(&Command::EndOperation(end)).await {
-        Ok(Reply::Operation(Ok(_))) => {
-            info!(operation = %id, actor, "operation cancelled");
-            Ok(())
-        }
-        Ok(Reply::Operation(Err(refused))) => Err(not_begun(&refused)),
-        Ok(other) => Err(unexpected(&other)),
-        Err(why) => Err(not_proposed(&why)),
-    }
+    let reply = operator.broker.raft.propose(&Command::EndOperation(end)).await;
+    operation_of(reply.map_err(|why| not_proposed(&why))?)?;
+    info!(operation = %id, actor, "operation cancelled");
+    let Some(operation) = operator.broker.metadata().operations().get(&id).cloned() else {
+        return Ok(());
+    };
+    let kind = kinds::runner(&operation.work);
+    kind.after_cancel(operator).await
 }
 
 #[cfg(test)]

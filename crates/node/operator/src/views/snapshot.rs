@@ -159,7 +159,8 @@ fn operations(
     let group = operator.broker.raft.quorum();
     let members = group.members();
     let leader = group.leader();
-    let facts = Facts { metadata, census, members: &members, leader };
+    let disks = crate::disks::last_reported(operator, metadata);
+    let facts = Facts { metadata, census, members: &members, leader, disks: &disks };
     let mut operations = documents::all(facts, operator.broker.clock.now());
     let mut ended = 0;
     operations.retain(|operation| {

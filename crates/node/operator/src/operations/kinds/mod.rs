@@ -2,9 +2,11 @@
 //! in each of the two functions that choose a kind.
 
 mod drain;
+mod drain_disk;
 mod drain_leaders;
 mod give_up;
 mod move_leader;
+mod promote;
 mod relieve;
 mod remove;
 mod rollover;
@@ -15,7 +17,7 @@ mod unsafe_seal;
 mod unsafe_seal_without;
 
 use walrus_admin_api::{ApiError, plan::Wanted};
-use walrus_metadata::{Feature, Operation, Steer, Work};
+use walrus_metadata::{Operation, Steer, Work};
 use walrus_types::TimestampMs;
 
 use crate::operations::{
@@ -48,6 +50,10 @@ pub(super) fn planner(wanted: &Wanted) -> Box<dyn Planner> {
             Box::new(move_leader::Request { topic, partition, to, obstacle: None })
         }
         Wanted::SetVoters { nodes } => Box::new(set_voters::Request { nodes }),
+        Wanted::DrainDisk { node, path } => Box::new(drain_disk::Request::new(node, &path)),
+        Wanted::Promote { link, topics, quiet_ms } => {
+            Box::new(promote::Request { link, topics, quiet_ms, planned: None })
+        }
     }
 }
 
@@ -76,6 +82,12 @@ pub(super) fn runner(work: &Work) -> Box<dyn Runner + '_> {
             Box::new(move_leader::Running { partition, to })
         }
         Work::Steer(Steer::SetVoters(ref nodes)) => Box::new(set_voters::Running { nodes }),
+        Work::Steer(Steer::DrainDisk { node, ref path }) => {
+            Box::new(drain_disk::Running { node, path })
+        }
+        Work::Steer(Steer::Promote { ref link, ref topics }) => {
+            Box::new(promote::Running { link, topics })
+        }
     }
 }
 
@@ -86,9 +98,11 @@ pub(super) fn runner(work: &Work) -> Box<dyn Runner + '_> {
 pub(super) fn judge(known: Known<'_>, planner: &dyn Planner) -> Result<Judged, ApiError> {
     let metadata = known.facts.metadata;
     let mut judged = planner.plan(known)?;
-    let steers = matches!(judged.work, Some(Work::Steer(_)));
-    if steers && !metadata.features().allows(Feature::Steering) {
-        judged.refusals.push(not_finalised(Feature::Steering));
+    if let Some(Work::Steer(steer)) = &judged.work
+        && !metadata.features().allows(steer.feature())
+    {
+        // It comes first, because the first refusal is the error of a request to run the plan.
+        judged.refusals.insert(0, not_finalised(steer.feature()));
     }
     let voters = whole(planner.voters_after(known.facts));
     judged.impact.voters = voters;

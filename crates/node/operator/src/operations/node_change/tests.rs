@@ -140,7 +140,8 @@ impl World {
         let census = census::take(&self.metadata, |_| 1);
         let members = &self.members[..];
         let leader = self.leader;
-        let facts = Facts { metadata: &self.metadata, census: &census, members, leader };
+        let facts =
+            Facts { metadata: &self.metadata, census: &census, members, leader, disks: &[] };
         plan(facts, NodeId(node), change)
     }
 

@@ -37,6 +37,7 @@ fn look(world: &World, now_ms: i64) -> Progress {
         census: &census,
         members: &world.members,
         leader: world.leader,
+        disks: &[],
     };
     let (_, operation) = world.metadata.operations().last().expect("one was begun");
     progress(operation, facts, TimestampMs(now_ms))
