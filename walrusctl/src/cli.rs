@@ -53,7 +53,7 @@ pub use self::{
     kafka::Bootstrap,
     link::{Assess, Link, LinkSettings, LinkTopics, SourceLogin},
     node::{Change, Node, Remove},
-    order::{Consent, Follow, Order, Planned},
+    order::{Consent, Follow, Planned},
     playbook::{Chosen, Playbook},
     playbook_run::PlaybookRun,
     produce::Produce,
@@ -134,8 +134,8 @@ Exit status:
 
 /// Operate a Walrus cluster
 ///
-/// Results go to standard output, everything else to standard error. A command that changes
-/// something shows its plan and asks, unless --yes is given.
+/// Results go to standard output, everything else to standard error. Every command that changes
+/// the cluster takes --dry-run and --reason. Most show their plan and ask, unless --yes is given.
 #[derive(Debug, Parser)]
 #[command(name = "walrusctl", version, after_help = EXAMPLES, max_term_width = 100)]
 pub struct Args {
@@ -435,8 +435,8 @@ Examples:
     },
     /// Manage long-running operations
     ///
-    /// Drains, removals and rollovers run in the cluster. They go on when the controller changes
-    /// and when the command that started them ends.
+    /// Drains, removals, rollovers and promotions run in the cluster. They continue when the
+    /// controller changes and when the command that started them ends.
     #[command(after_help = "\
 Examples:
   walrusctl op list
@@ -543,7 +543,7 @@ Example:
     },
     /// Cancel an operation
     ///
-    /// What it has done stays. A node that it was draining becomes active again.
+    /// What it has done stays. A node or a disk that it was draining is used again.
     #[command(after_help = "\
 Example:
   walrusctl op cancel 4711 --yes")]
@@ -551,9 +551,9 @@ Example:
         /// ID of the operation
         #[arg(value_name = "ID")]
         id: OperationId,
-        /// Skip the confirmation prompt
-        #[arg(short, long)]
-        yes: bool,
+        /// Confirmation, dry run and reason.
+        #[command(flatten)]
+        consent: Consent,
     },
 }
 

@@ -1,14 +1,15 @@
 //! `walrusctl`: drives a Walrus cluster from a shell or a script, over the nodes' admin ports.
 //!
-//! Read next: `cli.rs` for the command line, `cmd/` for one file per noun, `failure.rs` for errors
-//! and exit statuses.
+//! Read next: `cli.rs` for the command line, `cmd/` for one file per noun, `consent.rs` for the
+//! way of every change, `failure.rs` for errors and exit statuses.
 
 pub mod cli;
 pub mod cmd;
-pub mod consent;
+mod consent;
 mod definition;
 pub mod failure;
 pub mod follow;
+mod journal;
 mod lines;
 pub mod man;
 pub mod out;

@@ -7,7 +7,7 @@ use std::{
 };
 
 use serde::Serialize;
-use walrus_admin_api::{Document, Kind, printable, printable_lines};
+use walrus_admin_api::{Document, Kind, preview::Preview, printable, printable_lines};
 use walrus_types::{TimestampMs, time::Utc};
 
 use crate::{
@@ -181,7 +181,19 @@ pub fn list(items: impl IntoIterator<Item = impl Display>) -> String {
     items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(",")
 }
 
-/// The parts of a plan that have lines, each under its title.
+/// Formats the plan of a change.
+pub fn plan(preview: &Preview) -> String {
+    let refusals: Vec<String> = preview.refusals.iter().map(ToString::to_string).collect();
+    sections(&[
+        ("Changes", &preview.changes),
+        ("Effects", &preview.effects),
+        ("Warnings", &preview.warnings),
+        ("Not known", &preview.unknowns),
+        ("Refused", &refusals),
+    ])
+}
+
+/// The lists that have lines, each under its title.
 pub fn sections(all: &[(&str, &[String])]) -> String {
     let mut text = String::new();
     for (title, lines) in all {

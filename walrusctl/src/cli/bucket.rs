@@ -8,6 +8,9 @@ use walrus_types::TimestampMs;
 use super::{consume::Start, kafka::topic, order::Consent, segment::Place};
 use crate::pace::duration;
 
+const PLAN_HELP: &str =
+    "Show what would come back and what would be missing, without changing anything; also --plan";
+
 /// `walrusctl bucket`.
 #[derive(Debug, Subcommand)]
 pub enum Bucket {
@@ -22,7 +25,7 @@ Examples:
         /// s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX, or file:///FOLDER that
         /// all nodes share
         url: String,
-        /// Confirmation and dry run.
+        /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,
     },
@@ -78,7 +81,7 @@ Examples:
         /// Delete the records that only the old bucket has from their topics, instead of copying them
         #[arg(long)]
         discard: bool,
-        /// Confirmation and dry run.
+        /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,
     },
@@ -90,7 +93,7 @@ Example:
         /// Delete the records that only the bucket has from their topics
         #[arg(long)]
         discard: bool,
-        /// Confirmation and dry run.
+        /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,
     },
@@ -102,7 +105,7 @@ Example:
         /// Partition, like orders/0
         #[arg(value_name = "TOPIC/PARTITION")]
         partition: Place,
-        /// Confirmation and dry run.
+        /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,
     },
@@ -114,9 +117,9 @@ Example:
         /// Topic name
         #[arg(value_name = "TOPIC", value_parser = topic)]
         topic: String,
-        /// Skip the confirmation prompt
-        #[arg(short, long)]
-        yes: bool,
+        /// Confirmation, dry run and reason.
+        #[command(flatten)]
+        consent: Consent,
     },
 }
 
@@ -146,17 +149,15 @@ pub struct Restore {
 }
 
 /// Flags of the commands that get records back from the bucket.
-#[derive(Debug, Clone, Copy, clap::Args)]
+#[derive(Debug, Clone, clap::Args)]
+#[command(mut_arg("dry_run", |flag| flag.visible_alias("plan").help(PLAN_HELP)))]
 pub struct FromBucket {
     /// Use only what the bucket had at this time, like 2026-01-31T08:00:00Z, or 15m for 15 minutes ago
     #[arg(long, value_name = "TIME", value_parser = time)]
     pub at: Option<TimestampMs>,
-    /// Show what would come back and what would be missing, without changing anything
-    #[arg(short = 'n', long, visible_alias = "dry-run")]
-    pub plan: bool,
-    /// Skip the confirmation prompt
-    #[arg(short, long)]
-    pub yes: bool,
+    /// Confirmation, dry run and reason.
+    #[command(flatten)]
+    pub consent: Consent,
 }
 
 fn time(given: &str) -> Result<TimestampMs, String> {

@@ -109,7 +109,7 @@ Examples:
         /// A fenced node that need not know the level; it can return only with the new version
         #[arg(long, value_name = "NODE")]
         without: Vec<NodeId>,
-        /// Confirmation and dry run.
+        /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,
     },
@@ -118,7 +118,7 @@ Examples:
 /// Arguments of `bootstrap`.
 #[derive(Debug, clap::Args)]
 pub struct Found {
-    /// Confirmation and dry run.
+    /// Confirmation, dry run and reason.
     #[command(flatten)]
     pub consent: Consent,
     /// Whether to wait for the end.
@@ -132,7 +132,7 @@ pub struct Join {
     /// Peer port of any node of the cluster
     #[arg(value_name = "HOST:PEERPORT")]
     pub peer: Endpoint,
-    /// Confirmation and dry run.
+    /// Confirmation, dry run and reason.
     #[command(flatten)]
     pub consent: Consent,
     /// Whether to wait for the end.

@@ -46,7 +46,7 @@ Examples:
         /// Whose.
         #[command(flatten)]
         of: SettingOf,
-        /// Confirmation and dry run.
+        /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,
     },
@@ -61,7 +61,7 @@ Example:
         /// Whose.
         #[command(flatten)]
         of: SettingOf,
-        /// Confirmation and dry run.
+        /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,
     },
@@ -102,7 +102,7 @@ Examples:
         /// Whose.
         #[command(flatten)]
         of: QuotaOf,
-        /// Confirmation and dry run.
+        /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,
     },
@@ -117,7 +117,7 @@ Example:
         /// Whose.
         #[command(flatten)]
         of: QuotaOf,
-        /// Confirmation and dry run.
+        /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,
     },

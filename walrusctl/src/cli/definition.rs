@@ -35,7 +35,7 @@ pub struct Apply {
     /// The text that a plan with deletions asks for, like delete-2; --yes is not enough for those
     #[arg(long, value_name = "TEXT")]
     pub confirm: Option<String>,
-    /// Confirmation and dry run.
+    /// Confirmation, dry run and reason.
     #[command(flatten)]
     pub consent: Consent,
 }

@@ -22,6 +22,8 @@ Examples:
   walrusctl disk add 2 /mnt/disk3")]
     Add(OneDisk),
     /// Move all segments of a disk to the other disks of its node
+    ///
+    /// The drain is an operation: walrusctl op list shows its progress, and op cancel ends it.
     #[command(after_help = "\
 Examples:
   walrusctl disk drain 2 /mnt/disk3 --wait")]

@@ -31,7 +31,7 @@ Examples:
         /// Only on this node
         #[arg(long, value_name = "NODE")]
         node: Option<NodeId>,
-        /// Confirmation and dry run.
+        /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,
     },

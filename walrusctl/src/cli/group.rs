@@ -63,7 +63,7 @@ Examples:
         /// Only this topic or partition; may be repeated [default: all with a committed offset]
         #[arg(long = "topic", value_name = "TOPIC[/PARTITION]")]
         places: Vec<Place>,
-        /// Confirmation and dry run.
+        /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,
         /// Address of the client port.
@@ -84,6 +84,9 @@ Example:
         /// The records, as group get lists them
         #[arg(value_name = "OFFSET", required = true)]
         offsets: Vec<i64>,
+        /// Confirmation, dry run and reason.
+        #[command(flatten)]
+        consent: Consent,
     },
     /// Deliver the records of dead letters again, to their share group alone
     ///
@@ -99,7 +102,7 @@ Example:
         /// The letters since a time like 2026-01-31T08:00:00Z, or 15m for the last 15 minutes
         #[arg(long, value_name = "TIME", value_parser = walrus_types::units::past_flag)]
         since: walrus_types::TimestampMs,
-        /// Confirmation and dry run.
+        /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,
         /// Address of the client port.
@@ -119,7 +122,7 @@ Example:
         /// The group that gets them
         #[arg(value_name = "TO", value_parser = kafka::group)]
         to: String,
-        /// Confirmation and dry run.
+        /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,
         /// Address of the client port.
@@ -138,7 +141,7 @@ Examples:
         /// Group ID
         #[arg(value_name = "GROUP", value_parser = kafka::group)]
         group: String,
-        /// Confirmation and dry run.
+        /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,
         /// Address of the client port.

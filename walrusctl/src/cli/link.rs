@@ -80,6 +80,7 @@ Examples:
     /// Let clients write mirrors, after all records of the source
     ///
     /// Waits until producers have left the source and all is copied. Until then Ctrl-C leaves no trace.
+    /// From then on the promotion is an operation, which walrusctl op list shows.
     #[command(after_help = "\
 Examples:
   walrusctl link promote orders payments --dry-run
@@ -150,6 +151,8 @@ Examples:
     Pause {
         /// The link
         link: String,
+        #[command(flatten)]
+        consent: Consent,
     },
     /// Go on after a pause
     #[command(after_help = "\
@@ -158,6 +161,8 @@ Examples:
     Resume {
         /// The link
         link: String,
+        #[command(flatten)]
+        consent: Consent,
     },
     /// Delete a link that has no mirrors any more
     #[command(after_help = "\

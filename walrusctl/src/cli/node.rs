@@ -3,7 +3,7 @@
 use clap::Subcommand;
 use walrus_types::{NodeId, units};
 
-use super::order::{Follow, Order, Planned};
+use super::order::{Follow, Planned};
 
 /// `walrusctl node`.
 #[derive(Debug, Subcommand)]
@@ -91,15 +91,9 @@ pub struct Change {
     /// Node ID, like 1 or n1
     #[arg(value_name = "NODE")]
     pub node: NodeId,
-    /// Skip the confirmation prompt
-    #[arg(short, long)]
-    pub yes: bool,
-    /// Dry run, plan and reason.
+    /// Confirmation, plan and wait.
     #[command(flatten)]
-    pub order: Order,
-    /// Whether to wait for the end.
-    #[command(flatten)]
-    pub follow: Follow,
+    pub how: Planned,
 }
 
 /// Arguments of `remove`.
@@ -111,10 +105,7 @@ pub struct Remove {
     /// Repeat the node ID to skip the confirmation prompt
     #[arg(long, value_name = "NODE")]
     pub confirm: Option<NodeId>,
-    /// Dry run, plan and reason.
+    /// Confirmation, plan and wait.
     #[command(flatten)]
-    pub order: Order,
-    /// Whether to wait for the end.
-    #[command(flatten)]
-    pub follow: Follow,
+    pub how: Planned,
 }

@@ -6,43 +6,30 @@ use walrus_types::PlanId;
 
 use crate::pace::duration;
 
-/// Flags of changes that have a plan.
+/// Flags of every command that changes the cluster.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Order {
-    /// Show the plan without changing anything; --plan can carry it out later
+pub struct Consent {
+    /// Answer yes if the command asks; this does not replace --confirm
+    #[arg(short, long)]
+    pub yes: bool,
+    /// Show the plan without changing anything
     #[arg(short = 'n', long)]
     pub dry_run: bool,
-    /// Carry out a plan of --dry-run; refused if its result would be different now
-    #[arg(long, value_name = "PLAN", conflicts_with = "dry_run")]
-    pub plan: Option<PlanId>,
-    /// Reason, kept with the operation
+    /// Why you make the change; walrusctl event list shows it
     #[arg(long, value_name = "TEXT")]
     pub reason: Option<String>,
 }
 
-/// Flags of changes that have a plan and are confirmed with yes.
+/// Flags of changes that the controller plans and carries out as an operation.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Planned {
-    /// Skip the confirmation prompt
-    #[arg(short, long)]
-    pub yes: bool,
-    /// Dry run, plan and reason.
     #[command(flatten)]
-    pub order: Order,
-    /// Whether to wait for the end.
+    pub consent: Consent,
+    /// Carry out a plan of --dry-run; refused if its result would be different now
+    #[arg(long, value_name = "PLAN", conflicts_with = "dry_run")]
+    pub plan: Option<PlanId>,
     #[command(flatten)]
     pub follow: Follow,
-}
-
-/// Flags of changes that have no plan.
-#[derive(Debug, Clone, Copy, clap::Args)]
-pub struct Consent {
-    /// Skip the confirmation prompt
-    #[arg(short, long)]
-    pub yes: bool,
-    /// Show what would happen, without changing anything
-    #[arg(short = 'n', long)]
-    pub dry_run: bool,
 }
 
 /// Flags of commands that can wait.

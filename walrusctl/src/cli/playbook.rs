@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use walrus_playbook::parse::{Variables, assignment};
 
-use super::playbook_run::PlaybookRun;
+use super::{order::Consent, playbook_run::PlaybookRun};
 
 /// `walrusctl playbook`.
 #[derive(Debug, Subcommand)]
@@ -74,9 +74,9 @@ Examples:
         /// Number of the run [default: the only one that is running]
         #[arg(value_name = "RUN")]
         run: Option<u64>,
-        /// Skip the confirmation prompt
-        #[arg(short, long)]
-        yes: bool,
+        /// Confirmation, dry run and reason.
+        #[command(flatten)]
+        consent: Consent,
     },
     /// `run` starts this process, which undoes the faults if `run` is killed.
     #[command(name = "__guard", hide = true)]

@@ -5,7 +5,7 @@ use std::{path::PathBuf, time::Duration};
 use clap::Args;
 use walrus_admin_api::Endpoint;
 
-use super::playbook::Chosen;
+use super::{order::Consent, playbook::Chosen};
 use crate::pace::duration;
 
 /// `walrusctl playbook run`.
@@ -37,4 +37,7 @@ pub struct PlaybookRun {
     /// First port for local nodes; they use free ports from this one on
     #[arg(long, value_name = "PORT")]
     pub first_port: Option<u16>,
+    /// Confirmation, dry run and reason.
+    #[command(flatten)]
+    pub consent: Consent,
 }

@@ -3,7 +3,7 @@
 use clap::Subcommand;
 use walrus_types::NodeId;
 
-use super::order::{Follow, Order, Planned};
+use super::order::Planned;
 
 /// `walrusctl raft`.
 #[derive(Debug, Subcommand)]
@@ -38,14 +38,8 @@ Example:
         /// Node ID, like 1 or n1
         #[arg(value_name = "NODE")]
         node: NodeId,
-        /// Skip the confirmation prompt
-        #[arg(short, long)]
-        yes: bool,
-        /// Dry run, plan and reason.
+        /// Confirmation, plan and wait.
         #[command(flatten)]
-        order: Order,
-        /// Whether to wait for the end.
-        #[command(flatten)]
-        follow: Follow,
+        how: Planned,
     },
 }

@@ -39,7 +39,7 @@ pub struct Restart {
     /// The longest wait for each step of a node
     #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = duration)]
     pub timeout: Duration,
-    /// Confirmation and dry run.
+    /// Confirmation, dry run and reason.
     #[command(flatten)]
     pub consent: Consent,
 }

@@ -45,7 +45,12 @@ pub enum Schema {
 Examples:
   walrusctl schema register orders-value --file order.avsc
   walrusctl schema register orders-value --file order.proto --reference money.proto=money@1")]
-    Register(SchemaFile),
+    Register {
+        #[command(flatten)]
+        file: SchemaFile,
+        #[command(flatten)]
+        consent: Consent,
+    },
     /// Show or change the compatibility level of a subject or of the registry
     #[command(
         after_help = "Examples:\n  walrusctl schema config orders-value --set compatibility=FULL"
@@ -56,6 +61,8 @@ Examples:
         /// compatibility, compatibilityPolicy, normalize, mode, or another config; may be repeated
         #[arg(long, value_name = "NAME=VALUE", value_parser = pair::<String>)]
         set: Vec<(String, String)>,
+        #[command(flatten)]
+        consent: Consent,
     },
     /// Delete a version or a subject; records with its ids stay readable
     #[command(after_help = "Examples:\n  walrusctl schema delete orders-value@1")]

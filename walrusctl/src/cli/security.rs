@@ -4,6 +4,8 @@ use std::{net::IpAddr, path::PathBuf};
 
 use clap::Subcommand;
 
+use super::order::Consent;
+
 /// `walrusctl user`.
 #[derive(Debug, Subcommand)]
 pub enum User {
@@ -30,6 +32,9 @@ Examples:
         /// Also let the user use the admin API: viewer, operator or admin
         #[arg(long, value_name = "ROLE", ignore_case = true)]
         role: Option<Role>,
+        /// Confirmation, dry run and reason.
+        #[command(flatten)]
+        consent: Consent,
     },
     /// Change what a user may do through the admin API
     #[command(after_help = "\
@@ -44,6 +49,9 @@ Examples:
         /// The role
         #[arg(value_name = "ROLE", ignore_case = true)]
         role: RoleOrNone,
+        /// Confirmation, dry run and reason.
+        #[command(flatten)]
+        consent: Consent,
     },
     /// Delete a user and end its connections; its rules stay
     #[command(after_help = "\
@@ -53,9 +61,9 @@ Example:
         /// Name of the user
         #[arg(value_name = "NAME")]
         name: String,
-        /// Skip the confirmation prompt
-        #[arg(short, long)]
-        yes: bool,
+        /// Confirmation, dry run and reason.
+        #[command(flatten)]
+        consent: Consent,
     },
 }
 
@@ -98,9 +106,9 @@ pub struct Who {
     /// Only for clients with this IP address
     #[arg(long, value_name = "ADDRESS")]
     pub host: Option<IpAddr>,
-    /// Show which connected clients would be denied, without changing anything
-    #[arg(short = 'n', long)]
-    pub dry_run: bool,
+    /// Confirmation, dry run and reason.
+    #[command(flatten)]
+    pub consent: Consent,
 }
 
 /// `walrusctl acl`.
@@ -186,6 +194,9 @@ Example:
         /// Days until it expires
         #[arg(long, value_name = "DAYS", default_value_t = 90)]
         days: u32,
+        /// Confirmation, dry run and reason.
+        #[command(flatten)]
+        consent: Consent,
     },
     /// Delete a token
     #[command(after_help = "\
@@ -195,5 +206,8 @@ Example:
         /// Name of the token
         #[arg(value_name = "NAME")]
         name: String,
+        /// Confirmation, dry run and reason.
+        #[command(flatten)]
+        consent: Consent,
     },
 }

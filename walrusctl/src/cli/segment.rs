@@ -5,7 +5,7 @@ use std::str::FromStr;
 use clap::Subcommand;
 use walrus_types::NodeId;
 
-use super::order::{Follow, Order, Planned};
+use super::order::Planned;
 use crate::pace::Rate;
 
 /// Which partitions to roll over, and how fast.
@@ -24,15 +24,9 @@ pub struct Rollover {
     /// Maximum rate, like 20/s or 30/m
     #[arg(long, value_name = "RATE", default_value = "20/s")]
     pub rate: Rate,
-    /// Skip the confirmation prompt
-    #[arg(short, long)]
-    pub yes: bool,
-    /// Dry run, plan and reason.
+    /// Confirmation, plan and wait.
     #[command(flatten)]
-    pub order: Order,
-    /// Whether to wait for the end.
-    #[command(flatten)]
-    pub follow: Follow,
+    pub how: Planned,
 }
 
 /// `walrusctl segment`.
@@ -88,12 +82,9 @@ Examples:
         /// Repeat the partition, or the number of the node, to skip the confirmation prompt
         #[arg(long, value_name = "TOPIC/PARTITION")]
         confirm: Option<String>,
-        /// Dry run, plan and reason.
+        /// Confirmation, plan and wait.
         #[command(flatten)]
-        order: Order,
-        /// Whether to wait for the end.
-        #[command(flatten)]
-        follow: Follow,
+        how: Planned,
     },
     /// Give up the sealed segments of a partition that are permanently lost (loses their records)
     ///
@@ -113,12 +104,9 @@ Examples:
         /// Repeat the partition to skip the confirmation prompt
         #[arg(long, value_name = "TOPIC/PARTITION")]
         confirm: Option<String>,
-        /// Dry run, plan and reason.
+        /// Confirmation, plan and wait.
         #[command(flatten)]
-        order: Order,
-        /// Whether to wait for the end.
-        #[command(flatten)]
-        follow: Follow,
+        how: Planned,
     },
 }
 

@@ -6,7 +6,7 @@ use clap::{Subcommand, builder::RangedU64ValueParser};
 use walrus_admin_api::Endpoint;
 use walrus_authority::AUTHORITY_DAYS;
 
-use super::security::Role;
+use super::{order::Consent, security::Role};
 
 fn days() -> RangedU64ValueParser {
     (..=AUTHORITY_DAYS).into()
@@ -85,6 +85,9 @@ Examples:
         /// Accept it again
         #[arg(long)]
         undo: bool,
+        /// Confirmation, dry run and reason.
+        #[command(flatten)]
+        consent: Consent,
     },
     /// List the certificates that the cluster has revoked
     #[command(after_help = "\

@@ -65,9 +65,9 @@ Examples:
         /// Succeed if the topic exists already, and leave it unchanged
         #[arg(long)]
         if_not_exists: bool,
-        /// Check whether it would succeed, without creating the topic
-        #[arg(short = 'n', long)]
-        dry_run: bool,
+        /// Confirmation, dry run and reason.
+        #[command(flatten)]
+        consent: Consent,
         /// Address of the client port.
         #[command(flatten)]
         bootstrap: Bootstrap,
@@ -87,7 +87,7 @@ Examples:
         /// Configs to set and to unset.
         #[command(flatten)]
         configs: ConfigChanges,
-        /// Confirmation and dry run.
+        /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,
         /// Address of the client port.
@@ -108,7 +108,7 @@ Example:
         /// New number of partitions
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
         to: i32,
-        /// Confirmation and dry run.
+        /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,
         /// Address of the client port.
@@ -126,7 +126,7 @@ Example:
         /// New number of replicas
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
         to: i16,
-        /// Confirmation and dry run.
+        /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,
     },
@@ -142,7 +142,7 @@ Examples:
         /// The first record that stays: an offset, a time like 2026-01-31T08:00:00Z, 7d for seven days ago, or end
         #[arg(long, value_name = "POSITION")]
         before: Position,
-        /// Confirmation and dry run.
+        /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,
         /// Address of the client port.
@@ -161,7 +161,7 @@ Examples:
         /// Also delete the records from the bucket now; no undelete is possible then
         #[arg(long)]
         purge: bool,
-        /// Confirmation and dry run.
+        /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,
         /// Address of the client port.

@@ -47,7 +47,7 @@ Examples:
         /// Abort the transactions that hang in this topic or partition
         #[arg(long, value_name = "TOPIC[/PARTITION]")]
         hanging: Option<Place>,
-        /// Confirmation and dry run.
+        /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,
     },

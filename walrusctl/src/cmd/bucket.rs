@@ -7,6 +7,8 @@ use walrus_admin_api::{
         Amount, BucketStatus, BucketTask, NodeBucket, RestorePlan, RestoredTopic, TaskRequest,
     },
     health::count,
+    plan::Danger,
+    preview::Preview,
     printable,
 };
 use walrus_admin_client::Client;
@@ -15,8 +17,9 @@ use walrus_types::{PartitionIndex, time::Utc};
 use super::drill;
 use crate::{
     cli::{Bucket, Consent, FromBucket, Place, Restore},
-    consent::confirm,
+    consent::{Prompt, Proposal},
     failure::Failure,
+    journal::Journal,
     out::{Console, Flush, age, bytes, table},
     progress::Progress,
 };
@@ -26,47 +29,111 @@ const ASK_EVERY: Duration = Duration::from_millis(50);
 const QUIET_ASKS: u32 = 20;
 /// Topics in the sentence about a loss of all nodes.
 const NAMED_MAX: usize = 5;
+/// The warning in the plan of a purge.
+pub(super) const NO_UNDELETE: &str = "the bucket loses the records too, so no undelete is possible";
 
 pub(super) async fn run(verb: Bucket, client: &Client, console: &Console) -> Result<(), Failure> {
-    let (request, done) = match verb {
-        Bucket::Status => return console.show(&client.get("/v1/bucket").await?, status_text),
-        Bucket::Add { url, consent } if consent.dry_run => {
-            (TaskRequest::Check { url: Some(url) }, "The bucket can be added.")
+    match verb {
+        Bucket::Status => console.show(&client.get("/v1/bucket").await?, status_text),
+        Bucket::Check { url } => {
+            let task = run_task(client, console, &TaskRequest::Check { url }).await?;
+            console.show(&task, |task| task_text(task, "The bucket can be used."))
         }
-        Bucket::Add { url, consent } => {
-            // A script that names the bucket has no reason to be asked.
-            let is_agreed = consent.yes || !console.can_ask();
-            confirm(console, is_agreed, "Upload all topics to this bucket from now on?")?;
-            (
-                TaskRequest::Add { url },
-                "The bucket is added. To follow the uploads: walrusctl bucket status",
-            )
+        Bucket::Verify { all } => {
+            let task = run_task(client, console, &TaskRequest::Verify { all }).await?;
+            console.show(&task, |task| task_text(task, "A restore would get this back."))
         }
-        Bucket::Check { url } => (TaskRequest::Check { url }, "The bucket can be used."),
-        Bucket::Verify { all } => (TaskRequest::Verify { all }, "A restore would get this back."),
         Bucket::Drill { url, cluster } => {
-            return drill::run((url, cluster), client.answer_max(), console).await;
+            drill::run((url, cluster), client.answer_max(), console).await
         }
+        Bucket::Add { url, consent } => add(client, console, url, &consent).await,
         Bucket::Replace { url, discard, consent } => {
-            return replace(client, console, Some(url), discard, consent).await;
+            replace(client, console, Some(url), discard, &consent).await
         }
         Bucket::Remove { discard, consent } => {
-            return replace(client, console, None, discard, consent).await;
+            replace(client, console, None, discard, &consent).await
         }
-        Bucket::Skip { partition, consent } => {
-            return skip(client, console, &partition, consent).await;
+        Bucket::Skip { partition, consent } => skip(client, console, &partition, &consent).await,
+        Bucket::Purge { topic, consent } => {
+            let change = format!("delete the deleted topic {topic} from the bucket");
+            let preview = Preview::new(Danger::Severe, change)
+                .warning(NO_UNDELETE)
+                .unknown("whether the bucket has a deleted topic of this name");
+            let proposal = Proposal::new(&consent, Journal::Note(client), preview);
+            proposal.carry_out(console, async || purge(client, console, &topic).await).await?;
+            Ok(())
         }
-        Bucket::Purge { topic, yes } => {
-            confirm(
-                console,
-                yes,
-                format_args!("Delete the deleted topic {topic} from the bucket?"),
-            )?;
-            return purge(client, console, topic).await;
-        }
+    }
+}
+
+/// A change that a task of a node makes.
+struct TaskChange<'a> {
+    /// The plan without what a node finds out.
+    preview: Preview,
+    prompt: Prompt,
+    journal: Journal<'a>,
+    /// The task that has planned the change. It is empty if nobody needs the plan.
+    plan: BucketTask,
+    request: TaskRequest,
+    /// The last line of the result.
+    done: &'a str,
+}
+
+impl TaskChange<'_> {
+    async fn carry_out(
+        self,
+        client: &Client,
+        console: &Console,
+        consent: &Consent,
+    ) -> Result<(), Failure> {
+        let Self { preview, prompt, journal, plan, request, done } = self;
+        let proposal = Proposal::new(consent, journal, preview.with_task(&plan))
+            .document(&plan)
+            .details(plan.plan.as_ref().map(plan_text).unwrap_or_default())
+            .prompt(prompt);
+        let send = async || run_task(client, console, &request).await;
+        let Some(task) = proposal.carry_out(console, send).await? else { return Ok(()) };
+        console.show(&task, |task| task_text(task, done))
+    }
+}
+
+/// Runs a task that only plans. Such a task may read the whole bucket, and the task that makes the
+/// change checks the same, so `--yes` leaves it out.
+async fn plan_unless_agreed(
+    client: &Client,
+    console: &Console,
+    request: &TaskRequest,
+    consent: &Consent,
+) -> Result<BucketTask, Failure> {
+    if consent.yes && !consent.dry_run {
+        return Ok(BucketTask::default());
+    }
+    run_task(client, console, request).await
+}
+
+async fn add(
+    client: &Client,
+    console: &Console,
+    url: String,
+    consent: &Consent,
+) -> Result<(), Failure> {
+    // The task that adds a bucket begins with the same check.
+    let plan = if consent.dry_run {
+        run_task(client, console, &TaskRequest::Check { url: Some(url.clone()) }).await?
+    } else {
+        BucketTask::default()
     };
-    let task = carry_out(client, console, &request).await?;
-    console.show(&task, |task| task_text(task, done))
+    let question = "Upload all topics to this bucket from now on?";
+    let change = TaskChange {
+        preview: Preview::new(Danger::Moderate, "add a bucket, and upload all topics to it"),
+        // A script that names the bucket has no reason to be asked.
+        prompt: Prompt::QuestionAtTerminal(question.to_owned()),
+        journal: Journal::Note(client),
+        plan,
+        request: TaskRequest::Add { url },
+        done: "The bucket is added. To follow the uploads: walrusctl bucket status",
+    };
+    change.carry_out(client, console, consent).await
 }
 
 async fn replace(
@@ -74,45 +141,54 @@ async fn replace(
     console: &Console,
     url: Option<String>,
     discard: bool,
-    consent: Consent,
+    consent: &Consent,
 ) -> Result<(), Failure> {
-    let (question, done) = match url {
+    let (what, done) = match url {
         Some(_) => (
-            "Replace the bucket?",
+            "replace the bucket",
             "The bucket is replaced. Keep the old one until nothing waits in walrusctl bucket status.",
         ),
-        None => ("Remove the bucket?", "The cluster has no bucket any more."),
+        None => ("remove the bucket", "The cluster has no bucket any more."),
     };
-    let how = FromBucket { at: None, plan: consent.dry_run, yes: consent.yes };
+    let danger = if discard { Danger::Severe } else { Danger::Moderate };
     let request = |only_plan| TaskRequest::Replace { url: url.clone(), discard, only_plan };
-    planned(client, console, how, request, question, done).await
+    let plan = plan_unless_agreed(client, console, &request(true), consent).await?;
+    let change = TaskChange {
+        preview: Preview::new(danger, what),
+        prompt: Prompt::default(),
+        journal: Journal::Note(client),
+        plan,
+        request: request(false),
+        done,
+    };
+    change.carry_out(client, console, consent).await
 }
 
 async fn skip(
     client: &Client,
     console: &Console,
     place: &Place,
-    consent: Consent,
+    consent: &Consent,
 ) -> Result<(), Failure> {
     let (topic, partition) = super::segment::one(place, "bucket skip")?;
     let request =
         |to| TaskRequest::Skip { topic: topic.into(), partition: PartitionIndex(partition), to };
-    let plan = carry_out(client, console, &request(None)).await?;
-    if consent.dry_run {
-        return console.show(&plan, |task| task_text(task, "Nothing was changed."));
-    }
-    console.note(task_text(&plan, "").trim_end());
-    confirm(console, consent.yes, "Delete these records?")?;
-    let task = carry_out(client, console, &request(plan.skip_to)).await?;
-    console.show(&task, |task| task_text(task, "The records are deleted."))
+    let plan = run_task(client, console, &request(None)).await?;
+    let what = format!("delete the records of {topic}/{partition} up to its lost segments");
+    let change = TaskChange {
+        preview: Preview::new(Danger::Severe, what),
+        prompt: Prompt::Question("Delete these records?".to_owned()),
+        journal: Journal::Note(client),
+        request: request(plan.skip_to),
+        plan,
+        done: "The records are deleted.",
+    };
+    change.carry_out(client, console, consent).await
 }
 
-pub(super) async fn purge(
-    client: &Client,
-    console: &Console,
-    topic: String,
-) -> Result<(), Failure> {
-    let task = carry_out(client, console, &TaskRequest::Purge { topic }).await?;
+/// Deletes a deleted topic from the bucket. The user has confirmed that.
+pub(super) async fn purge(client: &Client, console: &Console, topic: &str) -> Result<(), Failure> {
+    let task = run_task(client, console, &TaskRequest::Purge { topic: topic.to_owned() }).await?;
     console.show(&task, |task| task_text(task, ""))
 }
 
@@ -147,7 +223,16 @@ pub(super) async fn restore(
             "The cluster serves these records and later uploads, and refuses producers.".into()
         }
     };
-    planned(client, console, how, request, "Restore this?", &done).await
+    let plan = plan_unless_agreed(client, console, &request(true), &how.consent).await?;
+    let change = TaskChange {
+        preview: Preview::new(Danger::Severe, "restore the cluster from a bucket"),
+        prompt: Prompt::Question("Restore this?".to_owned()),
+        journal: Journal::Automatic(client),
+        plan,
+        request: request(false),
+        done: &done,
+    };
+    change.carry_out(client, console, &how.consent).await
 }
 
 /// Creates the topic `name` from `source`, which may be `deleted`.
@@ -157,7 +242,7 @@ pub(super) async fn fork(
     source: &str,
     name: &str,
     deleted: bool,
-    how: FromBucket,
+    how: &FromBucket,
 ) -> Result<(), Failure> {
     let request = |only_plan| TaskRequest::Fork {
         source: source.into(),
@@ -166,33 +251,22 @@ pub(super) async fn fork(
         at_ms: how.at,
         only_plan,
     };
-    let texts = (format!("Create {name} with these records?"), format!("Topic {name} is created."));
-    planned(client, console, how, request, &texts.0, &texts.1).await
-}
-
-/// Shows the plan and asks, unless `--yes` is given; then carries it out.
-async fn planned(
-    client: &Client,
-    console: &Console,
-    how: FromBucket,
-    request: impl Fn(bool) -> TaskRequest,
-    question: &str,
-    done: &str,
-) -> Result<(), Failure> {
-    if how.plan || !how.yes {
-        let task = carry_out(client, console, &request(true)).await?;
-        if how.plan {
-            return console.show(&task, |task| task_text(task, "Nothing was changed."));
-        }
-        console.note(task_text(&task, "").trim_end());
-        confirm(console, false, question)?;
-    }
-    let task = carry_out(client, console, &request(false)).await?;
-    console.show(&task, |task| task_text(task, done))
+    let plan = plan_unless_agreed(client, console, &request(true), &how.consent).await?;
+    let what = format!("create topic {name} with the records that the bucket has of {source}");
+    let done = format!("Topic {name} is created.");
+    let change = TaskChange {
+        preview: Preview::new(Danger::Low, what),
+        prompt: Prompt::Question(format!("Create {name} with these records?")),
+        journal: Journal::Automatic(client),
+        plan,
+        request: request(false),
+        done: &done,
+    };
+    change.carry_out(client, console, &how.consent).await
 }
 
 /// Starts a task on the first node that responds, and follows it there to its end.
-pub(super) async fn carry_out(
+pub(super) async fn run_task(
     client: &Client,
     console: &Console,
     request: &TaskRequest,

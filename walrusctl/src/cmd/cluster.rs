@@ -1,9 +1,12 @@
 //! `walrusctl cluster`.
 
 use walrus_admin_api::{
+    ApiError, Code, Endpoint,
     cluster::{BootstrapRequest, ClusterStatus, FormAnswer, JoinRequest, ProcessState, SelfStatus},
     finding::Finding,
     health::{ClusterHealth, Verdict},
+    plan::Danger,
+    preview::Preview,
     printable,
 };
 use walrus_admin_client::Client;
@@ -11,9 +14,10 @@ use walrus_admin_client::Client;
 use super::{features, node};
 use crate::{
     cli::{Cluster, Consent, Follow, Found, Join, Upgrade},
-    consent::confirm,
+    consent::{Prompt, Proposal},
     failure::{Exit, Failure},
     follow::{Deadline, POLL_EVERY, follow},
+    journal::Journal,
     out::Console,
 };
 
@@ -26,7 +30,7 @@ pub(super) async fn run(verb: Cluster, client: &Client, console: &Console) -> Re
         Cluster::Restart(how) => super::restart::run(how, client, console).await,
         Cluster::Bootstrap(Found { consent, follow }) => {
             let what = "start a new cluster";
-            form(client, console, what, None, consent, follow).await
+            form(client, console, what, None, &consent, follow).await
         }
         Cluster::Remove(what) => {
             node::change(crate::cli::Node::Remove(what), client, console).await
@@ -34,7 +38,7 @@ pub(super) async fn run(verb: Cluster, client: &Client, console: &Console) -> Re
         Cluster::Join(Join { peer, consent, follow }) => {
             let what = format!("join the cluster of the node at {peer}");
             let peer = peer.to_string();
-            form(client, console, &what, Some(peer), consent, follow).await
+            form(client, console, &what, Some(peer), &consent, follow).await
         }
         Cluster::Status => {
             let status: ClusterStatus = client.get("/v1/cluster").await?;
@@ -43,7 +47,7 @@ pub(super) async fn run(verb: Cluster, client: &Client, console: &Console) -> Re
         Cluster::Restore(what) => super::bucket::restore(what, client, console).await,
         Cluster::Features => features::show(client, console).await,
         Cluster::Upgrade { verb: Upgrade::Finish { consent, without } } => {
-            features::finish(client, console, consent, without).await
+            features::finish(client, console, &consent, without).await
         }
         Cluster::Health { nodes, follow } => health(client, console, nodes, follow).await,
     }
@@ -55,7 +59,7 @@ async fn form(
     console: &Console,
     what: &str,
     peer: Option<String>,
-    consent: Consent,
+    consent: &Consent,
     wait: Follow,
 ) -> Result<(), Failure> {
     let at = &client.endpoints()[0];
@@ -66,25 +70,57 @@ async fn form(
             format!("nothing to do: {} is already in cluster {}\n", who.node, who.cluster)
         });
     }
-    console.note(format_args!("the node at {at} will {what}"));
     // One that still looks for its cluster takes another address.
     let may_accept =
         myself.awaits_bootstrap || (peer.is_some() && myself.state == ProcessState::Starting);
-    if consent.dry_run && may_accept {
-        return Ok(());
+    if consent.dry_run && !may_accept {
+        return Err(not_waiting(&myself).into());
+    }
+    let mut preview = Preview::new(Danger::Moderate, format!("the node at {at} will {what}"));
+    if peer.is_some() {
+        preview = preview.unknown("whether that cluster responds, and accepts the node");
     }
     // A node that does not wait for this returns an error with the reason.
-    if may_accept {
-        confirm(console, consent.yes, "Go on?")?;
-    }
-    let answer: FormAnswer = match peer {
-        Some(peer) => client.send_at(at, "/v1/cluster/join", &JoinRequest { peer }).await?,
-        None => client.send_at(at, "/v1/cluster/bootstrap", &BootstrapRequest {}).await?,
+    let prompt = if may_accept { Prompt::default() } else { Prompt::PlanOnly };
+    // The journal that takes a reason exists only when the node is in its cluster.
+    let waits = wait.wait || consent.reason.is_some();
+    let send = async || -> Result<(), Failure> {
+        let answer: FormAnswer = match peer.clone() {
+            Some(peer) => client.send_at(at, "/v1/cluster/join", &JoinRequest { peer }).await?,
+            None => client.send_at(at, "/v1/cluster/bootstrap", &BootstrapRequest {}).await?,
+        };
+        console
+            .goes_on(format!("the node at {at} has accepted the request to {what} and continues"));
+        if !waits {
+            return console.show(&answer, |_| format!("accepted: the node will {what}\n"));
+        }
+        until_formed(client, console, at, answer, Deadline::after(wait.timeout)).await
     };
-    console.goes_on(format!("the node at {at} has accepted the request to {what} and continues"));
-    if !wait.wait {
-        return console.show(&answer, |_| format!("accepted: the node will {what}\n"));
+    let proposal = Proposal::new(consent, Journal::Automatic(client), preview).prompt(prompt);
+    proposal.carry_out(console, send).await?;
+    Ok(())
+}
+
+/// What a node that does not wait for a cluster would respond. A dry run must not send the request
+/// to find that out, because the node may have begun to wait meanwhile.
+fn not_waiting(node: &SelfStatus) -> ApiError {
+    if let Some(who) = &node.identity {
+        let what = format!("{} already belongs to cluster {}", who.node, who.cluster);
+        return ApiError::new(Code::InCluster, what)
+            .hint("to join another cluster, start it with an empty data directory");
     }
+    ApiError::new(Code::Starting, "the node does not wait for this command")
+        .hint("only a node that was started with --await-bootstrap does")
+}
+
+/// Waits until the node that has given `answer` serves clients.
+async fn until_formed(
+    client: &Client,
+    console: &Console,
+    at: &Endpoint,
+    answer: FormAnswer,
+    until: Deadline,
+) -> Result<(), Failure> {
     let ended = |told: &SelfStatus| match (ProcessState::find(&told.state), &told.identity) {
         (Some(ProcessState::Ready), Some(who)) => Some(Ok(who.clone())),
         (Some(ProcessState::Failed), _) => {
@@ -97,7 +133,9 @@ async fn form(
         why.unwrap_or_else(|| "the node does not serve clients yet".into())
     };
     let ask = || client.get_at(at, "/v1/self");
-    let who = follow(Deadline::after(wait.timeout), ask, ended, left).await.map_err(|why| why.next("the node goes on trying; if the address is not a peer port (--raft-port), repeat the command with the right one"))??;
+    let next = "the node goes on trying; if the address is not a peer port (--raft-port), repeat the \
+                command with the right one";
+    let who = follow(until, ask, ended, left).await.map_err(|why| why.next(next))??;
     let answer = FormAnswer { cluster: Some(who.cluster.clone()), ..answer };
     console.show(&answer, |_| {
         format!("{} is in cluster {} and serves clients\n", who.node, who.cluster)

@@ -30,10 +30,10 @@ pub(super) async fn run(verb: Config, client: &Client, console: &Console) -> Res
         }
         Config::Get { key, of } => get(client, console, &key, &of).await,
         Config::Set { values, of, consent } => {
-            change(client, console, of, edit::to_set(values), consent).await
+            change(client, console, of, edit::to_set(values), &consent).await
         }
         Config::Unset { keys, of, consent } => {
-            change(client, console, of, edit::to_unset(keys), consent).await
+            change(client, console, of, edit::to_unset(keys), &consent).await
         }
     }
 }
@@ -70,7 +70,7 @@ async fn change(
     console: &Console,
     of: SettingOf,
     values: Values,
-    consent: Consent,
+    consent: &Consent,
 ) -> Result<(), Failure> {
     let edit = match of.group {
         Some(group) => Edit::GroupConfigs { group, values },

@@ -7,7 +7,7 @@ use walrus_admin_client::Client;
 use super::{edit, kafka::connect};
 use crate::{
     cli::{Apply, Export, Files},
-    consent::{confirm, confirm_name},
+    consent::Prompt,
     definition::{diff::Diff, files, kafka, read, write},
     failure::{Exit, Failure},
     out::Console,
@@ -76,15 +76,16 @@ pub(super) async fn apply(args: Apply, client: &Client, console: &Console) -> Re
         removals.iter().filter(|edit| !matches!(edit, Edit::DeleteTopic { .. })).count();
     let plan = edit::plan(client, [changes, removals].concat()).await?;
     let deletions = other_removals + plan.losses.len();
-    let agree = || {
-        if deletions == 0 {
-            return confirm(console, args.consent.yes || args.confirm.is_some(), "Go on?");
-        }
+    let prompt = if deletions > 0 {
         // The text has the number, so that a script cannot delete more than its author has seen.
-        let question = format!("This plan has {}.", count(deletions, "deletion"));
-        confirm_name(console, args.confirm.as_deref(), &format!("delete-{deletions}"), question)
+        let warning = format!("This plan has {}.", count(deletions, "deletion"));
+        Prompt::Name { warning, name: format!("delete-{deletions}"), given: args.confirm }
+    } else if args.confirm.is_some() {
+        Prompt::PlanOnly
+    } else {
+        Prompt::default()
     };
-    edit::carry_out(client, console, &plan, args.consent.dry_run, agree).await
+    edit::carry_out(client, console, &plan, &args.consent, prompt).await
 }
 
 /// Reads the files and compares them with the cluster. Shows each mistake in the files.

@@ -4,17 +4,20 @@ use std::{path::Path, time::Duration};
 
 use tokio::time::sleep;
 use walrus_admin_api::{
-    cut::{self, PlannedCut},
     disk::{DiskChange, DiskChanged, DiskList, DiskRequest, DiskState, NodeDisk},
+    plan::Wanted,
+    preview::Preview,
     printable,
 };
 use walrus_admin_client::Client;
 
+use super::operation::{self, WithOperation};
 use crate::{
-    cli::{Consent, Disk, OneDisk},
-    consent::confirm,
+    cli::{Consent, Disk, Follow, OneDisk},
+    consent::Proposal,
     failure::{Exit, Failure},
     follow::Deadline,
+    journal::Journal,
     out::{
         Console,
         Flush::{Left, Right},
@@ -36,71 +39,97 @@ pub(super) async fn run(client: &Client, console: &Console, verb: Disk) -> Resul
             console.show(&list, list_text)
         }
         Disk::Add(disk) => {
-            change(client, console, dry_run(&disk, DiskChange::Add), disk.consent, None).await
+            change(client, console, &request(&disk, DiskChange::Add), &disk.consent).await
         }
-        Disk::Drain { disk, follow } => {
-            let wait_for = follow.wait.then_some(follow.timeout);
-            change(client, console, dry_run(&disk, DiskChange::Drain), disk.consent, wait_for).await
-        }
+        Disk::Drain { disk, follow } => drain(client, console, &disk, follow).await,
         Disk::Remove { disk, accept_data_loss } => {
-            let request = DiskRequest { accept_data_loss, ..dry_run(&disk, DiskChange::Remove) };
-            change(client, console, request, disk.consent, None).await
+            let request = DiskRequest { accept_data_loss, ..request(&disk, DiskChange::Remove) };
+            change(client, console, &request, &disk.consent).await
         }
     }
 }
 
-/// The request for the plan of a change.
-fn dry_run(disk: &OneDisk, change: DiskChange) -> DiskRequest {
+fn request(disk: &OneDisk, change: DiskChange) -> DiskRequest {
     let path = disk.path.clone();
-    DiskRequest { node: disk.node, path, change, accept_data_loss: false, dry_run: true }
+    DiskRequest { node: disk.node, path, change, accept_data_loss: false, dry_run: false }
 }
 
-/// Plans, asks and changes. With `wait_for`, it then waits that long for the end of the drain.
+async fn plan(client: &Client, request: &DiskRequest) -> Result<DiskChanged, Failure> {
+    send(client, &DiskRequest { dry_run: true, ..request.clone() }).await
+}
+
+async fn send(client: &Client, request: &DiskRequest) -> Result<DiskChanged, Failure> {
+    Ok(client.send(ROUTE, request).await?)
+}
+
+/// Adds or removes a disk. The change is complete with the response.
 async fn change(
     client: &Client,
     console: &Console,
-    mut request: DiskRequest,
-    consent: Consent,
-    wait_for: Option<Duration>,
+    request: &DiskRequest,
+    consent: &Consent,
 ) -> Result<(), Failure> {
-    let plan: DiskChanged = client.send(ROUTE, &request).await?;
-    note_cuts(console, &plan.cuts);
-    if consent.dry_run {
-        return console.show(&plan, |plan| format!("plan: {}\n", printable(&plan.effect)));
+    let plan = plan(client, request).await?;
+    let mut preview = Preview::of_disk(&plan);
+    if request.change == DiskChange::Add {
+        preview = preview.unknown("whether the node can write there, and what the disk contains");
     }
-    confirm(console, consent.yes, format_args!("{}. Continue?", printable(&plan.effect)))?;
-    request.dry_run = false;
-    let mut done: DiskChanged = client.send(ROUTE, &request).await?;
-    if let Some(timeout) = wait_for {
-        wait_until_drained(client, console, &request, timeout).await?;
-        done.effect = format!("{} of {} is drained", request.path, request.node);
-    }
+    let proposal = Proposal::new(consent, Journal::Note(client), preview).document(&plan);
+    let changed = proposal.carry_out(console, async || send(client, request).await).await?;
+    let Some(done) = changed else { return Ok(()) };
     console.show(&done, |done| format!("{}\n", printable(&done.effect)))
 }
 
-/// Shows the records that a removal gives up, and what that means for their clients.
-fn note_cuts(console: &Console, cuts: &[PlannedCut]) {
-    for cut in cuts {
-        let offsets = match cut.to {
-            Some(to) => format!("{} to {}", cut.from, to.plus(-1)),
-            None => format!("from {} on", cut.from),
-        };
-        let topic = printable(&cut.topic);
-        console.note(format_args!("Offsets {offsets} of {topic}/{} are given up.", cut.partition));
-    }
-    for sentence in cut::sentences(cuts) {
-        console.note(sentence);
-    }
+/// Drains a disk, as an operation if the cluster has that kind.
+async fn drain(
+    client: &Client,
+    console: &Console,
+    disk: &OneDisk,
+    follow: Follow,
+) -> Result<(), Failure> {
+    let consent = &disk.consent;
+    let request = request(disk, DiskChange::Drain);
+    let plan = plan(client, &request).await?;
+    let wanted = Wanted::DrainDisk { node: disk.node, path: disk.path.clone() };
+    let is_operation = !consent.dry_run && operation::is_possible(client, &wanted).await;
+
+    let begin = async || -> Result<WithOperation<DiskChanged>, Failure> {
+        if !is_operation {
+            return Ok(WithOperation { document: send(client, &request).await?, operation: None });
+        }
+        let until = Deadline::after(follow.timeout);
+        let begun = operation::start(client, console, &wanted, consent, until).await?;
+        let document = DiskChanged { dry_run: false, ..plan.clone() };
+        Ok(WithOperation { document, operation: Some(begun.id) })
+    };
+    let to_end = async |mut begun: WithOperation<DiskChanged>| -> Result<_, Failure> {
+        if !follow.wait {
+            return Ok(begun);
+        }
+        let until = Deadline::after(follow.timeout);
+        if let Some(id) = begun.operation {
+            operation::wait(client, console, id, until).await?;
+        } else {
+            wait_until_drained(client, console, &request, until).await?;
+        }
+        begun.document.effect = format!("{} of {} is drained", request.path, request.node);
+        Ok(begun)
+    };
+    let journal = if is_operation { Journal::Operation } else { Journal::Note(client) };
+    let proposal = Proposal::new(consent, journal, Preview::of_disk(&plan)).document(&plan);
+    let drained = proposal.carry_out_and_follow(console, begin, to_end).await?;
+    let Some(done) = drained else { return Ok(()) };
+    console.show(&done, |done| format!("{}\n", printable(&done.document.effect)))
 }
 
+/// Follows a drain that is no operation.
 async fn wait_until_drained(
     client: &Client,
     console: &Console,
     request: &DiskRequest,
-    timeout: Duration,
+    deadline: Deadline,
 ) -> Result<(), Failure> {
     const ENDED: &str = "its drain was ended";
-    let deadline = Deadline::after(timeout);
     let mut segments = Countdown::new(console, "moving segments");
     while !deadline.is_past() {
         let Some(disk) = find_disk(client, request).await? else {

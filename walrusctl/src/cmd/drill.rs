@@ -73,7 +73,7 @@ async fn drill(
         read_only: true,
         only_plan: false,
     };
-    let task = bucket::carry_out(&admin, console, &request).await?;
+    let task = bucket::run_task(&admin, console, &request).await?;
     task.notes.iter().for_each(|note| console.note(walrus_admin_api::printable(note)));
     let plan = task.plan.unwrap_or_default();
     let restored_ms = ms();

@@ -1,18 +1,19 @@
-//! Edits of settings, topics, ACLs, quotas and users: the plan, the question, the change.
+//! Edits of settings, topics, ACLs, quotas and users: their plan, and the requests that make them.
 
 use walrus_admin_api::{
     edit::{Edit, EditPlan, EditRequest, Edited, Values},
     finding::count,
-    printable,
+    preview::Preview,
 };
 use walrus_admin_client::{Client, ClientError};
 
-use super::plan::{print_plan, refused};
 use crate::{
     cli::{Bootstrap, Consent},
-    consent::confirm,
+    consent::{Prompt, Proposal},
     failure::Failure,
-    out::{Console, sections},
+    journal::Journal,
+    out::{self, Console},
+    progress::Progress,
 };
 
 /// The most edits in one request, so that each request gets its response in time.
@@ -33,51 +34,45 @@ pub(super) async fn plan(client: &Client, edits: Vec<Edit>) -> Result<EditPlan, 
     client.send("/v1/edits/plan", &EditRequest { edits }).await
 }
 
-/// A plan as text, with a section for each of its lists.
+/// A plan as text.
 pub(super) fn text(plan: &EditPlan) -> String {
-    let refusals: Vec<String> = plan.refusals.iter().map(ToString::to_string).collect();
-    sections(&[
-        ("Changes", &plan.changes),
-        ("Effects", &plan.effects),
-        ("Not known", &plan.unknown),
-        ("Refused", &refusals),
-    ])
+    out::plan(&Preview::of_edits(plan))
 }
 
-/// Plans, asks and changes.
+/// Plans the edits, and carries them out after a yes.
 pub(super) async fn run(
     client: &Client,
     console: &Console,
     edits: Vec<Edit>,
-    consent: Consent,
+    consent: &Consent,
 ) -> Result<(), Failure> {
     let plan = plan(client, edits).await?;
-    carry_out(client, console, &plan, consent.dry_run, || confirm(console, consent.yes, "Go on?"))
-        .await
+    carry_out(client, console, &plan, consent, Prompt::default()).await
 }
 
-/// Shows a plan, and carries it out if `agree` succeeds.
+/// Carries out a plan that the caller has requested.
 pub(super) async fn carry_out(
     client: &Client,
     console: &Console,
     plan: &EditPlan,
-    dry_run: bool,
-    agree: impl FnOnce() -> Result<(), Failure>,
+    consent: &Consent,
+    prompt: Prompt,
 ) -> Result<(), Failure> {
-    // The first refusal becomes the error of the command.
-    for other in plan.refusals.iter().skip(1) {
-        console.note(format_args!("  also refused: {}", printable(&other.message)));
+    // For edits, scripts rely on getting a document only if the cluster accepts them.
+    if let Some(refusal) = plan.refusals.first()
+        && consent.dry_run
+        && console.is_json()
+    {
+        return Err(refusal.clone().into());
     }
-    refused(&plan.refusals)?;
-    if dry_run {
-        return console.show(plan, text);
-    }
-    if plan.edits.is_empty() {
+    if plan.edits.is_empty() && plan.refusals.is_empty() && !consent.dry_run {
         return console.show(&Edited { changes: Vec::new() }, |_| text(plan));
     }
-    console.note(text(plan).trim_end());
-    agree()?;
-    let done = send_in_parts(client, console, plan).await?;
+    let proposal = Proposal::new(consent, Journal::Automatic(client), Preview::of_edits(plan))
+        .document(plan)
+        .prompt(prompt);
+    let send = async || send_in_parts(client, console, plan).await;
+    let Some(done) = proposal.carry_out(console, send).await? else { return Ok(()) };
     console.show(&done, |done| format!("done: {}\n", count(done.changes.len(), "change")))
 }
 
@@ -90,9 +85,11 @@ async fn send_in_parts(
     let repeat = "a part of the plan may be done; it is safe to repeat the command";
     console.goes_on(repeat);
     let mut done = Edited { changes: Vec::new() };
+    let mut progress = None;
     for (parts_done, edits) in plan.edits.chunks(PART_MAX).enumerate() {
         if parts_done > 0 {
-            console.note(format_args!("{} of {} are done", done.changes.len(), plan.changes.len()));
+            let new_line = || Progress::new(console, "changes", plan.changes.len() as u64);
+            progress.get_or_insert_with(new_line).at(done.changes.len() as u64, "");
         }
         let request = EditRequest { edits: edits.to_vec() };
         match client.send::<Edited>("/v1/edits", &request).await {
@@ -107,28 +104,27 @@ async fn send_in_parts(
     Ok(done)
 }
 
-/// Shows the effects of a change that the caller makes through the client port.
+/// Adds to `preview` the effects of a change that the caller makes by another request.
 ///
 /// This never fails, because such a change has to work for a user who has only ACLs, and with nodes
 /// that make no plans.
 pub(super) async fn advise(
     client: &Client,
-    console: &Console,
     bootstrap: &Bootstrap,
     edits: Vec<Edit>,
+    preview: &mut Preview,
 ) -> Option<EditPlan> {
-    // Neither a note nor the result would show the plan.
-    if console.is_quiet() && !console.is_json() {
-        return None;
-    }
     match plan_for_advice(client, bootstrap, edits).await {
         Ok(plan) => {
-            print_plan(console, &plan.effects, &plan.unknown);
+            preview.effects.extend_from_slice(&plan.effects);
+            preview.unknowns.extend_from_slice(&plan.unknown);
+            preview.danger = preview.danger.max(plan.danger);
             Some(plan)
         }
         Err(why) => {
-            let warning = format!("the effects on records and clients are not known: {why}");
-            print_plan(console, &[], &[warning]);
+            preview
+                .unknowns
+                .push(format!("the effects on records and clients are not known: {why}"));
             None
         }
     }

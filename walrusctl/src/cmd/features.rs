@@ -1,13 +1,18 @@
 //! `walrusctl cluster features` and `walrusctl cluster upgrade`.
 
-use walrus_admin_api::features::{ClusterFeatures, FinishRequest};
+use walrus_admin_api::{
+    features::{ClusterFeatures, FinishRequest},
+    plan::Danger,
+    preview::Preview,
+};
 use walrus_admin_client::Client;
 use walrus_types::NodeId;
 
 use crate::{
     cli::Consent,
-    consent::confirm,
+    consent::Proposal,
     failure::Failure,
+    journal::Journal,
     out::{Console, Flush, table},
 };
 
@@ -27,7 +32,7 @@ pub(super) async fn show(client: &Client, console: &Console) -> Result<(), Failu
 pub(super) async fn finish(
     client: &Client,
     console: &Console,
-    consent: Consent,
+    consent: &Consent,
     without: Vec<NodeId>,
 ) -> Result<(), Failure> {
     let path = "/v1/cluster/upgrade/finish";
@@ -39,15 +44,13 @@ pub(super) async fn finish(
             format!("nothing to do: the cluster already uses feature level {finalized}\n")
         });
     }
-    console.note(format_args!(
-        "the cluster will use feature level {newest} instead of {finalized}\n  \
-         warning: after this no node can return to its old version"
-    ));
-    if consent.dry_run {
-        return console.show(&found, |_| "the upgrade can be finished\n".to_owned());
-    }
-    confirm(console, consent.yes, "Go on?")?;
-    let done: ClusterFeatures = client.send(path, &request(false)).await?;
+    let change = format!("the cluster will use feature level {newest} instead of {finalized}");
+    let preview = Preview::new(Danger::Severe, change)
+        .warning("after this no node can return to its old version");
+    let finish = request(false);
+    let send = async || client.send::<ClusterFeatures>(path, &finish).await.map_err(Failure::from);
+    let proposal = Proposal::new(consent, Journal::Automatic(client), preview).document(&found);
+    let Some(done) = proposal.carry_out(console, send).await? else { return Ok(()) };
     console.show(&done, |done| {
         format!("the upgrade is finished: the cluster uses feature level {}\n", done.finalized)
     })

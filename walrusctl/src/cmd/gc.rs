@@ -1,7 +1,12 @@
 //! `walrusctl gc`.
 
-use walrus_admin_api::gc::{
-    DueSegment, GcStatus, HeldSegment, NextSegment, NodeGc, ResumeRequest, Resumed, RetentionPause,
+use walrus_admin_api::{
+    gc::{
+        DueSegment, GcStatus, HeldSegment, NextSegment, NodeGc, ResumeRequest, Resumed,
+        RetentionPause,
+    },
+    plan::Danger,
+    preview::Preview,
 };
 use walrus_admin_client::Client;
 use walrus_types::{
@@ -12,8 +17,9 @@ use walrus_types::{
 use super::addresses::addresses;
 use crate::{
     cli::Consent,
-    consent::confirm,
+    consent::Proposal,
     failure::{Exit, Failure},
+    journal::Journal,
     out::{Console, Flush, age, bytes, list, table},
 };
 
@@ -42,7 +48,7 @@ pub(super) async fn resume(
     client: &Client,
     console: &Console,
     node: Option<NodeId>,
-    consent: Consent,
+    consent: &Consent,
 ) -> Result<(), Failure> {
     let status: GcStatus = client.get("/v1/gc").await?;
     let asked = |one: &&NodeGc| node.is_none_or(|node| one.node == node);
@@ -56,20 +62,26 @@ pub(super) async fn resume(
         return console
             .show(&status, |_| "nothing to do: deletion by age is not paused\n".to_owned());
     }
+    let nodes: Vec<NodeId> = paused.iter().map(|(node, _)| *node).collect();
+    let names = nodes.iter().map(NodeId::to_string).collect::<Vec<_>>().join(", ");
+    let mut preview = Preview::new(Danger::Severe, format!("resume deletion by age on {names}"))
+        .unknown("how many records are too old by these clocks");
     for (node, pause) in &paused {
-        console.note(paused_text(*node, pause));
+        preview.warnings.push(paused_text(*node, pause));
     }
-    if consent.dry_run {
+    let proposal = Proposal::new(consent, Journal::Note(client), preview).question(
+        "Are these clocks correct? Records that are too old by these clocks will be deleted.",
+    );
+    if proposal.carry_out(console, async || resume_each(client, &nodes).await).await?.is_none() {
         return Ok(());
     }
-    confirm(
-        console,
-        consent.yes,
-        "Are these clocks correct? Records that are too old by these clocks will be deleted.",
-    )?;
+    let status: GcStatus = client.get("/v1/gc").await?;
+    console.show(&status, |_| format!("deletion by age has resumed: {names}\n"))
+}
+
+async fn resume_each(client: &Client, nodes: &[NodeId]) -> Result<(), Failure> {
     let addresses = addresses(client).await?;
-    let names: Vec<String> = paused.iter().map(|(node, _)| node.to_string()).collect();
-    for (node, _) in paused {
+    for &node in nodes {
         let Some((_, at)) = addresses.iter().find(|(known, _)| *known == node) else {
             let why = "its admin address cannot be reached from here";
             return Err(Failure::new(Exit::Unreachable, format_args!("{node}"), why)
@@ -77,8 +89,7 @@ pub(super) async fn resume(
         };
         let _resumed: Resumed = client.send_at(at, "/v1/gc/resume", &ResumeRequest {}).await?;
     }
-    let status: GcStatus = client.get("/v1/gc").await?;
-    console.show(&status, |_| format!("deletion by age has resumed: {}\n", names.join(", ")))
+    Ok(())
 }
 
 fn paused_text(node: NodeId, pause: &RetentionPause) -> String {

@@ -24,7 +24,6 @@ mod kafka;
 mod link;
 mod node;
 mod operation;
-mod plan;
 pub(crate) mod playbook;
 pub(crate) mod playbook_run;
 mod playbook_runs;
@@ -47,7 +46,7 @@ use walrus_admin_api::plan::Wanted;
 use walrus_admin_client::Client;
 use walrus_types::PartitionIndex;
 
-use self::operation::{Agreed, Asked};
+use self::operation::Asked;
 
 use crate::{
     cli::{self, Cluster, Command, Event, Gc, Group, Node, Playbook, Raft, Segment},
@@ -94,7 +93,7 @@ pub async fn run(command: Command, client: &Client, console: &Console) -> Result
         Command::Disk { verb } => disk::run(client, console, verb).await,
         Command::Gc { verb: Gc::Status } => gc::status(client, console).await,
         Command::Gc { verb: Gc::Resume { node, consent } } => {
-            gc::resume(client, console, node, consent).await
+            gc::resume(client, console, node, &consent).await
         }
         Command::Event { verb: Event::List(which) } => event::list(client, console, which).await,
         Command::Event { verb: Event::Watch(which) } => {
@@ -104,17 +103,17 @@ pub async fn run(command: Command, client: &Client, console: &Console) -> Result
         Command::Raft { verb: Raft::Voters { nodes, how, .. } } => {
             Asked::new(Wanted::SetVoters { nodes }, how).run(client, console).await
         }
-        Command::Raft { verb: Raft::Transfer { node, yes, order, follow } } => {
-            raft::transfer(client, console, node, yes, order, follow).await
+        Command::Raft { verb: Raft::Transfer { node, how } } => {
+            raft::transfer(client, console, node, how).await
         }
         Command::Playbook { verb: Playbook::List } => playbook_runs::list(client, console).await,
-        Command::Playbook { verb: Playbook::Stop { run, yes } } => {
-            playbook_runs::stop(client, console, run, yes).await
+        Command::Playbook { verb: Playbook::Stop { run, consent } } => {
+            playbook_runs::stop(client, console, run, &consent).await
         }
         Command::User { verb } => security::user(verb, client, console).await,
         Command::Acl { verb } => security::acl(verb, client, console).await,
-        Command::Tls { verb: crate::cli::Tls::Revoke { serial, undo } } => {
-            security::revoke(serial, !undo, client, console).await
+        Command::Tls { verb: crate::cli::Tls::Revoke { serial, undo, consent } } => {
+            security::revoke(serial, !undo, &consent, client, console).await
         }
         Command::Tls { verb: crate::cli::Tls::Revoked } => {
             console.show(&client.get("/v1/revocations").await?, security::revocations)
@@ -137,19 +136,19 @@ async fn of_group(verb: Group, client: &Client, console: &Console) -> Result<(),
         Group::List => group::list(client, console).await,
         Group::Get { group } => group::get(client, console, &group).await,
         Group::Reset { group, to, places, consent, bootstrap } => {
-            group::reset(client, console, &group, &bootstrap, to, &places, consent).await
+            group::reset(client, console, &group, &bootstrap, to, &places, &consent).await
         }
         Group::Delete { group, consent, bootstrap } => {
-            group::delete(client, console, &group, &bootstrap, consent).await
+            group::delete(client, console, &group, &bootstrap, &consent).await
         }
-        Group::Release { group, place, offsets } => {
-            group::release(client, console, &group, place, offsets).await
+        Group::Release { group, place, offsets, consent } => {
+            group::release(client, console, &group, place, offsets, &consent).await
         }
         Group::Resend { group, since, consent, bootstrap } => {
-            group::resend(client, console, &group, &bootstrap, since, consent).await
+            group::resend(client, console, &group, &bootstrap, since, &consent).await
         }
         Group::Copy { from, to, consent, bootstrap } => {
-            group::copy(client, console, (&from, &to), &bootstrap, consent).await
+            group::copy(client, console, (&from, &to), &bootstrap, &consent).await
         }
     }
 }
@@ -166,12 +165,12 @@ async fn of_segment(verb: Segment, client: &Client, console: &Console) -> Result
             let (topic, partition) = one(partition, "segment move-leader")?;
             Asked::new(Wanted::MoveLeader { topic, partition, to }, how)
         }
-        Segment::GiveUp { ref partition, confirm, order, follow } => {
+        Segment::GiveUp { ref partition, confirm, how } => {
             let (topic, partition) = one(partition, "segment give-up")?;
             let wanted = Wanted::GiveUpSegments { topic, partition };
-            Asked { wanted, agreed: Agreed::Name(confirm), order, follow }
+            Asked::by_name(wanted, confirm, how)
         }
-        Segment::UnsafeSeal { ref partition, node, confirm, order, follow } => {
+        Segment::UnsafeSeal { ref partition, node, confirm, how } => {
             let wanted = match partition {
                 Some(partition) => {
                     let (topic, partition) = one(partition, "segment unsafe-seal")?;
@@ -181,7 +180,7 @@ async fn of_segment(verb: Segment, client: &Client, console: &Console) -> Result
                     Wanted::UnsafeSealWithout { node: node.expect("clap asks for one of them") }
                 }
             };
-            Asked { wanted, agreed: Agreed::Name(confirm), order, follow }
+            Asked::by_name(wanted, confirm, how)
         }
     };
     asked.run(client, console).await

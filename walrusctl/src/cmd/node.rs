@@ -9,7 +9,7 @@ use walrus_admin_api::{
 use walrus_admin_client::Client;
 use walrus_types::NodeId;
 
-use super::operation::{Agreed, Asked, begun, carry_out};
+use super::operation::{Asked, begun};
 use crate::{
     cli,
     failure::{Exit, Failure},
@@ -115,31 +115,22 @@ pub(super) async fn change(
         cli::Node::List { all } => list(client, console, all).await,
         cli::Node::Ready => ready(client, console).await,
         cli::Node::Drain { change, leaders_only: false } => drain(client, console, change).await,
-        cli::Node::Drain {
-            change: cli::Change { node, yes, order, follow },
-            leaders_only: true,
-        } => {
-            let wanted = Wanted::DrainLeaders { node };
-            Asked { wanted, agreed: Agreed::Yes(yes), order, follow }.run(client, console).await
+        cli::Node::Drain { change: cli::Change { node, how }, leaders_only: true } => {
+            Asked::new(Wanted::DrainLeaders { node }, how).run(client, console).await
         }
         cli::Node::Relieve { node, bytes, how } => {
             Asked::new(Wanted::Relieve { node, bytes }, how).run(client, console).await
         }
-        cli::Node::Undrain(cli::Change { node, yes, order, follow }) => {
-            let wanted = Wanted::Undrain { node };
-            let asked = Asked { wanted, agreed: Agreed::Yes(yes), order, follow };
-            let Some(told) = carry_out(client, console, asked).await? else { return Ok(()) };
+        cli::Node::Undrain(cli::Change { node, how }) => {
+            let asked = Asked::new(Wanted::Undrain { node }, how);
+            let Some(told) = asked.carry_out(client, console).await? else { return Ok(()) };
             console.show(&told, |_| format!("{node} is active\n"))
         }
         cli::Node::MayStop(wait) => super::impact::may_stop(wait, client, console).await,
-        cli::Node::Remove(cli::Remove { node, confirm, order, follow }) => {
-            let wanted = Wanted::Remove { node };
-            let agreed = Agreed::Name(confirm.map(|node| node.0.to_string()));
-            let Some(told) =
-                carry_out(client, console, Asked { wanted, agreed, order, follow }).await?
-            else {
-                return Ok(());
-            };
+        cli::Node::Remove(cli::Remove { node, confirm, how }) => {
+            let confirm = confirm.map(|node| node.0.to_string());
+            let asked = Asked::by_name(Wanted::Remove { node }, confirm, how);
+            let Some(told) = asked.carry_out(client, console).await? else { return Ok(()) };
             console.show(&told, |told| match told.state {
                 OperationState::Done => {
                     format!("{node} is removed: you can switch it off and delete its data folder\n")
@@ -151,10 +142,9 @@ pub(super) async fn change(
 }
 
 async fn drain(client: &Client, console: &Console, change: cli::Change) -> Result<(), Failure> {
-    let cli::Change { node, yes, order, follow } = change;
-    let wanted = Wanted::Drain { node };
-    let asked = Asked { wanted, agreed: Agreed::Yes(yes), order, follow };
-    let Some(told) = carry_out(client, console, asked).await? else { return Ok(()) };
+    let cli::Change { node, how } = change;
+    let asked = Asked::new(Wanted::Drain { node }, how);
+    let Some(told) = asked.carry_out(client, console).await? else { return Ok(()) };
     if told.state != OperationState::Done {
         return console.show(&told, begun);
     }

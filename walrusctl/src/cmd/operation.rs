@@ -1,32 +1,34 @@
-//! Changes of the cluster: shows the plan, asks for confirmation, starts the operation and waits
-//! for it with `--wait`. Also `walrusctl op`.
+//! Changes that the controller plans and carries out as operations. Also `walrusctl op`.
 
 use std::time::Duration;
 
+use serde::Serialize;
 use walrus_admin_api::{
-    Code,
+    ApiError, Code, Kind,
     operation::{CancelRequest, Operation, OperationList, OperationState},
     plan::{Danger, Impact, Plan, RunRequest, Wanted},
+    preview::Preview,
     printable,
 };
 use walrus_admin_client::{Client, actor};
-use walrus_types::OperationId;
+use walrus_types::{OperationId, PlanId};
 
-use super::plan::{print_plan, refused};
 use crate::{
-    cli::{self, Follow, Order, Planned},
-    consent::{confirm, confirm_name},
+    cli::{self, Consent, Planned},
+    consent::{Prompt, Proposal},
     failure::{Exit, Failure},
     follow::{Deadline, POLL_EVERY, follow},
+    journal::Journal,
     out::{Console, Flush, table},
     progress::Progress,
 };
 
+const PLANS: &str = "/v1/plans";
+
 /// How the user confirms a change.
 #[derive(Debug, Clone)]
-pub(super) enum Agreed {
-    /// With yes; true if `--yes` was given.
-    Yes(bool),
+enum Confirmation {
+    Yes,
     /// By typing the name of what is changed; `--confirm` may have it.
     Name(Option<String>),
 }
@@ -34,98 +36,122 @@ pub(super) enum Agreed {
 /// A change that the command line requests.
 #[derive(Debug, Clone)]
 pub(super) struct Asked {
-    pub(super) wanted: Wanted,
-    pub(super) agreed: Agreed,
-    pub(super) order: Order,
-    pub(super) follow: Follow,
+    wanted: Wanted,
+    confirmation: Confirmation,
+    how: Planned,
 }
 
 impl Asked {
-    pub(super) fn new(wanted: Wanted, Planned { yes, order, follow }: Planned) -> Self {
-        Self { wanted, agreed: Agreed::Yes(yes), order, follow }
+    /// A change that is confirmed with yes.
+    pub(super) const fn new(wanted: Wanted, how: Planned) -> Self {
+        Self { wanted, confirmation: Confirmation::Yes, how }
     }
 
-    /// As [`carry_out`], and shows the operation.
+    /// A change that is confirmed with the name of its subject.
+    pub(super) const fn by_name(wanted: Wanted, confirm: Option<String>, how: Planned) -> Self {
+        Self { wanted, confirmation: Confirmation::Name(confirm), how }
+    }
+
+    /// As [`Self::carry_out`], and shows the operation.
     pub(super) async fn run(self, client: &Client, console: &Console) -> Result<(), Failure> {
-        let Some(operation) = carry_out(client, console, self).await? else { return Ok(()) };
+        let Some(operation) = self.carry_out(client, console).await? else { return Ok(()) };
         console.show(
             &operation,
             if operation.state == OperationState::Running { begun } else { ended },
         )
     }
+
+    /// Plans the change, starts its operation, and waits for that if requested. Returns `None` if
+    /// there was nothing to do, or with `--dry-run`.
+    ///
+    /// # Errors
+    /// The cluster refused the change, the user declined, or the operation failed.
+    pub(super) async fn carry_out(
+        self,
+        client: &Client,
+        console: &Console,
+    ) -> Result<Option<Operation>, Failure> {
+        let Self { wanted, confirmation, how } = self;
+        let plan = planned(client, &wanted, how.plan).await?;
+        let preview = Preview::of_operation(&plan);
+        let mut proposal = Proposal::new(&how.consent, Journal::Operation, preview).document(&plan);
+        if let Confirmation::Name(given) = confirmation {
+            proposal = proposal.prompt(name_prompt(&plan, given));
+        }
+        if how.consent.dry_run {
+            proposal = proposal.details(dry_run_text(&plan));
+        } else if !plan.changes && plan.refusals.is_empty() {
+            proposal = proposal.details("nothing to do\n".to_owned());
+        }
+        let timeout = how.follow.timeout;
+        let send =
+            async || run(client, console, &plan, &how.consent, Deadline::after(timeout)).await;
+        let to_end = async |operation: Operation| {
+            if how.follow.wait {
+                wait(client, console, operation.id, Deadline::after(timeout)).await
+            } else {
+                Ok(operation)
+            }
+        };
+        proposal.carry_out_and_follow(console, send, to_end).await
+    }
 }
 
-/// Plans a change, asks for confirmation, starts the operation, and waits for it if requested.
-/// Returns `None` if there was nothing to do, or with `--dry-run`.
-///
-/// # Errors
-/// The cluster refused the change, the user declined, or the operation failed.
-pub(super) async fn carry_out(
+/// The result of a command that starts an operation only in clusters that have its kind.
+#[derive(Debug, Serialize)]
+pub(super) struct WithOperation<D> {
+    #[serde(flatten)]
+    pub document: D,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub operation: Option<OperationId>,
+}
+
+impl<D: Kind> Kind for WithOperation<D> {
+    const KIND: &'static str = D::KIND;
+}
+
+/// Whether a change that also has a route of its own can run as an operation, at once or when it
+/// has caught up. It cannot before the upgrade is finished, without the metadata quorum, or while
+/// such an operation is running. Its own route works then too.
+pub(super) async fn is_possible(client: &Client, wanted: &Wanted) -> bool {
+    let Ok(plan) = client.send::<Plan>(PLANS, wanted).await else { return false };
+    plan.refusals.iter().all(|refusal| refusal.code == Code::Lags)
+}
+
+/// Starts the operation for a change that the user has confirmed.
+pub(super) async fn start(
     client: &Client,
     console: &Console,
-    asked: Asked,
-) -> Result<Option<Operation>, Failure> {
-    let Asked { wanted, agreed, order, follow } = asked;
-    let plan = planned(client, &wanted, &order).await?;
-    console.note(format_args!("{} {}:", words(&plan.wanted), plan.subject));
-    print_plan(console, &plan.effects, &plan.warnings);
-    if order.dry_run {
-        console.show(&plan, |plan| {
-            let mut text = String::new();
-            // Giving up segments moves nothing.
-            if !matches!(plan.wanted, Wanted::GiveUpSegments { .. }) {
-                text += &impact_text(&plan.impact);
-            }
-            if plan.refusals.is_empty() {
-                text += &format!("to carry it out: {}\n", plan.command);
-            }
-            text
-        })?;
-        return refused(&plan.refusals).map(|()| None);
-    }
-    refused(&plan.refusals)?;
-    if !plan.changes {
-        console.show(&plan, |_| "nothing to do\n".to_owned())?;
-        return Ok(None);
-    }
-    confirm_plan(console, &plan, &agreed)?;
-    let begun = run(client, console, &plan, order.reason, Deadline::after(follow.timeout)).await?;
-    console.note(format_args!("operation {} has started", begun.id));
-    let id = begun.id;
-    console.goes_on(format!("operation {id} continues: walrusctl op wait {id}"));
-    if !follow.wait {
-        return Ok(Some(begun));
-    }
-    wait(client, console, id, Deadline::after(follow.timeout)).await.map(Some)
+    wanted: &Wanted,
+    consent: &Consent,
+    until: Deadline,
+) -> Result<Operation, Failure> {
+    let plan: Plan = client.send(PLANS, wanted).await?;
+    run(client, console, &plan, consent, until).await
 }
 
 /// Returns the plan of `--plan`, if it is for the same change, or a new plan.
-async fn planned(client: &Client, wanted: &Wanted, order: &Order) -> Result<Plan, Failure> {
-    let Some(id) = order.plan else { return Ok(client.send("/v1/plans", wanted).await?) };
-    let plan: Plan = client.get(&format!("/v1/plans/{id}")).await?;
+async fn planned(client: &Client, wanted: &Wanted, id: Option<PlanId>) -> Result<Plan, Failure> {
+    let Some(id) = id else { return Ok(client.send(PLANS, wanted).await?) };
+    let plan: Plan = client.get(&format!("{PLANS}/{id}")).await?;
     if plan.wanted == *wanted {
         return Ok(plan);
     }
-    let why = format!("it is a plan to {} {}", words(&plan.wanted), plan.subject);
+    let why = format!("it is a plan to {}", plan.wanted.title());
     let failure = Failure::new(Exit::Usage, format_args!("plan {id} is for another change"), why);
     Err(failure.next(plan.command))
 }
 
-fn words(wanted: &Wanted) -> &'static str {
-    match wanted {
-        Wanted::Drain { .. } => "drain",
-        Wanted::Undrain { .. } => "undrain",
-        Wanted::Remove { .. } => "remove",
-        Wanted::Rollover { .. } => "rollover",
-        Wanted::TransferRaft { .. } => "transfer the metadata leader to",
-        Wanted::UnsafeSeal { .. } => "unsafe-seal",
-        Wanted::UnsafeSealWithout { .. } => "unsafe-seal without",
-        Wanted::GiveUpSegments { .. } => "give up the lost segments of",
-        Wanted::DrainLeaders { .. } => "drain the leaders of",
-        Wanted::Relieve { .. } => "relieve",
-        Wanted::MoveLeader { .. } => "move the leader of",
-        Wanted::SetVoters { .. } => "set the voters to",
+/// What follows the plan in a dry run.
+fn dry_run_text(plan: &Plan) -> String {
+    let mut text = String::new();
+    if plan.wanted.has_impact() {
+        text += &impact_text(&plan.impact);
     }
+    if plan.refusals.is_empty() {
+        text += &format!("to carry it out: {}\n", plan.command);
+    }
+    text
 }
 
 fn impact_text(impact: &Impact) -> String {
@@ -150,22 +176,14 @@ fn impact_text(impact: &Impact) -> String {
     )
 }
 
-fn confirm_plan(console: &Console, plan: &Plan, how: &Agreed) -> Result<(), Failure> {
-    match how {
-        Agreed::Yes(yes) => confirm(console, *yes, "Go on?"),
-        Agreed::Name(given) => {
-            let question = match plan.warnings.first() {
-                Some(first) => format!("{first}."),
-                None => format!("{} {}.", words(&plan.wanted), plan.subject),
-            };
-            // `--confirm` takes a node ID with or without the n.
-            let name = plan.subject.strip_prefix('n').filter(|rest| {
-                matches!(plan.wanted, Wanted::Remove { .. } | Wanted::UnsafeSealWithout { .. })
-                    && rest.parse::<i32>().is_ok()
-            });
-            confirm_name(console, given.as_deref(), name.unwrap_or(&plan.subject), question)
-        }
-    }
+fn name_prompt(plan: &Plan, given: Option<String>) -> Prompt {
+    let warning = plan.warnings.first().cloned().unwrap_or_else(|| plan.wanted.title());
+    let name = match &plan.wanted {
+        // `--confirm` takes a node ID without the n.
+        Wanted::Remove { node } | Wanted::UnsafeSealWithout { node } => node.0.to_string(),
+        _ => plan.subject.clone(),
+    };
+    Prompt::Name { warning: format!("{warning}."), name, given }
 }
 
 /// Carries a plan out. A request without a response is repeated: the cluster runs a plan once.
@@ -173,16 +191,22 @@ async fn run(
     client: &Client,
     console: &Console,
     plan: &Plan,
-    reason: Option<String>,
+    consent: &Consent,
     until: Deadline,
 ) -> Result<Operation, Failure> {
-    let path = format!("/v1/plans/{}/run", plan.id);
+    let path = format!("{PLANS}/{}/run", plan.id);
     let confirm = (plan.danger >= Danger::Severe).then(|| plan.subject.clone());
-    let request = RunRequest { actor: actor(), reason: reason.unwrap_or_default(), confirm };
+    let reason = consent.reason.clone().unwrap_or_default();
+    let request = RunRequest { actor: actor(), reason, confirm };
     console.goes_on(format!("plan {} may have been started: walrusctl op list", plan.id));
     loop {
         match client.send::<Operation>(&path, &request).await {
-            Ok(operation) => return Ok(operation),
+            Ok(operation) => {
+                let id = operation.id;
+                console.note(format_args!("operation {id} has started"));
+                console.goes_on(format!("operation {id} continues: walrusctl op wait {id}"));
+                return Ok(operation);
+            }
             Err(why) if why.is_passing() && !until.is_past() => {
                 tokio::time::sleep(POLL_EVERY).await;
             }
@@ -272,19 +296,32 @@ pub(super) async fn op(verb: cli::Op, client: &Client, console: &Console) -> Res
             let told = wait(client, console, id, Deadline::after(timeout)).await?;
             console.show(&told, ended)
         }
-        cli::Op::Cancel { id, yes } => {
-            let told: Operation = client.get(&format!("/v1/operations/{id}")).await?;
-            console.note(format_args!(
-                "operation {id} ({}) will be cancelled; what it has done stays",
-                told.what()
-            ));
-            confirm(console, yes, "Go on?")?;
-            let request = CancelRequest { actor: actor() };
-            let path = format!("/v1/operations/{id}/cancel");
-            let told: Operation = client.send(&path, &request).await?;
-            console.show(&told, |told| format!("operation {id} is {}\n", told.state.name()))
-        }
+        cli::Op::Cancel { id, consent } => cancel(client, console, id, &consent).await,
     }
+}
+
+async fn cancel(
+    client: &Client,
+    console: &Console,
+    id: OperationId,
+    consent: &Consent,
+) -> Result<(), Failure> {
+    let operation: Operation = client.get(&format!("/v1/operations/{id}")).await?;
+    let change = format!("cancel operation {id} ({})", operation.what());
+    let mut preview = Preview::new(Danger::Moderate, change).effect("what it has done stays");
+    if consent.dry_run {
+        if operation.state != OperationState::Running {
+            let ended = ApiError::new(Code::Ended, format!("operation {id} has already ended"));
+            preview.refusals.push(ended);
+        }
+        preview = preview.unknown("whether this user may cancel this kind of operation");
+    }
+    let path = format!("/v1/operations/{id}/cancel");
+    let request = CancelRequest { actor: actor() };
+    let send = async || client.send::<Operation>(&path, &request).await.map_err(Failure::from);
+    let proposal = Proposal::new(consent, Journal::Automatic(client), preview);
+    let Some(cancelled) = proposal.carry_out(console, send).await? else { return Ok(()) };
+    console.show(&cancelled, |operation| format!("operation {id} is {}\n", operation.state.name()))
 }
 
 /// Formats an operation that has ended.

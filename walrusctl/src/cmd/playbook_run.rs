@@ -7,7 +7,7 @@ use std::{
 };
 
 use serde::Serialize;
-use walrus_admin_api::Kind;
+use walrus_admin_api::{Kind, plan::Danger, preview::Preview};
 use walrus_admin_client::Client;
 use walrus_playbook::{
     spec::{self, Target},
@@ -22,7 +22,9 @@ use crate::{
         playbook::{self, draw_seed},
         playbook_sim,
     },
+    consent::{Prompt, Proposal},
     failure::{Exit, Failure},
+    journal::Journal,
     out::Console,
 };
 
@@ -71,6 +73,9 @@ pub(crate) fn run(
     let mut playbook = read(&given.chosen, console)?;
     let seed = given.chosen.seed.or(playbook.seed).unwrap_or_else(draw_seed);
     if given.against.as_deref() == Some("sim") {
+        if !may_begin(given, &playbook.name, None, console)? {
+            return Ok(());
+        }
         let again = |seed| again(given, seed) + " --seeds 1";
         return playbook_sim::run(&playbook, given, seed, again, console);
     }
@@ -102,6 +107,9 @@ pub(crate) fn run(
         Target::Existing(existing) => Some(choose(existing.context.as_deref())?),
         Target::Local(_) | Target::Kafka(_) => None,
     };
+    if !may_begin(given, &playbook.name, admin.as_ref(), console)? {
+        return Ok(());
+    }
     let report = given.report.clone().unwrap_or_else(|| folder(&playbook.name));
     let own = std::env::current_exe();
     let own =
@@ -121,6 +129,28 @@ pub(crate) fn run(
         },
     })?;
     show(done, console)
+}
+
+/// Shows the plan in a dry run, and else puts the reason into the journal of `cluster`.
+///
+/// The runner has a runtime and a progress display of its own, so it starts after this has returned.
+fn may_begin(
+    given: &PlaybookRun,
+    name: &str,
+    cluster: Option<&Client>,
+    console: &Console,
+) -> Result<bool, Failure> {
+    let preview = Preview::new(Danger::Severe, format!("run the playbook {name}"))
+        .effect("it writes records and causes faults: walrusctl playbook explain lists its steps")
+        .unknown("whether the cluster responds, and allows these faults");
+    let no_journal =
+        Journal::Missing("this run does not use the admin port of an existing cluster");
+    let journal = cluster.map_or(no_journal, Journal::Automatic);
+    let proposal = Proposal::new(&given.consent, journal, preview).prompt(Prompt::Nothing);
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let runtime = runtime.map_err(|why| Failure::new(Exit::Failed, "cannot start", why))?;
+    let begun = runtime.block_on(proposal.carry_out(console, async || Ok(())))?;
+    Ok(begun.is_some())
 }
 
 /// Shows the verdict and maps it to an exit status.

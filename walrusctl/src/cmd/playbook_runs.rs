@@ -1,14 +1,17 @@
 //! `walrusctl playbook list` and `stop`: playbook runs that report to the cluster.
 
 use walrus_admin_api::{
+    plan::Danger,
     playbook::{PlaybookList, PlaybookRun, RunState, StopRequest},
-    printable,
+    preview::Preview,
 };
 use walrus_admin_client::{Client, actor};
 
 use crate::{
-    consent::confirm,
+    cli::Consent,
+    consent::Proposal,
     failure::{Exit, Failure},
+    journal::Journal,
     out::{Console, Flush, clock, table},
 };
 
@@ -29,7 +32,7 @@ pub(super) async fn stop(
     client: &Client,
     console: &Console,
     run: Option<u64>,
-    yes: bool,
+    consent: &Consent,
 ) -> Result<(), Failure> {
     let runs: PlaybookList = client.get("/v1/playbooks").await?;
     let run = match run {
@@ -37,18 +40,19 @@ pub(super) async fn stop(
         None => only(&runs.items)?,
     };
     let known = runs.items.iter().find(|known| known.run == run);
-    if let Some(known) = known.filter(|known| known.state.is_open()) {
-        let PlaybookRun { name, runner, .. } = known;
-        console.note(format_args!(
-            "run {run} of playbook {}, started by {}, will undo its faults and end with a verdict \
-             on the part that was run",
-            printable(name),
-            printable(runner),
-        ));
-    }
-    confirm(console, yes, "Stop it?")?;
+    let mut preview = Preview::new(Danger::Moderate, format!("stop playbook run {run}"));
+    preview = match known.filter(|known| known.state.is_open()) {
+        Some(PlaybookRun { name, runner, .. }) => preview.effect(format!(
+            "run {run} of playbook {name}, started by {runner}, will undo its faults and end with \
+             a verdict on the part that was run"
+        )),
+        None => preview.warning(format!("this node does not list run {run} as running")),
+    };
+    let path = format!("/v1/playbooks/{run}/stop");
     let request = StopRequest { actor: actor() };
-    let told: PlaybookRun = client.send(&format!("/v1/playbooks/{run}/stop"), &request).await?;
+    let send = async || client.send::<PlaybookRun>(&path, &request).await.map_err(Failure::from);
+    let proposal = Proposal::new(consent, Journal::Note(client), preview).question("Stop it?");
+    let Some(told) = proposal.carry_out(console, send).await? else { return Ok(()) };
     console.show(&told, |told| format!("run {} is stopping\n", told.run))
 }
 

@@ -36,10 +36,10 @@ pub(super) async fn run(
             console.show(&QuotaList { items: definition.quotas }, text)
         }
         Quota::Set { values, of, consent } => {
-            change(client, console, of, edit::to_set(values), consent).await
+            change(client, console, of, edit::to_set(values), &consent).await
         }
         Quota::Unset { keys, of, consent } => {
-            change(client, console, of, edit::to_unset(keys), consent).await
+            change(client, console, of, edit::to_unset(keys), &consent).await
         }
     }
 }
@@ -49,7 +49,7 @@ async fn change(
     console: &Console,
     of: QuotaOf,
     values: Values,
-    consent: Consent,
+    consent: &Consent,
 ) -> Result<(), Failure> {
     let QuotaOf { user, client_id, ip } = of;
     let entity = QuotaEntity { user, client_id, ip };

@@ -6,10 +6,10 @@ use walrus_types::NodeId;
 
 use super::{
     addresses::addresses,
-    operation::{Agreed, Asked, begun, carry_out},
+    operation::{Asked, begun},
 };
 use crate::{
-    cli::{Follow, Order},
+    cli::Planned,
     failure::Failure,
     out::{Console, Flush, table},
 };
@@ -88,13 +88,10 @@ pub(super) async fn transfer(
     client: &Client,
     console: &Console,
     to: NodeId,
-    yes: bool,
-    order: Order,
-    follow: Follow,
+    how: Planned,
 ) -> Result<(), Failure> {
-    let wanted = Wanted::TransferRaft { to };
-    let asked = Asked { wanted, agreed: Agreed::Yes(yes), order, follow };
-    let Some(told) = carry_out(client, console, asked).await? else { return Ok(()) };
+    let asked = Asked::new(Wanted::TransferRaft { to }, how);
+    let Some(told) = asked.carry_out(client, console).await? else { return Ok(()) };
     console.show(&told, |told| match told.state {
         OperationState::Done => format!("{to} is the leader\n"),
         _ => begun(told),

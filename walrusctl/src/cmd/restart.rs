@@ -13,6 +13,8 @@ use walrus_admin_api::{
     health::{ClusterHealth, Verdict},
     in_shell,
     node::Node,
+    plan::Danger,
+    preview::Preview,
 };
 use walrus_admin_client::Client;
 use walrus_types::NodeId;
@@ -20,9 +22,10 @@ use walrus_types::NodeId;
 use super::impact::{self, Pauses, reasons};
 use crate::{
     cli::Restart,
-    consent::confirm,
+    consent::Proposal,
     failure::{Exit, Failure},
     follow::{Deadline, POLL_EVERY, follow},
+    journal::Journal,
     out::{Console, list},
 };
 
@@ -47,29 +50,21 @@ pub(super) async fn run(args: Restart, client: &Client, console: &Console) -> Re
     }
     // The given endpoint is down during its own restart, so the client needs those of all nodes.
     let restarter = Restarter { client: client.with_registered().await, console, args };
-    let mut left = restarter.plan().await?;
-    if restarter.args.consent.dry_run {
-        return console.show(&ClusterRestart { nodes: left, done: false }, text);
-    }
-    confirm(console, restarter.args.consent.yes, "Restart these nodes?")?;
-    let mut restarted = Vec::new();
-    while !left.is_empty() {
-        let how_to_continue = format!(
-            "see walrusctl cluster health; to go on, repeat the command with the nodes that are \
-             left: {}",
-            list(&left)
-        );
-        console.goes_on(&how_to_continue);
-        let node = restarter.restart_next(&left).await.map_err(|why| why.next(how_to_continue))?;
-        left.retain(|other| *other != node);
-        restarted.push(node);
-    }
-    console.show(&ClusterRestart { nodes: restarted, done: true }, text)
+    let mut preview = Preview::empty(Danger::Moderate).unknown("what the command does on a node");
+    let plan = ClusterRestart { nodes: restarter.plan(&mut preview).await?, done: false };
+    let proposal =
+        Proposal::new(&restarter.args.consent, Journal::Note(&restarter.client), preview)
+            .document(&plan)
+            .question("Restart these nodes?");
+    // The cluster gets no request, and the journal has its entry before the first node stops.
+    let restart = async |()| restarter.restart_all(plan.nodes.clone()).await;
+    let restarted = proposal.carry_out_and_follow(console, async || Ok(()), restart).await?;
+    let Some(nodes) = restarted else { return Ok(()) };
+    console.show(&ClusterRestart { nodes, done: true }, text)
 }
 
 fn text(restart: &ClusterRestart) -> String {
-    let verb = if restart.done { "restarted" } else { "would restart" };
-    format!("{verb} {}\n", list(&restart.nodes))
+    format!("restarted {}\n", list(&restart.nodes))
 }
 
 /// The steps of a rolling restart.
@@ -80,11 +75,11 @@ struct Restarter<'a> {
 }
 
 impl Restarter<'_> {
-    /// Shows the command for each node, and returns the nodes in their order.
+    /// Adds the command for each node to `preview`, and returns the nodes in their order.
     ///
     /// # Errors
     /// Something would stop the restart half way.
-    async fn plan(&self) -> Result<Vec<NodeId>, Failure> {
+    async fn plan(&self, preview: &mut Preview) -> Result<Vec<NodeId>, Failure> {
         let status = self.status_if_all_serve().await?;
         let named = &self.args.nodes;
         let is_member = |id: NodeId| status.members().any(|node| node.node == id);
@@ -103,10 +98,29 @@ impl Restarter<'_> {
                             replica stop";
                 return Err(not_safe(format!("without {id}, {}", reasons(&impact))).next(next));
             }
-            self.console.note(format_args!("  {id}: {}", self.command_for(node)?));
+            preview.effects.push(format!("{id}: {}", self.command_for(node)?));
             order.push(id);
         }
+        // The commands may contain secrets, and the journal gets only the changes.
+        preview.changes.push(format!("restart {}, one after the other", list(&order)));
         Ok(order)
+    }
+
+    /// Restarts the nodes that are `left`, and returns them in the order of their restarts.
+    async fn restart_all(&self, mut left: Vec<NodeId>) -> Result<Vec<NodeId>, Failure> {
+        let mut restarted = Vec::new();
+        while !left.is_empty() {
+            let how_to_continue = format!(
+                "see walrusctl cluster health; to go on, repeat the command with the nodes that \
+                 are left: {}",
+                list(&left)
+            );
+            self.console.goes_on(&how_to_continue);
+            let node = self.restart_next(&left).await.map_err(|why| why.next(how_to_continue))?;
+            left.retain(|other| *other != node);
+            restarted.push(node);
+        }
+        Ok(restarted)
     }
 
     /// Restarts one of the nodes that are `left`, and returns it.

@@ -4,7 +4,7 @@ use walrus_admin_api::plan::{self, Wanted, Which};
 use walrus_admin_client::Client;
 use walrus_types::PartitionIndex;
 
-use super::operation::{Agreed, Asked};
+use super::operation::Asked;
 use crate::{
     cli::{Place, Rollover},
     failure::Failure,
@@ -20,7 +20,7 @@ pub(super) async fn run(
     client: &Client,
     console: &Console,
 ) -> Result<(), Failure> {
-    let Rollover { partitions, node, all: _, rate, yes, order, follow } = wanted;
+    let Rollover { partitions, node, all: _, rate, how } = wanted;
     let place = |Place { topic, partition }: Place| plan::TopicOrPartition {
         topic,
         partition: partition.map(PartitionIndex),
@@ -31,5 +31,5 @@ pub(super) async fn run(
         None => Which::These(partitions.into_iter().map(place).collect()),
     };
     let wanted = Wanted::Rollover { which, per_minute: rate.per_minute() };
-    Asked { wanted, agreed: Agreed::Yes(yes), order, follow }.run(client, console).await
+    Asked::new(wanted, how).run(client, console).await
 }

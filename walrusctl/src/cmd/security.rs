@@ -6,6 +6,8 @@ use walrus_admin_api::{
     acl::{self, principal},
     edit::Edit,
     escape,
+    plan::Danger,
+    preview::Preview,
     security::{
         DeleteRequest, RevocationList, RevocationRequest, Rule, RuleDecision, RuleList,
         RuleQuestion, RuleRequest, RulesChanged, Token, TokenList, TokenRequest, User, UserList,
@@ -17,9 +19,10 @@ use walrus_admin_client::Client;
 
 use super::edit;
 use crate::{
-    cli::{self, Role, RoleOrNone, Who},
-    consent::confirm,
+    cli::{self, Consent, Role, RoleOrNone, Who},
+    consent::{NoDocument, Prompt, Proposal},
     failure::{Exit, Failure},
+    journal::Journal,
     out::{Console, Flush, clock, list, table},
 };
 
@@ -44,46 +47,100 @@ pub(super) async fn user(
         cli::User::List => {
             console.show(&client.get::<UserList>("/v1/users").await?, |all| users(&all.items))
         }
-        cli::User::Create { name, password_file, role } => {
-            let (password, is_new) = match password_file {
-                Some(file) => (secret_in(&file, "password")?, false),
-                None => (made_up(), true),
-            };
-            let role = role.map(|role| role_word(role).to_owned());
-            let before: UserList = client.get("/v1/users").await?;
-            let request = UserRequest { password: Some(password.clone()), role };
-            let user = put(client, &format!("/v1/users/{}", escape(&name)), &request).await?;
-            console.note(settings_of(&name, before.tls || client.credentials().has_tls()));
-            if before.items.iter().any(|one| one.user == name && !one.mechanisms.is_empty()) {
-                console.note(format_args!(
-                    "{name} existed already: its earlier password no longer works"
-                ));
-            }
-            if is_new {
-                console.note("the password goes to standard output, and only this once");
-            }
-            console.show(&user, |user: &User| {
-                if is_new { format!("{password}\n") } else { users(std::slice::from_ref(user)) }
-            })
+        cli::User::Create { name, password_file, role, consent } => {
+            create_user(client, console, &name, password_file.as_deref(), role, &consent).await
         }
-        cli::User::Role { name, role } => {
+        cli::User::Role { name, role, consent } => {
             let role = match role {
                 RoleOrNone::Viewer => "viewer",
                 RoleOrNone::Operator => "operator",
                 RoleOrNone::Admin => "admin",
                 RoleOrNone::None => "none",
             };
+            let preview = Preview::new(Danger::Moderate, format!("give {name} the role {role}"));
+            let path = format!("/v1/users/{}", escape(&name));
             let request = UserRequest { password: None, role: Some(role.to_owned()) };
-            let user = put(client, &format!("/v1/users/{}", escape(&name)), &request).await?;
-            console.show(&user, |user: &User| users(std::slice::from_ref(user)))
+            let send = async || put::<User>(client, &path, &request).await;
+            let proposal = unasked(client, &consent, preview);
+            let Some(user) = proposal.carry_out(console, send).await? else { return Ok(()) };
+            console.show(&user, |user| users(std::slice::from_ref(user)))
         }
-        cli::User::Delete { name, yes } => {
-            confirm(console, yes, format_args!("Delete {name} and end its connections?"))?;
-            let path = format!("/v1/users/{}/delete", escape(&name));
-            let user: User = client.send(&path, &DeleteRequest {}).await?;
-            console.show(&user, |user| format!("{} is deleted\n", user.user))
+        cli::User::Delete { name, consent } => delete_user(client, console, &name, &consent).await,
+    }
+}
+
+/// A change for which the command does not ask, and for which the cluster makes no plan.
+fn unasked<'a>(
+    client: &'a Client,
+    consent: &'a Consent,
+    preview: Preview,
+) -> Proposal<'a, NoDocument> {
+    let preview = preview.unknown("whether the cluster accepts these values from this user");
+    Proposal::new(consent, Journal::Automatic(client), preview).prompt(Prompt::Nothing)
+}
+
+async fn create_user(
+    client: &Client,
+    console: &Console,
+    name: &str,
+    password_file: Option<&Path>,
+    role: Option<Role>,
+    consent: &Consent,
+) -> Result<(), Failure> {
+    let (password, is_new) = match password_file {
+        Some(file) => (secret_in(file, "password")?, false),
+        None => (made_up(), true),
+    };
+    let before: UserList = client.get("/v1/users").await?;
+    let has_password =
+        before.items.iter().any(|user| user.user == name && !user.mechanisms.is_empty());
+    let mut preview = Preview::new(Danger::Moderate, format!("set the password of user {name}"));
+    if let Some(role) = role {
+        preview.changes.push(format!("give {name} the role {}", role_word(role)));
+    }
+    if has_password {
+        preview = preview.warning(format!("{name} exists: its present password stops working"));
+    }
+    let path = format!("/v1/users/{}", escape(name));
+    let role = role.map(|role| role_word(role).to_owned());
+    let request = UserRequest { password: Some(password.clone()), role };
+    let send = async || put::<User>(client, &path, &request).await;
+    let proposal = unasked(client, consent, preview);
+    let Some(user) = proposal.carry_out(console, send).await? else { return Ok(()) };
+
+    console.note(settings_of(name, before.tls || client.credentials().has_tls()));
+    if has_password {
+        console.note(format_args!("{name} existed already: its earlier password no longer works"));
+    }
+    if is_new {
+        console.note("the password goes to standard output, and only this once");
+    }
+    console.show(&user, |user| {
+        if is_new { format!("{password}\n") } else { users(std::slice::from_ref(user)) }
+    })
+}
+
+async fn delete_user(
+    client: &Client,
+    console: &Console,
+    name: &str,
+    consent: &Consent,
+) -> Result<(), Failure> {
+    if consent.dry_run {
+        let all: UserList = client.get("/v1/users").await?;
+        if all.items.iter().all(|user| user.user != name) {
+            let failure = Failure::new(Exit::NotFound, "there is no such user", name);
+            return Err(failure.next("walrusctl user list"));
         }
     }
+    let preview = Preview::new(Danger::Severe, format!("delete user {name}"))
+        .effect("its connections end, and its ACLs stay");
+    let path = format!("/v1/users/{}/delete", escape(name));
+    let send = async || client.send::<User>(&path, &DeleteRequest {}).await.map_err(Failure::from);
+    let proposal = Proposal::new(consent, Journal::Automatic(client), preview)
+        .question(format!("Delete {name} and end its connections?"));
+    let Some(user) = proposal.carry_out(console, send).await? else { return Ok(()) };
+    console.show(&user, |user| format!("{} is deleted\n", user.user))
 }
 
 /// Settings that can be copied into a client.
@@ -166,7 +223,7 @@ pub(super) async fn acl(verb: cli::Acl, client: &Client, console: &Console) -> R
     match verb {
         cli::Acl::Allow(who) => {
             let hint = needs_group(&who);
-            change(client, console, rules(&who, "allow")?, vec![], who.dry_run).await?;
+            change(client, console, rules(&who, "allow")?, vec![], &who.consent).await?;
             note_unknown(client, console, &who.user).await;
             if hint {
                 let user = &who.user;
@@ -178,13 +235,13 @@ pub(super) async fn acl(verb: cli::Acl, client: &Client, console: &Console) -> R
             Ok(())
         }
         cli::Acl::Deny(who) => {
-            change(client, console, rules(&who, "deny")?, vec![], who.dry_run).await?;
+            change(client, console, rules(&who, "deny")?, vec![], &who.consent).await?;
             note_unknown(client, console, &who.user).await;
             Ok(())
         }
         cli::Acl::Remove { who, deny } => {
             let permission = if deny { "deny" } else { "allow" };
-            change(client, console, vec![], rules(&who, permission)?, who.dry_run).await
+            change(client, console, vec![], rules(&who, permission)?, &who.consent).await
         }
         cli::Acl::List { user } => {
             let mut all: RuleList = client.get("/v1/rules").await?;
@@ -247,21 +304,31 @@ async fn change(
     console: &Console,
     add: Vec<Rule>,
     remove: Vec<Rule>,
-    dry_run: bool,
+    consent: &Consent,
 ) -> Result<(), Failure> {
     add.iter().try_for_each(acl::check_matches).map_err(Failure::usage)?;
     let added = add.iter().cloned().map(|rule| Edit::AddAcl { rule });
-    let edits = added.chain(remove.iter().cloned().map(|rule| Edit::RemoveAcl { rule })).collect();
-    if dry_run {
-        return edit::run(client, console, edits, cli::Consent { yes: false, dry_run }).await;
+    let removed = remove.iter().cloned().map(|rule| Edit::RemoveAcl { rule });
+    let edits: Vec<Edit> = added.chain(removed).collect();
+    if consent.dry_run {
+        return edit::run(client, console, edits, consent).await;
     }
-    edit::advise(client, console, &cli::Bootstrap::default(), edits).await;
+    let mut preview = Preview::empty(Danger::Moderate);
+    for command in edits.iter().flat_map(Edit::commands) {
+        preview.changes.push(command.trim_start_matches("walrusctl ").to_owned());
+    }
+    edit::advise(client, &cli::Bootstrap::default(), edits, &mut preview).await;
     let unchanged = match remove.first().map(|rule| rule.permission.as_str()) {
         Some("allow") => "no such rule allows; to remove one that denies, add --deny",
         Some(_) => "no such rule denies",
         None => "the rules are so already",
     };
-    let changed: RulesChanged = client.send("/v1/rules", &RuleRequest { add, remove }).await?;
+    let request = RuleRequest { add, remove };
+    let send =
+        async || client.send::<RulesChanged>("/v1/rules", &request).await.map_err(Failure::from);
+    let proposal =
+        Proposal::new(consent, Journal::Automatic(client), preview).prompt(Prompt::PlanOnly);
+    let Some(changed) = proposal.carry_out(console, send).await? else { return Ok(()) };
     console.show(&changed, |changed| match (changed.added, changed.removed) {
         (0, 0) => format!("nothing changed: {unchanged}\n"),
         (added, 0) => format!("{} added\n", counted(added)),
@@ -299,13 +366,23 @@ fn needs_group(who: &Who) -> bool {
 pub(super) async fn revoke(
     serial: String,
     revoked: bool,
+    consent: &Consent,
     client: &Client,
     console: &Console,
 ) -> Result<(), Failure> {
-    console.show(
-        &client.send("/v1/revocations", &RevocationRequest { serial, revoked }).await?,
-        revocations,
-    )
+    let preview = if revoked {
+        Preview::new(Danger::Severe, format!("revoke the certificate {serial}"))
+            .effect("every port rejects it, and its connections end")
+    } else {
+        Preview::new(Danger::Moderate, format!("accept the certificate {serial} again"))
+    };
+    let request = RevocationRequest { serial, revoked };
+    let send = async || {
+        client.send::<RevocationList>("/v1/revocations", &request).await.map_err(Failure::from)
+    };
+    let proposal = unasked(client, consent, preview);
+    let Some(all) = proposal.carry_out(console, send).await? else { return Ok(()) };
+    console.show(&all, revocations)
 }
 
 pub(super) fn revocations(all: &RevocationList) -> String {
@@ -333,19 +410,31 @@ pub(super) async fn token(
             let row = |one: &Token| vec![one.name.clone(), one.role.clone(), clock(one.expires_ms)];
             table(&head, &all.items.iter().map(row).collect::<Vec<_>>())
         }),
-        cli::Token::Create { name, role, days } => {
-            let request = TokenRequest { role: role_word(role).to_owned(), days };
-            let made: Token =
-                put(client, &format!("/v1/tokens/{}", escape(&name)), &request).await?;
+        cli::Token::Create { name, role, days, consent } => {
+            let role = role_word(role);
+            let change = format!("create token {name} with the role {role}, for {days} days");
+            let preview = Preview::new(Danger::Moderate, change)
+                .warning("an earlier token of this name stops working");
+            let path = format!("/v1/tokens/{}", escape(&name));
+            let request = TokenRequest { role: role.to_owned(), days };
+            let send = async || put::<Token>(client, &path, &request).await;
+            let proposal = unasked(client, &consent, preview);
+            let Some(made) = proposal.carry_out(console, send).await? else { return Ok(()) };
             console.note(format_args!(
                 "the token is shown only now; it expires on {}",
                 clock(made.expires_ms)
             ));
             console.show(&made, |made| format!("{}\n", made.token.as_deref().unwrap_or("")))
         }
-        cli::Token::Delete { name } => {
+        cli::Token::Delete { name, consent } => {
+            let preview = Preview::new(Danger::Moderate, format!("delete token {name}"))
+                .unknown("whether the token exists");
             let path = format!("/v1/tokens/{}/delete", escape(&name));
-            let gone: Token = client.send(&path, &DeleteRequest {}).await?;
+            let send = async || {
+                client.send::<Token>(&path, &DeleteRequest {}).await.map_err(Failure::from)
+            };
+            let proposal = unasked(client, &consent, preview);
+            let Some(gone) = proposal.carry_out(console, send).await? else { return Ok(()) };
             console.show(&gone, |gone| format!("{} is deleted\n", gone.name))
         }
     }

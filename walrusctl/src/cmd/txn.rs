@@ -1,7 +1,10 @@
 //! `walrusctl txn`.
 
 use walrus_admin_api::{
-    escape, printable,
+    escape,
+    plan::Danger,
+    preview::Preview,
+    printable,
     transaction::{
         AbortHangingRequest, AbortRequest, HangingTransaction, TransactionList, TransactionStatus,
     },
@@ -10,8 +13,9 @@ use walrus_admin_client::Client;
 
 use crate::{
     cli::{Consent, Place, Txn},
-    consent::confirm,
+    consent::Proposal,
     failure::{Exit, Failure},
+    journal::Journal,
     out::{Console, Flush, age, table},
 };
 
@@ -24,10 +28,10 @@ pub(super) async fn run(verb: Txn, client: &Client, console: &Console) -> Result
         Txn::List { all } => console.show(&list(client, console, all).await?, list_text),
         Txn::Describe { id } => console.show(&describe(client, &id).await?, status_text),
         Txn::Abort { hanging: Some(place), consent, .. } => {
-            abort_hanging(client, console, &place, consent).await
+            abort_hanging(client, console, &place, &consent).await
         }
         Txn::Abort { id, consent, .. } => {
-            abort(client, console, &id.unwrap_or_default(), consent).await
+            abort(client, console, &id.unwrap_or_default(), &consent).await
         }
     }
 }
@@ -59,7 +63,7 @@ async fn abort(
     client: &Client,
     console: &Console,
     id: &str,
-    consent: Consent,
+    consent: &Consent,
 ) -> Result<(), Failure> {
     let status = describe(client, id).await?;
     let name = printable(id);
@@ -67,19 +71,17 @@ async fn abort(
         return console
             .show(&status, |_| format!("nothing to do: {name} has no open transaction\n"));
     };
-    if consent.dry_run {
-        return console.show(&status, |status| {
-            format!("{}\nthis transaction would be aborted\n", status_text(status))
-        });
-    }
-    console.note(status_text(&status).trim_end());
-    confirm(
-        console,
-        consent.yes,
-        "Abort this transaction? Its records are lost to read_committed consumers.",
-    )?;
+    let preview = Preview::new(Danger::Severe, format!("abort the transaction of {id}"))
+        .effect("its records are lost to read_committed consumers");
     let path = format!("/v1/transactions/{}/abort", escape(id));
-    let status: TransactionStatus = client.send(&path, &AbortRequest { started_ms }).await?;
+    let request = AbortRequest { started_ms };
+    let send =
+        async || client.send::<TransactionStatus>(&path, &request).await.map_err(Failure::from);
+    let proposal = Proposal::new(consent, Journal::Note(client), preview)
+        .document(&status)
+        .details(status_text(&status))
+        .question("Abort this transaction?");
+    let Some(status) = proposal.carry_out(console, send).await? else { return Ok(()) };
     console.show(&status, |_| format!("the transaction of {name} is aborted\n"))
 }
 
@@ -87,7 +89,7 @@ async fn abort_hanging(
     client: &Client,
     console: &Console,
     place: &Place,
-    consent: Consent,
+    consent: &Consent,
 ) -> Result<(), Failure> {
     let mut list = TransactionList { items: Vec::new(), ..list(client, console, false).await? };
     list.hanging.retain(|one| {
@@ -99,21 +101,25 @@ async fn abort_hanging(
             Failure::new(Exit::Failed, "nothing was changed", why).next("walrusctl txn list")
         );
     }
-    if consent.dry_run {
-        return console.show(&list, |list| {
-            format!("{}\nthese transactions would be aborted\n", hanging_text(&list.hanging))
-        });
+    let mut preview =
+        Preview::empty(Danger::Severe).effect("their records are lost to read_committed consumers");
+    for HangingTransaction { topic, partition, .. } in &list.hanging {
+        preview.changes.push(format!("abort the hanging transaction in {topic}/{partition}"));
     }
-    console.note(hanging_text(&list.hanging).trim_end());
-    confirm(
-        console,
-        consent.yes,
-        "Abort these transactions? Their records are lost to read_committed consumers.",
-    )?;
-    for HangingTransaction { topic, partition, first_offset, .. } in &list.hanging {
-        let path = format!("/v1/topics/{topic}/partitions/{partition}/abort-hanging");
-        let request = AbortHangingRequest { first_offset: *first_offset };
-        let _aborted: HangingTransaction = client.send(&path, &request).await?;
+    let send = async || -> Result<(), Failure> {
+        for HangingTransaction { topic, partition, first_offset, .. } in &list.hanging {
+            let path = format!("/v1/topics/{topic}/partitions/{partition}/abort-hanging");
+            let request = AbortHangingRequest { first_offset: *first_offset };
+            let _aborted: HangingTransaction = client.send(&path, &request).await?;
+        }
+        Ok(())
+    };
+    let proposal = Proposal::new(consent, Journal::Note(client), preview)
+        .document(&list)
+        .details(hanging_text(&list.hanging))
+        .question("Abort these transactions?");
+    if proposal.carry_out(console, send).await?.is_none() {
+        return Ok(());
     }
     console.show(&list, |list| {
         let lines = list.hanging.iter().map(|one| {

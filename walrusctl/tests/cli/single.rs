@@ -146,7 +146,7 @@ fn partitions_are_rolled_over_once_for_each_time_it_is_asked() -> Result<()> {
     };
     assert_eq!(epochs(), [(1, 1); 3]);
     let dry = world.check(&["rollover", "--all", "--dry-run"], 0);
-    assert!(dry.err.contains("rolls 3 partitions (n1 leads 3)"), "{dry:?}");
+    assert!(dry.out.contains("rolls 3 partitions (n1 leads 3)"), "{dry:?}");
     assert_eq!(epochs(), [(1, 1); 3]);
 
     let done = world.json(&["rollover", "--all", "--rate", "20/s", "--yes", "--wait"], 0);

@@ -1,4 +1,4 @@
-//! `walrusctl group reset` and `walrusctl group delete`: the plan, the question, the change.
+//! `walrusctl group reset`, `copy` and `delete`: their plans, and the requests that carry them out.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,6 +6,8 @@ use serde::Serialize;
 use walrus_admin_api::{
     Code, Kind, escape,
     group::{GroupMember, GroupStatus},
+    plan::Danger,
+    preview::Preview,
     printable,
 };
 use walrus_admin_client::Client;
@@ -17,8 +19,9 @@ use walrus_kafka_client::{
 use crate::{
     cli::{Bootstrap, Consent, Place, Position},
     cmd::kafka,
-    consent::confirm,
+    consent::Proposal,
     failure::{Exit, Failure},
+    journal::Journal,
     out::{Console, Flush, table},
 };
 
@@ -33,7 +36,7 @@ pub(in crate::cmd) async fn reset(
     bootstrap: &Bootstrap,
     to: Position,
     places: &[Place],
-    consent: Consent,
+    consent: &Consent,
 ) -> Result<(), Failure> {
     check_members(client, group, bootstrap).await?;
     let kafka = kafka::connect(client, bootstrap).await?;
@@ -53,7 +56,8 @@ pub(in crate::cmd) async fn reset(
     if plan.items.is_empty() {
         return Err(nothing_to_reset(group, !places.is_empty()));
     }
-    carry_out(&kafka, console, plan, false, consent).await
+    let journal = Journal::of_client_port(client, bootstrap);
+    carry_out(&kafka, console, plan, false, consent, journal).await
 }
 
 /// Commits the offsets of one group for another one.
@@ -65,7 +69,7 @@ pub(in crate::cmd) async fn copy(
     console: &Console,
     (from, to): (&str, &str),
     bootstrap: &Bootstrap,
-    consent: Consent,
+    consent: &Consent,
 ) -> Result<(), Failure> {
     check_members(client, to, bootstrap).await?;
     let kafka = kafka::connect(client, bootstrap).await?;
@@ -87,7 +91,8 @@ pub(in crate::cmd) async fn copy(
             plan.items.push(Move::new(&copied.topic, index, bounds[&index], copied.offset));
         }
     }
-    carry_out(&kafka, console, plan, wanted[0].is_of_queue, consent).await
+    let journal = Journal::of_client_port(client, bootstrap);
+    carry_out(&kafka, console, plan, wanted[0].is_of_queue, consent, journal).await
 }
 
 /// The plan as a table.
@@ -118,18 +123,23 @@ async fn carry_out(
     console: &Console,
     mut plan: Reset,
     is_of_queue: bool,
-    consent: Consent,
+    consent: &Consent,
+    journal: Journal<'_>,
 ) -> Result<(), Failure> {
-    if consent.dry_run {
-        return console.show(&plan, moves_text);
-    }
     if !plan.items.iter().any(Move::changes) {
         return console
             .show(&plan, |_| "nothing to do: the group has these offsets already\n".to_owned());
     }
-    console.note(moves_text(&plan).trim_end());
-    confirm(console, consent.yes, format_args!("{}. Reset it?", plan.summary()))?;
-    commit(kafka, &plan, is_of_queue).await?;
+    let change = format!("reset the offsets of group {}", plan.group);
+    let preview = Preview::new(Danger::Severe, change).effect(plan.summary());
+    let proposal = Proposal::new(consent, journal, preview)
+        .document(&plan)
+        .details(moves_text(&plan))
+        .question("Reset it?");
+    let send = async || commit(kafka, &plan, is_of_queue).await;
+    if proposal.carry_out(console, send).await?.is_none() {
+        return Ok(());
+    }
     plan.done = true;
     console.show(&plan, |plan| plan.summary() + "\n")
 }
@@ -229,7 +239,7 @@ pub(in crate::cmd) async fn delete(
     console: &Console,
     group: &str,
     bootstrap: &Bootstrap,
-    consent: Consent,
+    consent: &Consent,
 ) -> Result<(), Failure> {
     if !check_members(client, group, bootstrap).await? {
         return Err(Failure::new(
@@ -247,12 +257,16 @@ pub(in crate::cmd) async fn delete(
         offset,
     });
     let mut plan = Deletion { group: group.to_owned(), done: false, items: forgotten.collect() };
-    if consent.dry_run {
-        return console.show(&plan, Deletion::text);
+    let preview = Preview::new(Danger::Severe, format!("delete group {group} with its offsets"));
+    let proposal = Proposal::new(consent, Journal::of_client_port(client, bootstrap), preview)
+        .document(&plan)
+        .details(plan.text())
+        .question(format!("Delete group {group}?"));
+    let send =
+        async || kafka.delete_group(group).await.map_err(|why| changed_meanwhile(group, why));
+    if proposal.carry_out(console, send).await?.is_none() {
+        return Ok(());
     }
-    console.note(plan.text().trim_end());
-    confirm(console, consent.yes, format_args!("Delete group {group}?"))?;
-    kafka.delete_group(group).await.map_err(|why| changed_meanwhile(group, why))?;
     plan.done = true;
     console.show(&plan, |plan| format!("group {} is deleted\n", printable(&plan.group)))
 }

@@ -11,6 +11,8 @@ use walrus_admin_api::{
     definition::Definition,
     escape,
     finding::count,
+    plan::Danger,
+    preview::Preview,
     queue::{LETTER_HEADER, OFFSETS_MAX, Redelivery},
 };
 use walrus_admin_client::Client;
@@ -21,9 +23,11 @@ use walrus_types::{Offset, PartitionIndex, TimestampMs};
 use crate::{
     cli::{Bootstrap, Consent, Place},
     cmd::kafka,
-    consent::confirm,
+    consent::{Prompt, Proposal},
     failure::{Exit, Failure},
-    out::{Console, Flush, table},
+    journal::Journal,
+    out::{Console, Flush, list, table},
+    progress::Progress,
 };
 
 /// The most dead letters of one command, whose offsets are all kept in memory.
@@ -54,18 +58,25 @@ pub(in crate::cmd) async fn release(
     group: &str,
     Place { topic, partition }: Place,
     offsets: Vec<i64>,
+    consent: &Consent,
 ) -> Result<(), Failure> {
     let Some(partition) = partition else {
         let why = format!("write it like {topic}/0");
         return Err(Failure::new(Exit::Usage, "the partition is missing", why));
     };
+    let change =
+        format!("release offsets {} of {topic}/{partition} in group {group}", list(&offsets));
+    let preview = Preview::new(Danger::Low, change)
+        .unknown("whether the group exists, and has locked or delayed these records");
     let request = Redelivery {
         topic,
         partition: PartitionIndex(partition),
         offsets: offsets.into_iter().map(Offset).collect(),
         finished: false,
     };
-    let released = redeliver(client, group, &request).await?;
+    let proposal = Proposal::new(consent, Journal::Note(client), preview).prompt(Prompt::Nothing);
+    let send = async || redeliver(client, group, &request).await;
+    let Some(released) = proposal.carry_out(console, send).await? else { return Ok(()) };
     console.show(&released, |released| {
         format!("released {}\n", count(released.offsets.len(), "record"))
     })
@@ -78,34 +89,61 @@ pub(in crate::cmd) async fn resend(
     group: &str,
     bootstrap: &Bootstrap,
     since: TimestampMs,
-    consent: Consent,
+    consent: &Consent,
 ) -> Result<(), Failure> {
     let letter_topic = dead_letter_topic(client, group).await?;
     let kafka = kafka::connect(client, bootstrap).await?;
     let origins = read_origins(&kafka, &letter_topic, group, since).await?;
     let mut plan = plan_resend(&kafka, origins).await?;
+    let records = records_of(&plan.items);
+    let mut preview = Preview::empty(Danger::Moderate);
+    if !plan.items.is_empty() {
+        preview.changes.push(format!("deliver {records} again to group {group}"));
+    }
     if plan.gone > 0 {
-        console.note(format_args!(
+        preview.warnings.push(format!(
             "leaving out {} that retention has deleted; copy them from {letter_topic}",
             count(plan.gone, "record")
         ));
     }
-    if consent.dry_run {
-        return console.show(&plan, plan_text);
+    // A run without records counts as done, and not as a plan.
+    if plan.items.is_empty() && !consent.dry_run {
+        for warning in &preview.warnings {
+            console.note(warning);
+        }
+    } else {
+        let proposal = Proposal::new(consent, Journal::Note(client), preview)
+            .document(&plan)
+            .details(plan_text(&plan))
+            .question(format!("Deliver {records} again?"));
+        let send = async || redeliver_all(client, console, group, &plan.items).await;
+        if proposal.carry_out(console, send).await?.is_none() {
+            return Ok(());
+        }
     }
-    if !plan.items.is_empty() {
-        console.note(plan_text(&plan).trim_end());
-        confirm(console, consent.yes, format_args!("Deliver {} again?", records_of(&plan.items)))?;
-    }
-    for (sent, request) in plan.items.iter().enumerate() {
+    plan.done = true;
+    console.show(&plan, |_| format!("sent {records} again\n"))
+}
+
+async fn redeliver_all(
+    client: &Client,
+    console: &Console,
+    group: &str,
+    requests: &[Redelivery],
+) -> Result<(), Failure> {
+    let mut progress = None;
+    for (sent, request) in requests.iter().enumerate() {
+        if sent > 0 {
+            let new_line = || Progress::new(console, "requests", requests.len() as u64);
+            progress.get_or_insert_with(new_line).at(sent as u64, "");
+        }
         if let Err(mut failure) = redeliver(client, group, request).await {
-            let records = records_of(&plan.items[..sent]);
+            let records = records_of(&requests[..sent]);
             failure.message += &format!(" (the first {records} of the plan were sent)");
             return Err(failure);
         }
     }
-    plan.done = true;
-    console.show(&plan, |plan| format!("sent {} again\n", records_of(&plan.items)))
+    Ok(())
 }
 
 async fn redeliver(

@@ -21,7 +21,7 @@ pub(super) async fn run(
     link: &str,
     login: &SourceLogin,
     cluster_rights: &[String],
-    consent: Consent,
+    consent: &Consent,
 ) -> Result<(), Failure> {
     let here: Definition = client.get("/v1/definition").await?;
     let link = find::link(client, link).await?;

@@ -1,10 +1,13 @@
-//! Changes of links and their topics: the plan, the question, and the wait for the end.
+//! Changes of links and their topics: the plan, the request, and the wait for the end.
 
-use std::time::Duration;
+use std::{cell::LazyCell, time::Duration};
 
 use tokio::time::sleep;
 use walrus_admin_api::{
+    Code,
     link::{LinkAction, LinkPartition, LinkPlan, LinkRequest, LinkState},
+    plan::Wanted,
+    preview::Preview,
     printable,
     topic::TopicList,
 };
@@ -13,13 +16,19 @@ use walrus_admin_client::Client;
 use super::find::{self, ROUTE, Selection};
 use crate::{
     cli::{Consent, LinkTopics},
-    consent::confirm,
+    cmd::operation::{self, WithOperation},
+    consent::{Prompt, Proposal},
     failure::{Exit, Failure},
     follow::Deadline,
-    out::{Console, sections},
+    journal::Journal,
+    out::Console,
     progress::Countdown,
 };
 
+/// The result of a command that has changed a link.
+pub(super) const DONE: &str = "done; next: walrusctl link status\n";
+/// What a timeout says while the cluster has not accepted the change.
+const UNCHANGED: &str = "nothing was changed";
 /// The time between two requests while a command waits.
 const POLL_EVERY: Duration = Duration::from_millis(250);
 
@@ -30,15 +39,16 @@ pub(super) async fn of_link(
     link: String,
     action: LinkAction,
     consent: Consent,
+    prompt: Prompt,
 ) -> Result<(), Failure> {
-    let mut request = LinkRequest { link, action, topics: Vec::new(), dry_run: true };
-    let plan = client.send(ROUTE, &request).await?;
-    if !agreed(console, &plan, consent)? {
-        return Ok(());
-    }
-    request.dry_run = false;
-    let result = client.send(ROUTE, &request).await?;
-    done(console, &result)
+    let request = LinkRequest { link, action, topics: Vec::new(), dry_run: false };
+    let plan = plan(client, &request).await?;
+    let preview = Preview::of_link(&plan, &request.action);
+    let proposal =
+        Proposal::new(&consent, Journal::Automatic(client), preview).document(&plan).prompt(prompt);
+    let changed = proposal.carry_out(console, async || send(client, &request).await).await?;
+    let Some(done) = changed else { return Ok(()) };
+    console.show(&done, |_| DONE.to_owned())
 }
 
 /// Changes topics of a link, and waits until the change has reached all their partitions.
@@ -50,45 +60,52 @@ pub(super) async fn of_topics(
 ) -> Result<(), Failure> {
     let unlinked = unlinked_topics(client, &which, &action).await?;
     let Selection { link, topics } = find::topics(client, &which, &unlinked).await?;
-    let mut request = LinkRequest { link: link.link, action, topics, dry_run: true };
-    let plan = client.send(ROUTE, &request).await?;
-    if !agreed(console, &plan, which.consent)? {
-        return Ok(());
-    }
-    request.dry_run = false;
-    let mut wait = Wait::new(console, which.timeout);
-    let result = wait.until_accepted(client, &request).await?;
-    console.goes_on("the change; walrusctl link status shows it");
-    wait.until_finished(client, &request).await?;
-    done(console, &result)
+    let request = LinkRequest { link: link.link, action, topics, dry_run: false };
+    let consent = &which.consent;
+    let plan = plan(client, &request).await?;
+    let wanted = if consent.dry_run { None } else { as_operation(client, &request).await };
+
+    // The time that the user takes for the answer does not count.
+    let deadline = LazyCell::new(|| Deadline::after(which.timeout));
+    let begin = async || {
+        let mut wait = Wait::new(console, *deadline);
+        match &wanted {
+            Some(wanted) => wait.until_started(client, &request, wanted, consent).await,
+            None => wait.until_accepted(client, &request).await,
+        }
+    };
+    let to_end = async |begun: WithOperation<LinkPlan>| -> Result<_, Failure> {
+        if let Some(id) = begun.operation {
+            operation::wait(client, console, id, *deadline).await?;
+        } else {
+            console.goes_on("the change; walrusctl link status shows it");
+            Wait::new(console, *deadline).until_finished(client, &request).await?;
+        }
+        Ok(begun)
+    };
+    let journal = if wanted.is_some() { Journal::Operation } else { Journal::Automatic(client) };
+    let preview = Preview::of_link(&plan, &request.action);
+    let proposal = Proposal::new(consent, journal, preview).document(&plan);
+    let changed = proposal.carry_out_and_follow(console, begin, to_end).await?;
+    let Some(done) = changed else { return Ok(()) };
+    console.show(&done, |_| DONE.to_owned())
 }
 
-/// Shows a plan. Returns whether it is to be carried out.
-pub(super) fn agreed(
-    console: &Console,
-    plan: &LinkPlan,
-    consent: Consent,
-) -> Result<bool, Failure> {
-    if consent.dry_run || plan.changes.is_empty() {
-        console.show(plan, plan_text)?;
-        return Ok(false);
-    }
-    console.note(plan_text(plan).trim_end());
-    confirm(console, consent.yes, "Go on?")?;
-    Ok(true)
+/// Asks what `request` would do. This changes nothing.
+pub(super) async fn plan(client: &Client, request: &LinkRequest) -> Result<LinkPlan, Failure> {
+    send(client, &LinkRequest { dry_run: true, ..request.clone() }).await
 }
 
-/// Shows that a plan was carried out.
-pub(super) fn done(console: &Console, plan: &LinkPlan) -> Result<(), Failure> {
-    console.show(plan, |_| "done; next: walrusctl link status\n".to_owned())
+pub(super) async fn send(client: &Client, request: &LinkRequest) -> Result<LinkPlan, Failure> {
+    Ok(client.send(ROUTE, request).await?)
 }
 
-fn plan_text(plan: &LinkPlan) -> String {
-    sections(&[
-        ("Changes", &plan.changes),
-        ("Effects", &plan.effects),
-        ("Waits for", &plan.waits_for),
-    ])
+/// The operation for a request, if the request is a promotion and the cluster has that kind.
+async fn as_operation(client: &Client, request: &LinkRequest) -> Option<Wanted> {
+    let LinkAction::Promote { quiet_ms } = request.action else { return None };
+    let link = request.link.clone();
+    let wanted = Wanted::Promote { link, topics: request.topics.clone(), quiet_ms };
+    operation::is_possible(client, &wanted).await.then_some(wanted)
 }
 
 /// The topics that `action` may be for, although no link has them yet.
@@ -113,16 +130,16 @@ async fn unlinked_topics(
     Ok(names)
 }
 
-/// The wait for a change of topics. Both of its phases share the timeout and the progress line.
+/// One phase of the wait for a change of topics. Dropping it clears its progress line.
 struct Wait<'a> {
+    console: &'a Console,
     deadline: Deadline,
     partitions: Countdown<'a>,
 }
 
 impl<'a> Wait<'a> {
-    fn new(console: &'a Console, timeout: Duration) -> Self {
-        let partitions = Countdown::new(console, "partitions");
-        Self { deadline: Deadline::after(timeout), partitions }
+    fn new(console: &'a Console, deadline: Deadline) -> Self {
+        Self { console, deadline, partitions: Countdown::new(console, "partitions") }
     }
 
     /// Repeats `request` until the cluster carries it out. A promotion, for example, changes
@@ -131,19 +148,44 @@ impl<'a> Wait<'a> {
         &mut self,
         client: &Client,
         request: &LinkRequest,
-    ) -> Result<LinkPlan, Failure> {
+    ) -> Result<WithOperation<LinkPlan>, Failure> {
         loop {
-            let plan: LinkPlan = client.send(ROUTE, request).await?;
+            let plan = send(client, request).await?;
             if plan.waits_for.is_empty() {
-                return Ok(plan);
+                return Ok(WithOperation { document: plan, operation: None });
             }
-            self.pause(&plan.waits_for, "nothing was changed").await?;
+            self.pause(&plan.waits_for, UNCHANGED).await?;
         }
     }
 
-    /// Waits until the change has reached all partitions, and then clears the progress line.
+    /// The same for a request that runs as the operation `wanted`.
+    async fn until_started(
+        &mut self,
+        client: &Client,
+        request: &LinkRequest,
+        wanted: &Wanted,
+        consent: &Consent,
+    ) -> Result<WithOperation<LinkPlan>, Failure> {
+        loop {
+            // The controller keeps few plans of operations, so the wait uses those of the link.
+            let mut plan = plan(client, request).await?;
+            if plan.waits_for.is_empty() {
+                match operation::start(client, self.console, wanted, consent, self.deadline).await {
+                    Ok(begun) => {
+                        plan.is_done = true;
+                        return Ok(WithOperation { document: plan, operation: Some(begun.id) });
+                    }
+                    Err(why) if why.code == Code::Lags.name() => plan.waits_for.push(why.message),
+                    Err(why) => return Err(why),
+                }
+            }
+            self.pause(&plan.waits_for, UNCHANGED).await?;
+        }
+    }
+
+    /// Waits until the change has reached all partitions.
     async fn until_finished(
-        mut self,
+        &mut self,
         client: &Client,
         request: &LinkRequest,
     ) -> Result<(), Failure> {

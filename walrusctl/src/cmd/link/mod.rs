@@ -21,15 +21,17 @@ use walrus_admin_api::link::LinkAction;
 use walrus_admin_client::Client;
 
 use crate::{
-    cli::{Consent, Link, LinkSettings},
+    cli::{Link, LinkSettings},
+    consent::Prompt,
     failure::Failure,
     out::Console,
 };
 
 pub(super) async fn run(verb: Link, client: &Client, console: &Console) -> Result<(), Failure> {
-    let of_link = |link, action, consent| change::of_link(client, console, link, action, consent);
+    let of_link = |link, action, consent, prompt| {
+        change::of_link(client, console, link, action, consent, prompt)
+    };
     let of_topics = |which, action| change::of_topics(client, console, which, action);
-    let agreed = Consent { yes: true, dry_run: false };
     match verb {
         Link::Assess(args) => assess::run(console, &args).await,
         Link::Status { link, partitions } => {
@@ -41,21 +43,27 @@ pub(super) async fn run(verb: Link, client: &Client, console: &Console) -> Resul
         }
         Link::Rewind { which, login } => rewind::run(client, console, &which, &login).await,
         Link::CopyAccess { link, cluster_rights, login, consent } => {
-            access::run(client, console, &link, &login, &cluster_rights, consent).await
+            access::run(client, console, &link, &login, &cluster_rights, &consent).await
         }
         Link::Create { link, source, settings } => {
-            let consent = Consent { yes: true, ..settings.consent };
+            let consent = settings.consent.clone();
             let settings = given_settings(Some(source), settings);
-            of_link(link, LinkAction::Create { settings }, consent).await
+            of_link(link, LinkAction::Create { settings }, consent, Prompt::PlanOnly).await
         }
         Link::Alter { link, source, settings } => {
-            let consent = settings.consent;
+            let consent = settings.consent.clone();
             let settings = given_settings(source, settings);
-            of_link(link, LinkAction::Alter { settings }, consent).await
+            of_link(link, LinkAction::Alter { settings }, consent, Prompt::default()).await
         }
-        Link::Pause { link } => of_link(link, set_paused("true"), agreed).await,
-        Link::Resume { link } => of_link(link, set_paused("false"), agreed).await,
-        Link::Delete { link, consent } => of_link(link, LinkAction::Delete, consent).await,
+        Link::Pause { link, consent } => {
+            of_link(link, set_paused("true"), consent, Prompt::PlanOnly).await
+        }
+        Link::Resume { link, consent } => {
+            of_link(link, set_paused("false"), consent, Prompt::PlanOnly).await
+        }
+        Link::Delete { link, consent } => {
+            of_link(link, LinkAction::Delete, consent, Prompt::default()).await
+        }
         Link::Promote { which, idle } => {
             let quiet_ms = idle.as_millis().try_into().unwrap_or(u64::MAX);
             of_topics(which, LinkAction::Promote { quiet_ms }).await

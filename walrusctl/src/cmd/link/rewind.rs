@@ -9,6 +9,8 @@ use std::{collections::BTreeMap, ops::Range};
 use walrus_admin_api::{
     finding::count,
     link::{LinkAction, LinkPlan, LinkRequest, LinkState},
+    plan::Danger,
+    preview::Preview,
 };
 use walrus_admin_client::Client;
 use walrus_kafka_client::{
@@ -21,12 +23,15 @@ use walrus_types::{Offset, TimestampMs, limits::BATCH_BYTES_MAX};
 use super::{
     change,
     clusters::{Clusters, TopicPartition},
-    find::{self, ROUTE, Selection},
+    find::{self, Selection},
 };
 use crate::{
     cli::{LinkTopics, SourceLogin},
+    consent::Proposal,
     failure::Failure,
+    journal::Journal,
     out::Console,
+    progress::Progress,
 };
 
 /// The header in which a saved record has the offset that it had in the mirror.
@@ -81,22 +86,33 @@ pub(super) async fn run(
                 continue;
             }
             let rewind = Rewind { partition, offsets };
-            let dry_run = LinkRequest { dry_run: true, ..rewind.request(&link.link) };
-            let planned: LinkPlan = client.send(ROUTE, &dry_run).await?;
+            let planned = change::plan(client, &rewind.request(&link.link)).await?;
             plan.changes.extend(planned.changes);
             plan.effects.push(rewind.effect());
             rewinds.push(rewind);
         }
     }
-    if !change::agreed(console, &plan, which.consent)? {
+
+    let send = async || -> Result<(), Failure> {
+        let mut progress = Progress::new(console, "partitions", rewinds.len() as u64);
+        for (done, rewind) in (0..).zip(&rewinds) {
+            progress.at(done, "");
+            save(&clusters.here, rewind).await?;
+            change::send(client, &rewind.request(&link.link)).await?;
+        }
+        Ok(())
+    };
+    let preview = Preview {
+        changes: plan.changes.clone(),
+        effects: plan.effects.clone(),
+        ..Preview::empty(Danger::Severe)
+    };
+    let proposal =
+        Proposal::new(&which.consent, Journal::Automatic(client), preview).document(&plan);
+    if proposal.carry_out(console, send).await?.is_none() {
         return Ok(());
     }
-
-    for rewind in &rewinds {
-        save(&clusters.here, rewind).await?;
-        client.send::<LinkPlan>(ROUTE, &rewind.request(&link.link)).await?;
-    }
-    change::done(console, &LinkPlan { is_done: true, ..plan })
+    console.show(&LinkPlan { is_done: true, ..plan }, |_| change::DONE.to_owned())
 }
 
 /// The offsets of a mirror from the first one that is not known to be equal to the source.

@@ -6,13 +6,16 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 use serde_json::{Value, json};
-use walrus_admin_api::{Kind, escape, printable};
+use walrus_admin_api::{Kind, escape, plan::Danger, preview::Preview, printable};
 use walrus_admin_client::Method;
 use walrus_registry::settings::{self, MODE};
 use walrus_schema_client::Registry;
 
 use crate::{
+    cli::Consent,
+    consent::{Prompt, Proposal},
     failure::{Exit, Failure},
+    journal::Journal,
     out::Console,
 };
 
@@ -53,25 +56,44 @@ pub(super) async fn run(
     console: &Console,
     subject: &str,
     values: Vec<(String, String)>,
+    consent: &Consent,
+    journal: Journal<'_>,
 ) -> Result<(), Failure> {
-    set(registry, subject, BTreeMap::from_iter(values)).await?;
+    let values = checked(BTreeMap::from_iter(values))?;
+    if !values.is_empty() {
+        let owner = if subject.is_empty() { "the registry" } else { subject };
+        let mut preview = Preview::empty(Danger::Moderate)
+            .unknown("whether the registry accepts these values from this user");
+        for (key, value) in &values {
+            preview.changes.push(format!("{owner}: set {key}={value}"));
+        }
+        let proposal = Proposal::new(consent, journal, preview).prompt(Prompt::Nothing);
+        let send = async || set(registry, subject, &values).await;
+        if proposal.carry_out(console, send).await?.is_none() {
+            return Ok(());
+        }
+    }
     let config = get(registry, subject).await?;
     console.show(&config, text)
 }
 
-/// An empty value removes its key.
-async fn set(
-    registry: &Registry,
-    subject: &str,
-    given: BTreeMap<String, String>,
-) -> Result<(), Failure> {
+/// The values to send, in their order. An empty value removes its key.
+fn checked(given: BTreeMap<String, String>) -> Result<Vec<(String, String)>, Failure> {
     // The REST API ignores a key that it does not know, so a typing mistake has to be found here.
     let checked = settings::with(BTreeMap::new(), &given)
         .map_err(|why| Failure::new(Exit::Usage, "--set", why))?;
     // The check leaves out the keys with an empty value.
     let removals = given.into_iter().filter(|(_, value)| value.is_empty());
-    for (key, value) in checked.into_iter().chain(removals) {
-        let path = Route::of_key(&key).path(subject);
+    Ok(checked.into_iter().chain(removals).collect())
+}
+
+async fn set(
+    registry: &Registry,
+    subject: &str,
+    values: &[(String, String)],
+) -> Result<(), Failure> {
+    for (key, value) in values {
+        let path = Route::of_key(key).path(subject);
         registry.send::<Value>(Method::PUT, &path, Some(json!({ key: value }))).await?;
     }
     Ok(())

@@ -1,15 +1,16 @@
 //! `walrusctl schema delete`: shows which records depend on a version or a subject, and deletes it.
 
 use serde_json::Value;
-use walrus_admin_api::{escape, printable, topic::TopicStatus};
+use walrus_admin_api::{escape, plan::Danger, preview::Preview, topic::TopicStatus};
 use walrus_admin_client::{Client, Method};
 use walrus_schema_client::Registry;
 
 use super::show::{self, SchemaList};
 use crate::{
     cli::{Consent, Versioned},
-    consent::confirm,
+    consent::Proposal,
     failure::Failure,
+    journal::Journal,
     out::{self, Console},
 };
 
@@ -29,7 +30,8 @@ pub(super) async fn run(
     console: &Console,
     schema: &Versioned,
     deletion: Deletion,
-    consent: Consent,
+    consent: &Consent,
+    journal: Journal<'_>,
 ) -> Result<(), Failure> {
     let versions = match (schema.version, deletion) {
         (Some(_), _) => vec![schema.clone()],
@@ -39,36 +41,39 @@ pub(super) async fn run(
         }
     };
     let list = SchemaList::read(registry, console, versions).await?;
-    console.note(match deletion {
-        Deletion::Soft => "Records with these ids stay readable.",
-        Deletion::Permanent => {
-            "Records with these ids cannot be decoded any more, unless another subject has the id."
+    let ids = out::list(list.items.iter().map(|label| label.id));
+    let change = format!("delete {schema}, with the ids {ids}");
+    let mut preview = match deletion {
+        Deletion::Soft => {
+            Preview::new(Danger::Moderate, change).effect("Records with these ids stay readable.")
         }
-    });
-    note_topic(client, console, &schema.subject).await;
-    if !consent.dry_run {
-        let ids = out::list(list.items.iter().map(|label| label.id));
-        confirm(
-            console,
-            consent.yes,
-            format_args!("Delete {}, with the ids {ids}?", printable(&schema.to_string())),
-        )?;
-        registry.send::<Value>(Method::DELETE, &path(schema, deletion), None).await?;
+        Deletion::Permanent => Preview::new(Danger::Severe, change).warning(
+            "Records with these ids cannot be decoded any more, unless another subject has the id.",
+        ),
+    };
+    preview = preview.unknown("whether a reference or the mode of the subject forbids that");
+    describe_topic(client, &schema.subject, &mut preview).await;
+    let proposal = Proposal::new(consent, journal, preview).document(&list).details(list.text());
+    let path = path(schema, deletion);
+    let send =
+        async || registry.send::<Value>(Method::DELETE, &path, None).await.map_err(Failure::from);
+    if proposal.carry_out(console, send).await?.is_none() {
+        return Ok(());
     }
     console.show(&list, SchemaList::text)
 }
 
-/// Shows the records and the schemas of the topic after which serializers name `subject`.
+/// Adds the records and the schemas of the topic after which serializers name `subject`.
 ///
-/// Shows nothing after an error, because a subject need not have a topic.
-async fn note_topic(client: &Client, console: &Console, subject: &str) {
+/// Adds nothing after an error, because a subject need not have a topic.
+async fn describe_topic(client: &Client, subject: &str, preview: &mut Preview) {
     let Some((topic, "key" | "value")) = subject.rsplit_once('-') else { return };
     let path = format!("/v1/topics/{}", escape(topic));
     let Ok(status) = client.get::<TopicStatus>(&path).await else { return };
     let records = status.at_least(status.records);
-    console.note(format_args!("Topic {} has {records} records.", status.topic));
+    preview.effects.push(format!("Topic {} has {records} records.", status.topic));
     for (label, line) in status.schema_lines() {
-        console.note(format_args!("  {label} {}", printable(&line)));
+        preview.effects.push(format!("  {label} {line}"));
     }
 }
 

@@ -42,7 +42,7 @@ pub(super) async fn run(
     // The cluster leaves out the edits for what it has already.
     edits.extend(schema::edits(&subjects, &Subjects::new()));
 
-    edit::run(client, console, edits.clone(), args.consent).await?;
+    edit::run(client, console, edits.clone(), &args.consent).await?;
     if args.consent.dry_run {
         return Ok(());
     }

@@ -16,23 +16,31 @@ use self::delete::Deletion;
 use crate::{
     cli::{Bootstrap, Schema},
     failure::{Exit, Failure},
+    journal::Journal,
     out::Console,
 };
 
 pub(super) async fn run(verb: Schema, client: &Client, console: &Console) -> Result<(), Failure> {
     let registry = &Registry::of(client)?;
+    let journal = match registry {
+        Registry::OfCluster(_) => Journal::Automatic(client),
+        Registry::Other { .. } => Journal::Missing("the context names a registry of its own"),
+    };
     match verb {
         Schema::List { subject } => show::list(registry, console, subject).await,
         Schema::Get { schema } => show::get(registry, console, &schema).await,
         Schema::Diff { first, second } => show::diff(registry, console, first, second).await,
         Schema::Check(file) => register::check(registry, console, &file).await,
-        Schema::Register(file) => register::run(registry, console, &file).await,
-        Schema::Config { subject, set } => {
-            config::run(registry, console, &subject.unwrap_or_default(), set).await
+        Schema::Register { file, consent } => {
+            register::run(registry, console, &file, &consent, journal).await
+        }
+        Schema::Config { subject, set, consent } => {
+            config::run(registry, console, &subject.unwrap_or_default(), set, &consent, journal)
+                .await
         }
         Schema::Delete { schema, permanent, consent } => {
             let deletion = if permanent { Deletion::Permanent } else { Deletion::Soft };
-            delete::run(client, registry, console, &schema, deletion, consent).await
+            delete::run(client, registry, console, &schema, deletion, &consent, journal).await
         }
         Schema::Import(args) => import::run(client, console, args).await,
     }

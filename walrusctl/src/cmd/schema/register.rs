@@ -5,7 +5,10 @@ use std::{fs::File, path::Path};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use walrus_admin_api::{
-    Kind, escape, printable,
+    Kind, escape,
+    plan::Danger,
+    preview::Preview,
+    printable,
     schema::{SchemaReference, SchemaVersion},
     settings,
 };
@@ -13,8 +16,10 @@ use walrus_admin_client::Method;
 use walrus_schema_client::{Format, Label, Registry};
 
 use crate::{
-    cli::{SchemaFile, Versioned},
+    cli::{Consent, SchemaFile, Versioned},
+    consent::{Prompt, Proposal},
     failure::{Exit, Failure},
+    journal::Journal,
     out::Console,
 };
 
@@ -48,13 +53,21 @@ pub(super) async fn check(
     console: &Console,
     args: &SchemaFile,
 ) -> Result<(), Failure> {
-    let schema = read(registry, args).await?;
+    let result = check_compatible(registry, args, &read(registry, args).await?).await?;
+    console.show(&result, |_| format!("compatible with {}\n", printable(&args.subject)))
+}
+
+async fn check_compatible(
+    registry: &Registry,
+    args: &SchemaFile,
+    schema: &SchemaVersion,
+) -> Result<Compatibility, Failure> {
     let path = format!("/compatibility/subjects/{}/versions?verbose=true", escape(&args.subject));
     let result: Compatibility = registry.send(Method::POST, &path, Some(schema.body())).await?;
     if !result.is_compatible {
         return Err(Failure::new(Exit::Refused, args.file.display(), result.messages.join("; ")));
     }
-    console.show(&result, |_| format!("compatible with {}\n", printable(&args.subject)))
+    Ok(result)
 }
 
 /// Adds the schema to its subject, unless the subject has it.
@@ -62,10 +75,24 @@ pub(super) async fn run(
     registry: &Registry,
     console: &Console,
     args: &SchemaFile,
+    consent: &Consent,
+    journal: Journal<'_>,
 ) -> Result<(), Failure> {
     let schema = read(registry, args).await?;
+    if consent.dry_run {
+        check_compatible(registry, args, &schema).await?;
+    }
+    let preview = Preview::new(Danger::Low, format!("register a schema in {}", args.subject))
+        .unknown("whether the subject has the schema already, and whether its mode allows changes");
     let path = format!("/subjects/{}/versions", escape(&args.subject));
-    let label: Label = registry.send(Method::POST, &path, Some(schema.body())).await?;
+    let send = async || {
+        registry
+            .send::<Label>(Method::POST, &path, Some(schema.body()))
+            .await
+            .map_err(Failure::from)
+    };
+    let proposal = Proposal::new(consent, journal, preview).prompt(Prompt::Nothing);
+    let Some(label) = proposal.carry_out(console, send).await? else { return Ok(()) };
     // The response need not name the format.
     let registered = Registered(Label { format: schema.format, ..label });
     console.show(&registered, |Registered(label)| format!("{}\n", printable(&label.to_string())))

@@ -6,7 +6,10 @@ mod show;
 use std::collections::BTreeMap;
 
 use serde::de::DeserializeOwned;
-use walrus_admin_api::{Kind, bucket::BucketStatus, edit::Edit, escape, topic::TopicList};
+use walrus_admin_api::{
+    Kind, bucket::BucketStatus, edit::Edit, escape, plan::Danger, preview::Preview,
+    topic::TopicList,
+};
 use walrus_admin_client::Client;
 use walrus_kafka_client::{At, Client as Kafka, Config, ConfigChange, NewTopic, ResponseError};
 
@@ -14,8 +17,9 @@ use self::show::{Change, Described, Listed};
 use super::{bucket, edit, kafka::connect};
 use crate::{
     cli::{Bootstrap, ConfigChanges, Consent, Topic},
-    consent::confirm,
+    consent::{Prompt, Proposal},
     failure::{Exit, Failure},
+    journal::Journal,
     out::Console,
 };
 
@@ -40,13 +44,12 @@ pub(super) async fn run(verb: Topic, client: &Client, console: &Console) -> Resu
             replication_factor,
             set,
             if_not_exists,
-            dry_run,
+            consent,
             bootstrap,
         } => {
-            let kafka = connect(client, &bootstrap).await?;
             let configs = set.into_iter().collect();
             let new = NewTopic { name: topic, partitions, replication_factor, configs };
-            create(&kafka, console, &new, if_not_exists, dry_run).await
+            create((client, &bootstrap), console, &new, if_not_exists, &consent).await
         }
         Topic::Alter { topic, configs, consent, bootstrap } => {
             let ConfigChanges { set, unset } = configs;
@@ -54,33 +57,27 @@ pub(super) async fn run(verb: Topic, client: &Client, console: &Console) -> Resu
                 set.into_iter().map(|(name, value)| ConfigChange { name, value: Some(value) });
             let unset = unset.into_iter().map(|name| ConfigChange { name, value: None });
             let changes: Vec<ConfigChange> = set.chain(unset).collect();
-            alter((client, &bootstrap), console, &topic, &changes, consent).await
+            alter((client, &bootstrap), console, &topic, &changes, &consent).await
         }
         Topic::AddPartitions { topic, to, consent, bootstrap } => {
-            add_partitions((client, &bootstrap), console, &topic, to, consent).await
+            add_partitions((client, &bootstrap), console, &topic, to, &consent).await
         }
         Topic::Delete { topics, purge, consent, bootstrap } => {
             // Without a bucket the deletion leaves nothing to purge.
             let purge = purge && client.get::<BucketStatus>("/v1/bucket").await?.url.is_some();
-            delete((client, &bootstrap), console, &topics, consent).await?;
-            if purge && !consent.dry_run {
-                for topic in topics {
-                    bucket::purge(client, console, topic).await?;
-                }
-            }
-            Ok(())
+            delete((client, &bootstrap), console, &topics, purge, &consent).await
         }
         Topic::ReplicationFactor { topic, to, consent } => {
-            edit::run(client, console, vec![Edit::ReplicationFactor { topic, to }], consent).await
+            edit::run(client, console, vec![Edit::ReplicationFactor { topic, to }], &consent).await
         }
         Topic::DeleteRecords { place, before, consent, bootstrap } => {
-            records::delete((client, &bootstrap), console, place, before, consent).await
+            records::delete((client, &bootstrap), console, place, before, &consent).await
         }
         Topic::Undelete { topic, name, how } => {
-            bucket::fork(client, console, &topic, name.as_ref().unwrap_or(&topic), true, how).await
+            bucket::fork(client, console, &topic, name.as_ref().unwrap_or(&topic), true, &how).await
         }
         Topic::Fork { source, name, how } => {
-            bucket::fork(client, console, &source, &name, false, how).await
+            bucket::fork(client, console, &source, &name, false, &how).await
         }
     }
 }
@@ -97,23 +94,39 @@ async fn describe(kafka: &Kafka, name: &str) -> Result<Described, Failure> {
 }
 
 async fn create(
-    kafka: &Kafka,
+    (client, bootstrap): (&Client, &Bootstrap),
     console: &Console,
     new: &NewTopic,
     if_not_exists: bool,
-    dry_run: bool,
+    consent: &Consent,
 ) -> Result<(), Failure> {
-    let what = match kafka.create_topic(new, dry_run).await {
-        Ok(()) if dry_run => "can be created",
-        Ok(()) => "created",
+    let kafka = &connect(client, bootstrap).await?;
+    let name = &new.name;
+    // Returns false if the topic exists, and that is no error.
+    let request = async |validate_only: bool| match kafka.create_topic(new, validate_only).await {
+        Ok(()) => Ok(true),
         Err(why) if if_not_exists && why.code() == Some(ResponseError::TopicAlreadyExists) => {
-            "exists already"
+            Ok(false)
         }
-        Err(why) => return Err(why.into()),
+        Err(why) => Err(Failure::from(why)),
     };
-    let mut change = Change::new(&new.name, what, dry_run);
-    if let Ok(topic) = kafka.topic(&new.name).await
-        && !dry_run
+    // The journal must not get a reason for a topic that is there already.
+    let validates = consent.dry_run || consent.reason.is_some();
+    let mut is_new = !validates || request(true).await?;
+    if is_new {
+        let plan = Change::new(name, "can be created", true);
+        let preview = Preview::new(Danger::Low, format!("create topic {name}"));
+        let proposal = Proposal::new(consent, Journal::of_client_port(client, bootstrap), preview)
+            .document(&plan)
+            .prompt(Prompt::Nothing);
+        let created = proposal.carry_out(console, async || request(false).await).await?;
+        let Some(created) = created else { return Ok(()) };
+        is_new = created;
+    }
+    let what = if is_new { "created" } else { "exists already" };
+    let mut change = Change::new(name, what, consent.dry_run);
+    if !consent.dry_run
+        && let Ok(topic) = kafka.topic(name).await
     {
         let copies = topic.partitions.first().map_or(0, |partition| partition.replicas.len());
         let partitions = topic.partitions.len();
@@ -127,25 +140,29 @@ async fn alter(
     console: &Console,
     topic: &str,
     changes: &[ConfigChange],
-    consent: Consent,
+    consent: &Consent,
 ) -> Result<(), Failure> {
     let kafka = &connect(client, bootstrap).await?;
     let changes_text = changes_text(&kafka.topic_configs(topic).await?, changes)?;
     // The cluster validates the values before the user is asked.
     kafka.alter_topic(topic, changes, true).await?;
-    for change in &changes_text {
-        console.note(format_args!("  {change}"));
+    let mut preview = Preview::empty(Danger::Moderate);
+    for line in &changes_text {
+        preview.changes.push(format!("topic {topic}: {line}"));
     }
-    let mut change = Change::new(topic, "can be altered", consent.dry_run);
     let values = changes.iter().map(|config| (config.name.clone(), config.value.clone())).collect();
     let edit = Edit::TopicConfigs { topic: topic.into(), values };
-    change.plan = edit::advise(client, console, bootstrap, vec![edit]).await;
-    if !consent.dry_run {
-        confirm(console, consent.yes, format_args!("Alter topic {topic}?"))?;
-        kafka.alter_topic(topic, changes, false).await?;
-        "altered".clone_into(&mut change.change);
-    }
+    let mut change = Change::new(topic, "can be altered", consent.dry_run);
     change.detail = Some(changes_text.join(", "));
+    change.plan = edit::advise(client, bootstrap, vec![edit], &mut preview).await;
+    let proposal = Proposal::new(consent, Journal::of_client_port(client, bootstrap), preview)
+        .document(&change)
+        .question(format!("Alter topic {topic}?"));
+    let send = async || kafka.alter_topic(topic, changes, false).await.map_err(Failure::from);
+    if proposal.carry_out(console, send).await?.is_none() {
+        return Ok(());
+    }
+    "altered".clone_into(&mut change.change);
     console.show(&change, show::change)
 }
 
@@ -174,65 +191,79 @@ async fn add_partitions(
     console: &Console,
     topic: &str,
     to: i32,
-    consent: Consent,
+    consent: &Consent,
 ) -> Result<(), Failure> {
     let kafka = &connect(client, bootstrap).await?;
     let has = kafka.topic(topic).await?.partitions.len();
     kafka.add_partitions(topic, to, true).await?;
+    let what = format!("increase topic {topic} from {has} to {to} partitions");
+    let mut preview = Preview::new(Danger::Moderate, what).warning(
+        "this cannot be undone, and new records of most keys will go to other partitions than before",
+    );
+    let edit = Edit::Partitions { topic: topic.into(), to };
     let mut change = Change::new(topic, "can have more partitions", consent.dry_run);
-    change.plan = edit::advise(
-        client,
-        console,
-        bootstrap,
-        vec![Edit::Partitions { topic: topic.into(), to }],
-    )
-    .await;
-    if !consent.dry_run {
-        let question = format_args!(
-            "Increase topic {topic} from {has} to {to} partitions? This cannot be undone, and new \
-             records of most keys will go to other partitions than before."
-        );
-        confirm(console, consent.yes, question)?;
-        kafka.add_partitions(topic, to, false).await?;
-        "partitions added".clone_into(&mut change.change);
-    }
     change.detail = Some(format!("{has} -> {to}"));
+    change.plan = edit::advise(client, bootstrap, vec![edit], &mut preview).await;
+    let proposal = Proposal::new(consent, Journal::of_client_port(client, bootstrap), preview)
+        .document(&change);
+    let send = async || kafka.add_partitions(topic, to, false).await.map_err(Failure::from);
+    if proposal.carry_out(console, send).await?.is_none() {
+        return Ok(());
+    }
+    "partitions added".clone_into(&mut change.change);
     console.show(&change, show::change)
 }
 
+/// With `purge`, the topics are then deleted from the bucket too.
 async fn delete(
     (client, bootstrap): (&Client, &Bootstrap),
     console: &Console,
     topics: &[String],
-    consent: Consent,
+    purge: bool,
+    consent: &Consent,
 ) -> Result<(), Failure> {
     let kafka = &connect(client, bootstrap).await?;
+    let what = if consent.dry_run { "can be deleted" } else { "deleted" };
+    let mut preview = Preview::empty(Danger::Severe);
     // Checks that all topics exist before the first is deleted.
-    let mut records = Vec::new();
+    let mut changes = Vec::new();
     for topic in topics {
-        let described = describe(kafka, topic).await?;
-        let text = described.size_text();
-        console.note(format_args!("  topic {topic}: {text}"));
-        records.push(text);
+        let size = describe(kafka, topic).await?.size_text();
+        preview.changes.push(format!("delete topic {topic}: {size}"));
+        let mut change = Change::new(topic, what, consent.dry_run);
+        change.detail = Some(size);
+        changes.push(change);
+    }
+    if purge {
+        preview = preview.warning(bucket::NO_UNDELETE);
     }
     let edits = topics.iter().map(|topic| Edit::DeleteTopic { topic: topic.clone(), id: None });
-    let mut plan = edit::advise(client, console, bootstrap, edits.collect()).await;
-    if !consent.dry_run {
-        let which = match topics {
-            [one] => format!("topic {one}"),
-            more => format!("these {} topics", more.len()),
-        };
-        confirm(console, consent.yes, format_args!("Delete {which} with all records?"))?;
-    }
-    for (topic, records) in topics.iter().zip(records) {
-        let what = if consent.dry_run { "can be deleted" } else { "deleted" };
-        if !consent.dry_run {
+    changes[0].plan = edit::advise(client, bootstrap, edits.collect(), &mut preview).await;
+    let which = match topics {
+        [only] => format!("topic {only}"),
+        more => format!("these {} topics", more.len()),
+    };
+    let proposal = Proposal::new(consent, Journal::of_client_port(client, bootstrap), preview)
+        .document(&changes[0])
+        .question(format!("Delete {which} with all records?"));
+    let send = async || -> Result<(), Failure> {
+        for (topic, change) in topics.iter().zip(&changes) {
             kafka.delete_topic(topic).await?;
+            console.show(change, show::change)?;
         }
-        let mut change = Change::new(topic, what, consent.dry_run);
-        change.detail = Some(records);
-        change.plan = plan.take();
-        console.show(&change, show::change)?;
+        Ok(())
+    };
+    let is_deleted = proposal.carry_out(console, send).await?.is_some();
+    if is_deleted && purge {
+        for topic in topics {
+            bucket::purge(client, console, topic).await?;
+        }
+    }
+    // In JSON each topic has a document, and the plan was that of the first.
+    if !is_deleted && console.is_json() {
+        for change in &changes[1..] {
+            console.show(change, show::change)?;
+        }
     }
     Ok(())
 }

@@ -3,6 +3,8 @@
 use walrus_admin_api::{
     edit::{Edit, LogStart},
     finding::count,
+    plan::Danger,
+    preview::Preview,
 };
 use walrus_admin_client::Client;
 use walrus_kafka_client::Client as Kafka;
@@ -12,8 +14,9 @@ use super::show::{self, Change};
 use crate::{
     cli::{Bootstrap, Consent, Place, Position},
     cmd::{edit, group::chosen, kafka::connect},
-    consent::confirm,
+    consent::Proposal,
     failure::{Exit, Failure},
+    journal::Journal,
     out::Console,
 };
 
@@ -24,6 +27,8 @@ struct Deletion {
     log_starts: Vec<LogStart>,
     /// The number of offsets before them.
     records: i64,
+    /// The old and the new offset of each of these partitions, for the plan.
+    lines: Vec<String>,
 }
 
 /// Deletes the records before `position`, in one partition or in all partitions of a topic.
@@ -32,11 +37,11 @@ pub(super) async fn delete(
     console: &Console,
     place: Place,
     position: Position,
-    consent: Consent,
+    consent: &Consent,
 ) -> Result<(), Failure> {
     let kafka = connect(client, bootstrap).await?;
     let topic = place.topic.clone();
-    let Deletion { log_starts, records } = plan(&kafka, console, place, position).await?;
+    let Deletion { log_starts, records, lines } = plan(&kafka, place, position).await?;
     if log_starts.is_empty() {
         let change = Change::new(&topic, "has no such records", consent.dry_run);
         return console.show(&change, show::change);
@@ -44,26 +49,30 @@ pub(super) async fn delete(
     let what = if consent.dry_run { "records can be deleted" } else { "records deleted" };
     let mut change = Change::new(&topic, what, consent.dry_run);
     let records = count(records, "record");
+    let mut preview = Preview::new(Danger::Severe, format!("delete {records} of {topic}"));
+    preview.effects = lines;
     let edit = Edit::DeleteRecords { topic: topic.clone(), before: log_starts.clone() };
-    change.plan = edit::advise(client, console, bootstrap, vec![edit]).await;
-    if !consent.dry_run {
-        confirm(console, consent.yes, format_args!("Delete {records} of {topic}?"))?;
+    change.plan = edit::advise(client, bootstrap, vec![edit], &mut preview).await;
+    let question = format!("Delete {records} of {topic}?");
+    change.detail = Some(records);
+    let proposal = Proposal::new(consent, Journal::of_client_port(client, bootstrap), preview)
+        .document(&change)
+        .question(question);
+    let send = async || -> Result<(), Failure> {
         console.goes_on("the records of some partitions may be deleted");
-        for LogStart { partition, offset } in log_starts {
+        for LogStart { partition, offset } in &log_starts {
             kafka.delete_records(&topic, partition.0, offset.0).await?;
         }
+        Ok(())
+    };
+    if proposal.carry_out(console, send).await?.is_none() {
+        return Ok(());
     }
-    change.detail = Some(records);
     console.show(&change, show::change)
 }
 
-/// Finds the new log start offsets, and shows each.
-async fn plan(
-    kafka: &Kafka,
-    console: &Console,
-    place: Place,
-    position: Position,
-) -> Result<Deletion, Failure> {
+/// Finds the new log start offsets.
+async fn plan(kafka: &Kafka, place: Place, position: Position) -> Result<Deletion, Failure> {
     let usage = |why: &str| Failure::new(Exit::Usage, "nothing was deleted", why);
     let topic = place.topic.clone();
     if kafka.topic(&topic).await?.is_internal {
@@ -87,7 +96,7 @@ async fn plan(
         if offset <= start {
             continue;
         }
-        console.note(format_args!("  {topic}/{index}: log start offset: {start} -> {offset}"));
+        deletion.lines.push(format!("{topic}/{index}: log start offset: {start} -> {offset}"));
         deletion.records += offset - start;
         let partition = PartitionIndex(index);
         deletion.log_starts.push(LogStart { partition, offset: Offset(offset) });

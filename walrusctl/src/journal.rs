@@ -1,0 +1,70 @@
+//! Puts a change and its reason into the journal of the cluster.
+
+use std::time::Duration;
+
+use tokio::time::timeout;
+use walrus_admin_api::{
+    Code,
+    event::{JournalNote, Noted},
+};
+use walrus_admin_client::Client;
+
+use crate::{cli::Bootstrap, out::Console};
+
+/// The change is made, so its result must not wait long for the journal.
+const WAIT_MAX: Duration = Duration::from_secs(5);
+
+/// How a change gets into the journal.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Journal<'a> {
+    /// The change is an operation, which records its author and its reason.
+    Operation,
+    /// The cluster records the change. Only a reason needs a note.
+    Automatic(&'a Client),
+    /// The change is not in the metadata, so only a note records it.
+    Note(&'a Client),
+    /// No journal belongs to what is changed, for this reason.
+    Missing(&'static str),
+}
+
+impl<'a> Journal<'a> {
+    /// For a change that is made with Kafka's protocol.
+    pub(crate) const fn of_client_port(client: &'a Client, bootstrap: &Bootstrap) -> Self {
+        if bootstrap.addresses.is_empty() {
+            Self::Automatic(client)
+        } else {
+            Self::Missing("with --bootstrap the admin port may belong to another cluster")
+        }
+    }
+
+    /// Records a change that was made. This never fails, because a failure would let the user
+    /// repeat the change. A reason that is lost gets a warning.
+    pub(crate) async fn record(self, console: &Console, note: JournalNote) {
+        let written = match self {
+            Self::Operation => return,
+            Self::Automatic(_) if note.reason.is_none() => return,
+            Self::Automatic(client) | Self::Note(client) => send(client, &note).await,
+            Self::Missing(why) => Err(why.to_owned()),
+        };
+        if let Err(why) = written
+            && note.reason.is_some()
+        {
+            console.note(format_args!("warning: the reason is not in the journal: {why}"));
+        }
+    }
+}
+
+/// The error is a text for the warning.
+async fn send(client: &Client, note: &JournalNote) -> Result<(), String> {
+    let why = match timeout(WAIT_MAX, client.send::<Noted>("/v1/journal", note)).await {
+        Ok(Ok(_noted)) => return Ok(()),
+        Ok(Err(why)) => why,
+        Err(_elapsed) => return Err(format!("no node has responded within {WAIT_MAX:?}")),
+    };
+    // An older node lacks the route.
+    let code = why.refusal().map(|refusal| refusal.code);
+    if matches!(code, Some(Code::NotFound | Code::OlderNodes)) {
+        return Err("that needs a finished upgrade: walrusctl cluster features".to_owned());
+    }
+    Err(why.to_string())
+}
