@@ -1,10 +1,12 @@
 //! Parses and completes commands after `:`, such as a screen, a partition or `drain n2`.
 
+use std::collections::BTreeSet;
+
 use clap::ValueEnum as _;
 use walrus_admin_api::{
     finding::{Object, ObjectKind},
     operation::OperationState,
-    plan::{ROLLOVER_PER_MINUTE, TopicOrPartition, Wanted, Which},
+    plan::{PROMOTE_QUIET_MS, ROLLOVER_PER_MINUTE, TopicOrPartition, Wanted, Which},
 };
 use walrus_types::{NodeId, units};
 
@@ -80,7 +82,7 @@ pub fn goal(model: &Model, contexts: &[String], typed: &str) -> Option<Goal> {
 }
 
 /// Verbs that take a target.
-const VERBS: [&str; 10] = [
+const VERBS: [&str; 11] = [
     "drain",
     "undrain",
     "remove",
@@ -91,6 +93,7 @@ const VERBS: [&str; 10] = [
     "relieve",
     "move-leader",
     "voters",
+    "promote",
 ];
 
 /// Parses a verb with its target. The server validates the target when it makes the plan.
@@ -101,6 +104,12 @@ fn wish(model: &Model, typed: &str) -> Option<MenuItem> {
     Some(match verb {
         "drain" if let Some(of) = of.strip_suffix("--leaders-only") => {
             MenuItem::Plan(Wanted::DrainLeaders { node: of.trim().parse().ok()? })
+        }
+        "drain" if let Some((node, path)) = of.split_once(' ') => {
+            MenuItem::Plan(Wanted::DrainDisk {
+                node: node.parse().ok()?,
+                path: path.trim().to_owned(),
+            })
         }
         "drain" => MenuItem::Plan(Wanted::Drain { node: node()? }),
         "undrain" => MenuItem::Plan(Wanted::Undrain { node: node()? }),
@@ -122,6 +131,14 @@ fn wish(model: &Model, typed: &str) -> Option<MenuItem> {
         "voters" => {
             let nodes: Result<_, _> = of.split_whitespace().map(str::parse).collect();
             MenuItem::Plan(Wanted::SetVoters { nodes: nodes.ok()? })
+        }
+        "promote" => {
+            let (link, topics) = of.split_once(' ')?;
+            MenuItem::Plan(Wanted::Promote {
+                link: link.to_owned(),
+                topics: topics.split_whitespace().map(str::to_owned).collect(),
+                quiet_ms: PROMOTE_QUIET_MS,
+            })
         }
         "rollover" => rollover(which(model, of)?),
         "cancel" => {
@@ -188,6 +205,14 @@ fn objects(model: &Model, typed: &str) -> Vec<String> {
             .chain(snapshot.topics.iter().map(|topic| topic.topic.clone()))
             .collect(),
         "move-leader" => snapshot.topics.iter().map(|topic| format!("{}/", topic.topic)).collect(),
+        "promote" => {
+            let stats = snapshot.nodes.iter().filter_map(|entry| entry.vitals.as_ref());
+            let linked = stats.flat_map(|stats| &stats.links);
+            // Each node that leads a partition of a topic reports that topic.
+            let names: BTreeSet<_> =
+                linked.map(|sum| format!("{} {}", sum.link, sum.topic)).collect();
+            names.into_iter().collect()
+        }
         _ => snapshot.nodes.iter().map(|entry| entry.node.node.to_string()).collect(),
     };
     names.into_iter().map(|name| format!("{verb} {name}")).collect()
@@ -272,6 +297,8 @@ mod tests {
         let node = NodeId(2);
         let topic = "orders".to_owned();
         let partition = PartitionIndex(3);
+        let topics = vec!["a".to_owned(), "b".to_owned()];
+        let promotion = Wanted::Promote { link: "old".to_owned(), topics, quiet_ms: 10_000 };
         for (typed, expected) in [
             ("relieve n2 1GiB", Some(Wanted::Relieve { node, bytes: 1 << 30 })),
             ("relieve n2", None),
@@ -281,6 +308,10 @@ mod tests {
             ("voters auto", Some(Wanted::SetVoters { nodes: vec![] })),
             ("voters n2 x", None),
             ("voters ", None),
+            ("drain n2 /mnt/b", Some(Wanted::DrainDisk { node, path: "/mnt/b".to_owned() })),
+            ("drain x /mnt/b", None),
+            ("promote old a b", Some(promotion)),
+            ("promote old", None),
         ] {
             let expected = expected.map(|wanted| Goal::Do(MenuItem::Plan(wanted)));
             assert_eq!(goal(&Model::default(), &[], typed), expected, "{typed:?}");

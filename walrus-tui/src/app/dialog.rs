@@ -154,7 +154,7 @@ impl Confirming {
     /// Whether the plan can be confirmed.
     #[must_use]
     pub fn may_go(&self) -> bool {
-        self.plan.refusals.is_empty() && self.plan.request.is_some()
+        self.plan.preview.refusals.is_empty() && self.plan.request.is_some()
     }
 
     /// Whether the typed text is the name of the target.
@@ -227,7 +227,7 @@ impl Dialog {
         is_production: bool,
     ) -> Option<Self> {
         let confirming = |plan: Box<Proposal>| {
-            let confirmation = Confirmation::of(plan.danger, is_production);
+            let confirmation = Confirmation::of(plan.preview.danger, is_production);
             let typed = String::new();
             let goes = false;
             let since = now;

@@ -4,8 +4,9 @@ use walrus_admin_api::{
     ApiError, Code,
     edit::Edit,
     operation::Operation,
-    plan::{Danger, Impact, Plan, Wanted},
+    plan::{Impact, Plan, Wanted},
     playbook::PlaybookRun,
+    preview::Preview,
 };
 use walrus_kafka_client::reset::Reset;
 use walrus_types::{OperationId, PlanId, TimestampMs};
@@ -48,10 +49,7 @@ pub struct Proposal {
     pub verb: &'static str,
     /// What the user types to confirm it.
     pub subject: String,
-    pub danger: Danger,
-    pub effects: Vec<String>,
-    pub warnings: Vec<String>,
-    pub refusals: Vec<ApiError>,
+    pub preview: Preview,
     pub impact: Option<Impact>,
     /// The same with `walrusctl`.
     pub command: String,
@@ -61,17 +59,13 @@ pub struct Proposal {
 
 impl From<Plan> for Proposal {
     fn from(plan: Plan) -> Self {
-        let Plan { id, wanted, subject, danger, effects, warnings, refusals, command, .. } = plan;
-        let request = plan.changes.then_some(ChangeRequest::Run { plan: id, confirm: None });
+        let request = plan.changes.then_some(ChangeRequest::Run { plan: plan.id, confirm: None });
         Self {
-            verb: wanted.verb(),
-            subject,
-            danger,
-            effects,
-            warnings,
-            refusals,
-            impact: Some(plan.impact),
-            command,
+            verb: plan.wanted.verb(),
+            preview: Preview::of_operation(&plan),
+            impact: plan.wanted.has_impact().then_some(plan.impact),
+            subject: plan.subject,
+            command: plan.command,
             request,
         }
     }

@@ -1,6 +1,6 @@
 //! Draws the dialog for changes of the cluster: menu, plan and confirmation.
 
-use walrus_admin_api::plan::Impact;
+use walrus_admin_api::{plan::Impact, preview::Preview};
 
 use super::{overlay::boxed, paint::Canvas, text};
 use crate::{
@@ -87,11 +87,17 @@ fn agree(app: &App, confirming: &Confirming, canvas: &mut Canvas<'_>) {
 }
 
 fn told(plan: &Proposal) -> Vec<(Style, String)> {
+    let Preview { changes, effects, warnings, unknowns, refusals, .. } = &plan.preview;
     let mut told: Vec<(Style, String)> = Vec::new();
-    let effects = plan.effects.iter().enumerate();
-    told.extend(effects.map(|(at, effect)| (Style::Text, format!("{}  {effect}", at + 1))));
-    told.extend(plan.warnings.iter().map(|warning| (Style::Warn, format!("!  {warning}"))));
-    for refusal in &plan.refusals {
+    // The title of the dialog often is the only change.
+    let title = format!("{} {}", plan.verb, plan.subject);
+    let changes = changes.iter().filter(|change| **change != title);
+    for (number, line) in (1..).zip(changes.chain(effects)) {
+        told.push((Style::Text, format!("{number}  {line}")));
+    }
+    told.extend(warnings.iter().map(|warning| (Style::Warn, format!("!  {warning}"))));
+    told.extend(unknowns.iter().map(|unknown| (Style::Warn, format!("?  {unknown}"))));
+    for refusal in refusals {
         told.push((Style::Error, format!("x  {}", refusal.message)));
         told.extend(refusal.hint.iter().map(|hint| (Style::Text, format!("   {hint}"))));
     }
@@ -119,7 +125,8 @@ fn impact(impact: &Impact) -> String {
 fn question(confirming: &Confirming, canvas: &Canvas<'_>) -> Vec<(Style, String)> {
     let cursor = canvas.theme.glyph("█", "_");
     if !confirming.may_go() {
-        let what = if confirming.plan.refusals.is_empty() { "nothing to do" } else { "refused" };
+        let what =
+            if confirming.plan.preview.refusals.is_empty() { "nothing to do" } else { "refused" };
         return vec![(Style::Strong, format!("{what}: esc goes back"))];
     }
     let Confirming { confirmation, typed, goes, plan, .. } = confirming;

@@ -67,6 +67,9 @@ impl LiveAccess {
                 let request = StopRequest { actor: actor() };
                 let path = format!("/v1/playbooks/{run}/stop");
                 let told = client.send::<PlaybookRun>(&path, &request).await;
+                if told.is_ok() {
+                    tasks::note(&client, format!("stop playbook run {run}")).await;
+                }
                 ChangeResponse::Stopped(told.map(Box::new).map_err(refused))
             }
         }

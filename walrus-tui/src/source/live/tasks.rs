@@ -6,10 +6,12 @@ use walrus_admin_api::{
     ApiError, Code,
     edit::{Edit, EditPlan, EditRequest, Edited},
     escape,
+    event::{JournalNote, Noted},
     finding::count,
     group::GroupStatus,
     in_shell,
     plan::Danger,
+    preview::Preview,
     transaction::{AbortRequest, TransactionStatus},
 };
 use walrus_admin_client::{Client, ClientError};
@@ -48,18 +50,21 @@ fn place(topic: &str, partition: Option<i32>) -> String {
     partition.map_or_else(|| topic.to_owned(), |index| format!("{topic}/{index}"))
 }
 
-fn proposal(verb: &'static str, subject: String, command: String, work: Option<Work>) -> Proposal {
-    Proposal {
-        verb,
-        subject,
-        danger: Danger::Severe,
-        effects: Vec::new(),
-        warnings: Vec::new(),
-        refusals: Vec::new(),
-        impact: None,
-        command,
-        request: work.map(ChangeRequest::Do),
-    }
+fn proposal(
+    verb: &'static str,
+    subject: String,
+    preview: Preview,
+    command: String,
+    work: Option<Work>,
+) -> Proposal {
+    Proposal { verb, subject, preview, impact: None, command, request: work.map(ChangeRequest::Do) }
+}
+
+/// Records a change that is not in the metadata, as `walrusctl` does.
+pub(super) async fn note(client: &Client, change: String) {
+    // The change is made, also if the cluster is too old to take notes.
+    let note = JournalNote { change, reason: None };
+    let _noted = client.send::<Noted>("/v1/journal", &note).await;
 }
 
 pub(super) async fn propose(client: &Client, task: Task) -> Result<Proposal, ApiError> {
@@ -74,33 +79,31 @@ pub(super) async fn propose(client: &Client, task: Task) -> Result<Proposal, Api
 async fn propose_edits(client: &Client, edits: Vec<Edit>) -> Result<Proposal, ApiError> {
     let subject = edits.first().map(Edit::subject).unwrap_or_default();
     let command = edits.iter().flat_map(Edit::commands).collect::<Vec<_>>().join(" && ");
-    let EditPlan { edits, changes, effects, unknown, refusals, danger, .. } =
+    let plan: EditPlan =
         client.send("/v1/edits/plan", &EditRequest { edits }).await.map_err(refused)?;
-    let work = (!edits.is_empty()).then_some(Work::Edit(edits));
-    Ok(Proposal {
-        danger,
-        effects: changes,
-        warnings: [effects, unknown].concat(),
-        refusals,
-        ..proposal("change", subject, command, work)
-    })
+    let preview = Preview::of_edits(&plan);
+    let work = (!plan.edits.is_empty()).then_some(Work::Edit(plan.edits));
+    Ok(proposal("change", subject, preview, command, work))
 }
 
 async fn propose_abort(client: &Client, id: String) -> Result<Proposal, ApiError> {
     let status: TransactionStatus =
         client.get(&format!("/v1/transactions/{}", escape(&id))).await.map_err(refused)?;
     let partitions = count(status.partitions.len() as u64 + status.partitions_more, "partition");
-    let effect = match status.open_ms {
-        Some(open_ms) => format!(
-            "aborts a transaction that is open for {} s: its records in {partitions} are lost to \
+    let preview = match status.open_ms {
+        Some(open_ms) => Preview::new(
+            Danger::Severe,
+            format!(
+                "aborts a transaction that is open for {} s: its records in {partitions} are lost to \
              read_committed consumers",
-            open_ms / 1_000
+                open_ms / 1_000
+            ),
         ),
-        None => "it has no open transaction".to_owned(),
+        None => Preview::empty(Danger::Severe).effect("it has no open transaction"),
     };
     let work = status.started_ms.map(|started_ms| Work::Abort { id: id.clone(), started_ms });
     let command = format!("walrusctl txn abort {}", in_shell(&id));
-    Ok(Proposal { effects: vec![effect], ..proposal("abort", id, command, work) })
+    Ok(proposal("abort", id, preview, command, work))
 }
 
 async fn propose_write(client: &Client, record: NewRecord) -> Result<Proposal, ApiError> {
@@ -119,11 +122,9 @@ async fn propose_write(client: &Client, record: NewRecord) -> Result<Proposal, A
         Some(key) => format!("the key {key}"),
         None => "no key".to_owned(),
     };
-    Ok(Proposal {
-        danger: Danger::Moderate,
-        effects: vec![format!("writes a record to {to}, with {with_key} and the value {value}")],
-        ..proposal("produce", topic.clone(), command, Some(Work::Write(record)))
-    })
+    let change = format!("writes a record to {to}, with {with_key} and the value {value}");
+    let preview = Preview::new(Danger::Moderate, change);
+    Ok(proposal("produce", topic.clone(), preview, command, Some(Work::Write(record))))
 }
 
 /// Without `only`, the reset applies wherever the group has offsets.
@@ -172,13 +173,12 @@ async fn propose_reset(
             }
         }
     }
-    let mut effects = Vec::new();
+    let mut preview = Preview::empty(Danger::Severe).warning(plan.summary());
     for Move { topic, partition, then, .. } in &plan.items {
-        effects.push(format!("{topic}/{partition} continues at offset {then}"));
+        preview.changes.push(format!("{topic}/{partition} continues at offset {then}"));
     }
-    let warnings = vec![plan.summary()];
     let work = (!plan.items.is_empty()).then_some(Work::Reset(plan));
-    Ok(Proposal { effects, warnings, ..proposal("reset", group, command, work) })
+    Ok(proposal("reset", group, preview, command, work))
 }
 
 pub(super) async fn carry_out(client: &Client, work: Work) -> Result<String, ApiError> {
@@ -201,6 +201,7 @@ pub(super) async fn carry_out(client: &Client, work: Work) -> Result<String, Api
                 .send::<TransactionStatus>(&path, &AbortRequest { started_ms })
                 .await
                 .map_err(refused)?;
+            note(client, format!("abort the transaction of {id}")).await;
             Ok(format!("the transaction of {id} is aborted"))
         }
         Work::Write(record) => write(&connect(client).await?, &record).await.map_err(failed),

@@ -79,7 +79,7 @@ impl Simulated {
             id,
             subject: wanted.subject(),
             danger: wanted.danger(),
-            command: format!("{} --plan {id}", wanted.command()),
+            command: wanted.command_for(id),
             wanted: wanted.clone(),
             made_by: node_id(self.controller),
             metadata_version: self.version,
@@ -302,13 +302,6 @@ impl Simulated {
             Wanted::Undrain { node } | Wanted::TransferRaft { to: node } => {
                 self.known(*node).map(|()| Vec::new())
             }
-            Wanted::UnsafeSeal { .. }
-            | Wanted::UnsafeSealWithout { .. }
-            | Wanted::GiveUpSegments { .. }
-            | Wanted::DrainLeaders { .. }
-            | Wanted::Relieve { .. }
-            | Wanted::MoveLeader { .. }
-            | Wanted::SetVoters { .. } => Ok(Vec::new()),
             Wanted::Rollover { which, .. } => Ok(match which {
                 Which::All => (0..self.logs.len()).collect(),
                 Which::LedBy(node) => led_by(*node).collect(),
@@ -323,6 +316,8 @@ impl Simulated {
                     logs.filter(|(_, log)| named(log)).map(|(at, _)| at).collect()
                 }
             }),
+            // The plan of any other kind says that it needs a cluster.
+            _ => Ok(Vec::new()),
         }
     }
 
