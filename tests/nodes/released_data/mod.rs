@@ -182,6 +182,23 @@ fn two_disks_of_version_0_3_open_whole() -> Result<()> {
 
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
+fn before_the_upgrade_is_finished_a_disk_is_drained_without_an_operation() -> Result<()> {
+    let data = Data::unpack(V0_3, "disks")?;
+    let second = data.path().join("disk2");
+    let settings = NodeSettings::with(&format!("storage: {{ more-data-dirs: [{second:?}] }}"));
+    let cluster = data.start(settings)?;
+    let path = second.to_string_lossy();
+    let drain = ["disk", "drain", "1", &*path, "--yes", "--wait", "--reason", "old"];
+    let drained = cluster.node(1).ctl(&drain)?;
+    ensure!(drained.status == 0 && drained.out.contains("is drained"), "{drained:?}");
+    ensure!(drained.err.contains("the reason is not in the journal"), "{drained:?}");
+    ensure!(!prints(&cluster, "op list --all")?.contains("drain_disk"));
+    contents::compare(&cluster, &data.description)?;
+    Ok(())
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn schemas_queues_settings_and_mirrors_of_version_0_3_open_whole() -> Result<()> {
     in_own_network(|| {
         let data = Data::unpack(V0_3, "level3")?;

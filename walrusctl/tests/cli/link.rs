@@ -70,7 +70,11 @@ fn a_topic_moves_with_its_offsets_configs_and_groups_and_a_late_write_is_found()
     expect(b, "link verify l", 0, "equal")?;
     until_said(b, "group get g -o json", "\"committed\": 1")?;
     assert_eq!(say(b, "diff -f -", &done(b, "export")?)?.status, 0);
-    done(b, PROMOTE)?;
+    done(b, &format!("{PROMOTE} --dry-run"))?;
+    ensure!(!done(b, "op list --all")?.contains("promote"), "a wait or a dry run has left a trace");
+    let promoted = say(b, &format!("{PROMOTE} --reason moving -o json"), "")?.json()?;
+    assert_eq!((&promoted["kind"], &promoted["is_done"]), (&"LinkPlan".into(), &true.into()));
+    expect(b, &format!("op get {}", promoted["operation"]), 0, "moving")?;
     write(b, "c\n")?;
     assert_eq!(read(b, "t")?, "0a 1b 4c");
     producer.client = RawProducer::init(b.client_address(), "other", "t", true, 600_000)?.client;

@@ -2,6 +2,7 @@
 
 mod api;
 mod bucket;
+mod changes;
 mod client;
 mod cluster;
 mod completions;
