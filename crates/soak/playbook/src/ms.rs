@@ -4,52 +4,59 @@ use std::time::Duration;
 
 use serde::{Deserialize as _, Deserializer, Serialize as _, Serializer};
 
-fn of(duration: Duration) -> u64 {
+fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
-pub(crate) fn serialize<S: Serializer>(given: &Duration, to: S) -> Result<S::Ok, S::Error> {
-    of(*given).serialize(to)
+pub(crate) fn serialize<S: Serializer>(
+    duration: &Duration,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    millis(*duration).serialize(serializer)
 }
 
-pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Duration, D::Error> {
-    u64::deserialize(from).map(Duration::from_millis)
+pub(crate) fn deserialize<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Duration, D::Error> {
+    u64::deserialize(deserializer).map(Duration::from_millis)
 }
 
-pub(crate) mod maybe {
-    use super::{Deserializer, Duration, Serializer, of};
+/// For a duration that may be absent.
+pub(crate) mod optional {
+    use super::{Deserializer, Duration, Serializer, millis};
     use serde::{Deserialize as _, Serialize as _};
 
-    #[expect(clippy::ref_option, reason = "serde calls it so")]
+    #[expect(clippy::ref_option, reason = "serde passes a reference to the field")]
     pub(crate) fn serialize<S: Serializer>(
-        given: &Option<Duration>,
-        to: S,
+        duration: &Option<Duration>,
+        serializer: S,
     ) -> Result<S::Ok, S::Error> {
-        given.map(of).serialize(to)
+        duration.map(millis).serialize(serializer)
     }
 
     pub(crate) fn deserialize<'de, D: Deserializer<'de>>(
-        from: D,
+        deserializer: D,
     ) -> Result<Option<Duration>, D::Error> {
-        Ok(Option::<u64>::deserialize(from)?.map(Duration::from_millis))
+        Ok(Option::<u64>::deserialize(deserializer)?.map(Duration::from_millis))
     }
 }
 
-pub(crate) mod two {
-    use super::{Deserializer, Duration, Serializer, of};
+/// For the least and the greatest duration of a range.
+pub(crate) mod range {
+    use super::{Deserializer, Duration, Serializer, millis};
     use serde::{Deserialize as _, Serialize as _};
 
     pub(crate) fn serialize<S: Serializer>(
-        given: &(Duration, Duration),
-        to: S,
+        (least, most): &(Duration, Duration),
+        serializer: S,
     ) -> Result<S::Ok, S::Error> {
-        (of(given.0), of(given.1)).serialize(to)
+        (millis(*least), millis(*most)).serialize(serializer)
     }
 
     pub(crate) fn deserialize<'de, D: Deserializer<'de>>(
-        from: D,
+        deserializer: D,
     ) -> Result<(Duration, Duration), D::Error> {
-        let (least, most) = <(u64, u64)>::deserialize(from)?;
+        let (least, most) = <(u64, u64)>::deserialize(deserializer)?;
         Ok((Duration::from_millis(least), Duration::from_millis(most)))
     }
 }

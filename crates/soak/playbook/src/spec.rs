@@ -288,15 +288,15 @@ pub struct Consume {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub queue: Option<String>,
     /// How often a member of the group is replaced.
-    #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::maybe")]
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::optional")]
     pub churn: Option<Duration>,
     /// Additional settings of librdkafka.
     pub client_config: BTreeMap<String, String>,
     /// A consumer without a group takes a record only when it has this age.
-    #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::maybe")]
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::optional")]
     pub lag: Option<Duration>,
     /// How often a consumer without a group starts again at the log start offset.
-    #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::maybe")]
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::optional")]
     pub reread: Option<Duration>,
     /// Consume-transform-produce.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -405,7 +405,7 @@ pub struct Step {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Random {
     /// Shortest and longest time without a fault before each of them.
-    #[serde(with = "ms::two")]
+    #[serde(with = "ms::range")]
     pub quiet: (Duration, Duration),
     /// The possible faults, each with the same probability.
     pub any_of: Vec<Action>,
@@ -420,7 +420,7 @@ pub struct Action {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on: Option<Who>,
     /// It is undone after this time. Actions without it end by themselves.
-    #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::maybe")]
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::optional")]
     pub lasts: Option<Duration>,
 }
 
@@ -567,16 +567,16 @@ pub enum Direction {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Expect {
     /// The longest time without an acknowledgement in a partition with producers.
-    #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::maybe")]
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::optional")]
     pub longest_pause: Option<Duration>,
     /// 99th percentile of the time until a record is acknowledged, faults included.
-    #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::maybe")]
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::optional")]
     pub p99: Option<Duration>,
     /// Sends per million that failed or have an unknown outcome.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub errors_per_million: Option<u64>,
     /// Time from the end of a fault until the cluster is healthy.
-    #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::maybe")]
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::optional")]
     pub recovery: Option<Duration>,
     /// Bytes that nodes copy to restore missing replicas.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -585,7 +585,7 @@ pub struct Expect {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub records: Option<u64>,
     /// How long a phase waits for [`Until::Progress`]. Default: [`PROGRESS_MAX`].
-    #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::maybe")]
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::optional")]
     pub progress: Option<Duration>,
 }
 

@@ -172,7 +172,7 @@ impl Cluster {
         partition: i32,
     ) -> Result<walrus_kafka_client::Partition, Error> {
         let found = self.kafka.topic(topic).await?;
-        let found = found.partitions.into_iter().find(|one| one.index == partition);
+        let found = found.partitions.into_iter().find(|listed| listed.index == partition);
         found.ok_or_else(|| {
             Error::failed(
                 format_args!("cannot find {topic}/{partition}"),
@@ -212,8 +212,11 @@ impl Cluster {
     async fn findings(&self) -> Result<Vec<((String, String), String)>, Error> {
         if let Some(admin) = &self.admin {
             let health = admin.health().await?;
-            let found = health.findings.into_iter().filter(|one| one.severity > Severity::Note);
-            return Ok(found.map(|one| ((one.code, one.subject), one.message)).collect());
+            let found =
+                health.findings.into_iter().filter(|finding| finding.severity > Severity::Note);
+            return Ok(found
+                .map(|finding| ((finding.code, finding.subject), finding.message))
+                .collect());
         }
         let mut found = Vec::new();
         for topic in self.kafka.topics().await? {

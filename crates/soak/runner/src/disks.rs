@@ -138,7 +138,10 @@ impl Disk<'_> {
         loop {
             let list = self.admin.get::<DiskList>(ROUTE).await;
             let own = list.map(|list| {
-                list.items.into_iter().flat_map(|one| one.disks).find(|one| one.path == self.path)
+                list.items
+                    .into_iter()
+                    .flat_map(|node| node.disks)
+                    .find(|disk| disk.path == self.path)
             });
             match own {
                 Ok(Some(disk)) if is_there(&disk) => return Ok(disk),

@@ -14,14 +14,16 @@ use crate::{
     local::{Node, Place, Setup},
 };
 
+/// The longest wait for a new link to create its mirror.
 const CREATED_MAX: Duration = Duration::from_secs(60);
 
-/// The mirror of the playbook, whose writes are forwarded to the source.
+/// Creates the mirror of the playbook, whose writes are forwarded to the source.
 pub(crate) async fn create(cluster: &Cluster, topic: NewTopic) -> Result<(), Error> {
     let place = cluster.place.as_ref().ok_or_else(|| failed(&topic, "the cluster is not local"))?;
     let mut place = place.lock().await;
     let source = start_source(&mut place, "source").await?;
-    link(cluster, "playbook", place.source.insert(source), &topic).await
+    let source = place.source.insert(source);
+    link(cluster, "playbook", source, &topic).await
 }
 
 /// Starts a cluster of one node.
@@ -49,9 +51,9 @@ pub(crate) async fn link(
     topic: &NewTopic,
 ) -> Result<(), Error> {
     let address = source.setup.addresses.client.to_string();
-    let source =
+    let client =
         Client::of_source(&address, None, Limits::default()).map_err(|why| failed(topic, why))?;
-    source.create_topic(&NewTopic { replication_factor: Some(1), ..topic.clone() }, false).await?;
+    client.create_topic(&NewTopic { replication_factor: Some(1), ..topic.clone() }, false).await?;
     let settings = [("source", &*address), ("topics", &topic.name), ("forward", "true")];
     let action = LinkAction::Create {
         settings: settings.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),

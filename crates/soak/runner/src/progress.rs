@@ -24,9 +24,10 @@ impl<'p> Wait<'p> {
     /// Begins at `since`. In the last phase consumers with a lag have to reach that time too.
     pub fn new(playbook: &'p Playbook, phase: &Phase, since: u64) -> Self {
         let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-        let running = || playbook.workloads.iter().filter(|one| one.runs_in(&phase.name));
-        let is_written =
-            |topic: &str| running().any(|one| one.does.writes().is_some_and(|(to, _)| to == topic));
+        let running = || playbook.workloads.iter().filter(|workload| workload.runs_in(&phase.name));
+        let is_written = |topic: &str| {
+            running().any(|workload| workload.does.writes().is_some_and(|(to, _)| to == topic))
+        };
         let lag = |workload: &'p Workload| match &workload.does {
             Does::Produce(_) => Some((workload, 0)),
             Does::Consume(load) if is_written(&load.topic) => {

@@ -1,4 +1,4 @@
-//! Runs the rounds of a playbook, each as a run of its own in a subfolder. The run log of the whole
+//! Runs the rounds of a playbook, each as a run of its own in a subdirectory. The run log of the whole
 //! has the entries of all of them.
 
 use std::{collections::BTreeMap, fs, path::Path, time::Duration};
@@ -30,17 +30,18 @@ pub(crate) async fn run(
 ) -> Result<Done, Error> {
     let report = folder(&options.report)?;
     write_json(&report.join(walrus_report::PLAYBOOK), &options.playbook)?;
-    let mut whole = Whole::new(options, Log::create(&report.join(walrus_report::RUN_LOG))?);
+    let mut combined =
+        CombinedLog::new(options, Log::create(&report.join(walrus_report::RUN_LOG))?);
     let rounds = &mut rounds.clone();
     for note in programs::fit(rounds) {
         options.view.note(&note);
-        whole.log.note(note);
+        combined.log.note(note);
     }
     let mut proof = Proof::new(rounds);
     let mut how = How::Finished;
     let mut draws = Draws::new(rounds, options.seed);
     while let Some(round) = draws.next() {
-        let would_end_at = whole.log.began().elapsed() + round.lasts();
+        let would_end_at = combined.log.began().elapsed() + round.lasts();
         if round.number > 1 && would_end_at > time_allowed(rounds, &proof) {
             break;
         }
@@ -56,11 +57,11 @@ pub(crate) async fn run(
             }
         };
         let log: Vec<RunEntry> = judge::entries(&done.report)?.collect();
-        options.view.note(&result(round.number, &done, &text));
+        options.view.note(&result_text(round.number, &done, &text));
         let folder = done.report.display().to_string();
         let reached = proof.add(&round, &done.verdict, &log, (folder, text));
         draws.learn(&round, &reached);
-        whole.add(round.number, log);
+        combined.add(round.number, log);
         // A run that is killed later still has a verdict for its report.
         write_json(&report.join(walrus_report::VERDICT), &proof.verdict(None))?;
         if done.was_stopped || *stop.borrow() {
@@ -70,13 +71,13 @@ pub(crate) async fn run(
     }
     let verdict = proof.verdict(Some(&how));
     let was_stopped = how == How::Stopped;
-    whole.log.write(&RunEntry::Over { t: whole.log.now(), how });
+    combined.log.write(&RunEntry::Over { t: combined.log.now(), how });
     write_json(&report.join(walrus_report::VERDICT), &verdict)?;
     let page = judge::report(&report)?.text;
     Ok(Done { verdict, page, was_stopped, report })
 }
 
-/// How long the whole run may take. It gets more time while pairs are missing.
+/// How long the whole run may take. It gets more time while pairs of features are untested.
 fn time_allowed(rounds: &Rounds, proof: &Proof) -> Duration {
     if proof.needs_more() { rounds.limit.max(rounds.lasts) } else { rounds.lasts }
 }
@@ -98,13 +99,18 @@ async fn run_round(
         let what = format!("the features of round {} do not fit together", round.number);
         Error::new(Kind::Usage, what, mistakes).next("keep them apart with `not-with`")
     })?;
-    let options =
-        Options { playbook, seed: round.seed, again: again(&report), report, ..whole.clone() };
+    let options = Options {
+        playbook,
+        seed: round.seed,
+        again: repeat_command(&report),
+        report,
+        ..whole.clone()
+    };
     // A round that fails stops only itself.
     let own = watch::Sender::new(false);
     let mut stopped = stop.subscribe();
     let forward = async {
-        // Cannot fail: the caller has the sender.
+        // The wait cannot fail, because the caller has the sender.
         drop(stopped.wait_for(|stop| *stop).await);
         own.send_replace(true);
         std::future::pending().await
@@ -115,29 +121,35 @@ async fn run_round(
     }
 }
 
-fn again(folder: &Path) -> String {
+/// The command that repeats the round in this directory.
+fn repeat_command(folder: &Path) -> String {
     format!("walrusctl playbook run {}", folder.join(PLAYBOOK).display())
 }
 
 /// The verdict on a round, and its playbook if it has failed.
-fn result(number: u32, Done { verdict, report, .. }: &Done, playbook: &str) -> String {
+fn result_text(number: u32, done: &Done, playbook: &str) -> String {
+    let Done { verdict, report, .. } = done;
     let findings: String =
         verdict.findings.iter().map(|finding| format!("\n  {}", finding.what)).collect();
     match verdict.outcome {
         Outcome::Pass => format!("round {number} has passed"),
         Outcome::NotProven => format!("round {number} is not proven:{findings}"),
         Outcome::Fail => {
-            format!("round {number} has failed:{findings}\n\n# {}\n{playbook}", again(report))
+            format!(
+                "round {number} has failed:{findings}\n\n# {}\n{playbook}",
+                repeat_command(report)
+            )
         }
     }
 }
 
 /// The run log of all rounds.
 #[derive(Debug)]
-struct Whole {
+struct CombinedLog {
     log: Log,
     /// The line that describes the run, which is written when the versions of the nodes are known.
     begun: Option<Begun>,
+    /// When the whole run began.
     at_ms: i64,
     /// The numbers of actions that earlier rounds have used.
     actions: u32,
@@ -145,7 +157,7 @@ struct Whole {
     counts: BTreeMap<String, u64>,
 }
 
-impl Whole {
+impl CombinedLog {
     fn new(options: &Options, log: Log) -> Self {
         let at_ms = now_ms();
         let begun = Begun {
@@ -160,6 +172,8 @@ impl Whole {
         Self { log, begun: Some(begun), at_ms, actions: 0, counts: BTreeMap::new() }
     }
 
+    /// Appends the entries of a round. Their times, action numbers and counts continue those of the
+    /// earlier rounds.
     fn add(&mut self, number: u32, entries: Vec<RunEntry>) {
         let mut later_ms = 0;
         let actions = self.actions;

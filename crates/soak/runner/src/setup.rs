@@ -46,7 +46,8 @@ pub async fn cluster(
     match &playbook.cluster {
         Target::Local(local) => {
             let ports = ports.map_or_else(Ports::usual, Ports::within);
-            let uses = |who| needs::actions(playbook).any(|one| needs::injector(&one.fault) == who);
+            let uses =
+                |who| needs::actions(playbook).any(|action| needs::injector(&action.fault) == who);
             let needs = Needs { network: uses(Injector::Network), hooks: uses(Injector::Hooks) };
             start(local, folder, ports, needs).await
         }

@@ -81,7 +81,8 @@ impl State {
             RunEntry::Took { t, id, proof } => {
                 // An action of several steps has a proof for each.
                 let fault = self.faults.get_mut(id);
-                let took_before = fault.is_some_and(|one| std::mem::replace(&mut one.took, true));
+                let took_before =
+                    fault.is_some_and(|fault| std::mem::replace(&mut fault.took, true));
                 self.took += u32::from(!took_before);
                 self.add_line(*t, proof.clone());
             }

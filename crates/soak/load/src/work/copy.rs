@@ -21,16 +21,16 @@ const VALUE_BYTES: u32 = 32;
 /// The producer of a member.
 pub(super) struct Copier {
     work: Arc<Work>,
-    from: String,
-    /// The topic and the number of its partitions.
-    to: (String, i32),
+    source_topic: String,
+    target_topic: String,
+    target_partitions: i32,
     transactor: Transactor,
     writer: Writer,
-    filling: Payloads,
+    payloads: Payloads,
 }
 
 impl Copier {
-    /// `None`: the workload ends.
+    /// Starts the producer of member `number`. Returns `None` if the workload ends first.
     pub(super) fn start(
         work: &Arc<Work>,
         consume: &Consume,
@@ -47,11 +47,12 @@ impl Copier {
         let Some(writer) = transactor.writer((&copy.topic, partitions))? else { return Ok(None) };
         Ok(Some(Self {
             work: Arc::clone(work),
-            from: consume.topic.clone(),
-            to: (copy.topic.clone(), partitions),
+            source_topic: consume.topic.clone(),
+            target_topic: copy.topic.clone(),
+            target_partitions: partitions,
             transactor,
             writer,
-            filling: Payloads::new(usize::try_from(VALUE_BYTES)?, 1),
+            payloads: Payloads::new(usize::try_from(VALUE_BYTES)?, 1),
         }))
     }
 
@@ -64,25 +65,35 @@ impl Copier {
         group: &ConsumerGroupMetadata,
     ) -> Result<bool> {
         let mut ended = Ended::Dead;
-        let next: BTreeMap<i32, i64> = records.iter().map(|(p, offset)| (*p, offset + 1)).collect();
+        let next_offsets: BTreeMap<i32, i64> =
+            records.iter().map(|(partition, offset)| (*partition, offset + 1)).collect();
         if let Some(transaction) = self.writer.begin() {
-            for &(from, offset) in records {
-                reader.consumed(from, offset, transaction);
-                let planned =
-                    Planned::plain(from % self.to.1, self.work.clock.now_us(), VALUE_BYTES);
-                self.writer.send_or_wait(&planned, &mut self.filling)?;
+            for &(partition, offset) in records {
+                reader.consumed(partition, offset, transaction);
+                let target = partition % self.target_partitions;
+                let planned = Planned::plain(target, self.work.clock.now_us(), VALUE_BYTES);
+                self.writer.send_or_wait(&planned, &mut self.payloads)?;
             }
             let mut offsets = TopicPartitionList::new();
-            for (partition, next) in &next {
-                offsets.add_partition_offset(&self.from, *partition, Offset::Offset(*next))?;
+            for (partition, next) in &next_offsets {
+                offsets.add_partition_offset(
+                    &self.source_topic,
+                    *partition,
+                    Offset::Offset(*next),
+                )?;
             }
             ended = self.transactor.end(&mut self.writer, Some((&offsets, group)));
         }
         match ended {
-            Ended::Committed => next.into_iter().for_each(|(p, next)| reader.committed(p, next)),
+            Ended::Committed => {
+                for (partition, next) in next_offsets {
+                    reader.committed(partition, next);
+                }
+            }
             Ended::Aborted => {}
             Ended::Dead => {
-                if let Some(writer) = self.transactor.writer((&self.to.0, self.to.1))? {
+                let target = (self.target_topic.as_str(), self.target_partitions);
+                if let Some(writer) = self.transactor.writer(target)? {
                     self.writer = writer;
                 }
             }

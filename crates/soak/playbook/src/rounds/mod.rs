@@ -75,7 +75,7 @@ pub struct Feature {
     /// Features, settings and events that it cannot be combined with.
     pub not_with: Vec<String>,
     /// The producers rest for this time before each event, and until the event is over.
-    #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::maybe")]
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::optional")]
     pub quiet: Option<Duration>,
 }
 

@@ -155,8 +155,9 @@ pub(super) async fn finish_upgrade(act: &Act<'_>) -> Result<(), Error> {
 pub(super) async fn transfer_controller(act: &mut Act<'_>) -> Result<(), Error> {
     let cluster = &act.run.cluster;
     let status: RaftStatus = cluster.admin()?.get("/v1/raft").await?;
-    let voters = status.members.iter().filter(|one| one.votes && Some(one.node) != status.leader);
-    let voters: Vec<NodeId> = voters.map(|one| one.node).collect();
+    let voters =
+        status.members.iter().filter(|member| member.votes && Some(member.node) != status.leader);
+    let voters: Vec<NodeId> = voters.map(|voter| voter.node).collect();
     let to = choose(&voters, 1, act.seed).into_iter().next();
     let to = to.ok_or_else(|| {
         Error::failed("cannot move the controller", "the metadata quorum has no other voter")
@@ -201,7 +202,7 @@ pub(super) async fn move_leaders(act: &mut Act<'_>, topic: &str) -> Result<(), E
 }
 
 fn leaders(topic: &Topic) -> BTreeMap<i32, Option<i32>> {
-    topic.partitions.iter().map(|one| (one.index, one.leader)).collect()
+    topic.partitions.iter().map(|partition| (partition.index, partition.leader)).collect()
 }
 
 /// Lowers the retention of a topic until the action ends.
@@ -276,6 +277,6 @@ fn remember(act: &Act<'_>, undo: Undo) -> Result<Option<u32>, Error> {
 
 async fn starts(cluster: &Cluster, topic: &str) -> Result<BTreeMap<i32, i64>, Error> {
     let partitions = cluster.kafka.topic(topic).await?.partitions;
-    let partitions: Vec<i32> = partitions.iter().map(|one| one.index).collect();
+    let partitions: Vec<i32> = partitions.iter().map(|partition| partition.index).collect();
     Ok(cluster.kafka.offsets(topic, &partitions, At::Beginning).await?)
 }

@@ -104,7 +104,7 @@ impl Net {
 
     /// Ends a fault.
     pub fn end(&self, active: &Arc<Active>) {
-        self.rules.send_modify(|rules| rules.retain(|one| !Arc::ptr_eq(one, active)));
+        self.rules.send_modify(|rules| rules.retain(|rule| !Arc::ptr_eq(rule, active)));
     }
 }
 
