@@ -12,19 +12,21 @@ use super::removal::Removal;
 pub(crate) struct Present(pub(super) Mutex<Option<BTreeSet<SegmentId>>>);
 
 impl Present {
+    /// Records new segments. This does nothing until the store has listed its files.
     pub(crate) fn add(&self, ids: impl IntoIterator<Item = SegmentId>) {
-        if let Some(all) = &mut *self.0.lock() {
-            all.extend(ids);
+        if let Some(segments) = &mut *self.0.lock() {
+            segments.extend(ids);
         }
     }
 
-    pub(crate) fn remove(&self, what: Removal) {
-        match (&mut *self.0.lock(), what) {
-            (None, _) => {}
-            (Some(all), Removal::Segment(id)) => {
-                all.remove(&id);
-            }
-            (Some(all), _) => all.retain(|id| !what.covers(*id)),
+    /// Forgets the segments that `removal` covers.
+    pub(crate) fn remove(&self, removal: Removal) {
+        let mut listed = self.0.lock();
+        let Some(segments) = listed.as_mut() else { return };
+        if let Removal::Segment(id) = removal {
+            segments.remove(&id);
+        } else {
+            segments.retain(|id| !removal.covers(*id));
         }
     }
 }

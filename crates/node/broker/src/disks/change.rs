@@ -70,7 +70,7 @@ impl Disks {
         let Some(at) = list.find(&path) else { return self.change_unknown(request, &path, locks) };
         let entry = &list.disks[at];
         let members = self.stores.members();
-        let member = members.iter().find(|one| one.path == path);
+        let member = members.iter().find(|member| member.path == path);
         let set = |change: &dyn Fn(&mut Entry)| {
             if *dry_run { Ok(()) } else { self.update(|list| change(&mut list.disks[at])) }
         };
@@ -101,7 +101,7 @@ impl Disks {
             (DiskChange::Drain, None) => Err(refused(format!("{name} has failed"))
                 .hint(format!("walrusctl disk remove {node} PATH"))),
             (DiskChange::Drain, Some(_))
-                if members.iter().all(|one| one.drains || one.path == path) =>
+                if members.iter().all(|member| member.drains || member.path == path) =>
             {
                 Err(refused(format!("{node} has no other disk that takes segments"))
                     .hint("add one, or drain the node"))
@@ -147,7 +147,7 @@ impl Disks {
                 }
                 Ok(takes(request))
             }
-            DiskChange::Remove if self.list().removed.iter().any(|one| one == path) => {
+            DiskChange::Remove if self.list().removed.iter().any(|removed| removed == path) => {
                 Ok(format!("{node} no longer uses {name}"))
             }
             DiskChange::Remove | DiskChange::Drain => {
@@ -196,7 +196,7 @@ impl Disks {
 
     fn forget(&self, entry: &Entry) -> Result<(), DiskError> {
         self.update(|list| {
-            list.disks.retain(|one| one.id != entry.id);
+            list.disks.retain(|listed| listed.id != entry.id);
             list.given_up.extend(entry.lost.iter().flatten());
             list.removed.push(entry.path.clone());
         })?;

@@ -170,9 +170,9 @@ async fn keep_draining(broker: &Arc<Broker>) {
 fn drain(broker: &Broker, disk: &Member) -> Option<String> {
     let goes_on = || {
         !broker.is_draining()
-            && broker.store.members().iter().any(|one| one.drains && one.path == disk.path)
+            && broker.store.members().iter().any(|member| member.drains && member.path == disk.path)
     };
-    let has_room = broker.store.to_leave().iter().any(|one| one.path == disk.path);
+    let has_room = broker.store.to_leave().iter().any(|member| member.path == disk.path);
     let mut problem = None;
     for id in disk.store.segments().into_iter().take_while(|_| goes_on()) {
         let moved = if has_room { take_away(broker, id, &goes_on) } else { Err(MoveError::NoRoom) };

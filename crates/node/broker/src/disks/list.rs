@@ -75,7 +75,7 @@ impl List {
     }
 
     pub(super) fn find(&self, path: &Path) -> Option<usize> {
-        self.disks.iter().position(|one| one.path == path)
+        self.disks.iter().position(|entry| entry.path == path)
     }
 }
 

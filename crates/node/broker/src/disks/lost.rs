@@ -17,7 +17,7 @@ use walrus_types::{ReplicaId, SegmentId, limits::CHANGES_PER_COMMAND_MAX};
 use super::{DiskError, Disks, list::List};
 
 pub(super) fn of(list: &List) -> BTreeMap<SegmentId, Loss> {
-    let failed = list.disks.iter().flat_map(|one| one.lost.iter().flatten());
+    let failed = list.disks.iter().flat_map(|entry| entry.lost.iter().flatten());
     let given_up = list.given_up.iter().map(|id| (*id, Loss::GivenUp));
     given_up.chain(failed.map(|id| (*id, Loss::Failed))).collect()
 }
@@ -36,7 +36,7 @@ impl Disks {
             .disks
             .iter_mut()
             .filter(|disk| members.iter().all(|member| member.path != disk.path));
-        let newly: Vec<_> = missing.filter(|one| one.lost.is_none()).collect();
+        let newly: Vec<_> = missing.filter(|entry| entry.lost.is_none()).collect();
         if !newly.is_empty() {
             // What was opened for this broker epoch has had no batches yet.
             let is_new = |id| matches!(link(&metadata, id), Some(Link::Open(open)) if open.leader.node == me.node && metadata.may_lead(open.leader));

@@ -108,7 +108,7 @@ impl Disks {
         let mut all = self.states();
         let members = self.stores.members();
         for disk in &mut all {
-            let member = members.iter().find(|one| one.path == Path::new(&disk.path));
+            let member = members.iter().find(|member| member.path == Path::new(&disk.path));
             if let Some(space) = member.and_then(disk::space_of) {
                 (disk.total_bytes, disk.free_bytes) =
                     (Some(space.total_bytes), Some(space.free_bytes));
@@ -122,7 +122,7 @@ impl Disks {
         let members = self.stores.members();
         let known = self.known.lock();
         let listed = known.list.disks.iter().map(|entry| {
-            let member = members.iter().find(|one| one.path == entry.path);
+            let member = members.iter().find(|member| member.path == entry.path);
             NodeDisk {
                 number: Some(entry.number),
                 wal: entry.wal.as_ref().map(|wal| wal.display().to_string()),

@@ -1,6 +1,7 @@
 //! Opens and closes the disks of a node. All of this blocks on the disks.
 
 use std::{
+    collections::BTreeSet,
     fs::{self, File},
     io,
     path::{Path, PathBuf},
@@ -31,7 +32,7 @@ use crate::{
     disk::DISK_FAULTS,
 };
 
-/// A further disk that is not closed this long after the first one has failed.
+/// A further disk counts as failed if it is still open this long after the first disk has closed.
 const CLOSE_MAX: Duration = Duration::from_secs(30);
 /// The least shares of a disk in `storage.hot-tail-bytes` and `storage.open-files-max`.
 const TAIL_BYTES_MIN: u64 = 16 << 20;
@@ -65,22 +66,21 @@ impl Disks {
         let mut list = saved.clone();
         list.removed.retain(|path| named.contains(path));
         for path in &named {
-            // A disk that is mounted elsewhere now.
+            // A disk that is found here, and not at its listed path, has a new mount point.
             let id = id_in(&folder_of(path, config.node.id)).ok().flatten();
-            let moved = list
-                .disks
-                .iter_mut()
-                .find(|one| Some(one.id) == id && one.check(&dir, config.node.id).is_err());
+            let is_missing = |entry: &Entry| entry.check(&dir, config.node.id).is_err();
+            let moved =
+                list.disks.iter_mut().find(|entry| Some(entry.id) == id && is_missing(entry));
             if let Some(moved) = moved {
                 moved.path.clone_from(path);
             }
         }
         let is_new = |path: &PathBuf| list.find(path).is_none() && !list.removed.contains(path);
-        let new: std::collections::BTreeSet<_> = named.into_iter().filter(is_new).collect();
+        let new: BTreeSet<_> = named.into_iter().filter(is_new).collect();
         let settings = share(store_settings(&config.storage), list.disks.len() + new.len());
         let site = Site { config, dir, settings, is_allowed };
         let (first, further) = thread::scope(|threads| {
-            let further = list.disks[1..].iter().map(|one| threads.spawn(|| site.reopen(one)));
+            let further = list.disks[1..].iter().map(|entry| threads.spawn(|| site.reopen(entry)));
             let further: Vec<_> = further.collect();
             let first = site.reopen(&list.disks[0]);
             let joined = further.into_iter().map(|thread| {
@@ -113,6 +113,7 @@ impl Disks {
         Ok(disks)
     }
 
+    /// Logs why a disk could not be opened, and keeps the reason for its status.
     fn note(&self, path: &Path, opened: Result<(), DiskError>) {
         if let Err(why) = opened {
             error!(disk = %path.display(), %why, "the node goes on without a disk; see walrusctl disk list");
@@ -123,7 +124,8 @@ impl Disks {
     /// Makes an empty folder a disk.
     pub(super) fn create(&self, path: &Path, locks: &mut Locks) -> Result<(), DiskError> {
         let list = self.list();
-        let number = (1..DISKS_MAX).find(|free| list.disks.iter().all(|one| one.number != *free));
+        let is_free = |number: &usize| list.disks.iter().all(|entry| entry.number != *number);
+        let number = (1..DISKS_MAX).find(is_free);
         let number =
             number.ok_or_else(|| DiskError(format!("a node has {DISKS_MAX} disks at most")))?;
         let mut entry = Entry::new(number, Uuid::new_v4(), path.into());
@@ -153,8 +155,11 @@ impl Disks {
         let Opened { entry, store, lock, old_wal, .. } = opened;
         self.update(|list| {
             list.removed.retain(|path| *path != entry.path);
-            let own = list.disks.iter_mut().filter(|one| one.id == entry.id);
-            own.for_each(|one| *one = Entry { lost: None, ..entry.clone() });
+            for listed in &mut list.disks {
+                if listed.id == entry.id {
+                    *listed = Entry { lost: None, ..entry.clone() };
+                }
+            }
         })?;
         if let Some(old) = old_wal {
             delete(&old);
@@ -178,7 +183,7 @@ impl Disks {
             let (sender, receiver) = mpsc::channel();
             let lock = locks.remove(&path);
             let failed = store.failed();
-            // It keeps the lock for as long as the disk hangs.
+            // The thread keeps the lock for as long as the disk hangs.
             thread::spawn(move || {
                 let closed = store.close();
                 drop(lock);
@@ -190,13 +195,16 @@ impl Disks {
         self.stores.first().close().map_err(|why| DiskError(why.to_string()))?;
         let until = Instant::now() + CLOSE_MAX;
         for (path, failed, receiver) in closing {
-            let wait = || receiver.recv_timeout(until.saturating_duration_since(Instant::now()));
-            let why = match failed.map_or_else(wait, |why| Ok(Err(why))) {
+            let closed = match failed {
+                Some(why) => Ok(Err(why)),
+                None => receiver.recv_timeout(until.saturating_duration_since(Instant::now())),
+            };
+            let why = match closed {
                 Ok(Ok(())) => continue,
                 Ok(Err(why)) => why.to_string(),
                 Err(_late) => format!("it has not finished its writes within {CLOSE_MAX:?}"),
             };
-            // What follows says to restart the process, which does not help here.
+            // The rest of the message advises a restart of the process, which does not help here.
             let why = why.split("; ").next().map(str::to_owned);
             self.update(|list| {
                 if let Some(at) = list.find(&path) {
@@ -209,10 +217,12 @@ impl Disks {
 }
 
 impl Site {
+    /// The directory of the segments of a disk, and that of its write-ahead log.
     pub(super) fn folders(&self, entry: &Entry) -> (PathBuf, PathBuf) {
         entry.folders(&self.dir, self.config.node.id)
     }
 
+    /// Where `storage.wal-dir` puts the log of a disk. `None` means on the disk itself.
     fn wanted_wal(&self, entry: &Entry) -> Option<PathBuf> {
         if !self.is_allowed {
             return None;
@@ -233,13 +243,12 @@ impl Site {
 
     /// Opens a disk of the list. If its log belongs elsewhere now, the old one is emptied first.
     fn reopen(&self, entry: &Entry) -> Result<Opened, DiskError> {
-        entry
-            .failed
-            .clone()
-            .map_or_else(|| entry.check(&self.dir, self.config.node.id), Err)
-            .map_err(DiskError)?;
+        if let Some(why) = &entry.failed {
+            return Err(DiskError(why.clone()));
+        }
+        entry.check(&self.dir, self.config.node.id).map_err(DiskError)?;
         let (own, old) = self.folders(entry);
-        let lock = (entry.number > 0).then(|| data_dir::hold(&own)).transpose()?;
+        let lock = if entry.number > 0 { Some(data_dir::hold(&own)?) } else { None };
         let (store, backend) = self.open(entry)?;
         let entry = Entry { wal: self.wanted_wal(entry), ..entry.clone() };
         let new = self.folders(&entry).1;
@@ -253,6 +262,7 @@ impl Site {
         Ok(Opened { entry, store, backend, lock, old_wal: Some(old) })
     }
 
+    /// Opens the store of a disk. Also returns the name of its I/O backend.
     fn open(&self, entry: &Entry) -> Result<(Store, &'static str), DiskError> {
         let (own, wal) = self.folders(entry);
         let opened =
@@ -271,9 +281,12 @@ fn is_same(one: &Path, other: &Path) -> bool {
     one == other || inode_of(one).is_some_and(|inode| Some(inode) == inode_of(other))
 }
 
-fn remove_dir(folder: &Path) -> io::Result<()> {
-    fs::remove_dir_all(folder)
-        .or_else(|why| if why.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(why) })
+/// Removes a directory with its contents, if it exists.
+fn remove_dir(dir: &Path) -> io::Result<()> {
+    match fs::remove_dir_all(dir) {
+        Err(why) if why.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed,
+    }
 }
 
 /// Deletes a folder that the list does not name any more.
