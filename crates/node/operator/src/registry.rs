@@ -10,11 +10,20 @@ use walrus_registry::{Code, Error, Outcome, Registry, Request, Rights};
 
 use crate::Operator;
 
-/// Requests that are parsed at once.
+/// Limits how many requests are parsed at once.
 static DECISIONS: Semaphore = Semaphore::const_new(2);
+/// The longest time that a request may take.
 const REQUEST_MAX: Duration = Duration::from_secs(20);
 
+/// The permissions of a client, in a form that can move to another thread.
 pub type SharedRights = Arc<dyn Rights + Send + Sync>;
+
+/// What the registry has decided about a request.
+struct Decision {
+    outcome: Outcome,
+    /// The revision of the schemas that the outcome is based on.
+    revision: u64,
+}
 
 /// Answers a request, and returns the body of the response.
 pub async fn respond(
@@ -25,7 +34,7 @@ pub async fn respond(
     let request = Arc::new(request);
     // A schema that this node knows by its id needs no round trip to the metadata quorum.
     if request.is_by_id()
-        && let Ok((Outcome::Json(known), _)) =
+        && let Ok(Decision { outcome: Outcome::Json(known), .. }) =
             decide(operator.broker.metadata(), &request, &rights).await
     {
         return Ok(known.to_string());
@@ -52,10 +61,9 @@ async fn up_to_date(
     }
     let mut may_ask_source = request.is_by_id();
     loop {
-        let (changes, response, seen) = match decide(broker.metadata(), request, rights).await {
-            Ok((Outcome::Json(json), _)) => return Ok(json.to_string()),
-            Ok((Outcome::Text(text), _)) => return Ok(text),
-            Ok((Outcome::Change(changes, response), seen)) => (changes, response, seen),
+        let decided = decide(broker.metadata(), request, rights).await;
+        let Decision { outcome, revision } = match decided {
+            Ok(decision) => decision,
             Err(why) if why.code == Code::NoSchema && may_ask_source => {
                 // The source of a link may have the schema. It is asked only once.
                 may_ask_source = false;
@@ -66,7 +74,12 @@ async fn up_to_date(
             }
             Err(why) => return Err(why),
         };
-        let command = Command::Schemas(Some(seen), changes);
+        let (changes, response) = match outcome {
+            Outcome::Json(json) => return Ok(json.to_string()),
+            Outcome::Text(text) => return Ok(text),
+            Outcome::Change(changes, response) => (changes, response),
+        };
+        let command = Command::Schemas(Some(revision), changes);
         let reply = broker.raft.propose(&command).await.map_err(not_proposed)?;
         match (reply, response) {
             (Reply::SchemasChanged(Ok(())), Some(response)) => return Ok(response.to_string()),
@@ -79,19 +92,20 @@ async fn up_to_date(
     }
 }
 
-/// Decides a request. Also returns the revision of the schemas that the decision is based on.
+/// Decides a request. One that needs parsing runs on a thread that may block.
 async fn decide(
     metadata: Arc<Metadata>,
     request: &Arc<Request>,
     rights: &SharedRights,
-) -> Result<(Outcome, u64), Error> {
+) -> Result<Decision, Error> {
     let is_quick = request.is_quick();
     let request = Arc::clone(request);
     let rights = Arc::clone(rights);
     let decide = move || {
         let registry =
             Registry { state: metadata.schemas(), rights: &*rights, frozen: &|| frozen(&metadata) };
-        Ok((registry.decide(&request)?, registry.state.revision()))
+        let outcome = registry.decide(&request)?;
+        Ok(Decision { outcome, revision: registry.state.revision() })
     };
     if is_quick {
         return decide();

@@ -1,9 +1,13 @@
 //! Moves the cluster to another bucket, or to none. Nothing is deleted in the old one.
 //!
-//! What only the old bucket has is copied before the change of the metadata, and what has left the
-//! nodes meanwhile after it. All other segments are uploaded again.
+//! The objects that only the old bucket has are copied before the metadata changes. A second pass
+//! afterwards copies those that the nodes have deleted meanwhile. The nodes upload all other
+//! segments again.
+
+use std::collections::BTreeSet;
 
 use futures::FutureExt as _;
+use tokio::sync::Semaphore;
 use walrus_admin_api::{Code, event::Severity};
 use walrus_backup::names::Object;
 use walrus_broker::{
@@ -18,16 +22,19 @@ use walrus_types::size::Size;
 
 use super::{
     check,
-    reader::{Reader, for_all},
+    reader::{Reader, for_all, touch},
     skip, status,
     tasks::{Failed, Task},
 };
 use crate::Operator;
 
+/// An object is copied in pieces of this size.
 const PIECE_BYTES: u64 = 8 << 20;
-/// Each takes up to 40 MiB.
+/// The most objects that are copied at once. Each copy takes up to 40 MiB of memory.
 const COPIES_MAX: usize = 4;
 
+/// Replaces the bucket by the one at `url`. With `discard`, the records that only the old bucket has
+/// are given up instead of copied.
 pub(super) async fn run(
     operator: &Operator,
     task: &Task,
@@ -43,7 +50,8 @@ pub(super) async fn run(
     let mut new = None;
     if let Some(url) = url {
         Bucket::create_folder(&url)?;
-        check::try_all(operator, task, new.insert(broker.bucket.open(url)?)).await?;
+        let bucket = new.insert(broker.bucket.open(url)?);
+        check::try_all(operator, task, bucket).await?;
     }
     if only_plan {
         return Ok(());
@@ -56,10 +64,10 @@ pub(super) async fn run(
     }
     if discard {
         task.step("giving up records", 0);
-        for (id, chain) in
-            metadata.partitions().filter(|(_, chain)| chain.local_start() > chain.log_start())
-        {
-            skip::delete_before(broker, id, chain.local_start()).await?;
+        for (id, chain) in metadata.partitions() {
+            if chain.local_start() > chain.log_start() {
+                skip::delete_before(broker, id, chain.local_start()).await?;
+            }
         }
     }
     copy_all(broker, task, &old, new.as_ref()).await.map_err(|why| {
@@ -85,6 +93,7 @@ pub(super) async fn run(
     })
 }
 
+/// Rejects a replacement that is not possible, and notes the consequences of any other.
 fn plan(operator: &Operator, task: &Task, url: Option<&Url>, discard: bool) -> Result<(), Failed> {
     let metadata = operator.broker.metadata();
     let status = status::of(operator);
@@ -96,7 +105,7 @@ fn plan(operator: &Operator, task: &Task, url: Option<&Url>, discard: bool) -> R
             "walrusctl cluster features",
         ));
     }
-    let only = format!(
+    let only_stored = format!(
         "{} in {}",
         Size(status.only_stored.bytes),
         walrus_admin_api::health::count(status.only_stored.segments, "segment")
@@ -115,7 +124,7 @@ fn plan(operator: &Operator, task: &Task, url: Option<&Url>, discard: bool) -> R
         );
     } else if status.only_stored.segments > 0 && !discard {
         return refuse(
-            format!("only the bucket has {only}"),
+            format!("only the bucket has {only_stored}"),
             "wait until retention has deleted them, or give them up with --discard",
         );
     } else {
@@ -123,7 +132,7 @@ fn plan(operator: &Operator, task: &Task, url: Option<&Url>, discard: bool) -> R
     }
     task.note("Topics that were deleted before can no longer be undeleted.");
     task.note(format!(
-        "What only the old bucket has is {}: {only}.",
+        "What only the old bucket has is {}: {only_stored}.",
         if discard { "LOST" } else { "kept" }
     ));
     if discard {
@@ -149,14 +158,15 @@ async fn copy_all(
     new: Option<&Bucket>,
 ) -> Result<(), BucketFailure> {
     let Some(new) = new else { return Ok(()) };
-    // That the new bucket lacks a manifest is no finding here.
     let metadata = broker.metadata();
+    // The reader gets a task of its own, because a missing manifest is expected here and must not
+    // be reported.
     let reader = Reader::new(&Task::default(), new);
-    let turns = tokio::sync::Semaphore::new(COPIES_MAX);
+    let turns = Semaphore::new(COPIES_MAX);
     task.step("copying partitions", metadata.partitions_total());
     for (id, chain) in metadata.partitions() {
-        // A manifest that was copied shows further objects.
-        let mut done = std::collections::BTreeSet::new();
+        // A copied manifest names further objects, so this repeats until none is new.
+        let mut done = BTreeSet::new();
         loop {
             let mut objects = reader.only_stored(&metadata, id, chain).await?;
             objects.retain(|object| done.insert(object.name));
@@ -178,12 +188,13 @@ async fn copy_all(
     Ok(())
 }
 
+/// Copies an object, unless `new` has it intact, and checks the copy.
 async fn copy(
     old: &Result<Bucket, BucketFailure>,
     new: &Bucket,
     object: Object,
 ) -> Result<(), BucketFailure> {
-    match super::reader::touch(new, object).await {
+    match touch(new, object).await {
         Err(BucketFailure::Store(BucketError::NotFound(_)) | BucketFailure::Damaged { .. }) => {}
         found => return found,
     }
@@ -196,5 +207,5 @@ async fn copy(
         upload.write(old.get(&name, Part::Range(range)).await?).await?;
     }
     upload.complete().await?;
-    super::reader::touch(new, object).await
+    touch(new, object).await
 }
