@@ -1,4 +1,6 @@
 //! The messages of share groups (KIP-932) whose newest versions kafka-protocol lacks.
+//!
+//! Fields are in the order of the wire. `= N` is the first version that has a field.
 
 use walrus_types::{Offset, TopicId};
 
@@ -32,7 +34,7 @@ structs! {
     }
     NamedTopic { id: TopicId, partitions: Vec<NamedPartition> }
     NamedPartition { index: i32, acknowledgements: Vec<Acknowledgement> }
-    /// It has one type, or one for each offset.
+    /// `types` has one entry for the whole range, or one for each offset.
     Acknowledgement { first: Offset, last: Offset, types: Vec<i8> }
     ForgottenTopic { id: TopicId, partitions: Vec<i32> }
 
@@ -56,7 +58,7 @@ structs! {
         acquired: Vec<Acquired>,
     }
     Acquired { first: Offset, last: Offset, delivery_count: i16 }
-    /// Both are -1 without a hint.
+    /// The current leader of a partition. Both fields are -1 if the response names none.
     Leader { id: i32, epoch: i32 }
     Node { id: i32, host: String, port: i32, rack: Option<String> }
 
@@ -77,7 +79,7 @@ structs! {
     }
 
     DescribeOffsetsRequest { groups: Vec<WantedGroup> }
-    /// Without topics, all are meant.
+    /// A group to describe. If `topics` is `None`, the request is for all its topics.
     WantedGroup { group: String, topics: Option<Vec<WantedTopic>> }
     WantedTopic { name: String, partitions: Vec<i32> }
 

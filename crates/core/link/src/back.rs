@@ -1,4 +1,4 @@
-//! The way back to a plain Kafka, which assigns offsets itself and takes no gaps.
+//! Builds the batches that go back to a plain Kafka, which assigns offsets itself and leaves no gaps.
 //!
 //! Committed records are produced again, outside of any transaction. Each other offset gets an abort
 //! marker, which no consumer sees.
@@ -24,7 +24,7 @@ const DELTA_BYTES_MAX: usize = 16;
 /// Invariant: each offset of the header has a record.
 #[derive(Debug)]
 pub struct Run {
-    /// Has the offsets that the source must assign.
+    /// The header has the offsets that the source must assign.
     pub header: BatchHeader,
     records: Vec<u8>,
 }
@@ -83,8 +83,8 @@ pub fn runs(
         records::visit((header, bytes), from, |record| {
             encoded.clear();
             record.encode(&mut encoded, 0, 0);
-            if !runs.last().is_some_and(|run| run.can_take(record.offset, encoded.len(), bytes_max))
-            {
+            let fits = |run: &Run| run.can_take(record.offset, encoded.len(), bytes_max);
+            if !runs.last().is_some_and(fits) {
                 runs.push(Run::starting_at(record, &header));
             }
             let run = runs.last_mut().expect("a run was begun for the first record");

@@ -1,4 +1,6 @@
-//! A request. Unknown parameters and fields are ignored, because new clients add some.
+//! Parses a request to the registry.
+//!
+//! Unknown parameters and fields are ignored, because new clients add some.
 
 use std::fmt;
 
@@ -116,13 +118,15 @@ impl Request {
         self.parameters(name).next()
     }
 
+    /// Whether a parameter is `true`, in upper or lower case.
     pub(crate) fn flag(&self, name: &'static str) -> bool {
         self.parameter(name).is_some_and(|value| value.eq_ignore_ascii_case("true"))
     }
 
     /// The versions among which this request looks for one.
     pub(crate) fn include(&self) -> Include {
-        if self.lists(true) { Include::Deleted } else { Include::LiveOnly }
+        let wants_deleted = self.flag("deletedOnly") || self.flag("deleted");
+        if wants_deleted { Include::Deleted } else { Include::LiveOnly }
     }
 
     /// Whether the response lists a version or subject that is soft-deleted, or one that is not.
@@ -159,6 +163,7 @@ impl Request {
         self.page(list).collect()
     }
 
+    /// Parses the body as JSON.
     pub(crate) fn body<T: DeserializeOwned>(&self) -> Result<T, Error> {
         let json = self.body.strip_prefix(BYTE_ORDER_MARK.as_bytes()).unwrap_or(&self.body);
         serde_json::from_slice(json).map_err(|why| {
@@ -201,6 +206,7 @@ impl fmt::Display for Method {
 }
 
 impl Include {
+    /// Whether a look-up with this setting finds `version`.
     pub(crate) fn finds(self, version: &Version) -> bool {
         self == Self::Deleted || !version.is_deleted
     }

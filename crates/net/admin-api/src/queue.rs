@@ -74,6 +74,7 @@ pub struct Redelivery {
 kind!(Redelivery, "Redelivery");
 
 impl QueueStatus {
+    /// Each total with the name of its field.
     pub const fn totals(&self) -> [(&'static str, u64); 7] {
         [
             ("accepted", self.accepted),
@@ -86,6 +87,7 @@ impl QueueStatus {
         ]
     }
 
+    /// The number of unfinished records in each state, with the name of the state.
     pub const fn states(&self) -> [(&'static str, u64); 3] {
         [
             ("held", self.unfinished.held),
@@ -96,14 +98,14 @@ impl QueueStatus {
 }
 
 impl UnfinishedRange {
-    /// A sentence. `holder` names the member for people.
+    /// Describes the range in a sentence. `holder` is a readable name to show for the member's id.
     pub fn text(&self, holder: Option<String>) -> String {
         let Self { first, last, deliveries, .. } = self;
         let left = lasting(self.left_ms);
         let next = u16::from(*deliveries) + 1;
         let state = match holder.or_else(|| self.member.clone()) {
-            Some(by) => format!(
-                "attempt {deliveries}, held for {} by {by}; the lock ends in {left}",
+            Some(member) => format!(
+                "attempt {deliveries}, held for {} by {member}; the lock ends in {left}",
                 lasting(self.held_ms)
             ),
             None if self.is_archiving => {

@@ -21,8 +21,9 @@ use crate::{
 
 /// The most topics in one request.
 const TOPICS_MAX: usize = 500;
-/// Kafka's sources of configs.
+/// Kafka's code for the source of a config that is set on its topic.
 const SET_ON_TOPIC: i8 = 1;
+/// Kafka's code for the source of a config that has its built-in default.
 const BUILT_IN: i8 = 5;
 /// The code that matches everything in a filter of ACLs.
 const ANY: i8 = 1;

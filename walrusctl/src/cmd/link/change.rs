@@ -96,6 +96,7 @@ pub(super) async fn plan(client: &Client, request: &LinkRequest) -> Result<LinkP
     send(client, &LinkRequest { dry_run: true, ..request.clone() }).await
 }
 
+/// Sends `request` once. The plan in the response says whether it was carried out.
 pub(super) async fn send(client: &Client, request: &LinkRequest) -> Result<LinkPlan, Failure> {
     Ok(client.send(ROUTE, request).await?)
 }
@@ -158,7 +159,7 @@ impl<'a> Wait<'a> {
         }
     }
 
-    /// The same for a request that runs as the operation `wanted`.
+    /// Waits until nothing holds `request` back, and then starts it as the operation `wanted`.
     async fn until_started(
         &mut self,
         client: &Client,
@@ -239,6 +240,7 @@ async fn unfinished(client: &Client, request: &LinkRequest) -> Result<Vec<String
     Ok(lines)
 }
 
+/// Whether a partition is in the state that `action` leads to.
 fn has_reached(action: &LinkAction, partition: &LinkPartition) -> bool {
     match action {
         LinkAction::Promote { .. } | LinkAction::Failover => !partition.is_mirror,

@@ -11,6 +11,7 @@ fn disk(node: i32) -> StorageId {
     fake::member(node).storage
 }
 
+/// Each learner is a node and the number of entries by which it lags.
 fn members(voters: &[i32], learners: &[(i32, u64)]) -> Vec<Member> {
     let member = |node: i32, votes, lag| Member {
         id: disk(node),
@@ -24,6 +25,7 @@ fn members(voters: &[i32], learners: &[(i32, u64)]) -> Vec<Member> {
     voters.chain(learners.iter().map(|(node, lag)| member(*node, false, *lag))).collect()
 }
 
+/// The change that node 1 makes next as the leader.
 fn due(members: &[Member], metadata: &Metadata) -> Option<MembershipChange> {
     next_change(members, fake::member(1).storage, metadata)
 }
@@ -88,7 +90,7 @@ fn settled(racks: &str, roles: &str, is_upgraded: bool) -> String {
     };
     let mut all: Vec<Member> = (1..).zip(roles.chars()).map(member).collect();
     for _ in 0..10 {
-        let (gets, loses) = match due(&all, &metadata) {
+        let (promoted, demoted) = match due(&all, &metadata) {
             Some(MembershipChange::Promote(learner)) => (Some(learner), None),
             Some(MembershipChange::Demote(voter)) => (None, Some(voter)),
             Some(MembershipChange::Swap { voter, learner }) => (Some(learner), Some(voter)),
@@ -103,7 +105,11 @@ fn settled(racks: &str, roles: &str, is_upgraded: bool) -> String {
             }
         };
         for member in &mut all {
-            member.votes = Some(member.id) == gets || member.votes && Some(member.id) != loses;
+            if Some(member.id) == promoted {
+                member.votes = true;
+            } else if Some(member.id) == demoted {
+                member.votes = false;
+            }
             member.is_changing = false;
         }
     }
