@@ -13,7 +13,7 @@ use walrus_tests::{
 const TOPIC: &str = "orders";
 /// Every column has room here.
 const LARGE: (u16, u16) = (200, 60);
-/// The key that chooses to go on.
+/// The key that chooses to continue.
 const RIGHT: &str = "\x1b[C";
 
 fn console() -> Result<PathBuf> {

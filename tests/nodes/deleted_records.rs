@@ -131,7 +131,7 @@ fn health_says_when_deleted_records_cannot_be_erased() -> Result<()> {
     let folder = folder()?;
     let (node, mut client) = start(folder.path(), &[("segment.ms", "1000")])?;
     store(&mut client, &request(TOPIC, "k", Some(b"born-in-Springfield"), 0))?;
-    // The log goes on with the file that it has open; the erasure opens it by its name.
+    // The log continues with the file that it has open; the erasure opens it by its name.
     let file = node.data_dir().join("node_1/user_data/wal/0000.wal");
     let moved = folder.path().join("moved");
     fs::rename(&file, &moved)?;

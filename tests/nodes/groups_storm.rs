@@ -1,5 +1,5 @@
 //! Clients of groups that behave badly, by hand, on three nodes while a producer writes: they meet
-//! named limits, the producer meets nothing, and a group that behaves goes on.
+//! named limits, the producer meets nothing, and a group that behaves continues.
 
 use std::{
     collections::BTreeMap,
@@ -176,7 +176,7 @@ fn a_storm_of_joins_and_a_flood_of_commits_cost_a_producer_nothing() -> Result<(
             load.until_more(2_000)?;
             Ok(stormed)
         });
-        // Whatever came of it: those that flood go on until they are told.
+        // Whatever came of it: those that flood continue until they are told.
         stop.store(true, Ordering::Relaxed);
         let flooded: Result<Vec<_>> =
             flooding.into_iter().map(|flood| flood.join().expect("no panic")).collect();

@@ -1,4 +1,4 @@
-//! `walrusd recover`: a cluster goes on after the loss of most voters, with what its plan has shown.
+//! `walrusd recover`: a cluster continues after the loss of most voters, with what its plan has shown.
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;

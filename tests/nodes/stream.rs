@@ -1,5 +1,5 @@
 //! The stream of changes on real nodes: what it tells put together is the snapshot, another node
-//! goes on where one was killed, and whoever does not read costs nothing.
+//! continues where one was killed, and whoever does not read costs nothing.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

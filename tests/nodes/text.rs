@@ -145,7 +145,7 @@ fn an_oversized_frame_ends_the_connection_and_its_bytes_are_never_commands() -> 
         }
         other.set_read_timeout(Some(PATIENCE))?;
         let mut answer = Vec::new();
-        // The answer may be lost to a reset, for we go on writing.
+        // The answer may be lost to a reset, for we continue writing.
         drop(other.read_to_end(&mut answer));
         if !answer.is_empty() {
             assert!(answer[4..].starts_with(b"ERR invalid frame length"), "{answer:?}");

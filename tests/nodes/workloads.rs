@@ -73,7 +73,7 @@ impl Load {
         })
     }
 
-    /// Ends its standard input; how long it went on, what it saw and what it counted.
+    /// Ends its standard input; how long it continued, what it saw and what it counted.
     fn end(mut self) -> Result<(Duration, Vec<Entry>, Sample)> {
         drop(self.child.stdin.take());
         let began = Instant::now();

@@ -86,7 +86,7 @@ impl Load {
 
     /// Waits until every partition has acknowledged what was sent to it up to now and a second
     /// later; returns how long that took. However slow the disk is, a partition that stands still
-    /// is seen, and one that goes on is not taken for it.
+    /// is seen, and one that continues is not taken for it.
     ///
     /// # Errors
     /// When one does.

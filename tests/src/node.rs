@@ -266,7 +266,7 @@ impl Node {
     pub fn freeze(&self) -> Result<()> {
         self.frozen.store(true, Ordering::Relaxed);
         self.signal("STOP")?;
-        // Its other threads go on until the first one has received the signal: on a busy machine for
+        // Its other threads continue until the first one has received the signal: on a busy machine for
         // long enough to acknowledge a batch.
         let status = format!("/proc/{}/status", self.pid()?);
         eventually("a stopped process", || {
@@ -276,7 +276,7 @@ impl Node {
         })
     }
 
-    /// Lets a frozen process go on (SIGCONT).
+    /// Lets a frozen process continue (SIGCONT).
     ///
     /// # Errors
     /// When it is not running.

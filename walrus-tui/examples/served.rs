@@ -139,7 +139,7 @@ impl Write for Sent<'_> {
     }
 }
 
-/// What was asked: the path, what stands behind `?`, and the version after which to go on.
+/// What was asked: the path, what stands behind `?`, and the version after which to continue.
 struct Asked {
     path: String,
     query: String,

@@ -144,7 +144,7 @@ impl SimDisk {
         self.state.lock().syncs
     }
 
-    /// Cuts the power. Returns the disk as the next boot finds it, without faults. This one goes on
+    /// Cuts the power. Returns the disk as the next boot finds it, without faults. This one continues
     /// working for those who still use it.
     #[must_use]
     pub fn power_cut(&self) -> Self {

@@ -1,7 +1,7 @@
 //! Group writes through io_uring: one thread, one ring, a few writes in flight.
 //!
 //! Writes bypass the page cache (O_DIRECT). The thread makes completed writes durable with one
-//! fdatasync, while later writes go on. On two busy processors this acknowledged two to four times
+//! fdatasync, while later writes continue. On two busy processors this acknowledged two to four times
 //! as much as RWF_DSYNC, whose flush waits until a kernel worker is scheduled; on an idle machine
 //! both were equal. Drain flags can hang on such rings and are never used.
 //!

@@ -3,7 +3,7 @@
 //!
 //! A checkpoint notes how far the WAL is durable, writes everything up to there, flushes the
 //! written files, and releases the WAL below the noted group. One thread writes, a second one waits
-//! for the flush, so that writing goes on and the hot tail stays small. `thread.rs` decides when. A
+//! for the flush, so that writing continues and the hot tail stays small. `thread.rs` decides when. A
 //! failed write or flush is final.
 
 use std::{

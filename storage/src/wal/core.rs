@@ -565,7 +565,7 @@ mod tests {
         let mut core = core(4, 2);
         core.files_are_ready(1);
         core.first_is_ready(3 * PAGE);
-        // A batch that goes on past what is ready is cut there.
+        // A batch that continues past what is ready is cut there.
         assert_eq!(core.plan([4000; 3].into_iter()).map(|plan| plan.entries), Ok(2));
         assert!(!core.runs_short());
         write(&mut core, 1);

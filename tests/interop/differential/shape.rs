@@ -48,7 +48,7 @@ pub(crate) fn shape(text: &str) -> Shape {
     shape
 }
 
-/// Reads the value that begins on a line and may go on over the next ones.
+/// Reads the value that begins on a line and may continue over the next ones.
 fn value<'a>(first: &str, lines: &mut impl Iterator<Item = &'a str>) -> Value {
     let first = first.trim().trim_end_matches(',');
     match first.chars().last() {

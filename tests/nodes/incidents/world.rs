@@ -33,7 +33,7 @@ const STEP: Duration = Duration::from_millis(50);
 /// Key and value of all records begin with it.
 pub(super) const CONTENT: &str = "confidential-content";
 
-/// How a consumer behaves until it is mended.
+/// How a consumer behaves until it is fixed.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Reads {
     All,

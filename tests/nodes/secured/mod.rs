@@ -1,4 +1,4 @@
-//! Clusters with TLS, logins and rights, driven by `walrusctl` as an operator would.
+//! Clusters with TLS, logins and permissions, driven by `walrusctl` as an operator would.
 
 mod access;
 mod by_hand;

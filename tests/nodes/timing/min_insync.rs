@@ -101,7 +101,7 @@ fn a_batch_that_is_stored_on_too_few_copies_is_told_apart_from_one_that_is_not_s
     let taken = produce(&mut client, written, "on three")?;
     ensure!(!taken.is_empty() && taken.iter().all(Option::is_none), "with three: {taken:?}");
 
-    // The third copy cannot be made: the leader waits until that node is fenced, and goes on in
+    // The third copy cannot be made: the leader waits until that node is fenced, and continues in
     // segments of two.
     cluster.node(victim).freeze()?;
     for (value, expected) in [

@@ -56,7 +56,7 @@ impl World {
         victim.choose(&self.cluster, TOPIC)
     }
 
-    /// Cuts the ways for which `is_cut` says so: all partitions go on meanwhile. Then heals all,
+    /// Cuts the ways for which `is_cut` says so: all partitions continue meanwhile. Then heals all,
     /// and waits until every node has everything.
     fn part(&mut self, what: &str, is_cut: impl Fn(i32, i32) -> bool) -> Result<()> {
         self.parted(what, is_cut).with_context(|| self.cluster.last_words())

@@ -45,7 +45,7 @@ impl Slow {
 
 impl Drop for Slow {
     fn drop(&mut self) {
-        // It detaches from the node, which goes on.
+        // It detaches from the node, which continues.
         if process::signal(self.0.id(), "TERM").is_ok() {
             drop(self.0.wait());
         }

@@ -42,7 +42,7 @@ impl World {
         Ok(Some(Self { cluster, released, load }))
     }
 
-    /// Replaces the program of a node, and waits until it has all and the load goes on.
+    /// Replaces the program of a node, and waits until it has all and the load continues.
     fn replace(&mut self, id: i32, released: bool) -> Result<()> {
         let node = self.cluster.node_mut(id);
         ensure!(node.terminate()?.success(), "node {id} did not stop in order:\n{}", node.log());

@@ -135,7 +135,7 @@ fn a_watch_ends_by_who_interrupts_it_and_by_who_reads_no_more() -> Result<()> {
     Ok(())
 }
 
-/// The output of a program that has ended, in the place of one that goes on.
+/// The output of a program that has ended, in the place of one that continues.
 fn closed() -> Result<ChildStdout> {
     let mut child = Command::new("true").stdout(Stdio::piped()).spawn()?;
     let out = child.stdout.take().context("its output")?;

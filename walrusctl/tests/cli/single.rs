@@ -170,7 +170,7 @@ fn partitions_are_rolled_over_once_for_each_time_it_is_asked() -> Result<()> {
     assert_eq!(world.json(&["op", "wait", &id], 0)["state"], "done");
     assert_eq!(epochs(), [(2, 4); 3]);
 
-    // What was written is there, and writing goes on.
+    // What was written is there, and writing continues.
     let mut client = TextClient::connect(world.node.client_address())?;
     assert_eq!(client.ask(b"PUT a third")?, b"OK");
     for expected in ["OK entry", "OK entry", "OK third", "EMPTY"] {

@@ -76,7 +76,7 @@ struct Segment {
 
 #[derive(Debug, Serialize)]
 struct Finding {
-    /// False for what the node mends by itself without another node.
+    /// False for what the node fixes by itself without another node.
     damage: bool,
     what: String,
     next: &'static str,

@@ -73,7 +73,7 @@ pub enum Answer {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Tasked {
     pub response: HeartbeatResponse,
-    /// The caller creates these, with the rights of the member.
+    /// The caller creates these, with the permissions of the member.
     pub missing: Vec<InternalTopic>,
 }
 

@@ -65,7 +65,7 @@ impl Chain {
     }
 
     /// Whether records that were written in `epoch` or later may have been lost while the
-    /// coordinators went on working.
+    /// coordinators continued working.
     pub fn has_lost_records_since(&self, epoch: Epoch) -> bool {
         self.cuts().iter().any(|cut| {
             let spares_coordinators = matches!(cut.cause, CutCause::LossySeal | CutCause::Gap);

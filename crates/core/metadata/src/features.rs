@@ -139,7 +139,7 @@ pub enum Feature {
     Steering,
     /// Chains have entries that stand for manifests in the bucket.
     Manifests,
-    /// The metadata log goes on in files beside its write-ahead log.
+    /// The metadata log continues in files beside its write-ahead log.
     LogFiles,
     /// The metadata has revoked certificates.
     Revocations,

@@ -1,4 +1,4 @@
-//! The metadata with which a cluster goes on when most of its voters are lost for good.
+//! The metadata with which a cluster continues when most of its voters are lost for good.
 //!
 //! The survivors may lack the newest commands and any segment. So every partition is cut to what
 //! they and the bucket have, as by a restore, and every number that the lost nodes may have handed

@@ -260,7 +260,7 @@ impl ProducerTable {
         }
     }
 
-    /// Only what a partition needs that goes on from these records after a restore or a fork: the
+    /// Only what a partition needs that continues from these records after a restore or a fork: the
     /// transactions that are still open.
     #[must_use]
     pub fn into_inherited(mut self) -> Self {

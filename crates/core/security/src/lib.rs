@@ -1,4 +1,4 @@
-//! Users and their rights: what the metadata stores, and what follows from it.
+//! Users and their permissions: what the metadata stores, and what follows from it.
 //!
 //! | module | question |
 //! |---|---|

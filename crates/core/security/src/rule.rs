@@ -155,7 +155,7 @@ impl Rule {
     }
 
     /// Whether the rule is about this operation. The right to read, write, delete or alter includes
-    /// the right to describe; a denial includes nothing.
+    /// the permission to describe; a denial includes nothing.
     pub fn concerns(&self, operation: Operation) -> bool {
         use Operation as O;
         if self.operation == O::All || self.operation == operation {

@@ -81,7 +81,7 @@ pub(crate) struct Markers {
 }
 
 impl Markers {
-    /// Where the search goes on; `None` if no more markers can be kept.
+    /// Where the search continues; `None` if no more markers can be kept.
     pub(crate) fn next(&self) -> Option<i64> {
         (self.endings.len() < MARKERS_MAX).then_some(self.next)
     }

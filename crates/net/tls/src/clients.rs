@@ -30,7 +30,7 @@ pub enum Clients {
 }
 
 impl Clients {
-    /// Whether a client goes on without the certificate that was refused.
+    /// Whether a client continues without the certificate that was refused.
     pub(crate) fn go_on(self, trust: &Trust, chain: &[CertificateDer<'_>], why: &Error) -> bool {
         self == Self::MayShowAny && trust.is_foreign(chain, why)
     }

@@ -416,7 +416,7 @@ impl Broker {
             && clients.has_queues(id)
         {
             let clock = self.clock;
-            // Producers and the controller do not wait, and ordinary rolls go on meanwhile.
+            // Producers and the controller do not wait, and ordinary rolls continue meanwhile.
             tokio::spawn(async move {
                 clients.settle_queues(Some(id), HOLDERS_WAIT_MAX).await;
                 partition.begin_roll_to(partition.marks().epoch, reason, to, clock.uptime());

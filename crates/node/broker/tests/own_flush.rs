@@ -21,7 +21,7 @@ const HANG: Duration = Duration::from_secs(3);
 
 /// Returns whether the task has flushed the entry itself.
 async fn append(wal: &Wal, flush_delay: Duration) -> bool {
-    // The worker that watches the timers goes on with the task, and the other one sleeps.
+    // The worker that watches the timers continues with the task, and the other one sleeps.
     sleep(Duration::from_millis(1)).await;
     FAULTS.set(DiskFault { flush_delay, ..DiskFault::default() }, Instant::now() + HANG);
     let (sender, receiver) = oneshot::channel();

@@ -74,7 +74,7 @@ pub struct Bucket {
     counts: Arc<Counts>,
 }
 
-/// A request that has begun. It goes on if this is dropped.
+/// A request that has begun. It continues if this is dropped.
 type Begun<T> = BoxFuture<'static, Result<T, BucketError>>;
 
 #[expect(clippy::missing_errors_doc, reason = "each request fails with the error of the store")]

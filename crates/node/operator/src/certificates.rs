@@ -97,7 +97,7 @@ impl Certificates {
         of_server.map(|flaw| named(&self.server, &flaw)).or_else(of_peers)
     }
 
-    /// Applies the revocations of this broker's cluster now; the result goes on until it stops.
+    /// Applies the revocations of this broker's cluster now; the result continues until it stops.
     pub fn attach(&self, broker: &Arc<Broker>) -> impl Future<Output = ()> + use<> {
         *self.shared.broker.lock() = Arc::downgrade(broker);
         let this = self.clone();

@@ -224,7 +224,7 @@ pub enum Entry {
         /// The committed transactions that may lose their records before `from`.
         undecided: Undecided,
     },
-    /// The clients go on in a fork of a topic, and leave its source. So the fork counts as the same
+    /// The clients continue in a fork of a topic, and leave its source. So the fork counts as the same
     /// log. Comes before all other entries of the fork.
     Forked {
         t: u64,

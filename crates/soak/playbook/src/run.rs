@@ -72,7 +72,7 @@ pub enum RunEntry {
         #[serde(flatten)]
         sample: Sample,
     },
-    /// A phase has waited for all clients to go on.
+    /// A phase has waited for all clients to continue.
     Progress {
         t: u64,
         #[serde(flatten)]
@@ -116,12 +116,12 @@ impl RunEntry {
     }
 }
 
-/// The result of waiting for all clients to go on.
+/// The result of waiting for all clients to continue.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
     /// When the wait began.
     pub since: u64,
-    /// The workloads that did not go on, and where: `readers, partition 2`.
+    /// The workloads that did not continue, and where: `readers, partition 2`.
     pub stalled: Vec<String>,
     /// Whether health had no finding in the second half of the time that was allowed.
     pub health_was_ok: bool,

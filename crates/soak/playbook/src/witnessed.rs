@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "kind")]
 pub enum Witnessed {
-    /// The topic is forked, and the witness goes on in the fork.
+    /// The topic is forked, and the witness continues in the fork.
     Fork { like: Option<String> },
     /// The topic is deleted and brought back from the bucket.
     Undelete { like: Option<String> },

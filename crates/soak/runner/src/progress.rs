@@ -1,4 +1,4 @@
-//! Finds out whether all clients go on, and what health says if they do not.
+//! Finds out whether all clients continue, and what health says if they do not.
 
 use std::{collections::BTreeMap, time::Duration};
 

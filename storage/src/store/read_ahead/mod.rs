@@ -5,7 +5,7 @@
 //! disk is then slower than it could be. `stream.rs` reads one file, and `pace.rs` decides whether
 //! the disk is quick enough to do without the cache.
 //!
-//! Read-ahead only saves time. After any failure the reader goes on through the cache, and finds the
+//! Read-ahead only saves time. After any failure the reader continues through the cache, and finds the
 //! error or the damage there.
 
 mod pace;

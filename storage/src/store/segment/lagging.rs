@@ -17,7 +17,8 @@ use crate::{
 const BEHIND_BYTES_MIN: u64 = 8 << 20;
 
 impl Segment {
-    /// Before a read of `part` through the page cache: notes whether the reader should go on without it.
+    /// Before a read of `part` through the page cache: notes whether the reader should continue
+    /// without it.
     pub(super) fn look_ahead(&self, file: &dyn DiskFile, part: &FilePart) {
         let at = part.start.position;
         if self.shared.inline

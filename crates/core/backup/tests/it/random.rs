@@ -147,7 +147,7 @@ impl World {
         }
     }
 
-    /// One step of the sweeper, between whose steps the cluster goes on.
+    /// One step of the sweeper, between whose steps the cluster continues.
     fn sweep(&mut self) {
         let window = Window { now: self.now, length_ms: WINDOW_MS };
         let Some((mut sweep, old)) = self.sweep.take() else {

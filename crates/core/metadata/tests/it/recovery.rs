@@ -1,4 +1,4 @@
-//! What a cluster keeps when it goes on without a majority.
+//! What a cluster keeps when it continues without a majority.
 
 use walrus_metadata::{
     BucketChange, ClientEpoch, Command, Metadata, Prune, Reply, SealedAt,

@@ -1,6 +1,6 @@
 //! The leader after a cut of its log.
 //!
-//! A transaction that is open at a cut may have lost its marker. If its producer went on, the next
+//! A transaction that is open at a cut may have lost its marker. If its producer continued, the next
 //! marker would end both transactions, and aborted records could become committed. So the partition
 //! takes no record until each such transaction has a marker that is committed.
 

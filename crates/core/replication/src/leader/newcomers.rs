@@ -1,6 +1,6 @@
 //! The first batch of an unknown producer, if its sequence number is not 0.
 //!
-//! Either the producer's state has expired, and it must be able to go on (KIP-360). Or its earlier
+//! Either the producer's state has expired, and it must be able to continue (KIP-360). Or its earlier
 //! batches were refused, for example by the previous leader, and are still to come: once this one
 //! is stored, they never can be. The two look the same, so the batch is refused once with an error
 //! that producers retry. They retry in order, so if it comes again, nothing is before it.

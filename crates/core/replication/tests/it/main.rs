@@ -1,7 +1,7 @@
 //! A partition under random events, against what must hold whatever happens.
 //!
 //! Five nodes, three idempotent producers that retry, and a Raft that applies proposals late,
-//! twice or never. Leaders are deposed and go on as if they were not, quorums are lost, planned
+//! twice or never. Leaders are deposed and continue as if they were not, quorums are lost, planned
 //! and forced seals race. Everything is played by naive code here, but for the leader and
 //! the producer table, which are the real ones.
 //!

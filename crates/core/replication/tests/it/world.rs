@@ -297,7 +297,7 @@ impl World {
         }
     }
 
-    /// The other replicas are silent and fenced; the leader goes on alone.
+    /// The other replicas are silent and fenced; the leader continues alone.
     fn lose_quorum(&mut self, shell: usize) {
         let Shell { node, leader, replicas, .. } = &mut self.shells[shell];
         if leader.epoch() != Epoch(i32::try_from(self.seals.len()).unwrap() + 1) {
@@ -361,7 +361,7 @@ impl World {
     }
 
     /// Raft applies a Roll, if its epoch is the open one. All nodes hear of it at once but for
-    /// the old leader's, which goes on until it learns.
+    /// the old leader's, which continues until it learns.
     fn apply(&mut self, expected: Epoch, end: Offset, next_node: usize, next_members: Vec<usize>) {
         if expected != self.epoch() {
             return;

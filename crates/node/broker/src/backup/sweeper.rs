@@ -44,7 +44,7 @@ pub(super) async fn run(backup: &Backup<'_>) {
 /// Deletes the objects of these deleted topics now, and returns how many objects were deleted.
 ///
 /// # Errors
-/// The store has failed; the next sweep goes on if the topics were marked.
+/// The store has failed; the next sweep continues if the topics were marked.
 pub async fn purge(
     broker: &Arc<Broker>,
     topics: &BTreeSet<TopicId>,

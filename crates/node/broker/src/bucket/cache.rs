@@ -1,5 +1,5 @@
 //! Values that are loaded once and kept up to a size. Readers of one value share its download, which
-//! goes on when they give up: otherwise nothing would ever arrive from a slow store.
+//! continues when they give up: otherwise nothing would ever arrive from a slow store.
 
 use std::{
     collections::{BTreeMap, HashMap},

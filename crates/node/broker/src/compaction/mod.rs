@@ -176,7 +176,7 @@ fn limit(broker: &Broker, topic: &TopicView, chain: &Chain) -> Offset {
     first.map_or(Offset(i64::MAX), |(key, _)| key.base)
 }
 
-/// Whether an earlier leader is still compacting the partition. Its run goes on: with a new leader
+/// Whether an earlier leader is still compacting the partition. Its run continues: with a new leader
 /// for every segment, no long run would end otherwise.
 fn is_run_elsewhere(broker: &Broker, metadata: &Metadata, chain: &Chain) -> bool {
     chain.compacted_by().is_some_and(|by| by != broker.leader() && metadata.may_lead(by))

@@ -49,7 +49,8 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     }
 }
 
-/// `None` when the runtime stops. A panic goes on here, so that the node does not run without this task.
+/// `None` when the runtime stops. A panic is resumed here, so that the node does not run without
+/// this task.
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
     match spawn_blocking(work).await {
         Err(why) if why.is_panic() => std::panic::resume_unwind(why.into_panic()),
@@ -201,7 +202,7 @@ fn take_away(broker: &Broker, id: SegmentId, goes_on: &dyn Fn() -> bool) -> Resu
             broker.replicas.finish_soon(id);
             return Ok(());
         }
-        // The start of a copy that nobody goes on with.
+        // The start of a copy that nobody continues with.
         (Err(MoveError::NotSealed), _) => {
             let is_needed = chain.is_some_and(|chain| is_upcoming(chain, id))
                 || broker

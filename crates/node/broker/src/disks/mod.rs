@@ -66,7 +66,7 @@ struct Site {
 #[derive(Debug)]
 struct Known {
     list: List,
-    /// Why a disk is not in use, or why its drain does not go on.
+    /// Why a disk is not in use, or why its drain does not continue.
     problems: BTreeMap<PathBuf, String>,
 }
 

@@ -1,7 +1,7 @@
 //! Finds the aborted transactions among the records of a `read_committed` fetch.
 //!
 //! The producer state at the end of a segment lists the transactions that were aborted in it, and
-//! those that are still open. So the search begins in the segment of the records, and goes on until
+//! those that are still open. So the search begins in the segment of the records, and continues until
 //! no transaction that began among them is open. The state of a sealed segment never changes: it is
 //! read from this disk or from another replica once, and then kept in memory. If nobody has it, it is
 //! made again from the segment's batches.

@@ -210,7 +210,7 @@ impl Partition {
     }
 
     /// Uncommitted batches cannot be copied to the next segment. Their offsets are taken, so the
-    /// partition can only go on after a seal by the controller, and that needs a new broker epoch.
+    /// partition can only continue after a seal by the controller, and that needs a new broker epoch.
     pub(super) fn give_up(&self, core: &mut Core, why: &dyn fmt::Display) {
         if core.closed.is_some() {
             return;

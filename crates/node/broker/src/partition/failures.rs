@@ -129,7 +129,7 @@ impl Failures {
 }
 
 impl Broker {
-    /// Records how a read has ended. Failures that the client itself has to mend do not count.
+    /// Records how a read has ended. Failures that the client itself has to fix do not count.
     pub fn note_outcome<T>(
         &self,
         id: TopicPartition,
@@ -166,7 +166,7 @@ impl Broker {
         }
     }
 
-    /// The partitions whose clients cannot go on, up to [`FAILING_LISTED_MAX`].
+    /// The partitions whose clients cannot continue, up to [`FAILING_LISTED_MAX`].
     pub fn failing_partitions(&self) -> Vec<FailingPartition> {
         let metadata = self.metadata();
         let listed = |((id, attempt), why): (Key, String)| {

@@ -84,7 +84,7 @@ pub async fn read_anywhere(
 }
 
 /// As [`read_anywhere`]; `None` if the records have not arrived from the bucket at `until`. The
-/// download goes on.
+/// download continues.
 ///
 /// # Errors
 /// [`FetchFailure`].

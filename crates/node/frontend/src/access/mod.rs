@@ -282,7 +282,7 @@ impl Checked {
         self.rights.decide(self.requester(), operation, of).allowed
     }
 
-    /// Whether the right to the cluster is enough.
+    /// Whether the permission on the cluster is enough.
     fn allows_all(&self, needs: Needs) -> bool {
         needs.cluster.is_some_and(|one| self.allows(one, (ResourceType::Cluster, CLUSTER)))
     }

@@ -18,12 +18,12 @@ pub(crate) struct Needs {
     pub transactional_id: Option<Operation>,
     /// For the whole request.
     pub cluster: Option<Operation>,
-    /// Whether the right to the cluster replaces that to each topic, instead of being needed too.
+    /// Whether the permission on the cluster replaces that on each topic, instead of being needed too.
     pub either: bool,
 }
 
 impl Needs {
-    /// Whether the right to the cluster decides alone.
+    /// Whether the permission on the cluster decides alone.
     pub(crate) const fn is_only_cluster(self) -> bool {
         matches!(
             self,

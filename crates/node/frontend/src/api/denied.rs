@@ -21,7 +21,8 @@ use walrus_wire::{
 
 use crate::{access::needs, api::Head, net::replies::Reply};
 
-/// The response to a request that needs a right to the cluster and no other, if the client lacks it.
+/// The response to a request that needs a permission on the cluster and no other, if the client
+/// lacks it.
 pub(super) fn check(head: &Head, body: &Body) -> Option<Reply> {
     if !needs(head.api).is_only_cluster() {
         return None;

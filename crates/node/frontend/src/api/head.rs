@@ -13,7 +13,7 @@ use crate::{
     throttle::Throttle,
 };
 
-/// The fields of a request's header that the response needs, and the rights of the client.
+/// The fields of a request's header that the response needs, and the permissions of the client.
 #[derive(Debug, Clone)]
 pub struct Head {
     /// The API key.

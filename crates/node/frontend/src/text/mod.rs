@@ -116,7 +116,7 @@ async fn authenticate(
     }
 }
 
-/// Checks the login and the rights. A command has those of the Kafka request that does the same.
+/// Checks the login and the permissions. A command has those of the Kafka request that does the same.
 fn permit(
     frontend: &Arc<Frontend>,
     client: &mut Client,

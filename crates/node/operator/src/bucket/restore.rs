@@ -1,7 +1,7 @@
 //! Restores a cluster from the bucket alone, into one that has no topics.
 //!
 //! Plan, take the claims, store the tails, then one change of the metadata. A crash before that
-//! change leaves claims and objects, with which the next attempt goes on. A read-only cluster takes
+//! change leaves claims and objects, with which the next attempt continues. A read-only cluster takes
 //! no claim and no tails.
 
 use std::sync::Arc;

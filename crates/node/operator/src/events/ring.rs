@@ -80,7 +80,7 @@ impl Ring {
         };
         let from = self.events.partition_point(|event| event.version <= after);
         let mut end = self.events.len().min(from.saturating_add(limit.max(1)));
-        // Who goes on after a version must not miss the rest of it.
+        // Who continues after a version must not miss the rest of it.
         while end < self.events.len() && self.events[end].version == self.events[end - 1].version {
             end += 1;
         }

@@ -304,7 +304,7 @@ fn reads(
     for group in groups {
         for (key, place) in &group.places {
             let (Ok(id), Some(at)) = (id_of(&metadata, key), place.offset()) else { continue };
-            // A queue goes on beyond a record that is held.
+            // A queue continues beyond a record that is held.
             let at = group.queues.get(&id).map_or(at, |queue| queue.stored.saved.finished());
             if found.get(&id).is_some_and(|found| found.outlook.is_ok()) {
                 let rate = paces.read(&group.name, id, at, now);

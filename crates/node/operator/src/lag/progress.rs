@@ -64,7 +64,7 @@ impl Place {
     fn observe(&mut self, lag: &mut PartitionLag, now: UptimeMs) {
         let Some(records) = lag.lag_records else { return };
         self.seen_at = now;
-        // A queue goes on beyond a record that is held.
+        // A queue continues beyond a record that is held.
         let finished =
             lag.queue.as_ref().map_or(0, |queue| queue.accepted + queue.rejected + queue.exhausted);
         let committed = lag.committed.map(|at| Offset(at.0.saturating_add_unsigned(finished)));

@@ -44,7 +44,7 @@ pub(super) struct Sent {
     pub(super) transaction: Option<u64>,
 }
 
-/// Offsets of which a reader received no record, although it went on behind them.
+/// Offsets of which a reader received no record, although it continued behind them.
 #[derive(Debug, Clone)]
 pub(super) struct Jump {
     pub(super) place: Place,

@@ -195,7 +195,7 @@ impl Timeline<'_> {
         self.jump(at, position, from);
     }
 
-    /// A reader goes on at the offset `from`, which may be behind its position.
+    /// A reader continues at the offset `from`, which may be behind its position.
     fn jump(&mut self, at: At, Position { next, since }: Position, from: u64) {
         // If retention deletes the next records, a reader continues at the log start offset.
         let missed = next.max(self.partitions.get(at.place).log_start);

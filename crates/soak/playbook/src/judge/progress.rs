@@ -1,4 +1,4 @@
-//! Judges whether all clients went on after the faults, and whether health said so if they did not.
+//! Judges whether all clients continued after the faults, and whether health said so if they did not.
 
 use super::story::Story;
 use crate::{

@@ -41,7 +41,7 @@ pub(super) struct Story {
     /// Crashes: time, and node.
     pub(super) crashes: Vec<(u64, String)>,
     pub(super) reached: BTreeMap<String, u64>,
-    /// The waits for all clients to go on, with their ends.
+    /// The waits for all clients to continue, with their ends.
     pub(super) progress: Vec<(u64, Progress)>,
     pub(super) phase: String,
     /// The time of the last line.

@@ -88,7 +88,7 @@ impl Proof {
         !has_failed && self.0.pairs.iter().any(Pair::is_missing)
     }
 
-    /// The verdict on a run that has ended like this; `None`: it goes on.
+    /// The verdict on a run that has ended like this; `None`: it continues.
     #[must_use]
     pub fn verdict(&self, how: Option<&How>) -> Verdict {
         let mut verdict = self.0.clone();

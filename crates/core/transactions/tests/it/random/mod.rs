@@ -1,5 +1,5 @@
 //! Random tests of transactions: a coordinator, partition leaders and producers of both protocols.
-//! Messages are lost, delayed or repeated; producers crash and go on as zombies; the coordinator and
+//! Messages are lost, delayed or repeated; producers crash and continue as zombies; the coordinator and
 //! the leaders move with records in flight.
 //!
 //! Checked for each seed: a `read_committed` consumer gets all records of a committed transaction

@@ -1,5 +1,5 @@
 //! Balance and repair. Their passes over all partitions and segments run on threads for blocking
-//! work: the controller's loop must go on, or no lease is extended.
+//! work: the controller's loop must continue, or no lease is extended.
 
 use std::{sync::Arc, time::Duration};
 

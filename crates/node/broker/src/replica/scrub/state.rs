@@ -145,7 +145,7 @@ impl Replicas {
         let metadata = self.state();
         let mut search = Search::Nowhere;
         for replica in sealed.replicas.iter().filter(|replica| **replica != self.me) {
-            // A node that is out of service may never return, and the partition must go on.
+            // A node that is out of service may never return, and the partition must continue.
             let serves = metadata.node(replica.node).is_some_and(|node| node.state.serves());
             match self.ask_member_for_table(&metadata, id, *replica, sealed.end).await {
                 Ok(table) => return Search::Found(Box::new(table), Source::Replica(*replica)),

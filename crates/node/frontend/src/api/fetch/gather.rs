@@ -257,7 +257,7 @@ impl Gathering {
         pass
     }
 
-    /// Records whether the client can go on, for the health check.
+    /// Records whether the client can continue, for the health check.
     fn note<T>(&self, id: TopicPartition, from: Offset, read: &Result<(Records, T), FetchFailure>) {
         let attempt =
             if self.committed_only { Attempt::ReadCommitted(from) } else { Attempt::Read(from) };

@@ -57,7 +57,7 @@ pub async fn consumer_heartbeat(
     })
 }
 
-/// Checks rights and fields.
+/// Checks permissions and fields.
 fn heartbeat(
     frontend: &Frontend,
     head: &Head,

@@ -50,7 +50,7 @@ pub async fn end(
                     out,
                 ) {
                     // Flink commits the transactions of a savepoint again, even those of a link's
-                    // source. It goes on if their producer is fenced, but never if it is unknown.
+                    // source. It continues if their producer is fenced, but never if it is unknown.
                     Err(TransactionError::UnknownProducer) if was_linked => {
                         Err(TransactionError::Fenced)
                     }

@@ -193,7 +193,7 @@ fn of_a_node_that_changed_what_it_leads_is_told() {
     assert_eq!(sent, [(TopicId(uuid(9)), [PartitionIndex(1)].into())]);
 }
 
-/// A reader of one node's stream goes on at another, which remembers other versions.
+/// A reader of one node's stream continues at another, which remembers other versions.
 #[test]
 fn what_changed_since_an_earlier_version_goes_on_top_of_any_later_one() {
     let versions = {

@@ -38,7 +38,7 @@ pub(super) async fn open_segment(scene: &Scene<'_>) -> Result<(), Halt> {
 }
 
 /// The node has all segments, so the open one is sealed without it first. The next leader then
-/// lacks the producer state. The witness goes on while the node is still down.
+/// lacks the producer state. The witness continues while the node is still down.
 pub(super) async fn sealed_segment(scene: &Scene<'_>) -> Result<(), Halt> {
     scene.create(1, keep_leader()).await?;
     let mut witness = Witness::start(scene)?;

@@ -1,5 +1,5 @@
 //! The faults that happen to a topic of their own. Each creates the topic, has a witness prepare
-//! it, causes the fault, accepts the loss as an operator would, and has the witness go on. The
+//! it, causes the fault, accepts the loss as an operator would, and has the witness continue. The
 //! checker judges the history of the witness by the plans.
 //!
 //! ```text
