@@ -1,7 +1,7 @@
 //! Prototypes of the ways to make large batches of several partitions durable, without the store.
 //! Each round has one batch for each partition and ends when all of them are durable.
 //!
-//! `WALRUS_BENCH_DIR=folder cargo bench -p walrus-storage --bench large_batches`
+//! `WALRUS_BENCH_DIR=directory cargo bench -p walrus-storage --bench large_batches`
 
 #![expect(clippy::unwrap_used, reason = "a benchmark may panic")]
 #![expect(clippy::print_stdout, reason = "a benchmark prints its results")]

@@ -57,7 +57,7 @@ pub struct Measured {
     pub written_bytes: Option<u64>,
 }
 
-/// A store in a folder of its own, which is deleted on drop.
+/// A store in a directory of its own, which is deleted on drop.
 #[derive(Debug)]
 pub struct Selftest {
     disk: Arc<dyn Disk>,

@@ -131,7 +131,7 @@ fn a_node_without_its_folder_is_sent_away_with_both_storage_ids() -> Result<()> 
     Ok(())
 }
 
-/// What the folder of node 2 says that it is.
+/// What the directory of node 2 says that it is.
 fn storage_id(data_dir: &Path) -> Result<String> {
     let text = fs::read_to_string(data_dir.join("node_2").join("identity.json"))?;
     let (_, rest) = text.split_once("\"storage_id\": \"").context("no storage id")?;

@@ -20,7 +20,7 @@ use walrus_tests::{
 };
 
 const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../packages/kubernetes.yaml");
-/// Puts a folder in the place of /etc and another one in the place of the volume.
+/// Puts a directory in the place of /etc and another one in the place of the volume.
 const MOUNT: &str = "mount --bind \"$1\" /etc && mount -t tmpfs tmpfs /var/lib && \
                      mkdir /var/lib/walrus && mount --bind \"$2\" /var/lib/walrus && \
                      shift 2 && exec \"$@\"";

@@ -62,7 +62,7 @@ pub struct Shown {
 }
 
 impl Cluster {
-    /// Starts so many nodes on empty folders, each with the list of all, and waits until they
+    /// Starts so many nodes on empty directories, each with the list of all, and waits until they
     /// serve and every one of them shows all.
     ///
     /// # Errors
@@ -159,7 +159,7 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Starts another node on an empty folder, which joins through node `through`.
+    /// Starts another node on an empty directory, which joins through node `through`.
     ///
     /// # Errors
     /// As [`Cluster::start`].

@@ -12,7 +12,7 @@ use walrus_testing::wait::eventually;
 
 use crate::cluster::Cluster;
 
-/// A segment file: its partition's folder, base and epoch.
+/// A segment file: its partition's directory, base and epoch.
 pub type Segment = (PathBuf, u64, u32);
 
 /// The segment files of a node, and how long each is.

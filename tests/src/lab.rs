@@ -250,7 +250,7 @@ impl Lab {
     }
 }
 
-/// Puts a small file system of its own, in memory, in the place of a folder. It goes with the test's
+/// Puts a small file system of its own, in memory, in the place of a directory. It goes with the test's
 /// namespaces.
 ///
 /// # Errors

@@ -154,7 +154,7 @@ impl Node {
         Ok(fs::write(self.settings_path(), self.settings.file()?)?)
     }
 
-    /// Starts the process, the first time or again, on the same folder and ports.
+    /// Starts the process, the first time or again, on the same directory and ports.
     ///
     /// # Errors
     /// As [`Node::start`].
@@ -334,7 +334,7 @@ impl Node {
         self.addresses.admin
     }
 
-    /// Its folder.
+    /// Its directory.
     pub fn data_dir(&self) -> &Path {
         &self.data_dir
     }

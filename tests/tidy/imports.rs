@@ -160,7 +160,7 @@ fn largest_circle(graph: &BTreeMap<Module, BTreeSet<Module>>) -> Vec<String> {
     graph.keys().map(circle).max_by_key(Vec::len).unwrap_or_default()
 }
 
-/// The same between the folders of a crate, without the files that stand beside them.
+/// The same between the directories of a crate, without the files that stand beside them.
 fn between_folders(
     graph: &BTreeMap<Module, BTreeSet<Module>>,
 ) -> BTreeMap<Module, BTreeSet<Module>> {
@@ -180,7 +180,7 @@ fn between_folders(
     between
 }
 
-/// The graph of each crate, by its folder.
+/// The graph of each crate, by its directory.
 fn graphs(files: &[File]) -> BTreeMap<&str, BTreeMap<Module, BTreeSet<Module>>> {
     let mut crates: BTreeMap<&str, Vec<(Module, &File)>> = BTreeMap::new();
     for file in files {

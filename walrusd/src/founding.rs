@@ -24,7 +24,7 @@ pub enum FoundingError {
          second cluster, give --new-cluster", .found.0
     )]
     Beside { dir: PathBuf, found: NodeId, cluster: ClusterId, given: NodeId },
-    /// `--data-dir` names the folder of a single node.
+    /// `--data-dir` names the directory of a single node.
     #[error(
         "--data-dir names {dir:?}, which is the folder of {found} itself: this node would create \
          a new, empty cluster inside it\n  next: give the folder above it; or, to create a second \
@@ -48,7 +48,7 @@ pub fn check(data_dir: &Path, given: NodeId) -> Result<(), FoundingError> {
     if let Some(Identity { node_id: found, .. }) = data_dir::identity_in(data_dir)? {
         return Err(FoundingError::Inside { dir: data_dir.into(), found });
     }
-    // If the folder cannot be listed, creating this node's own one fails with a better error.
+    // If the directory cannot be listed, creating this node's own one fails with a better error.
     let beside = fs::read_dir(data_dir).into_iter().flatten().flatten();
     let mut beside: Vec<PathBuf> = beside
         .filter(|entry| entry.file_name().to_string_lossy().starts_with("node_"))

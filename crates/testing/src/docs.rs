@@ -32,7 +32,7 @@ pub fn checkout() -> PathBuf {
     package.ancestors().find(is_root).expect("a package is in a checkout").to_owned()
 }
 
-/// The folder of the package that is tested.
+/// The directory of the package that is tested.
 ///
 /// # Panics
 /// It is not run by cargo.

@@ -1,8 +1,9 @@
 //! Durable 1 KiB appends per second, beside the crate `walrus-rust` 0.2.0 that flushes each one.
 //!
-//! `WALRUS_QUIET=1 cargo run --release` in this folder. With `-- unflushed` neither waits for a flush;
-//! with `-- batches` each call appends 256 entries. Every writer is a thread here, for both: that crate
-//! has no other way to wait. Each writer has a topic of its own, as in that crate's benchmark.
+//! `WALRUS_QUIET=1 cargo run --release` in this directory. With `-- unflushed` neither waits for a
+//! flush; with `-- batches` each call appends 256 entries. Every writer is a thread here, for both:
+//! that crate has no other way to wait. Each writer has a topic of its own, as in that crate's
+//! benchmark.
 
 #[path = "../../benches/wal_appends/load.rs"]
 mod load;
@@ -41,7 +42,7 @@ fn embedded(calls: Calls, dir: &Path, writers: usize, time: Duration) -> Measure
 }
 
 fn walrus_rust(calls: Calls, dir: &Path, writers: usize, time: Duration) -> Measured {
-    // It keeps its files in `wal_files` of the current folder.
+    // It keeps its files in `wal_files` of the current directory.
     std::env::set_current_dir(dir).unwrap();
     let consistency = ReadConsistency::AtLeastOnce { persist_every: 1000 };
     let schedule = if calls.flushes { FsyncSchedule::SyncEach } else { FsyncSchedule::NoFsync };

@@ -1,4 +1,4 @@
-//! Makes many files or folders durable with as few flushes as the file system allows.
+//! Makes many files or directories durable with as few flushes as the file system allows.
 //!
 //! One `syncfs` replaces a flush of each file, but it reports fewer errors: before Linux 5.8 it
 //! hides that a file could not be written back, before 5.17 that the journal failed, and on
@@ -59,7 +59,7 @@ struct OpenDir<'a> {
     device: u64,
 }
 
-/// Makes the names in folders durable. Folders that no longer exist are skipped.
+/// Makes the names in directories durable. Folders that no longer exist are skipped.
 pub(super) fn dirs(dirs: &[PathBuf]) -> io::Result<()> {
     let mut first: Option<OpenDir<'_>> = None;
     let mut existing = 0;
@@ -89,8 +89,8 @@ pub(super) fn dirs(dirs: &[PathBuf]) -> io::Result<()> {
     Ok(())
 }
 
-/// Makes the names in a folder durable. Shared folders of virtual machines cannot do this (EINVAL):
-/// that is logged once and is not an error.
+/// Makes the names in a directory durable. Shared directories of virtual machines cannot do this
+/// (EINVAL): that is logged once and is not an error.
 ///
 /// # Errors
 /// The error of the file system; the names may or may not be durable then.
@@ -115,7 +115,7 @@ fn flush_dir(opened: &File, dir: &Path) -> io::Result<()> {
     }
 }
 
-/// Opens a folder; `None` if it was removed.
+/// Opens a directory; `None` if it was removed.
 fn open_if_there(dir: &Path) -> io::Result<Option<File>> {
     match when_free(|| File::open(dir)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -147,7 +147,7 @@ fn on_one_file_system(files: &[Arc<dyn DiskFile>]) -> io::Result<Option<Vec<Borr
 mod tests {
     use super::*;
 
-    /// Folders of `/proc` cannot be flushed and return the same error as shared folders.
+    /// Folders of `/proc` cannot be flushed and return the same error as shared directories.
     #[test]
     fn a_folder_that_cannot_be_flushed_is_no_error() {
         let refused = File::open("/proc").unwrap().sync_all().unwrap_err();

@@ -1,4 +1,4 @@
-//! The only access of the engine to the machine: files, folders, and flushes.
+//! The only access of the engine to the machine: files, directories, and flushes.
 //!
 //! There are two implementations. `real.rs` uses the file system, and `uring.rs` for the writes of
 //! the WAL. `sim.rs` is a seeded simulation that loses power, fails writes and flushes, runs full,

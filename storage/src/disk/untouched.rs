@@ -32,7 +32,7 @@ struct Names {
     /// Files that were opened for writing; `None` for a removed one.
     files: BTreeMap<PathBuf, Option<Arc<Mutex<Changes>>>>,
     made_dirs: BTreeSet<PathBuf>,
-    /// What the disk below has in these folders is hidden.
+    /// What the disk below has in these directories is hidden.
     removed_dirs: BTreeSet<PathBuf>,
 }
 

@@ -76,14 +76,14 @@ impl Default for WalrusBuilder {
 }
 
 impl WalrusBuilder {
-    /// The folder for all files. Default: `wal_files` in the current folder.
+    /// The directory for all files. Default: `wal_files` in the current directory.
     #[must_use]
     pub fn data_dir(mut self, dir: impl Into<PathBuf>) -> Self {
         self.data_dir = dir.into();
         self
     }
 
-    /// A namespace. Logs with different keys share the folder and nothing else.
+    /// A namespace. Logs with different keys share the directory and nothing else.
     #[must_use]
     pub fn key(mut self, key: impl Into<String>) -> Self {
         self.key = Some(key.into());
@@ -121,14 +121,14 @@ impl WalrusBuilder {
     }
 
     /// Another disk than the file system, such as [`SimDisk`](crate::disk::SimDisk) in tests. Its
-    /// folder is not locked.
+    /// directory is not locked.
     #[must_use]
     pub fn disk(mut self, disk: Arc<dyn Disk>) -> Self {
         self.disk = Some(disk);
         self
     }
 
-    /// Opens the log, and creates it when the folder has none.
+    /// Opens the log, and creates it when the directory has none.
     ///
     /// # Errors
     /// [`WalrusError::InUse`] when the log is open already, in this process or another;
@@ -150,7 +150,7 @@ impl WalrusBuilder {
     }
 }
 
-/// Locks a log's folder until the returned file is closed.
+/// Locks a log's directory until the returned file is closed.
 fn lock(dir: &Path) -> Result<File, WalrusError> {
     let path = dir.join("lock");
     let opened = std::fs::create_dir_all(dir)
@@ -164,7 +164,7 @@ fn lock(dir: &Path) -> Result<File, WalrusError> {
     }
 }
 
-/// The folder of a key. Its name is short, readable and different for every key.
+/// The directory of a key. Its name is short, readable and different for every key.
 fn key_dir(data_dir: &Path, key: &str) -> PathBuf {
     let plain = key.chars().filter(char::is_ascii_alphanumeric).take(32).collect::<String>();
     data_dir.join(format!("{plain}-{:016x}", hash_64(key.as_bytes())))

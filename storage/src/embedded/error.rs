@@ -17,7 +17,7 @@ pub enum WalrusError {
     /// A setting or the disk prevents opening.
     #[error(transparent)]
     Open(#[from] StoreOpenError),
-    /// Another process, or another [`Walrus`](super::Walrus) of this one, has this folder open.
+    /// Another process, or another [`Walrus`](super::Walrus) of this one, has this directory open.
     #[error("the log in {} is open already; close it there first", .0.display())]
     InUse(PathBuf),
     /// The files of a topic could not be listed.

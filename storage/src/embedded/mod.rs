@@ -63,7 +63,7 @@ pub struct Walrus {
     store: Store,
     options: Options,
     topics: Mutex<HashMap<String, Arc<Topic>>>,
-    /// The folder's lock. The last field, so that it is released when the store has ended.
+    /// The directory's lock. The last field, so that it is released when the store has ended.
     _lock: Option<File>,
 }
 

@@ -80,7 +80,7 @@ use crate::{
     wal::{Done, Lsn},
 };
 
-/// The usual folder of the write-ahead log, in that of its store.
+/// The usual directory of the write-ahead log, in that of its store.
 pub const WAL_FOLDER: &str = "wal";
 
 /// The record store. Clones share it.
@@ -305,7 +305,7 @@ impl Store {
         let writer = threads.join();
         let finished =
             drained.and_then(|_| finish_writing(&mut writer.ok_or(StoreFailed::Closed)?));
-        // Also after a failure: this process may open the folder again.
+        // Also after a failure: this process may open the directory again.
         shared.wal.clone().close();
         finished
     }
@@ -345,7 +345,7 @@ impl Drop for Inner {
             // Without a clean close the next start recovers from the WAL what was not written.
             drop(threads.join());
             // Queued entries hold segments, and segments hold the WAL, so it would never end by
-            // itself. It must end before the folder is opened again.
+            // itself. It must end before the directory is opened again.
             self.shared.wal.clone().close();
         }
         self.shared.progress.forget_all();

@@ -55,7 +55,7 @@ pub enum StoreOpenError {
     Io {
         /// The operation that failed.
         doing: &'static str,
-        /// The file or folder.
+        /// The file or directory.
         path: PathBuf,
         /// The error of the system.
         source: io::Error,

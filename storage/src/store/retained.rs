@@ -3,7 +3,7 @@
 //!
 //! `<dir>/pruned/<pruned at, ms>.<topic uuid>.<partition>.<base, 20 digits>.<epoch>.pruned`
 //!
-//! A file has the record batches of the segment's log. The folder's name is not a topic's, so
+//! A file has the record batches of the segment's log. The directory's name is not a topic's, so
 //! versions that do not know it leave it alone. [`RetainedLimit`] limits how long files stay.
 
 use std::{
@@ -77,7 +77,7 @@ impl RetainedLimit {
 #[derive(Debug, Default)]
 pub(super) struct Retained(Mutex<Option<RetainedSegments>>);
 
-/// The store's disk and folder.
+/// The store's disk and directory.
 pub(super) type Place<'a> = (&'a Arc<dyn Disk>, &'a Path);
 
 impl Retained {
@@ -132,7 +132,7 @@ impl Retained {
         })
     }
 
-    /// Moves the log of a segment that was pruned at `at` to the folder; returns whether it exists.
+    /// Moves the log of a segment that was pruned at `at` to the directory; returns whether it exists.
     pub(super) fn keep(
         &self,
         (disk, dir): Place<'_>,
@@ -154,7 +154,7 @@ impl Retained {
     }
 }
 
-/// The folder of the files.
+/// The directory of the files.
 pub(super) fn folder(dir: &Path) -> PathBuf {
     dir.join(FOLDER)
 }

@@ -1,4 +1,4 @@
-//! Finds the WAL's files in their folder, and checks that they belong together.
+//! Finds the WAL's files in their directory, and checks that they belong together.
 //!
 //! A file that does not belong there is an error that names it. `recover.rs` reads the groups.
 

@@ -109,7 +109,7 @@ pub(crate) fn path_of(dir: &Path, index: u32) -> PathBuf {
     dir.join(format!("{index:04}{NAME_END}"))
 }
 
-/// A file name in the WAL's folder.
+/// A file name in the WAL's directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Name {
     /// A file of the ring, by its number.

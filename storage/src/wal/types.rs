@@ -108,7 +108,7 @@ pub type Done = Box<dyn FnOnce(Result<Lsn, WalFailed>) + Send>;
     dir.display()
 )]
 pub struct WalFailed {
-    /// The folder of the WAL.
+    /// The directory of the WAL.
     pub dir: Arc<PathBuf>,
     #[source]
     pub what: Arc<WalFault>,
@@ -282,7 +282,7 @@ pub enum WalOpenError {
     Io {
         /// The operation that failed.
         doing: &'static str,
-        /// The file or folder.
+        /// The file or directory.
         path: PathBuf,
         /// The error of the system.
         source: io::Error,

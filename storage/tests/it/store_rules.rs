@@ -1,4 +1,4 @@
-//! The rules of segments and of the store, one in each test, in a real folder.
+//! The rules of segments and of the store, one in each test, in a real directory.
 
 use std::{
     fs,

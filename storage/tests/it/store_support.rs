@@ -1,4 +1,4 @@
-//! Shared by the store's tests: batches, ids, and a store in a real folder.
+//! Shared by the store's tests: batches, ids, and a store in a real directory.
 
 use std::{
     path::Path,

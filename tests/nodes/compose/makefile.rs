@@ -37,7 +37,7 @@ case $verb in
 esac
 "#;
 
-/// A folder with the Makefile and its engine.
+/// A directory with the Makefile and its engine.
 struct Place(TempDir);
 
 impl Place {

@@ -1,5 +1,5 @@
 //! `docker-compose.yml` without Docker: every service's command line and health check as they stand
-//! in the file, on a machine of that name, with a folder of its own where its volume would be.
+//! in the file, on a machine of that name, with a directory of its own where its volume would be.
 //!
 //! Read next: `image.rs` for the Dockerfile, `makefile.rs` for the targets that drive compose.
 
@@ -122,7 +122,7 @@ impl<'a> Container<'a> {
         let log = folder.join(format!("{}.log", service.name));
         let mut container = Self { service, host, programs, log, child: None };
         let out = File::create(&container.log)?;
-        // The folder is mounted where the volume would be, on an empty one that nobody else sees.
+        // The directory is mounted where the volume would be, on an empty one that nobody else sees.
         let place = Path::new(&service.volume);
         let script = "mount -t tmpfs tmpfs \"$1\" && mkdir \"$2\" && mount --bind \"$3\" \"$2\" && \
                       shift 3 && exec \"$@\"";

@@ -108,7 +108,7 @@ const DISKS: &[Incident] = &[
             fs::create_dir(world.path("bucket"))?;
             world.ctl(&format!("bucket add file://{}", world.path("bucket").display()))?;
             fs::rename(world.path("bucket"), world.path("away"))?;
-            // An upload may have made the folder again.
+            // An upload may have made the directory again.
             while fs::write(world.path("bucket"), "not a folder").is_err() {
                 drop(fs::remove_dir_all(world.path("bucket")));
             }

@@ -115,7 +115,7 @@ fn a_cluster_is_upgraded_node_by_node_goes_back_and_is_finished_without_a_lost_r
     Ok(())
 }
 
-/// Neither the folder of a node can be opened by the released version, nor can such a node join.
+/// Neither the directory of a node can be opened by the released version, nor can such a node join.
 fn released_nodes_are_refused(world: &mut World, folder: &Path) -> Result<()> {
     let node = world.cluster.node_mut(3);
     ensure!(node.terminate()?.success());

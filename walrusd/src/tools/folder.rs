@@ -33,7 +33,8 @@ pub(super) struct Folder {
 }
 
 impl Folder {
-    /// Finds the node's folder: `--data-dir` itself, its subfolder for `--node-id`, or its only one.
+    /// Finds the node's directory: `--data-dir` itself, its subdirectory for `--node-id`, or its
+    /// only one.
     pub(super) fn lock(config: &Config) -> Result<Self> {
         let root = &config.node.data_dir;
         let mut dirs = vec![root.clone(), data_dir::folder_of(root, config.node.id)];
@@ -70,7 +71,7 @@ impl Folder {
         self.lock.as_ref().map_or(Ok(()), alone).context("another command reads this folder")
     }
 
-    /// The folders of segments and log of each disk, the first one first, or why a disk is missing.
+    /// The directories of segments and log of each disk, the first one first, or why a disk is missing.
     pub(super) fn disks(&self) -> Result<Vec<Result<(PathBuf, PathBuf), String>>> {
         let node = self.identity.node_id;
         let folders =

@@ -1,4 +1,4 @@
-//! `walrusd storage` and `recover`: measure a disk, and work on the folder of a stopped node.
+//! `walrusd storage` and `recover`: measure a disk, and work on the directory of a stopped node.
 
 mod dump;
 mod folder;
@@ -28,7 +28,7 @@ pub enum Verdict {
 /// Runs a command and prints its result to `out`.
 ///
 /// # Errors
-/// The folder or the disk cannot be used, or `out` is closed.
+/// The directory or the disk cannot be used, or `out` is closed.
 pub fn run(
     command: &StorageCommand,
     config: &Config,

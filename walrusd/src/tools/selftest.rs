@@ -73,7 +73,7 @@ fn row(what: &'static str, measured: Measured) -> Row {
 }
 
 pub(super) fn run(config: &Config, time: Duration, bytes_max: u64) -> Result<Report> {
-    // The folder may not exist before the first start.
+    // The directory may not exist before the first start.
     let folder = std::path::absolute(&config.node.data_dir)?;
     let folder = folder.ancestors().find(|dir| dir.is_dir()).unwrap_or(&folder).to_path_buf();
     let backend = if config.storage.disable_io_uring { Backend::Blocking } else { Backend::Auto };
@@ -149,7 +149,7 @@ fn stop_on_signal() -> Result<Arc<AtomicBool>> {
     Ok(stop)
 }
 
-/// The name of a folder's file system, and whether it copies on write.
+/// The name of a directory's file system, and whether it copies on write.
 fn file_system(dir: &Path) -> (&'static str, bool) {
     match rustix::fs::statfs(dir).ok().and_then(|found| u64::try_from(found.f_type).ok()) {
         Some(0xEF53) => ("ext4", false),

@@ -6,11 +6,11 @@ use std::{fs, path::Path, process::Command};
 use serde_json::Value;
 use walrus_testing::process::{self, Outcome};
 
-/// A run of the binary in an empty folder, with its own environment.
+/// A run of the binary in an empty directory, with its own environment.
 struct Run<'a> {
     args: &'a [&'a str],
     env: &'a [(&'a str, &'a str)],
-    /// `w.yaml` in that folder.
+    /// `w.yaml` in that directory.
     file: Option<&'a [u8]>,
 }
 

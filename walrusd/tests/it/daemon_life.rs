@@ -188,7 +188,7 @@ fn a_second_process_on_the_folder_is_refused_with_the_pid_of_the_first() {
     assert!(err.contains(&format!("(pid {})", first.child.id())), "{err}");
     assert!(err.contains("\n  next: stop that process"), "{err}");
     assert_eq!(first.get_json("/readyz").0, 200, "the first goes on");
-    // Another node has another folder in the same data directory.
+    // Another node has another directory in the same data directory.
     let other = Node::start(root.path(), &["--node-id", "2"]);
     assert!(other.banner.contains("node n2 of "), "{}", other.banner);
 }

@@ -29,7 +29,7 @@ pub enum CredentialsError {
 /// What a context says about the login. Secrets stand in files of their own, never here.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct LoginSettings {
-    /// A folder of `walrusctl tls init`, for its administrator.
+    /// A directory of `walrusctl tls init`, for its administrator.
     pub tls_dir: Option<String>,
     /// The authority that the certificates of the nodes come from.
     pub ca: Option<String>,
@@ -58,12 +58,12 @@ impl LoginSettings {
         Self { tls_dir, token: token.map(Secret::new).or(self.token), ..self }
     }
 
-    /// The same with the files of `tls_dir` by name, and with paths that hold in any working folder.
+    /// The same with the files of `tls_dir` by name, and with paths that hold in any working directory.
     fn resolved(mut self) -> Self {
         let text = |path: &Path| path.display().to_string();
         if let Some(dir) = self.tls_dir.take() {
             let files = folder::admin(Path::new(&dir)).or_key_store();
-            // Without the administrator's files the folder still has the authority of the nodes.
+            // Without the administrator's files the directory still has the authority of the nodes.
             let has_key = files.key.try_exists().unwrap_or(true);
             self.ca = Some(text(&files.authority));
             self.certificate = has_key.then(|| text(&files.certificate));

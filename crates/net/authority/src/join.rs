@@ -86,7 +86,7 @@ impl Token {
 /// The side that has the authorities.
 pub struct Invitation<'a> {
     pub token: Token,
-    /// The folder of the authorities.
+    /// The directory of the authorities.
     pub folder: &'a Path,
     pub name: &'a str,
     pub hosts: &'a [String],
@@ -124,7 +124,7 @@ pub struct NewNode<'a> {
 }
 
 impl<'a> NewNode<'a> {
-    /// Makes the keys, and the folder for its `--tls-dir`.
+    /// Makes the keys, and the directory for its `--tls-dir`.
     ///
     /// # Errors
     /// [`IssueError`].

@@ -69,10 +69,10 @@ pub struct Wanted<'a> {
     pub days: u64,
 }
 
-/// Makes a new folder with both authorities.
+/// Makes a new directory with both authorities.
 ///
 /// # Errors
-/// [`IssueError`]; a folder that has an authority is not changed.
+/// [`IssueError`]; a directory that has an authority is not changed.
 pub fn make_authorities(folder: &Path) -> Result<(Authority, Authority), IssueError> {
     for name in [CA, CA_KEY, NODE_CA, NODE_CA_KEY] {
         let path = folder.join(name);
@@ -206,7 +206,7 @@ pub fn hosts_of(given: &[String]) -> Vec<String> {
     hosts
 }
 
-/// The folder's files for a certificate of this name, such as `alice.pem` and `alice.key`.
+/// The directory's files for a certificate of this name, such as `alice.pem` and `alice.key`.
 pub fn client_files(folder: &Path, name: &str) -> Files {
     Files {
         certificate: folder.join(format!("{name}.pem")),

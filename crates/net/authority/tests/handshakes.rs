@@ -22,7 +22,7 @@ fn issue(authority: &Authority, files: &Files, name: &str, purpose: Purpose, day
     authority.issue(&wanted, files).expect("a certificate");
 }
 
-/// A folder with authorities, and certificates for `node1`, nodes and the client `alice`.
+/// A directory with authorities, and certificates for `node1`, nodes and the client `alice`.
 fn new_folder() -> tempfile::TempDir {
     let dir = tempfile::tempdir().expect("a folder");
     let (clients, nodes) = make_authorities(dir.path()).expect("authorities");

@@ -1,4 +1,4 @@
-//! The files of a folder that `walrusctl tls init` makes, and `walrusd --tls-dir` reads.
+//! The files of a directory that `walrusctl tls init` makes, and `walrusd --tls-dir` reads.
 //!
 //! | file | what it is | who needs it |
 //! |---|---|---|

@@ -18,7 +18,7 @@ use walrus_controller::retention::clock::{Change, Pause, RetentionClock, believe
 use walrus_replication::UptimeMs;
 use walrus_types::TimestampMs;
 
-/// The file in the data folder with the last known time, in milliseconds since 1970.
+/// The file in the data directory with the last known time, in milliseconds since 1970.
 const FILE: &str = "clock";
 /// How often that file is written.
 pub const SAVE_EVERY_MS: u64 = 60_000;
@@ -166,7 +166,7 @@ struct State {
 }
 
 impl Timekeeper {
-    /// Reads the time that was saved in the data folder.
+    /// Reads the time that was saved in the data directory.
     pub fn start(clock: Clock, dir: &Path) -> Self {
         Self::with(clock, dir, &EXPECTED)
     }
@@ -181,7 +181,7 @@ impl Timekeeper {
         Self { clock, file, state, expected }
     }
 
-    /// The wall time is at least `known`, by a timestamp in the metadata. Used when the data folder
+    /// The wall time is at least `known`, by a timestamp in the metadata. Used when the data directory
     /// has no saved time.
     pub fn knew(&self, known: TimestampMs) {
         let mut state = self.state.lock();

@@ -15,7 +15,7 @@
 //! ```
 //!
 //! Both JSON files are replaced atomically (write a temporary file, fsync, rename, fsync the
-//! folder) and have a CRC-32C. This module creates `user_data` and `raft_meta`, but does not use
+//! directory) and have a CRC-32C. This module creates `user_data` and `raft_meta`, but does not use
 //! them.
 
 mod error;
@@ -147,12 +147,12 @@ impl DataDir {
         fs::write(&path, format!("{at}\n")).map_err(failed("write", &path))
     }
 
-    /// The folder of the write-ahead log and the segments.
+    /// The directory of the write-ahead log and the segments.
     pub fn user_data(&self) -> PathBuf {
         self.dir.join("user_data")
     }
 
-    /// The folder of the metadata quorum's log.
+    /// The directory of the metadata quorum's log.
     pub fn raft_meta(&self) -> PathBuf {
         self.dir.join("raft_meta")
     }
@@ -273,7 +273,7 @@ pub fn folder_of(root: &Path, node: NodeId) -> PathBuf {
     root.join(format!("node_{}", node.0))
 }
 
-/// The identity of a folder; `None` if it is not a node's data directory.
+/// The identity of a directory; `None` if it is not a node's data directory.
 ///
 /// # Errors
 /// The identity cannot be read.

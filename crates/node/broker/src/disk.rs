@@ -1,4 +1,4 @@
-//! Free space of the file systems with the data folders.
+//! Free space of the file systems with the data directories.
 
 use std::collections::BTreeMap;
 

@@ -29,7 +29,7 @@ pub enum IdentityError {
     Storage { ours: StorageId, found: StorageId },
     #[error("the metadata log in this folder belongs to cluster {found}, not to {ours}")]
     Cluster { ours: ClusterId, found: ClusterId },
-    /// The folder has a log but no identity file.
+    /// The directory has a log but no identity file.
     #[error(
         "this folder has a metadata log but no `identity` file, so the log may belong to another cluster"
     )]

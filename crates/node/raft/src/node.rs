@@ -106,10 +106,10 @@ pub enum OpenError {
 }
 
 impl MetadataNode {
-    /// The identity of the metadata log in a folder; `None` if there is no log. Blocks on the disk.
+    /// The identity of the metadata log in a directory; `None` if there is no log. Blocks on the disk.
     ///
     /// # Errors
-    /// When the folder cannot be read.
+    /// When the directory cannot be read.
     pub fn find(disk: &Arc<dyn Disk>, dir: &Path) -> Result<Option<Identity>, FileError> {
         identity::find(disk, dir)
     }
@@ -119,7 +119,7 @@ impl MetadataNode {
     /// those may start later.
     ///
     /// # Errors
-    /// When the folder belongs to another disk or cluster, or its contents are damaged.
+    /// When the directory belongs to another disk or cluster, or its contents are damaged.
     pub fn open(
         disk: Arc<dyn Disk>,
         dir: &Path,
@@ -316,7 +316,7 @@ impl MetadataNode {
     }
 
     /// Stops in order: finishes requests in progress and closes the WAL cleanly. Whoever still has
-    /// the node gets errors. Only after this may the same process open the folder again: until then
+    /// the node gets errors. Only after this may the same process open the directory again: until then
     /// Raft writes to it, for example a vote.
     pub async fn shutdown(&self) {
         self.end_tasks();

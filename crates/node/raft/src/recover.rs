@@ -26,7 +26,7 @@ const TERM_JUMP: u64 = 1_000_000;
 /// Blocks on the disk.
 ///
 /// # Errors
-/// The folder cannot be read or written.
+/// The directory cannot be read or written.
 pub async fn recover(
     disk: Arc<dyn Disk>,
     dir: &Path,

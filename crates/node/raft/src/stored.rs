@@ -1,4 +1,4 @@
-//! Reads the metadata of a folder without starting Raft, for tools.
+//! Reads the metadata of a directory without starting Raft, for tools.
 
 use std::{fmt::Display, path::Path, sync::Arc};
 

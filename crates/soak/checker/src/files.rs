@@ -6,10 +6,10 @@ use std::{
 };
 
 /// The files of a history, in the order of their names: `named` itself if it is a file, otherwise
-/// the `.jsonl` files in it, or in its folder `history` if it is the report folder of a run.
+/// the `.jsonl` files in it, or in its directory `history` if it is the report directory of a run.
 ///
 /// # Errors
-/// The file or the folder cannot be read.
+/// The file or the directory cannot be read.
 pub fn find(named: &Path) -> io::Result<Vec<PathBuf>> {
     if !fs::metadata(named)?.is_dir() {
         return Ok(vec![named.to_owned()]);

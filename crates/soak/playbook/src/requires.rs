@@ -12,7 +12,7 @@ pub enum Bucket {
     Optional,
     /// It needs a bucket of any kind.
     Any,
-    /// The one in the folder of the run, because the fault damages it.
+    /// The one in the directory of the run, because the fault damages it.
     Folder,
     /// There must be none, because it would have the records that the fault takes from the nodes.
     Absent,

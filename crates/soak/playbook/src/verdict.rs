@@ -54,7 +54,7 @@ pub struct RoundVerdict {
     pub codes: Vec<String>,
     /// The counts that did not show a feature at an event: `kill: no compactions`.
     pub unseen: Vec<String>,
-    /// The folder with its report and its `playbook.yaml`.
+    /// The directory with its report and its `playbook.yaml`.
     pub folder: String,
     /// The playbook that repeats it, if it has failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -1,4 +1,4 @@
-//! Writes the folder of an invented run, and its report: for the picture in the docs, and to
+//! Writes the directory of an invented run, and its report: for the picture in the docs, and to
 //! measure how long the report of a long run takes.
 //!
 //! `cargo run -p walrus-report --example made_up -- FOLDER SECONDS [PICTURE.svg]`

@@ -1,5 +1,5 @@
 //! The report of a playbook run: as text, as JSON, and as a self-contained HTML page with plots.
-//! [`write()`] writes all three to the folder of a run.
+//! [`write()`] writes all three to the directory of a run.
 
 use std::{
     fs::{self, File},
@@ -36,7 +36,7 @@ pub const VERDICT: &str = "verdict.json";
 /// Why a report could not be written.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The folder has no run log.
+    /// The directory has no run log.
     #[error("{} has no {RUN_LOG}", .0.display())]
     NoRun(PathBuf),
     /// A file cannot be read or written.
@@ -55,11 +55,11 @@ pub struct Written {
     pub html: PathBuf,
 }
 
-/// Writes `report.txt`, `report.json` and `report.html` from the other files in a run's folder.
+/// Writes `report.txt`, `report.json` and `report.html` from the other files in a run's directory.
 ///
 /// # Errors
 ///
-/// The folder has no run log, or a file cannot be read or written.
+/// The directory has no run log, or a file cannot be read or written.
 pub fn write(folder: &Path) -> Result<Written, Error> {
     let report = read(folder)?;
     let save = |name: &str, content: &str| {
@@ -76,11 +76,11 @@ pub fn write(folder: &Path) -> Result<Written, Error> {
     Ok(Written { outcome: report.outcome, text, html: folder.join("report.html") })
 }
 
-/// Reads the files of a run's folder.
+/// Reads the files of a run's directory.
 ///
 /// # Errors
 ///
-/// The folder has no run log, or a file cannot be read.
+/// The directory has no run log, or a file cannot be read.
 pub fn read(folder: &Path) -> Result<Report, Error> {
     let path = folder.join(RUN_LOG);
     let file = match File::open(&path) {
@@ -96,7 +96,7 @@ pub fn read(folder: &Path) -> Result<Report, Error> {
     Ok(Report::new(run, lines, document(folder, VERDICT)?, document(folder, PLAYBOOK)?))
 }
 
-/// Reads a JSON file of the folder, if it exists.
+/// Reads a JSON file of the directory, if it exists.
 fn document<T: DeserializeOwned>(folder: &Path, name: &str) -> Result<Option<T>, Error> {
     let path = folder.join(name);
     let content = match fs::read(&path) {

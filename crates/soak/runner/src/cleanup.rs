@@ -156,7 +156,7 @@ fn gone_is_fine(done: Result<(), walrus_kafka_client::Error>) -> Result<(), Erro
     }
 }
 
-/// Kills the processes that use the folder of a run, and deletes the nodes' data.
+/// Kills the processes that use the directory of a run, and deletes the nodes' data.
 fn end_local(folder: &Path) -> Result<(), Error> {
     let failed =
         |why| Error::failed(format_args!("cannot stop the nodes in {}", folder.display()), why);
@@ -181,7 +181,7 @@ fn end_local(folder: &Path) -> Result<(), Error> {
     }
 }
 
-/// Nodes and clients that use the folder of a run, by their command lines.
+/// Nodes and clients that use the directory of a run, by their command lines.
 fn processes(folder: &Path) -> io::Result<Vec<Pid>> {
     let mut found = Vec::new();
     for entry in fs::read_dir("/proc")? {
@@ -197,7 +197,7 @@ fn processes(folder: &Path) -> io::Result<Vec<Pid>> {
     Ok(found)
 }
 
-/// Whether a command line (arguments separated by NUL) has its data or history in this folder.
+/// Whether a command line (arguments separated by NUL) has its data or history in this directory.
 fn works_in(line: &[u8], folder: &Path) -> bool {
     use std::os::unix::ffi::OsStrExt as _;
     let arguments: Vec<&[u8]> = line.split(|byte| *byte == 0).collect();

@@ -22,7 +22,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(200);
 /// Long enough for the node to roll its open segments away.
 const FULL_FOR: Duration = Duration::from_secs(2);
 
-/// A folder that is to be a disk of a node.
+/// A directory that is to be a disk of a node.
 pub(crate) struct Disk<'a> {
     pub(crate) admin: &'a Client,
     pub(crate) node: NodeId,

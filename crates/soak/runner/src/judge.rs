@@ -16,7 +16,7 @@ use walrus_report::{RUN_LOG, VERDICT, Written};
 
 use crate::error::{Error, Kind};
 
-/// Judges the run in this folder.
+/// Judges the run in this directory.
 ///
 /// # Errors
 /// A file cannot be read. If only the histories cannot be checked, the verdict says so.
@@ -30,7 +30,7 @@ pub fn judge(report: &Path) -> Result<Verdict, Error> {
     Ok(judge::judge(&playbook, entries(report)?, history.as_ref().map_err(Clone::clone)))
 }
 
-/// The run log in this folder.
+/// The run log in this directory.
 pub(crate) fn entries(report: &Path) -> Result<impl Iterator<Item = RunEntry> + use<>, Error> {
     let path = report.join(RUN_LOG);
     let log = File::open(&path)
@@ -40,11 +40,11 @@ pub(crate) fn entries(report: &Path) -> Result<impl Iterator<Item = RunEntry> + 
     Ok(lines.filter_map(|line| serde_json::from_str(&line).ok()))
 }
 
-/// Writes the report of a run from the files in its folder. If the runner was killed before the
+/// Writes the report of a run from the files in its directory. If the runner was killed before the
 /// verdict, the verdict is made first.
 ///
 /// # Errors
-/// The folder has no run log, or a file cannot be read or written.
+/// The directory has no run log, or a file cannot be read or written.
 pub fn report(folder: &Path) -> Result<Written, Error> {
     let path = folder.join(VERDICT);
     if !path.is_file() && folder.join(RUN_LOG).is_file() {

@@ -77,7 +77,7 @@ impl Clients {
     /// Without any clients.
     ///
     /// # Errors
-    /// The folder of the histories cannot be created.
+    /// The directory of the histories cannot be created.
     pub fn new(
         program: PathBuf,
         cluster: &Cluster,

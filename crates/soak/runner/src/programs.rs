@@ -27,7 +27,7 @@ pub fn find(name: &str) -> Result<PathBuf, Error> {
     places.find(name, &variable, Path::is_file)
 }
 
-/// Replaces program names in a playbook that have no folder, like `walrusd`, by their paths.
+/// Replaces program names in a playbook that have no directory, like `walrusd`, by their paths.
 ///
 /// # Errors
 /// A program is not found.

@@ -19,7 +19,7 @@ use crate::{
     run::{Done, Options, folder, single, write_json},
 };
 
-/// The playbook of a round, in its folder.
+/// The playbook of a round, in its directory.
 const PLAYBOOK: &str = "playbook.yaml";
 
 /// Runs rounds while another one fits into the time, and at least one.

@@ -42,7 +42,7 @@ pub struct Options {
     pub playbook: Playbook,
     /// Seed of all random choices.
     pub seed: u64,
-    /// The folder of the run, without an earlier run in it.
+    /// The directory of the run, without an earlier run in it.
     pub report: PathBuf,
     /// The command line that repeats the run.
     pub again: String,
@@ -202,7 +202,7 @@ async fn prepare(options: Options, stop: watch::Sender<bool>) -> Result<Ready, E
     Ok(Ready { run, begun, report, load, cleanup, view })
 }
 
-/// Makes the verdict on the run in this folder, and its report as text.
+/// Makes the verdict on the run in this directory, and its report as text.
 async fn judged(folder: PathBuf) -> Result<(Verdict, String), Error> {
     let written = tokio::task::spawn_blocking(move || -> Result<_, Error> {
         let verdict = judge(&folder)?;
@@ -234,7 +234,7 @@ async fn clear(run: Arc<Run>, verdict: &Verdict, view: View) -> Result<(), Error
     Ok(())
 }
 
-/// Creates the folder of a run.
+/// Creates the directory of a run.
 pub(crate) fn folder(report: &Path) -> Result<PathBuf, Error> {
     let what = format!("cannot use {} for the report", report.display());
     let failed = |why: std::io::Error| Error::failed(&what, why);

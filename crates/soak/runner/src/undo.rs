@@ -25,7 +25,7 @@ const FILE_BYTES_MAX: u64 = 64 << 20;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Undo {
-    /// Stop the nodes and clients that use this folder of a run, and delete their data.
+    /// Stop the nodes and clients that use this directory of a run, and delete their data.
     Local { folder: PathBuf },
     /// Run a shell command of the playbook.
     Shell { node: NodeId, command: String },
@@ -73,11 +73,11 @@ pub struct Undos {
     inner: Mutex<(File, u32)>,
 }
 
-/// The folder of the undo files: in the user's state folder, or in the temporary folder if the home
-/// folder is not writable (build servers, containers).
+/// The directory of the undo files: in the user's state directory, or in the temporary directory if
+/// the home directory is not writable (build servers, containers).
 ///
 /// # Errors
-/// The folder cannot be created, or another user could write to it and so have commands run.
+/// The directory cannot be created, or another user could write to it and so have commands run.
 pub fn folder() -> Result<PathBuf, Error> {
     let set = |name| std::env::var_os(name).filter(|path| !path.is_empty()).map(PathBuf::from);
     if let Some(state) = set("XDG_STATE_HOME") {
@@ -91,7 +91,7 @@ pub fn folder() -> Result<PathBuf, Error> {
     own_folder(std::env::temp_dir().join(format!("walrus-runs-{uid}")))
 }
 
-/// Creates the folder, to which only this user may write.
+/// Creates the directory, to which only this user may write.
 fn own_folder(folder: PathBuf) -> Result<PathBuf, Error> {
     let uid = rustix::process::getuid().as_raw();
     let failed = |why: io::Error| {
@@ -211,10 +211,10 @@ impl Leftover {
         Self::read(path, file)
     }
 
-    /// The undo files of this folder whose runners have ended.
+    /// The undo files of this directory whose runners have ended.
     ///
     /// # Errors
-    /// The folder or a file cannot be read.
+    /// The directory or a file cannot be read.
     pub fn all(folder: &Path) -> io::Result<Vec<Self>> {
         let mut found = Vec::new();
         for entry in fs::read_dir(folder)? {

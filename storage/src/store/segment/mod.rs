@@ -12,7 +12,7 @@
 //!  path.rs    index_file.rs  state_file.rs   names and byte formats
 //! ```
 //!
-//! The store's files beside this folder have the threads and decide when something is written.
+//! The store's files beside this directory have the threads and decide when something is written.
 
 mod append;
 mod check;

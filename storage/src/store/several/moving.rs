@@ -163,7 +163,7 @@ impl Move {
 
 impl Drop for Move {
     fn drop(&mut self) {
-        // The next start deletes it, and may have opened the folders already.
+        // The next start deletes it, and may have opened the directories already.
         if self.stores.first().failed().is_some() {
             return;
         }

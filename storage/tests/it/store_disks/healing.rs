@@ -1,4 +1,4 @@
-//! Checks of sealed segments, healing, and reading a folder without changing it.
+//! Checks of sealed segments, healing, and reading a directory without changing it.
 
 use std::{
     collections::BTreeMap,

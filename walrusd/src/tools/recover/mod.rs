@@ -29,7 +29,7 @@ const CONNECT_MAX: Duration = Duration::from_secs(2);
 /// Prints the plan to `out`, and carries it out when it is confirmed.
 ///
 /// # Errors
-/// The recovery is refused or not confirmed, or the folder cannot be read or written.
+/// The recovery is refused or not confirmed, or the directory cannot be read or written.
 pub fn run(command: &RecoverCommand, config: &Config, out: &mut dyn io::Write) -> Result<()> {
     let folder = Folder::lock(config)?;
     let now = Clock::start().now();

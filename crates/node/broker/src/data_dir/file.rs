@@ -23,7 +23,7 @@ pub(super) fn failed<'p>(
     move |error| DataDirError::Io { what, path: path.into(), error }
 }
 
-/// Creates a folder and its missing parents, for the owner only and durably.
+/// Creates a directory and its missing parents, for the owner only and durably.
 pub(crate) fn make_dir(path: &Path) -> Result<(), DataDirError> {
     if path.is_dir() {
         return Ok(());
@@ -32,7 +32,7 @@ pub(crate) fn make_dir(path: &Path) -> Result<(), DataDirError> {
     make_dir(parent)?;
     match DirBuilder::new().mode(0o700).create(path) {
         Ok(()) => {}
-        // Another process created it at the same time. If it is not a folder, later steps fail.
+        // Another process created it at the same time. If it is not a directory, later steps fail.
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists && path.is_dir() => {}
         Err(error) => return Err(failed("make the folder", path)(error)),
     }

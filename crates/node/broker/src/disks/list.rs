@@ -36,7 +36,7 @@ pub struct Entry {
     pub number: usize,
     pub(super) id: Uuid,
     pub path: PathBuf,
-    /// The folder of the write-ahead log, if that is not on the disk.
+    /// The directory of the write-ahead log, if that is not on the disk.
     pub(super) wal: Option<PathBuf>,
     pub(super) drains: bool,
     /// Why a write has failed. Only an operator brings such a disk back.
@@ -45,7 +45,7 @@ pub struct Entry {
     pub(super) lost: Option<Vec<SegmentId>>,
 }
 
-/// `disk.json`. Without it, the empty folder under a missing mount would pass for the disk.
+/// `disk.json`. Without it, the empty directory under a missing mount would pass for the disk.
 #[derive(Debug, Serialize, Deserialize)]
 struct Mark {
     format: u32,
@@ -53,7 +53,7 @@ struct Mark {
 }
 
 impl List {
-    /// The list in `dir`, the folder of a node.
+    /// The list in `dir`, the directory of a node.
     ///
     /// # Errors
     /// It cannot be read.
@@ -84,7 +84,7 @@ impl Entry {
         Self { number, id, path, wal: None, drains: false, failed: None, lost: None }
     }
 
-    /// The folders of its segments and of its write-ahead log. `dir` is that of the node.
+    /// The directories of its segments and of its write-ahead log. `dir` is that of the node.
     pub fn folders(&self, dir: &Path, node: NodeId) -> (PathBuf, PathBuf) {
         let own =
             if self.number == 0 { dir.join("user_data") } else { folder_of(&self.path, node) };
@@ -119,7 +119,7 @@ impl Entry {
     }
 }
 
-/// The id of the disk to which a folder belongs.
+/// The id of the disk to which a directory belongs.
 pub(super) fn id_in(folder: &Path) -> Result<Option<Uuid>, DataDirError> {
     Ok(file::read::<Mark>(&folder.join(MARK), FORMAT)?.map(|mark| mark.id))
 }

@@ -55,11 +55,11 @@ type Locks = BTreeMap<PathBuf, File>;
 #[derive(Debug)]
 struct Site {
     config: Arc<Config>,
-    /// The folder of the node.
+    /// The directory of the node.
     dir: PathBuf,
     /// Those of each store.
     settings: StoreConfig,
-    /// Whether the feature level allowed more than the usual folders at the start.
+    /// Whether the feature level allowed more than the usual directories at the start.
     is_allowed: bool,
 }
 
@@ -92,7 +92,7 @@ impl Disks {
         failed.next().or_else(|| is_wanted.then(|| "a failed disk is back".to_owned()))
     }
 
-    /// Whether the settings name folders that the feature level did not allow at the start.
+    /// Whether the settings name directories that the feature level did not allow at the start.
     pub fn waits_for_level(&self) -> bool {
         let storage = &self.site.config.storage;
         !self.site.is_allowed && (storage.wal_dir.is_some() || !storage.more_data_dirs.is_empty())

@@ -121,7 +121,7 @@ impl Disks {
         }
     }
 
-    /// Makes an empty folder a disk.
+    /// Makes an empty directory a disk.
     pub(super) fn create(&self, path: &Path, locks: &mut Locks) -> Result<(), DiskError> {
         let list = self.list();
         let is_free = |number: &usize| list.disks.iter().all(|entry| entry.number != *number);
@@ -274,7 +274,7 @@ impl Site {
     }
 }
 
-/// Whether two paths name one folder, perhaps through a link or a second mount.
+/// Whether two paths name one directory, perhaps through a link or a second mount.
 fn is_same(one: &Path, other: &Path) -> bool {
     use std::os::unix::fs::MetadataExt as _;
     let inode_of = |path: &Path| path.metadata().ok().map(|file| (file.dev(), file.ino()));
@@ -289,7 +289,7 @@ fn remove_dir(dir: &Path) -> io::Result<()> {
     }
 }
 
-/// Deletes a folder that the list does not name any more.
+/// Deletes a directory that the list does not name any more.
 pub(super) fn delete(folder: &Path) {
     if let Err(why) = remove_dir(folder) {
         warn!(folder = %folder.display(), %why, "cannot delete a folder that is no longer used; it may hold records, so delete it by hand");

@@ -18,7 +18,7 @@ pub struct PeerIdentity {
     /// `None` until it has joined a cluster.
     pub cluster: Option<ClusterId>,
     pub node: NodeId,
-    /// The id in its data folder.
+    /// The id in its data directory.
     pub storage: StorageId,
     pub broker_epoch: BrokerEpoch,
     /// The highest feature level that its program supports. Sent in [`Knows`].

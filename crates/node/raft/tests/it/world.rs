@@ -78,7 +78,7 @@ pub(crate) fn real_disk() -> Arc<dyn Disk> {
     Arc::new(RealDisk::new(Backend::Auto))
 }
 
-/// A folder of a simulated disk.
+/// A directory of a simulated disk.
 pub(crate) fn sim_dir() -> PathBuf {
     "/node/raft_meta".into()
 }

@@ -17,7 +17,7 @@ pub enum Error {
         line: u64,
         why: String,
     },
-    /// The temporary folder cannot be used.
+    /// The temporary directory cannot be used.
     #[error(
         "cannot sort in the temporary folder {}: {why}; set TMPDIR to use another one",
         .folder.display()

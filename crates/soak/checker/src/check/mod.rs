@@ -54,7 +54,7 @@ const LINE_BYTES_MAX: u64 = 1 << 20;
 pub struct Limits {
     /// Memory for sorting. The rest is sorted on disk.
     pub memory_bytes: usize,
-    /// The folder for temporary files. They have no name and are deleted with the process.
+    /// The directory for temporary files. They have no name and are deleted with the process.
     pub folder: PathBuf,
     /// How long two members of a group may read the same partition, because the previous owner
     /// learns about the rebalance late.
@@ -71,7 +71,7 @@ impl Default for Limits {
 /// Checks several files as one history. Each has a name, for errors.
 ///
 /// # Errors
-/// A file cannot be read or is not a history, or the temporary folder cannot be used.
+/// A file cannot be read or is not a history, or the temporary directory cannot be used.
 pub fn check<R: BufRead>(
     inputs: impl IntoIterator<Item = (String, R)>,
     limits: &Limits,
@@ -165,7 +165,7 @@ impl Checker {
     /// The verdict on all entries.
     ///
     /// # Errors
-    /// The temporary folder cannot be used.
+    /// The temporary directory cannot be used.
     pub fn finish(self) -> Result<Verdict, Error> {
         let Self { limits, intake } = self;
         let failed = |why| Error::Folder { folder: limits.folder.clone(), why };

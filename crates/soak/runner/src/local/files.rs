@@ -7,13 +7,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The files in a folder and in all of its subfolders.
+/// The files in a directory and in all of its subfolders.
 pub(crate) fn below(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     let mut folders = vec![folder.to_owned()];
     while let Some(folder) = folders.pop() {
         let entries = match fs::read_dir(folder) {
-            // A node may remove a folder at any time.
+            // A node may remove a directory at any time.
             Err(why) if why.kind() == io::ErrorKind::NotFound => continue,
             entries => entries?,
         };

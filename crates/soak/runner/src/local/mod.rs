@@ -68,7 +68,7 @@ pub struct Place {
 }
 
 impl Place {
-    /// Creates the folders and writes the nodes' settings file.
+    /// Creates the directories and writes the nodes' settings file.
     ///
     /// # Errors
     /// They cannot be written.
@@ -113,7 +113,7 @@ impl Place {
         })
     }
 
-    /// The folder of the nodes' data.
+    /// The directory of the nodes' data.
     pub fn data(&self) -> PathBuf {
         self.folder.join("data")
     }

@@ -45,7 +45,7 @@ pub struct Secured {
 }
 
 impl Secured {
-    /// Makes the certificates in a new folder.
+    /// Makes the certificates in a new directory.
     ///
     /// # Errors
     /// They cannot be written.

@@ -1,4 +1,4 @@
-//! One node on this machine that goes with its folder.
+//! One node on this machine that goes with its directory.
 
 use std::{
     collections::BTreeMap, env, fs, os::unix::fs::DirBuilderExt as _, path::PathBuf, process,
@@ -11,7 +11,7 @@ use walrus_playbook::spec::Local;
 use super::{Needs, Node, Place, Ports};
 use crate::{error::Error, programs};
 
-/// A cluster of one node on loopback. Dropping it kills the node and deletes its folder.
+/// A cluster of one node on loopback. Dropping it kills the node and deletes its directory.
 #[derive(Debug)]
 pub struct TemporaryNode {
     node: Node,
@@ -23,7 +23,7 @@ struct Folder(PathBuf);
 
 impl Drop for Folder {
     fn drop(&mut self) {
-        // It is in the folder for temporary files, which the system empties.
+        // It is in the directory for temporary files, which the system empties.
         drop(fs::remove_dir_all(&self.0));
     }
 }

@@ -114,7 +114,7 @@ async fn segments_in(
     Ok(found)
 }
 
-/// Rolls and writes until the open segment is on the disk in this folder.
+/// Rolls and writes until the open segment is on the disk in this directory.
 async fn roll_onto(
     scene: &Scene<'_>,
     witness: &mut Witness<'_>,

@@ -38,7 +38,7 @@ pub(super) struct Scene<'a> {
     pub(super) run: &'a Run,
     pub(super) admin: &'a Client,
     pub(super) topic: String,
-    /// The folder of the run.
+    /// The directory of the run.
     pub(super) folder: PathBuf,
 }
 
@@ -236,7 +236,7 @@ fn waits_for_upload(segment: &Segment) -> bool {
 
 /// Finds the files of a partition's segments, also while its nodes are down.
 pub(super) struct SegmentFiles {
-    /// The end of the path of their folder on each disk.
+    /// The end of the path of their directory on each disk.
     folder: String,
 }
 
@@ -252,7 +252,7 @@ impl SegmentFiles {
         Ok(found)
     }
 
-    /// Whether the records of a segment are below a folder.
+    /// Whether the records of a segment are below a directory.
     pub(super) fn has(&self, folder: &Path, segment: &Segment) -> Result<bool, Error> {
         let name = format!("{:020}.{}.log", segment.base.0, segment.epoch.0);
         Ok(self.below(folder, "log")?.iter().any(|path| path.ends_with(&name)))
