@@ -5,7 +5,9 @@ use std::{error::Error as StdError, io, time::SystemTime};
 use rustls::{AlertDescription as Alert, CertificateError as Invalid, Error, pki_types::UnixTime};
 use walrus_types::{TimestampMs, time::Utc};
 
+/// The kinds of keys that are supported.
 pub(crate) const KEYS: &str = "RSA of 2048 bits or more, P-256, P-384, P-521 or Ed25519";
+/// A command that issues a certificate of X.509 version 3.
 const SIGN_AGAIN: &str = "openssl x509 -req -in NAME.csr -CA ca.pem -CAkey ca.key -days 365 \
     -extfile <(echo subjectAltName=DNS:NAME) -out NAME.pem";
 
@@ -14,44 +16,57 @@ const SIGN_AGAIN: &str = "openssl x509 -req -in NAME.csr -CA ca.pem -CAkey ca.ke
 #[error("{}; next: {}", self.cause(), self.next())]
 pub struct Failure(pub(crate) Error);
 
+/// A failure in words.
+struct Explanation {
+    cause: String,
+    /// What the operator should do.
+    next: String,
+}
+
+impl Explanation {
+    fn new(cause: &str, next: &str) -> Self {
+        Self { cause: cause.to_owned(), next: next.to_owned() }
+    }
+}
+
 impl Failure {
     /// Whether another list of CAs would help.
     pub const fn is_unknown_ca(&self) -> bool {
         matches!(self.0, Error::InvalidCertificate(Invalid::UnknownIssuer | Invalid::BadSignature))
     }
 
+    /// Whether the other side's certificate is revoked.
     pub const fn is_revoked(&self) -> bool {
         matches!(self.0, Error::InvalidCertificate(Invalid::Revoked))
     }
 
+    /// What has gone wrong.
     pub fn cause(&self) -> String {
-        self.words().0
+        self.explanation().cause
     }
 
+    /// What the operator should do about it.
     pub fn next(&self) -> String {
-        self.words().1
+        self.explanation().next
     }
 
-    fn words(&self) -> (String, String) {
-        let (cause, next) = match &self.0 {
-            Error::InvalidCertificate(why) => {
-                let (what, next) = of_certificate(why);
-                return (format!("the certificate {what}"), next);
-            }
+    fn explanation(&self) -> Explanation {
+        match &self.0 {
+            Error::InvalidCertificate(why) => of_certificate(why),
             Error::AlertReceived(alert) => of_alert(*alert),
             Error::NoCertificatesPresented => {
-                ("the other side has shown no certificate", "give it one")
+                Explanation::new("the other side has shown no certificate", "give it one")
             }
-            Error::InvalidMessage(_) | Error::InappropriateMessage { .. } => {
-                ("the other side does not speak TLS", "check the port, and whether it has TLS")
-            }
+            Error::InvalidMessage(_) | Error::InappropriateMessage { .. } => Explanation::new(
+                "the other side does not speak TLS",
+                "check the port, and whether it has TLS",
+            ),
             Error::PeerIncompatible(_) => of_alert(Alert::HandshakeFailure),
-            other => {
-                let next = "check what stands between both sides, such as a proxy";
-                return (format!("the TLS connection broke ({other})"), next.into());
-            }
-        };
-        (cause.into(), next.into())
+            other => Explanation::new(
+                &format!("the TLS connection broke ({other})"),
+                "check what stands between both sides, such as a proxy",
+            ),
+        }
     }
 }
 
@@ -61,8 +76,9 @@ impl From<Failure> for io::Error {
     }
 }
 
-const fn of_alert(alert: Alert) -> (&'static str, &'static str) {
-    match alert {
+/// Explains an alert that the other side has sent.
+fn of_alert(alert: Alert) -> Explanation {
+    let (cause, next) = match alert {
         Alert::UnknownCA | Alert::DecryptError => (
             "the other side does not trust the CA of this side's certificate",
             "add that CA to those that it trusts, and intermediates to the certificate's file",
@@ -82,10 +98,12 @@ const fn of_alert(alert: Alert) -> (&'static str, &'static str) {
             "see its log; check the certificate's CA, names and uses",
         ),
         _ => ("the other side has ended the TLS connection", "see its log"),
-    }
+    };
+    Explanation::new(cause, next)
 }
 
-fn of_certificate(why: &Invalid) -> (String, String) {
+/// Explains why this side rejects a certificate.
+fn of_certificate(why: &Invalid) -> Explanation {
     let time = |at: &UnixTime| {
         let since = std::time::Duration::from_secs(at.as_secs());
         Utc::from(TimestampMs::from(SystemTime::UNIX_EPOCH + since))
@@ -128,21 +146,25 @@ fn of_certificate(why: &Invalid) -> (String, String) {
             "look at it with openssl x509 -text, and have a new one issued",
         ),
     };
-    (what.into(), next.into())
+    Explanation::new(&format!("the certificate {what}"), next)
 }
 
 /// The failure of TLS among the causes of an error.
 pub fn failure_in(error: &(dyn StdError + 'static)) -> Option<Failure> {
-    let own = error.downcast_ref().cloned();
-    own.or_else(|| error.downcast_ref().cloned().map(Failure)).or_else(|| {
-        // The source of an `io::Error` is not what it wraps, but the source of that.
-        match error.downcast_ref().and_then(io::Error::get_ref) {
-            Some(wrapped) => failure_in(wrapped),
-            None => failure_in(error.source()?),
-        }
-    })
+    if let Some(failure) = error.downcast_ref::<Failure>() {
+        return Some(failure.clone());
+    }
+    if let Some(of_rustls) = error.downcast_ref::<Error>() {
+        return Some(Failure(of_rustls.clone()));
+    }
+    // The source of an `io::Error` is not what it wraps, but the source of that.
+    match error.downcast_ref().and_then(io::Error::get_ref) {
+        Some(wrapped) => failure_in(wrapped),
+        None => failure_in(error.source()?),
+    }
 }
 
+/// Replaces an error that TLS has caused by its [`Failure`]. Any other error stays as it is.
 pub(crate) fn explained(error: io::Error) -> io::Error {
     failure_in(&error).map_or(error, io::Error::from)
 }

@@ -207,8 +207,9 @@ impl Bucket {
         let (store, path) = self.at(folder);
         self.begin(Box::pin(async move {
             let all = store.get().await?.list(Some(&path)).map_ok(Listed::from);
-            let all =
-                all.try_filter(move |one| std::future::ready(is_wanted(one))).take(LISTED_MAX + 1);
+            let all = all
+                .try_filter(move |object| std::future::ready(is_wanted(object)))
+                .take(LISTED_MAX + 1);
             let mut all: Vec<_> = all.try_collect().await?;
             if all.len() > LISTED_MAX {
                 return Err(unfit(format!("{path} has more than {LISTED_MAX} objects")));

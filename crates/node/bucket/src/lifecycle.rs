@@ -56,14 +56,43 @@ struct Action {
     storage_class: String,
 }
 
-impl Action {
-    fn when(&self) -> Option<String> {
-        let on = || self.date.as_ref().map(|date| format!("from {date} on"));
-        self.days.map(|days| format!("after {days} days")).or_else(on)
+impl Rule {
+    /// Whether the rule is in force for any object whose name begins with `folder`.
+    fn applies_to(&self, folder: &str) -> bool {
+        let Self { status, prefix, filter, .. } = self;
+        // Walrus sets no tags, so a rule that asks for one matches none of its objects.
+        let needs_tag = !filter.tag.is_empty() || !filter.and.tag.is_empty();
+        let overlaps = |prefix: &str| folder.starts_with(prefix) || prefix.starts_with(folder);
+        let prefixes = [prefix.as_str(), filter.prefix.as_str(), filter.and.prefix.as_str()];
+        status == "Enabled" && !needs_tag && prefixes.into_iter().all(overlaps)
+    }
+
+    /// Says when the rule archives or deletes objects. `None` if it does neither.
+    fn harm(&self) -> Option<String> {
+        let id = &self.id;
+        for transition in &self.transition {
+            if ARCHIVES.contains(&transition.storage_class.as_str())
+                && let Some(when) = transition.when()
+            {
+                return Some(format!("{id:?} archives its objects {when}"));
+            }
+        }
+        let when = self.expiration.when()?;
+        Some(format!("{id:?} deletes its objects {when}"))
     }
 }
 
-/// The configuration as XML. The library has no request for it.
+impl Action {
+    /// When the action happens, in words. `None` if it has neither an age nor a date.
+    fn when(&self) -> Option<String> {
+        if let Some(days) = self.days {
+            return Some(format!("after {days} days"));
+        }
+        self.date.as_ref().map(|date| format!("from {date} on"))
+    }
+}
+
+/// Reads the lifecycle configuration as XML. `object_store` has no request for it.
 pub(crate) async fn read(
     store: &AmazonS3,
     region: &str,
@@ -79,38 +108,22 @@ pub(crate) async fn read(
     let response = client.execute(request).await.map_err(|why| BucketError::of_cause(&why))?;
     let status = response.status();
     let body = response.into_body().bytes().await.map_err(|why| BucketError::of_cause(&why))?;
-    match String::from_utf8_lossy(&body) {
-        body if body.contains("NoSuchLifecycleConfiguration") => Ok("<none/>".into()),
-        body if status.is_success() && body.contains("LifecycleConfiguration") => Ok(body.into()),
-        body => Err(BucketError::of_response(&status.to_string(), &body, false)),
+    let body = String::from_utf8_lossy(&body);
+    if body.contains("NoSuchLifecycleConfiguration") {
+        return Ok("<none/>".into());
     }
+    if status.is_success() && body.contains("LifecycleConfiguration") {
+        return Ok(body.into());
+    }
+    Err(BucketError::of_response(&status.to_string(), &body, false))
 }
 
 /// What each rule does to the objects whose names begin with `folder`.
 pub(crate) fn harms(xml: &str, folder: &str) -> Result<Vec<String>, BucketError> {
-    let read = quick_xml::de::from_str::<Configuration>(xml);
-    let rules = read
-        .map_err(|_unknown| BucketError::Failed("its response has an unknown form".into()))?
-        .rule;
-    let harm = |Rule { id, status, prefix, filter, expiration, transition }: &Rule| {
-        let overlaps = |prefix: &&String| folder.starts_with(*prefix) || prefix.starts_with(folder);
-        // Walrus sets no tags.
-        let applies = status == "Enabled"
-            && filter.tag.is_empty()
-            && filter.and.tag.is_empty()
-            && [prefix, &filter.prefix, &filter.and.prefix].iter().all(overlaps);
-        if !applies {
-            return None;
-        }
-        let archives =
-            transition.iter().filter(|action| ARCHIVES.contains(&&*action.storage_class));
-        let mut actions =
-            archives.map(|action| ("archives", action)).chain([("deletes", expiration)]);
-        actions.find_map(|(verb, action)| {
-            Some(format!("{id:?} {verb} its objects {}", action.when()?))
-        })
-    };
-    Ok(rules.iter().filter_map(harm).collect())
+    let configuration = quick_xml::de::from_str::<Configuration>(xml)
+        .map_err(|_unknown| BucketError::Failed("its response has an unknown form".into()))?;
+    let applying = configuration.rule.iter().filter(|rule| rule.applies_to(folder));
+    Ok(applying.filter_map(Rule::harm).collect())
 }
 
 #[cfg(test)]
