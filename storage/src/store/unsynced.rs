@@ -59,7 +59,9 @@ impl Unsynced {
     pub(super) fn close_some(&mut self, files_max: usize) {
         assert!(self.open <= self.files.len(), "{} files are open", self.open);
         if self.open > files_max {
-            self.files.values_mut().for_each(|file| *file = None);
+            for file in self.files.values_mut() {
+                *file = None;
+            }
             self.open = 0;
         }
     }

@@ -20,7 +20,7 @@ use std::{
 
 use parking_lot::Mutex;
 
-/// The log's thread looks this often while entries keep coming.
+/// The log's thread checks for a hanging flush this often while entries keep coming.
 pub(super) const WATCH: Duration = Duration::from_millis(5);
 
 type OnHang = Arc<dyn Fn() + Send + Sync>;
@@ -29,6 +29,7 @@ type OnHang = Arc<dyn Fn() + Send + Sync>;
 pub(super) trait Log: Send + Sync {
     /// Writes what is queued; returns whether nothing is left for the log's thread.
     fn write(&self) -> bool;
+    /// Wakes the log's thread.
     fn wake(&self);
 }
 
@@ -43,6 +44,7 @@ struct Run {
     id: u64,
     /// The log that it has appended to, and not woken.
     log: Option<Arc<dyn Log>>,
+    /// Whether the caller may write that log itself, instead of waking the log's thread.
     writes: bool,
 }
 
@@ -68,7 +70,11 @@ impl Caller {
 
     /// The current [`Caller::run`] has started work that must not wait for its flush.
     pub fn must_not_block() {
-        RUN.with_borrow_mut(|run| run.iter_mut().for_each(|run| run.writes = false));
+        RUN.with_borrow_mut(|run| {
+            if let Some(run) = run {
+                run.writes = false;
+            }
+        });
     }
 }
 
@@ -82,7 +88,8 @@ impl Drop for End<'_> {
         let has_turn = writes
             && !std::thread::panicking()
             && Arc::ptr_eq(WRITING.lock().get_or_insert_with(|| Arc::clone(own)), own);
-        if !(has_turn && log.write()) {
+        let is_written = has_turn && log.write();
+        if !is_written {
             log.wake();
         }
         if has_turn {
@@ -101,21 +108,21 @@ impl fmt::Debug for Caller {
 #[derive(Default)]
 pub(super) struct Callers {
     pub(super) log: OnceLock<Weak<dyn Log>>,
-    /// The log's thread rests, for [`WATCH`] at most.
+    /// Whether the log's thread is sleeping, which it does for [`WATCH`] at most.
     pub(super) is_watched: AtomicBool,
-    /// Who has appended last; 0 outside of a run.
+    /// The id of the caller that has appended last, or 0 after an append outside of a run.
     last: AtomicU64,
 }
 
 impl Callers {
-    /// Notes an append, and returns whether the current run sees to it. `may`: it is small, and the
-    /// log waits to be woken.
-    pub(super) fn take_over(&self, may: bool) -> bool {
+    /// Records an append, and returns whether the current run will write it or wake the log's thread.
+    /// An append is eligible if it is small and the log waits to be woken.
+    pub(super) fn take_over(&self, is_eligible: bool) -> bool {
         RUN.with_borrow_mut(|run| {
             let id = run.as_ref().map_or(0, |run| run.id);
             let is_alone = self.last.swap(id, Ordering::Relaxed) == id;
             let Some(run) = run else { return false };
-            if !may || !self.is_watched.load(Ordering::SeqCst) {
+            if !is_eligible || !self.is_watched.load(Ordering::SeqCst) {
                 return false;
             }
             let Some(log) = self.log.get().and_then(Weak::upgrade) else { return false };
@@ -125,7 +132,7 @@ impl Callers {
     }
 }
 
-/// The log's thread has found that a caller's flush hangs.
+/// Tells the caller that is writing that its flush hangs. The log's thread calls this.
 pub(super) fn report_hang() {
     let on_hang = WRITING.lock().clone();
     if let Some(on_hang) = on_hang {

@@ -24,7 +24,7 @@ struct ControlPut {
 impl Stores {
     /// The store of each disk.
     pub fn each(&self) -> impl Iterator<Item = Store> + use<> {
-        let all: Vec<_> = self.0.read().members.iter().map(|one| one.store.clone()).collect();
+        let all: Vec<_> = self.0.read().members.iter().map(|member| member.store.clone()).collect();
         all.into_iter()
     }
 
@@ -51,12 +51,16 @@ impl Stores {
 
     /// Also for disks that are added later.
     pub fn set_direct_writes(&self, which: DirectWrites) {
-        self.0.read().members.iter().for_each(|one| one.store.set_direct_writes(which));
+        self.0.read().members.iter().for_each(|member| member.store.set_direct_writes(which));
     }
 
     /// Also for disks that are added later.
     pub fn set_internal_topics(&self, topics: impl IntoIterator<Item = TopicId> + Clone) {
-        self.0.read().members.iter().for_each(|one| one.store.set_internal_topics(topics.clone()));
+        self.0
+            .read()
+            .members
+            .iter()
+            .for_each(|member| member.store.set_internal_topics(topics.clone()));
     }
 
     /// Whether all disks are full.
@@ -70,7 +74,7 @@ impl Stores {
     pub fn stats(&self) -> StoreStats {
         let state = self.0.read();
         let mut sum = state.members[0].store.stats();
-        state.members[1..].iter().for_each(|one| sum.add(one.store.stats()));
+        state.members[1..].iter().for_each(|member| sum.add(member.store.stats()));
         sum.add_counters(&state.removed);
         sum
     }
@@ -78,8 +82,8 @@ impl Stores {
     #[must_use]
     pub fn wal_erasure(&self) -> Erasure {
         let all: Vec<_> = self.each().map(|store| store.wal_erasure()).collect();
-        let left_bytes = all.iter().map(|one| one.left_bytes).sum();
-        Erasure { left_bytes, problem: all.into_iter().find_map(|one| one.problem) }
+        let left_bytes = all.iter().map(|erasure| erasure.left_bytes).sum();
+        Erasure { left_bytes, problem: all.into_iter().find_map(|erasure| erasure.problem) }
     }
 
     pub fn retained(&self) -> io::Result<RetainedStats> {

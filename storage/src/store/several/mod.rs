@@ -93,7 +93,8 @@ impl Stores {
     #[must_use]
     pub fn remove(&self, path: &Path) -> Option<Store> {
         let mut state = self.0.write();
-        let at = state.members.iter().position(|one| one.path == path).filter(|at| *at > 0)?;
+        let at =
+            state.members.iter().position(|member| member.path == path).filter(|at| *at > 0)?;
         let store = &state.members[at].store;
         // In this order: a segment is listed before its handle is dropped.
         if store.shared().handles() > 0 || store.segment_count() != Some(0) {
@@ -106,7 +107,7 @@ impl Stores {
 
     /// Sets [`Member::drains`].
     pub fn set_drains(&self, path: &Path, drains: bool) {
-        for member in self.0.write().members.iter_mut().filter(|one| one.path == path) {
+        for member in self.0.write().members.iter_mut().filter(|member| member.path == path) {
             member.drains = drains;
         }
     }
@@ -188,11 +189,11 @@ impl Stores {
 impl State {
     fn visible(&self, id: SegmentId) -> impl Iterator<Item = &Member> {
         let hidden = self.hidden.as_ref().filter(|(of, _)| *of == id);
-        self.members.iter().filter(move |one| hidden.is_none_or(|(_, on)| !on.is(&one.store)))
+        self.members.iter().filter(move |member| hidden.is_none_or(|(_, on)| !on.is(&member.store)))
     }
 
     fn holder(&self, id: SegmentId) -> Option<&Member> {
-        self.visible(id).find(|one| one.store.has(id))
+        self.visible(id).find(|member| member.store.has(id))
     }
 
     fn find(&self, id: SegmentId) -> Option<Arc<Segment>> {
@@ -200,13 +201,13 @@ impl State {
             return Some(only.store.segment(id));
         }
         // In this order: a segment is listed before its handle is dropped.
-        let in_use = self.visible(id).find_map(|one| one.store.shared().segment_in_use(id));
+        let in_use = self.visible(id).find_map(|member| member.store.shared().segment_in_use(id));
         in_use.or_else(|| Some(self.holder(id)?.store.segment(id)))
     }
 
     fn choose(&self, id: SegmentId) -> &Member {
         let members: Vec<_> = self.visible(id).collect();
-        let all: Vec<_> = members.iter().map(|one| one.candidate()).collect();
+        let all: Vec<_> = members.iter().map(|member| member.candidate()).collect();
         let is_internal =
             self.members[0].store.shared().internal.read().contains(&id.partition.topic);
         members[place::choose(&all, is_internal)]

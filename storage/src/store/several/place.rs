@@ -23,9 +23,9 @@ pub(super) struct Candidate {
 
 /// Internal topics prefer the first disk: the node does not outlive that one anyway.
 pub(super) fn choose(all: &[Candidate], is_internal: bool) -> usize {
-    let staying = || all.iter().filter(|one| !one.drains);
-    let most = staying().map(|one| one.room_bytes).max().unwrap_or(0);
-    let quickest = staying().map(|one| one.waits).min().unwrap_or_default();
+    let staying = || all.iter().filter(|candidate| !candidate.drains);
+    let most = staying().map(|candidate| candidate.room_bytes).max().unwrap_or(0);
+    let quickest = staying().map(|candidate| candidate.waits).min().unwrap_or_default();
     let rank = |(at, one): &(usize, &Candidate)| {
         // An empty disk gets twice the share of the others at most: it is no quicker than they.
         let weight = one.room_bytes.max(most / 2).max(1);
@@ -71,7 +71,7 @@ mod tests {
             for _ in 0..12 {
                 all[choose(&all, is_internal)].in_use += 1;
             }
-            assert_eq!(all.map(|one| one.in_use), expected, "{all:?}");
+            assert_eq!(all.map(|candidate| candidate.in_use), expected, "{all:?}");
         }
     }
 
