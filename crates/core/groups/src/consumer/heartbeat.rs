@@ -120,7 +120,9 @@ impl Consumers {
         member.epoch = AWAY;
         member.revoking = BTreeMap::new();
         // Its next epoch has nothing to do with those so far.
-        member.assigned.values_mut().for_each(|given| *given = 0);
+        for given in member.assigned.values_mut() {
+            *given = 0;
+        }
         member.renew(context.limits.consumer_session_ms, context.at.now);
         self.unsaved.insert(id.to_owned());
         self.insert(id.to_owned(), member);

@@ -61,7 +61,9 @@ impl StreamsGroup {
             if thread.assigned.contains_key(&task) {
                 continue;
             }
-            if !self.others(id).any(|other| other.is_in_the_way(task, role, &thread.process)) {
+            let is_blocked =
+                self.others(id).any(|other| other.is_in_the_way(task, role, &thread.process));
+            if !is_blocked {
                 thread.assigned.insert(task, (role, self.roster.epoch));
             }
         }
@@ -121,7 +123,7 @@ impl StreamsGroup {
 }
 
 impl Thread {
-    /// Takes over what a heartbeat says about the thread. Returns whether it has another process or
+    /// Stores what a heartbeat says about the thread. Returns whether it has another process or
     /// endpoint, on which the targets and the list of endpoints depend.
     pub(super) fn update(&mut self, request: &HeartbeatRequest) -> bool {
         // A negative timeout means that it has not changed.
@@ -155,7 +157,7 @@ impl Thread {
         !self.revoking.iter().any(|(task, (role, _))| running.may_include(*task, *role))
     }
 
-    /// Has it give up each task that `target` lacks, or has in another role.
+    /// Makes the thread give up each task that `target` lacks, or has in another role.
     fn revoke_all_but(&mut self, target: &Tasks) {
         let (kept, revoked) = mem::take(&mut self.assigned)
             .into_iter()

@@ -5,7 +5,18 @@ use walrus_queues::{
 };
 use walrus_types::{Epoch, Offset, TimestampMs, UptimeMs};
 
-/// Each step is a line like `a takes 7 > 0..7#1`: who does what, and the result if it is not plain success.
+/// Plays steps that are separated by commas. A step such as `a takes 7 > 0..7#1` says who does what,
+/// and after `>` the result unless that is plain success. `#1` is the delivery count.
+///
+/// | Step | Meaning |
+/// |---|---|
+/// | `a takes 7`, `a asks 7` | A member fetches with a strict limit, or with one that is rounded |
+/// | `a takes 7 beside 2` | It fetches while two other members wait |
+/// | `a accepts 0..7`, `releases`, `renews` | It acknowledges these offsets |
+/// | `a vanishes` | Its records are taken back |
+/// | `op frees 3`, `op revives 3` | An operator redelivers an unfinished record, or a finished one |
+/// | `time is 10` | The clocks are set, in milliseconds |
+/// | `leader keeps 5` | A new leader loads the queue, and its log is cut at this offset |
 #[track_caller]
 fn play(rules: &Rules, steps: &str) {
     let mut now = Now {
@@ -26,11 +37,12 @@ fn play(rules: &Rules, steps: &str) {
         let member = words[0].into();
         let number = |at: usize| words.get(at).map_or(0, |word| word.parse::<i64>().unwrap());
         let first = Offset(number(2));
-        let mut said = Vec::new();
+        let mut results = Vec::new();
         let mut acknowledge = |verdict: Verdict| {
-            let mut all = Verdicts::default();
-            all.push(first, Offset(number(3) - 1), &[verdict as i8])
-                .and_then(|()| queue.acknowledge(&member, &all, &now))
+            let mut verdicts = Verdicts::default();
+            verdicts
+                .push(first, Offset(number(3) - 1), &[verdict as i8])
+                .and_then(|()| queue.acknowledge(&member, &verdicts, &now))
         };
         let done = match words[1] {
             "accepts" => acknowledge(Verdict::Accept),
@@ -61,15 +73,15 @@ fn play(rules: &Rules, steps: &str) {
                 };
                 let given = queue.acquire(&read, &mut demand, number(4).try_into().unwrap(), &now);
                 for Delivery { offsets, count } in given {
-                    said.push(format!("{}..{}#{count}", offsets.start, offsets.end));
+                    results.push(format!("{}..{}#{count}", offsets.start, offsets.end));
                 }
                 Ok(())
             }
         };
         if done.is_err() {
-            said.push("refused".to_owned());
+            results.push("refused".to_owned());
         }
-        assert_eq!(said.join(" "), expected, "{step}");
+        assert_eq!(results.join(" "), expected, "{step}");
     }
 }
 
@@ -178,10 +190,10 @@ fn malformed_ranges_are_refused() {
         (5, i64::MAX, &[1]),
         (5, 40_004, &[1, 2].repeat(20_000)),
     ] {
-        let mut all = Verdicts::default();
-        all.push(Offset(0), Offset(4), &[1]).unwrap();
+        let mut verdicts = Verdicts::default();
+        verdicts.push(Offset(0), Offset(4), &[1]).unwrap();
         assert_eq!(
-            all.push(Offset(first), Offset(last), types),
+            verdicts.push(Offset(first), Offset(last), types),
             Err(Refused::Malformed),
             "{first} {last}"
         );
