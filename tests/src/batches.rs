@@ -1,4 +1,4 @@
-//! Produce requests by hand with one record for partition 0, without idempotence.
+//! Builds and sends raw Produce requests. Each has one record for partition 0, and no producer id.
 
 use anyhow::{Result, ensure};
 use walrus_testing::wait::eventually;
@@ -36,7 +36,8 @@ pub fn request(topic: &str, key: &str, value: Option<&[u8]>, age_ms: i64) -> Pro
 /// # Errors
 /// When none comes.
 pub fn outcome(client: &mut RawClient) -> Result<PartitionProduceResponse> {
-    Ok(client.answer::<ProduceRequest>(VERSION)?.responses[0].partition_responses[0].clone())
+    let response = client.answer::<ProduceRequest>(VERSION)?;
+    Ok(response.responses[0].partition_responses[0].clone())
 }
 
 /// Sends the request until it is accepted, as a producer does while a partition has no leader.

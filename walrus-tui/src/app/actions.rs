@@ -198,7 +198,7 @@ impl App {
             return Vec::new();
         }
         let first = told_operations(&self.model).first();
-        let running = first.filter(|one| one.state == OperationState::Running);
+        let running = first.filter(|operation| operation.state == OperationState::Running);
         running.map(MenuItem::cancel).into_iter().collect()
     }
 }

@@ -143,12 +143,12 @@ fn wish(model: &Model, typed: &str) -> Option<MenuItem> {
         "rollover" => rollover(which(model, of)?),
         "cancel" => {
             let id = of.parse().ok()?;
-            let known = told_operations(model).iter().find(|one| one.id == id)?;
+            let known = told_operations(model).iter().find(|operation| operation.id == id)?;
             MenuItem::cancel(known)
         }
         "stop" => {
             let run: u64 = of.parse().ok()?;
-            stopping::wish(model.runs().iter().find(|one| one.run == run)?)?
+            stopping::wish(model.runs().iter().find(|listed| listed.run == run)?)?
         }
         _ => return None,
     })
@@ -194,8 +194,8 @@ fn objects(model: &Model, typed: &str) -> Vec<String> {
     let names: Vec<String> = match verb {
         "cancel" => told_operations(model)
             .iter()
-            .filter(|one| one.state == OperationState::Running)
-            .map(|one| one.id.to_string())
+            .filter(|operation| operation.state == OperationState::Running)
+            .map(|operation| operation.id.to_string())
             .collect(),
         "stop" => {
             let open = model.runs().iter().filter(|run| stopping::wish(run).is_some());

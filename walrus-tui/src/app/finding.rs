@@ -21,6 +21,8 @@ use crate::{
 };
 
 impl App {
+    /// Opens the records screen for the selection: at a group's next record, with the latest records
+    /// of a partition, or following a whole topic.
     pub(super) fn open_records(&mut self) -> Vec<Effect> {
         if self.records.is_some() {
             return Vec::new();
@@ -32,6 +34,7 @@ impl App {
         }
     }
 
+    /// Opens the prompt for a search, or says why no records can be read.
     pub(super) fn ask_what_to_find(&mut self) {
         match self.readable() {
             Ok(_) => self.typing = Some(Typing::Find(String::new())),
@@ -39,6 +42,7 @@ impl App {
         }
     }
 
+    /// Starts the search that the user has typed. An empty one shows the latest records.
     pub(super) fn find(&mut self, typed: &str) -> Vec<Effect> {
         match Query::parse(typed, self.wall_now().unwrap_or(TimestampMs(0))) {
             Ok(query) if query.typed.is_empty() => self.show_records(None),
@@ -115,7 +119,8 @@ impl Records {
         }
         self.failed = None;
         self.relist(None);
-        if !(query.follows && was_last && self.open.is_none()) {
+        let moves_to_newest = query.follows && was_last && self.open.is_none();
+        if !moves_to_newest {
             self.window.chosen = self.window.chosen.min(chosen.saturating_sub(dropped));
         }
         let cursor = read.cursor?;
@@ -130,7 +135,7 @@ impl Records {
     }
 }
 
-/// How many of the records are within the limits. The last one may exceed that of bytes.
+/// How many of the records are within the limits. The last one may exceed the limit of bytes.
 fn fitting<'a>(items: impl Iterator<Item = &'a Item>) -> usize {
     let mut records = 0;
     let mut bytes = 0;
@@ -150,8 +155,8 @@ fn keep_newest(items: &mut Vec<Item>, query: &Query) {
     let newest: HashMap<_, i64> =
         items.iter().filter_map(|item| Some((key(item)?, item.offset))).collect();
     items.retain(|item| {
-        key(item).is_some_and(|key| newest[&key] == item.offset)
-            && item.value.is_some()
-            && item.is_wanted(query)
+        let is_newest = key(item).is_some_and(|key| newest[&key] == item.offset);
+        let is_tombstone = item.value.is_none();
+        is_newest && !is_tombstone && item.is_wanted(query)
     });
 }

@@ -96,7 +96,10 @@ impl Client {
     /// The quota that has paused the connection within the last ten seconds.
     #[must_use]
     pub fn throttled_by(&self) -> Option<&str> {
-        self.throttled.as_ref().filter(|one| one.ago_ms < 10_000).map(|one| one.quota.as_str())
+        self.throttled
+            .as_ref()
+            .filter(|pause| pause.ago_ms < 10_000)
+            .map(|pause| pause.quota.as_str())
     }
 }
 

@@ -63,7 +63,8 @@ impl FromStr for Endpoint {
     fn from_str(given: &str) -> Result<Self, NotAnEndpoint> {
         let refuse = || NotAnEndpoint { given: given.into() };
         let bare = settings::value(given);
-        let scheme = ["http://", "https://"].into_iter().find_map(|one| bare.strip_prefix(one));
+        let scheme =
+            ["http://", "https://"].into_iter().find_map(|scheme| bare.strip_prefix(scheme));
         let bare = scheme.unwrap_or(bare);
         let bare = bare.strip_suffix('/').unwrap_or(bare);
         let (host, port) = bare.rsplit_once(':').ok_or_else(refuse)?;

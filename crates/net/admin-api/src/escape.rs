@@ -25,13 +25,13 @@ pub fn printable(text: &str) -> Cow<'_, str> {
 
 /// Like [`printable`], but keeps line ends.
 pub fn printable_lines(text: &str) -> Cow<'_, str> {
-    escaped(text, |one| one != '\n' && is_hidden(one))
+    escaped(text, |character| character != '\n' && is_hidden(character))
 }
 
 /// Like [`printable`], for bytes such as a record's value: bytes that are not UTF-8 become `\xff`.
 /// Keeps tabs.
 pub fn printable_bytes(bytes: &[u8]) -> Cow<'_, str> {
-    let is_escaped = |one| one != '\t' && is_hidden(one);
+    let is_escaped = |character| character != '\t' && is_hidden(character);
     if let Ok(text) = str::from_utf8(bytes) {
         return escaped(text, is_escaped);
     }

@@ -250,7 +250,7 @@ impl NodeStatsList {
     /// See [`Snapshot::in_short`].
     #[must_use]
     pub fn in_short(mut self) -> Self {
-        in_short(self.items.iter_mut().map(|one| &mut one.vitals));
+        in_short(self.items.iter_mut().map(|node| &mut node.vitals));
         self
     }
 }

@@ -12,7 +12,7 @@ use walrus_types::{NodeId, size::Size};
 
 use crate::finding::millis;
 
-/// Client ids that a node counts apart in each second and minute.
+/// The most client ids that a node counts separately in each second and minute.
 pub const CLIENTS_MAX: usize = 500;
 
 /// What clients write and read; per second in all documents.
@@ -36,23 +36,25 @@ impl AddAssign for Flow {
 }
 
 impl Flow {
-    /// The rates of sums that were counted over this time.
+    /// Turns sums that were counted over `ms` into rates per second, rounded to three decimals.
     pub fn per_second(self, ms: u64) -> Self {
         self.zip(self, |sum, _| (sum * 1e6 / ms.max(1) as f64).round() / 1e3)
     }
 
+    /// The errors of Produce and Fetch together.
     pub fn errors(self) -> f64 {
         self.errors_in + self.errors_out
     }
 
-    fn zip(self, other: Self, of: impl Fn(f64, f64) -> f64) -> Self {
+    /// Combines each field with the same field of `other`.
+    fn zip(self, other: Self, combine: impl Fn(f64, f64) -> f64) -> Self {
         Self {
-            bytes_in: of(self.bytes_in, other.bytes_in),
-            records_in: of(self.records_in, other.records_in),
-            bytes_out: of(self.bytes_out, other.bytes_out),
-            records_out: of(self.records_out, other.records_out),
-            errors_in: of(self.errors_in, other.errors_in),
-            errors_out: of(self.errors_out, other.errors_out),
+            bytes_in: combine(self.bytes_in, other.bytes_in),
+            records_in: combine(self.records_in, other.records_in),
+            bytes_out: combine(self.bytes_out, other.bytes_out),
+            records_out: combine(self.records_out, other.records_out),
+            errors_in: combine(self.errors_in, other.errors_in),
+            errors_out: combine(self.errors_out, other.errors_out),
         }
     }
 }
@@ -61,7 +63,7 @@ impl Flow {
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
-    reason = "casts of floats stop at the ends"
+    reason = "casts of floats saturate"
 )]
 pub fn size(bytes: f64) -> Size {
     Size(bytes as u64)
@@ -150,6 +152,7 @@ pub struct Latencies {
 }
 
 impl Latencies {
+    /// The latencies that are present, each with its name for people.
     pub fn each(&self) -> impl Iterator<Item = (&'static str, &Timing)> {
         let all = [("Produce", &self.produce), ("Fetch", &self.fetch), ("flush", &self.flush)];
         all.into_iter().filter_map(|(name, timing)| Some((name, timing.as_ref()?)))

@@ -1,4 +1,4 @@
-//! Has the metadata count this broker's unconfirmed copies as replicas, when they are complete.
+//! Turns this broker's unconfirmed copies into replicas in the metadata, once they are complete.
 //!
 //! A member that was absent at a forced seal does that by itself. It needs neither the controller's
 //! repair nor a running replica, so it also works when it has the last copy.
@@ -39,7 +39,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     }
 }
 
-/// Each with the size that it has when it is complete.
+/// The segments of which `me` has an unconfirmed copy, each with the bytes of a complete one.
 fn unconfirmed_copies(metadata: &Metadata, me: ReplicaId) -> Vec<(SegmentId, u64)> {
     let mut copies = Vec::new();
     for (id, chain) in metadata.partitions() {
@@ -54,7 +54,7 @@ fn unconfirmed_copies(metadata: &Metadata, me: ReplicaId) -> Vec<(SegmentId, u64
     copies
 }
 
-/// Returns the number of copies that have become replicas.
+/// Proposes the complete copies as replicas. Returns how many have become replicas.
 async fn confirm(broker: &Broker, copies: Vec<(SegmentId, u64)>) -> usize {
     let complete = match broker.replicas.complete_among(copies).await {
         Ok(complete) => complete,
@@ -64,11 +64,11 @@ async fn confirm(broker: &Broker, copies: Vec<(SegmentId, u64)>) -> usize {
         }
     };
     let mut confirmed = 0;
-    for some in complete.chunks(CHANGES_PER_COMMAND_MAX) {
+    for chunk in complete.chunks(CHANGES_PER_COMMAND_MAX) {
         let metadata = broker.metadata();
-        let sets = some.iter().filter_map(|id| with_member(&metadata, *id, broker.replica_id()));
+        let sets = chunk.iter().filter_map(|id| with_member(&metadata, *id, broker.replica_id()));
         match broker.raft.propose(&Command::SetReplicas(sets.collect())).await {
-            Ok(Reply::ReplicasSet(each)) => confirmed += each.iter().flatten().count(),
+            Ok(Reply::ReplicasSet(results)) => confirmed += results.iter().flatten().count(),
             other => debug!(?other, "cannot confirm complete copies now; will retry"),
         }
     }

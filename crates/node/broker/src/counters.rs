@@ -68,7 +68,7 @@ fn text_place(command: &Command<'_>) -> usize {
 
 /// The index of an API in tables by API; a search among sixteen.
 fn api_place(api: Api) -> usize {
-    Api::ALL.iter().position(|one| *one == api).expect("ALL names every one")
+    Api::ALL.iter().position(|listed| *listed == api).expect("ALL names every one")
 }
 
 /// A histogram with the buckets of [`Latency`].

@@ -77,20 +77,20 @@ pub fn view(broker: &Broker, gone: &DeletionStats, metadata: &Metadata) -> GcVie
     let now = broker.clock.uptime();
     let name = |topic| name_of(metadata, topic);
     let more = |all: usize, told: usize| u64::try_from(all.saturating_sub(told)).unwrap_or(0);
-    let held = gone.held.iter().take(HELD_MAX).map(|one| held(one, &name));
+    let held = gone.held.iter().take(HELD_MAX).map(|segment| held(segment, &name));
     let leftovers = gone.leftovers.iter().take(LEFTOVERS_MAX).map(|one| Leftover {
         what: removal(one.what, &name),
         since_ms: milliseconds(one.age),
         why: one.why.clone(),
     });
-    let on_disk = gone.held.iter().filter(|one| one.on_disk);
+    let on_disk = gone.held.iter().filter(|segment| segment.on_disk);
     GcView {
         freed_segments: gone.freed_segments,
         freed_bytes: gone.freed_bytes,
         freed_bytes_per_s: broker.gc.freed_bytes_per_s(gone.freed_bytes, now),
         held: held.collect(),
         held_more: more(gone.held.len(), HELD_MAX),
-        held_bytes: on_disk.filter_map(|one| one.bytes).sum(),
+        held_bytes: on_disk.filter_map(|segment| segment.bytes).sum(),
         leftovers: leftovers.collect(),
         leftovers_more: more(gone.leftovers.len(), LEFTOVERS_MAX),
         look: broker.gc.look(now),

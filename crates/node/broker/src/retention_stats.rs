@@ -105,7 +105,7 @@ impl RetentionPass {
     }
 
     fn keep_largest(&mut self) {
-        self.0.due.sort_by_key(|one| std::cmp::Reverse(one.bytes));
+        self.0.due.sort_by_key(|due| std::cmp::Reverse(due.bytes));
         self.0.due.truncate(DUE_MAX);
     }
 
@@ -156,9 +156,9 @@ mod tests {
         let done = look.done();
         assert_eq!((done.partitions, done.due_segments, done.due_bytes), (1_001, 1_000, 500_500));
         assert_eq!((done.taken_segments, done.taken_bytes), (2, 11));
-        let soonest: Vec<i32> = done.next.iter().map(|one| one.partition.0).collect();
+        let soonest: Vec<i32> = done.next.iter().map(|next| next.partition.0).collect();
         assert_eq!(soonest, [0, 2, 4, 6, 8, 10, 12, 14]);
-        let largest: Vec<u64> = done.due.iter().map(|one| one.bytes).collect();
+        let largest: Vec<u64> = done.due.iter().map(|due| due.bytes).collect();
         assert_eq!(largest, (969..=1_000).rev().collect::<Vec<_>>());
     }
 

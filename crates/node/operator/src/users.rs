@@ -1,4 +1,4 @@
-//! Changes of users.
+//! Checks the names of users, and plans the changes of their passwords and roles.
 
 use std::sync::Arc;
 
@@ -10,8 +10,10 @@ use walrus_metadata::security::{
 
 use crate::Operator;
 
+/// Checks the name of a user.
+///
 /// # Errors
-/// Says what a name may be.
+/// The name is empty or has a control character.
 pub fn check_name(name: &str) -> Result<(), ApiError> {
     if name.is_empty() || name.chars().any(char::is_control) {
         return Err(ApiError::new(
@@ -29,7 +31,8 @@ pub(crate) fn unknown_password(user: &str) -> Change {
     Change::SetCredential { user: user.to_owned(), mechanism: Mechanism::ScramSha256, credential }
 }
 
-/// What gives a user this role, whatever its certificate says and however its name was spelt.
+/// The changes that give a user this role, whatever its certificate says. They cover every spelling
+/// of its name.
 ///
 /// # Errors
 /// The settings make the user an administrator.
@@ -39,13 +42,13 @@ pub fn role_changes(
     role: Option<Role>,
 ) -> Result<Vec<Change>, ApiError> {
     let security = Arc::clone(operator.broker.metadata().security());
-    let issued = login::issued_role(name);
+    let issued_role = login::issued_role(name);
     let by_settings = login::role_of(
         &operator.broker.config.security,
         &Security::default(),
         &security::user(name),
     );
-    if issued.is_none() && role.is_none() && by_settings.is_some() {
+    if issued_role.is_none() && role.is_none() && by_settings.is_some() {
         return Err(ApiError::new(
             Code::Refused,
             format!("{name} is a super user, and so an administrator"),
@@ -59,14 +62,16 @@ pub fn role_changes(
         .cloned()
         .collect();
     // A certificate with a role needs no entry to lose it.
-    if users.is_empty() && (role.is_some() || issued.is_none()) {
+    if users.is_empty() && (role.is_some() || issued_role.is_none()) {
         users.push(name.to_owned());
     }
     let mut changes: Vec<_> =
         users.into_iter().map(|user| Change::SetRole { user, role }).collect();
     let revoked = Revoked::Role(one_spelling(name).into());
-    if issued.is_some() && (issued != role || security.revoked().contains(&revoked)) {
-        changes.push(Change::SetRevoked(revoked, issued != role));
+    // The role in a certificate is revoked while the user has another one, and restored afterwards.
+    let must_revoke = issued_role != role;
+    if issued_role.is_some() && (must_revoke || security.revoked().contains(&revoked)) {
+        changes.push(Change::SetRevoked(revoked, must_revoke));
     }
     Ok(changes)
 }

@@ -12,6 +12,7 @@ use super::{
     partitions::topic_of,
 };
 
+/// Responds with one page of the topics.
 pub(super) async fn list(Live(operator): Live, uri: Uri) -> Answer<TopicList> {
     let given = parameters(&uri, &["after", "limit"])?;
     let limit = parameter(&given, "limit")?.unwrap_or(TOPICS_PAGE_MAX).clamp(1, TOPICS_PAGE_MAX);
@@ -19,6 +20,7 @@ pub(super) async fn list(Live(operator): Live, uri: Uri) -> Answer<TopicList> {
     Ok(Reply(topics::list(&operator, after, limit, Depth::Sums).await))
 }
 
+/// Responds with the status of the topic that the path names.
 pub(super) async fn one(
     Live(operator): Live,
     name: Result<Path<String>, PathRejection>,
@@ -26,5 +28,7 @@ pub(super) async fn one(
 ) -> Answer<TopicStatus> {
     parameters(&uri, &[])?;
     let metadata = operator.broker.metadata();
-    Ok(Reply(topics::one(&operator, topic_of(&metadata, &named(name)?)?).await))
+    let name = named(name)?;
+    let topic = topic_of(&metadata, &name)?;
+    Ok(Reply(topics::one(&operator, topic).await))
 }

@@ -201,7 +201,9 @@ impl Disks {
             list.removed.push(entry.path.clone());
         })?;
         self.set_problem(&entry.path, None);
-        entry.wal.iter().for_each(|wal| delete(wal));
+        if let Some(wal) = &entry.wal {
+            delete(wal);
+        }
         Ok(())
     }
 }
