@@ -16,7 +16,7 @@ use crate::{
 /// A control record on its way to all disks.
 struct ControlPut {
     disks_left: usize,
-    /// The last disk takes it, or the first one that fails.
+    /// The last disk to finish calls this, or the first one that fails.
     done: Option<Done>,
 }
 
@@ -49,18 +49,20 @@ impl Stores {
         Ok(())
     }
 
-    /// Also for disks that are added later.
+    /// Chooses the direct writes of all disks, also of those that are added later.
     pub fn set_direct_writes(&self, which: DirectWrites) {
-        self.0.read().members.iter().for_each(|member| member.store.set_direct_writes(which));
+        let state = self.0.read();
+        for member in &state.members {
+            member.store.set_direct_writes(which);
+        }
     }
 
-    /// Also for disks that are added later.
+    /// Names the internal topics for all disks, also for those that are added later.
     pub fn set_internal_topics(&self, topics: impl IntoIterator<Item = TopicId> + Clone) {
-        self.0
-            .read()
-            .members
-            .iter()
-            .for_each(|member| member.store.set_internal_topics(topics.clone()));
+        let state = self.0.read();
+        for member in &state.members {
+            member.store.set_internal_topics(topics.clone());
+        }
     }
 
     /// Whether all disks are full.
@@ -69,12 +71,15 @@ impl Stores {
         self.each().all(|store| store.disk_full())
     }
 
-    /// The sums. Ages and room are the greatest of any disk, and positions those of the first.
+    /// The sums over all disks. Ages and room are the greatest of any disk, and positions are those
+    /// of the first.
     #[must_use]
     pub fn stats(&self) -> StoreStats {
         let state = self.0.read();
         let mut sum = state.members[0].store.stats();
-        state.members[1..].iter().for_each(|member| sum.add(member.store.stats()));
+        for member in &state.members[1..] {
+            sum.add(member.store.stats());
+        }
         sum.add_counters(&state.removed);
         sum
     }
@@ -130,7 +135,8 @@ impl Stores {
         self.union(|store| store.segments_with_state(partition))
     }
 
-    /// The other disks are spared a deletion, which would erase their write-ahead logs.
+    /// The stores that may have a segment. The others are spared a deletion, which would erase their
+    /// write-ahead logs.
     fn that_may_have(&self, id: SegmentId) -> impl Iterator<Item = Store> {
         let is_alone = self.0.read().members.len() == 1;
         self.each().filter(move |store| {
@@ -147,7 +153,7 @@ impl Stores {
     }
 }
 
-/// A failure on one disk does not keep the files on the others.
+/// Calls `remove` for every store, also after a failure, and returns the first error.
 fn on_each(
     stores: impl Iterator<Item = Store>,
     remove: impl Fn(Store) -> Result<(), RemoveError>,

@@ -7,7 +7,8 @@ use walrus_types::SegmentId;
 use crate::store::Store;
 
 impl Store {
-    /// Reads which segments the store has, once, and follows that from now on. Blocks on the disk.
+    /// Reads which segments the store has, once, and keeps that list current afterwards.
+    /// Blocks on the disk.
     ///
     /// # Errors
     /// The error of the disk.
@@ -17,7 +18,8 @@ impl Store {
             Some(_) => return Ok(()),
             none => *none = Some(BTreeSet::new()),
         }
-        // These first: a segment is in use until it has a file.
+        // A segment is in use until it has a file. So none is missed if those in use are listed
+        // before the files.
         let in_use = self.shared().segments_in_use(|_| true);
         let written: Vec<_> = in_use
             .iter()
@@ -43,7 +45,7 @@ impl Store {
         self.shared().present.0.lock().as_ref().is_some_and(|all| all.contains(&id))
     }
 
-    /// All that it [has](Store::has).
+    /// All segments that the store [has](Store::has).
     #[must_use]
     pub fn segments(&self) -> Vec<SegmentId> {
         self.shared().present.0.lock().iter().flatten().copied().collect()
