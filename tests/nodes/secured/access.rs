@@ -1,4 +1,4 @@
-//! Access ends when an administrator says so, and no right leads to a greater one.
+//! Access ends when an administrator says so, and no permission leads to a greater one.
 
 use std::fs;
 
@@ -29,10 +29,9 @@ fn leaver(secured: &Secured) -> Result<(Operator, String)> {
         fs::copy(secured.certs.join(from), own.join(to))?;
     }
     let serial = shown.split_whitespace().last().context("a serial number")?;
-    Ok((
-        Operator::at(std::slice::from_ref(&secured.node), &[("WALRUS_TLS_DIR", &own)]),
-        serial.into(),
-    ))
+    let nodes = std::slice::from_ref(&secured.node);
+    let operator = Operator::at(nodes, &[("WALRUS_TLS_DIR", &own)]);
+    Ok((operator, serial.into()))
 }
 
 #[test]
@@ -61,7 +60,9 @@ fn a_revoked_certificate_loses_its_connections_and_gets_no_new_one() -> Result<(
     until("the end of its connection", || !is_served(&mut open))?;
     secured.node.kill()?;
     secured.node.restart()?;
-    ensure!(!secured.client(Some("leaver")).is_ok_and(|mut client| is_served(&mut client)));
+    let is_served_again =
+        secured.client(Some("leaver")).is_ok_and(|mut client| is_served(&mut client));
+    ensure!(!is_served_again);
     // The reset of the connection can overtake the alert.
     eventually("the remedy", || {
         let said = leaver.fails("user list", "")?.err;
@@ -76,7 +77,7 @@ fn a_revoked_certificate_loses_its_connections_and_gets_no_new_one() -> Result<(
 fn who_may_alter_the_cluster_cannot_take_a_role() -> Result<()> {
     let secured = Secured::start("login: plain, super-users: 'User:root'")?;
     secured.admin.ok("user create boss --role admin", "")?;
-    // With a byte-order mark, a no-break space and a space at its end.
+    // The file begins with a byte-order mark. The password has a no-break space, and ends in a space.
     let password = "a\u{a0}horse ";
     secured.admin.ok(
         "user create tool --role viewer --password-file -",
@@ -148,10 +149,8 @@ fn a_restore_keeps_revocations_and_says_when_it_opens_the_cluster() -> Result<()
     let plan = format!("cluster restore {url} --plan");
     eventually("a snapshot", || open.ok(&plan, ""))?;
     ensure!(!secured.admin.ok(&plan, "")?.contains("WARNING"));
-    ensure!(
-        open.ok(&format!("cluster restore {url} --take-over --yes"), "")?
-            .contains("needs no login")
-    );
+    let restored = open.ok(&format!("cluster restore {url} --take-over --yes"), "")?;
+    ensure!(restored.contains("needs no login"));
     ensure!(open.ok("tls revoked", "")?.contains("5C0FFEE1"));
     // The settings for clients are those that still work when TLS is required.
     let said = open.run("user create alice", "")?.err;

@@ -1,4 +1,4 @@
-//! What the store loses is reported, and there is always a way on.
+//! What the store loses is reported, and there is always a way to continue.
 
 use super::*;
 
@@ -27,7 +27,8 @@ fn until_health(world: &World, text: &str) -> Result<()> {
     })
 }
 
-fn away(world: &World) -> Result<()> {
+/// Makes the bucket unreachable, by putting a file in the place of its directory.
+fn take_bucket_away(world: &World) -> Result<()> {
     fs::rename(world.bucket(), world.folder.path().join("away"))?;
     Ok(fs::write(world.bucket(), "not a folder")?)
 }
@@ -53,9 +54,8 @@ fn a_missing_segment_is_a_finding_from_the_first_read_until_it_is_back_or_skippe
     fs::remove_file(object)?;
     fails(&world.ctl("bucket verify")?, "bucket skip")?;
     until_health(&world, "bucket skip t/0")?;
-    ensure!(
-        world.ctl("bucket skip t/0 --dry-run")?.text()?.contains("of which 1 can still be read")
-    );
+    let plan = world.ctl("bucket skip t/0 --dry-run")?.text()?;
+    ensure!(plan.contains("of which 1 can still be read"));
     world.ctl("bucket skip t/0 --yes")?.text()?;
     assert_eq!(world.ctl("consume t")?.text()?, "c\nd\n");
     until_health(&world, "OK")
@@ -77,7 +77,8 @@ fn a_truncated_segment_is_a_finding_and_can_be_skipped() -> Result<()> {
 fn samples_find_what_nobody_reads_and_a_replica_is_uploaded_again() -> Result<()> {
     let world = tiered("sample-ms: 20")?;
     let objects = world.objects("seg");
-    fs::remove_file(&objects[0]).and(fs::remove_file(&objects[3]))?;
+    fs::remove_file(&objects[0])?;
+    fs::remove_file(&objects[3])?;
     until_health(&world, "offsets 0 to 0 of t/0")?;
     until("the second upload", || objects[3].is_file()).map(drop)
 }
@@ -109,7 +110,7 @@ fn a_bucket_is_replaced_under_load_and_the_old_one_is_not_needed_again() -> Resu
     until("the tiering", || world.status()["only_stored"]["segments"].as_u64() >= Some(10))?;
     world.ctl(&format!("bucket replace {}-new --yes", world.url()))?.text()?;
     writing.goes_on("with the new bucket")?;
-    away(&world)?;
+    take_bucket_away(&world)?;
     assert_eq!(writing.verify(&world.cluster.client())?.below_log_start, 0);
     until("the uploads", || world.status()["waiting"]["segments"] == 0)?;
     let verified = world.ctl("bucket verify --all")?.text()?;
@@ -121,17 +122,13 @@ fn a_bucket_is_replaced_under_load_and_the_old_one_is_not_needed_again() -> Resu
 #[ignore = "takes seconds: .ci/run runs it"]
 fn a_lost_bucket_is_removed_only_by_giving_up_its_records() -> Result<()> {
     let world = tiered("")?;
-    away(&world)?;
+    take_bucket_away(&world)?;
     fails(&world.ctl(&format!("bucket replace {}-new --yes", world.url()))?, "stays in use")?;
     fails(&world.ctl("bucket remove --yes")?, "is tiered")?;
     world.ctl("topic alter t --set remote.storage.enable=false --yes")?.text()?;
     fails(&world.ctl("bucket remove --yes")?, "--discard")?;
-    ensure!(
-        world
-            .ctl("bucket remove --discard --dry-run")?
-            .text()?
-            .contains("t loses its oldest 3 offsets")
-    );
+    let plan = world.ctl("bucket remove --discard --dry-run")?.text()?;
+    ensure!(plan.contains("t loses its oldest 3 offsets"));
     world.ctl("bucket remove --discard --yes")?.text()?;
     assert_eq!(world.ctl("consume t")?.text()?, "d\n");
     until_health(&world, "OK")?;
@@ -148,7 +145,7 @@ fn restored_and_forked_partitions_take_writes_while_the_store_is_down() -> Resul
     world.restore("")?;
     world.ctl("topic fork t f --yes")?.text()?;
     world.cluster.node_mut(1).kill()?;
-    away(&world)?;
+    take_bucket_away(&world)?;
     world.cluster.node_mut(1).restart()?;
     for topic in ["t", "f"] {
         world.seal_with(topic, "e")?;
