@@ -28,6 +28,8 @@ pub struct Response {
 }
 
 impl AdminPort {
+    /// Sends a GET request.
+    ///
     /// # Errors
     /// When no response comes.
     pub fn get(self, path: &str) -> Result<Response> {

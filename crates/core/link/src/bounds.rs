@@ -48,6 +48,7 @@ pub enum Remedy {
 }
 
 impl OutOfRange {
+    /// Decides whether the mirror may skip the records that the source has deleted.
     pub fn remedy(&self) -> Remedy {
         if self.source_start <= self.mirror.end {
             return Remedy::CheckEnd;

@@ -215,6 +215,8 @@ pub struct Applied {
 pub struct Quotas(BTreeMap<Entity, BTreeMap<Kind, Rate>>);
 
 impl Quotas {
+    /// Changes the quotas of one entity.
+    ///
     /// # Errors
     /// [`QuotaRefusal`]: nothing was changed.
     pub fn apply(&mut self, set: &SetQuotas) -> Result<(), QuotaRefusal> {

@@ -120,6 +120,7 @@ pub(crate) fn take<'a>(
     taken.ok_or_else(|| Fault::new("the payload ends too early"))
 }
 
+/// Removes an unsigned varint from the start of `rest`.
 pub(crate) fn read_varint(rest: &mut &[u8]) -> Result<u64, Fault> {
     decode_varint(rest).map_err(|_invalid| Fault::new("a number is cut off or too long"))
 }
@@ -130,6 +131,7 @@ pub(crate) fn read_zigzag(rest: &mut &[u8]) -> Result<i64, Fault> {
     Ok((raw >> 1).cast_signed() ^ -(raw & 1).cast_signed())
 }
 
+/// Writes a varint whose lowest bit is the sign.
 pub(crate) fn write_zigzag(number: i64, out: &mut Vec<u8>) {
     encode_varint(((number << 1) ^ (number >> 63)).cast_unsigned(), out);
 }

@@ -109,6 +109,8 @@ impl Client {
         Ok((response.cluster_id.unwrap_or_default().to_string(), topics))
     }
 
+    /// Describes one topic.
+    ///
     /// # Errors
     /// [`Error`]; `UNKNOWN_TOPIC_OR_PARTITION` if the topic does not exist.
     pub async fn topic(&self, name: &str) -> Result<Topic, Error> {

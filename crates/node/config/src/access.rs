@@ -23,6 +23,8 @@ pub fn word<T: FromStr<Err: Display>>(what: &str, given: &str) -> Result<T, ApiE
     given.parse().map_err(|why| bad(format!("{what}: {why}")))
 }
 
+/// Parses the words of an ACL.
+///
 /// # Errors
 /// A word is unknown.
 pub fn rule(given: Rule) -> Result<walrus_security::Rule, ApiError> {

@@ -39,6 +39,8 @@ pub enum PatternError {
 }
 
 impl Pattern {
+    /// Compiles a pattern.
+    ///
     /// # Errors
     /// [`PatternError`].
     pub(crate) fn new(pattern: &str) -> Result<Self, PatternError> {

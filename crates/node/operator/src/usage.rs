@@ -1,4 +1,5 @@
-//! Takes the counts of the connections and the disk once a second, and reports those of clients.
+//! Samples the counters of the connections and the disk once a second, and reports what each client
+//! does.
 
 use std::{sync::Arc, time::Duration};
 
@@ -15,8 +16,8 @@ use crate::{
     windows::{Disk, Window},
 };
 
-const EVERY: Duration = Duration::from_secs(1);
-/// Topics that are named for a client.
+const SAMPLE_EVERY: Duration = Duration::from_secs(1);
+/// The most topics that are listed as read, or as written, by one client.
 const TOPICS_MAX: usize = 20;
 
 /// Asks a node for its figures of the last 10 seconds and of the last minutes, in this order.
@@ -32,19 +33,21 @@ pub async fn run(operator: Arc<Operator>) {
     let mut last = operator.broker.clock.uptime();
     loop {
         tokio::select! {
-            () = tokio::time::sleep(EVERY) => {}
+            () = tokio::time::sleep(SAMPLE_EVERY) => {}
             () = operator.broker.draining() => return,
         }
         let now = operator.broker.clock.uptime();
-        let of = Arc::clone(&operator);
-        let ms = now.since(std::mem::replace(&mut last, now));
-        if spawn_blocking(move || sample(&of, ms)).await.is_err() {
+        let elapsed_ms = now.since(last);
+        last = now;
+        let operator = Arc::clone(&operator);
+        if spawn_blocking(move || sample(&operator, elapsed_ms)).await.is_err() {
             return;
         }
     }
 }
 
-fn sample(operator: &Operator, ms: u64) {
+/// Adds what was counted since the last sample to the windows. Blocks on the disk.
+fn sample(operator: &Operator, elapsed_ms: u64) {
     let broker = &operator.broker;
     let stats = broker.store.stats();
     let metadata = broker.metadata();
@@ -57,10 +60,11 @@ fn sample(operator: &Operator, ms: u64) {
         total_bytes,
     };
     let clients = operator.frontend.clients.take_tallies(broker.clock.uptime());
-    operator.windows.lock().push(ms, clients, disk, |id| metadata.partition(id).is_some());
+    operator.windows.lock().push(elapsed_ms, clients, disk, |id| metadata.partition(id).is_some());
 }
 
-/// The clients of all nodes, the busiest first, or one client id.
+/// The clients of all nodes, the busiest first, and the nodes that have not responded. `only`
+/// selects one client id.
 pub async fn clients(operator: &Operator, only: Option<&str>) -> (Vec<ClientUsage>, Vec<Missing>) {
     let request = GetClientUsage(only.map(str::to_owned));
     let others = ask::others(&operator.broker, request, ask::QUICK).await;
@@ -72,6 +76,7 @@ pub async fn clients(operator: &Operator, only: Option<&str>) -> (Vec<ClientUsag
     (all, others.missing)
 }
 
+/// The clients that this node has served in the last minutes. `only` selects one client id.
 pub(crate) fn clients_here(operator: &Operator, only: Option<&str>) -> Vec<ClientUsage> {
     let metadata = operator.broker.metadata();
     let windows = operator.windows.lock();
@@ -79,8 +84,8 @@ pub(crate) fn clients_here(operator: &Operator, only: Option<&str>) -> Vec<Clien
     let minutes = windows.clients(Window::Minutes);
     let wanted = minutes.0.iter().filter(|(client, _)| only.is_none_or(|only| *only == ***client));
     let usage = wanted.map(|(client, tally)| {
-        let topics = |is: fn(&Flow) -> bool| {
-            let used = tally.flows.iter().filter(|(_, flow)| is(flow));
+        let topics = |is_used: fn(&Flow) -> bool| {
+            let used = tally.flows.iter().filter(|(_, flow)| is_used(flow));
             used.filter_map(|(id, _)| Some(metadata.topic(id.topic)?.name.to_string()))
                 .take(TOPICS_MAX)
                 .collect()

@@ -14,28 +14,26 @@ use walrus_registry::{Request, Rights};
 use super::answer::{Answer, Live, Reply, Sent, parameters};
 use crate::admin::caller::Who;
 
-/// The largest schema, escaped twice.
+/// This is enough for the largest schema, which a request escapes twice.
 const REQUEST_BYTES_MAX: usize = 4 << 20;
 
+/// Sends a GET for the parameter `path` to the registry. The default path lists the subjects.
 pub(super) async fn read(live: Live, who: Extension<Who>, uri: Uri) -> Answer<RegistryResponse> {
-    let path =
-        parameters(&uri, &["path"])?.remove("path").unwrap_or_else(|| "/subjects".to_owned());
-    send(live, who, Sent(RegistryRequest { method: "GET".to_owned(), path, body: String::new() }))
-        .await
+    let path = parameters(&uri, &["path"])?.remove("path");
+    let path = path.unwrap_or_else(|| "/subjects".to_owned());
+    let request = RegistryRequest { method: "GET".to_owned(), path, body: String::new() };
+    send(live, who, Sent(request)).await
 }
 
+/// Passes a request to the registry. A client's error comes back as the registry's own response, and
+/// a failure of the registry as an error of the admin API.
 pub(super) async fn send(
     Live(operator): Live,
     Extension(who): Extension<Who>,
     Sent(sent): Sent<RegistryRequest, REQUEST_BYTES_MAX>,
 ) -> Answer<RegistryResponse> {
-    match respond(
-        &operator,
-        Request::new(&sent.method, &sent.path, sent.body.into()),
-        Arc::new(who),
-    )
-    .await
-    {
+    let request = Request::new(&sent.method, &sent.path, sent.body.into());
+    match respond(&operator, request, Arc::new(who)).await {
         Ok(body) => Ok(Reply(RegistryResponse { status: 200, body })),
         Err(why) if why.status() < 500 => {
             Ok(Reply(RegistryResponse { status: why.status(), body: why.body().to_string() }))
@@ -53,7 +51,7 @@ impl Rights for Who {
     }
 
     fn check(&self, operation: Operation, _: Option<&str>) -> Result<(), String> {
-        self.need(if operation == Operation::Read { Role::Viewer } else { Role::Admin })
-            .map_err(|why| why.message)
+        let role = if operation == Operation::Read { Role::Viewer } else { Role::Admin };
+        self.need(role).map_err(|why| why.message)
     }
 }

@@ -37,6 +37,8 @@ impl Schemas {
         }
     }
 
+    /// Builds the state from its stored form.
+    ///
     /// # Errors
     /// The invariant that the image breaks.
     pub(crate) fn from_image(image: Image) -> Result<Self, &'static str> {

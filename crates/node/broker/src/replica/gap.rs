@@ -19,13 +19,11 @@ use crate::peer::PeerError;
 /// What a node has of a segment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Remains {
-    /// The records before `end`.
-    Start {
-        end: Offset,
-        bytes: u64,
-    },
-    /// It may be on a disk that has failed, and that no operator has given up.
+    /// The node has the records before `end`.
+    Start { end: Offset, bytes: u64 },
+    /// The segment may be on a disk that has failed, and that no operator has given up.
     OnFailedDisk,
+    /// The node cannot read the segment, for this reason.
     Unreadable(String),
 }
 
@@ -82,7 +80,7 @@ impl Replicas {
         for (key, gap) in new.gaps() {
             let is_new = old.is_none_or(|old| old.gaps().get(key) != Some(gap));
             if is_new && new.is_member(*key, self.me) {
-                // It may be in a long pause between two attempts to fetch the records.
+                // The replica may be in a long pause between two attempts to fetch the records.
                 if let Some(replica) = self.opened(key.of(id)) {
                     self.forget(&replica);
                 }
@@ -98,12 +96,12 @@ impl Replicas {
         gap: &Gap,
         sealed: &Sealed,
     ) -> Result<(), PeerError> {
-        let all = Bytes::from(gap.batches(replica.id().epoch, sealed.max_timestamp));
+        let batches = Bytes::from(gap.batches(replica.id().epoch, sealed.max_timestamp));
         let end = replica.marks().end;
-        let stored = batch::batches(&all).flatten().filter(|(header, _)| header.end() <= end);
+        let stored = batch::batches(&batches).flatten().filter(|(header, _)| header.end() <= end);
         let stored_bytes: usize = stored.map(|(header, _)| header.batch_bytes).sum();
         let target = OpenReplica { replicas: self, replica, to: gap.to };
-        let filled = self.store_batches(&target, &all.slice(stored_bytes..), gap.to).await;
+        let filled = self.store_batches(&target, &batches.slice(stored_bytes..), gap.to).await;
         filled.map_err(|why| why.with_source(self.me.node))?;
         info!(segment = %replica.id(), from = %gap.from, to = %gap.to, "consumers pass the offsets that an operator has given up");
         Ok(())
@@ -114,8 +112,8 @@ impl Replicas {
     /// served from them.
     pub(super) fn remove_given_up(&self) {
         for (id, chain) in self.state().partitions() {
-            for (key, _) in chain.gaps().iter().filter(|(key, _)| !chain.is_member(**key, self.me))
-            {
+            let given_up = chain.gaps().iter().filter(|(key, _)| !chain.is_member(**key, self.me));
+            for (key, _) in given_up {
                 let segment = key.of(id);
                 if let Err(why) = self.store.prune(segment) {
                     warn!(%segment, %why, "cannot remove a segment that was given up; will retry");

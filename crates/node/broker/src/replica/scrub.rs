@@ -119,7 +119,7 @@ impl Replicas {
         let offsets = first.from.offset..last.to.offset;
         let mut refusals = Vec::new();
         let mut left = parts;
-        let others = sealed.replicas.iter().filter(|one| **one != self.me).copied();
+        let others = sealed.replicas.iter().filter(|replica| **replica != self.me).copied();
         let mut sources: Vec<_> = others.map(Source::Replica).collect();
         sources.extend(Object::of(&self.state(), id).map(Source::Bucket));
         for source in &sources {

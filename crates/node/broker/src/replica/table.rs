@@ -134,7 +134,7 @@ impl Replicas {
         bucket.note_read(id, object, &footer);
         let state = footer.map_err(|why| PeerError::NotReady(why.to_string()))?.state;
         let mut table = ProducerTable::decode(&state).map_err(PeerError::failed)?;
-        if chain.inherited().iter().any(|one| one.end == object.end) {
+        if chain.inherited().iter().any(|inherited| inherited.end == object.end) {
             table.forget_sequences();
         }
         let replicas = Arc::clone(self);

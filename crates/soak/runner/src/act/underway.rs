@@ -17,7 +17,7 @@ pub(super) struct Act<'a> {
     pub(super) id: u32,
     /// Seed of the action's random choices.
     pub(super) seed: u64,
-    /// When it is undone. None: at once.
+    /// When the action is undone. `None` if it has no duration.
     pub(super) until: Option<Instant>,
     pub(super) phase_ends: Instant,
     pub(super) has_ended: bool,
@@ -67,10 +67,10 @@ impl Act<'_> {
         over.await;
     }
 
-    /// The result of `what`, or `None` if the run is stopped first.
-    pub(super) async fn unless_stopped<T>(&self, what: impl Future<Output = T>) -> Option<T> {
+    /// The result of `work`, or `None` if the run is stopped first.
+    pub(super) async fn unless_stopped<T>(&self, work: impl Future<Output = T>) -> Option<T> {
         tokio::select! {
-            done = what => Some(done),
+            done = work => Some(done),
             () = self.run.stopped() => None,
         }
     }
@@ -81,7 +81,7 @@ impl Act<'_> {
         members: &'m [Arc<Member>],
     ) -> Result<Vec<MutexGuard<'m, NodeProcess>>, Error> {
         let mut processes = Vec::new();
-        // Always in the order of node IDs, so that two actions cannot deadlock.
+        // The locks are always taken in the order of node ids, so that two actions cannot deadlock.
         for member in members {
             let process = timeout_at(self.phase_ends, member.process.lock()).await;
             let process = process.map_err(|_elapsed| {

@@ -44,7 +44,7 @@ impl Program {
         Ok(Self { child, replies, log })
     }
 
-    /// Sends a step, and waits for the reply. `None`: the process has ended, or hangs.
+    /// Sends a step, and waits for the reply. Returns `None` if the process has ended or hangs.
     pub(super) async fn ask(&mut self, step: &Step) -> Option<Reply> {
         let line = serde_json::to_string(step).expect("a step is plain data");
         writeln!(self.child.stdin.as_mut()?, "{line}").ok()?;
