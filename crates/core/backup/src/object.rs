@@ -290,9 +290,9 @@ mod tests {
         let summary = |payload: &[u8]| {
             let id = SegmentId::original(TopicPartition::default(), Offset(0), EPOCH);
             let mut summary = Summary::new(id);
-            let mut one = batch::build(&batch::plain_header(1), payload);
-            batch::set_place(&mut one, id.base, EPOCH);
-            summary.add(&one).unwrap();
+            let mut encoded = batch::build(&batch::plain_header(1), payload);
+            batch::set_place(&mut encoded, id.base, EPOCH);
+            summary.add(&encoded).unwrap();
             (id, summary)
         };
         let (id, sealed) = summary(b"a");

@@ -78,11 +78,14 @@ impl Plan {
     ) -> Option<Self> {
         let before = chain.cleaned();
         let age_ms = |at: TimestampMs| now.0.saturating_sub(at.0);
-        let is_old_enough =
-            |one: &Sealed| policy.lag_ms_min == 0 || age_ms(one.max_timestamp) >= policy.lag_ms_min;
+        let is_old_enough = |segment: &Sealed| {
+            policy.lag_ms_min == 0 || age_ms(segment.max_timestamp) >= policy.lag_ms_min
+        };
         let is_decided =
-            |one: &Sealed| one.end <= last_stable || planted::is("undecided-compacted");
-        let may = |one: &Sealed| one.end <= before.to || (is_decided(one) && is_old_enough(one));
+            |segment: &Sealed| segment.end <= last_stable || planted::is("undecided-compacted");
+        let may = |segment: &Sealed| {
+            segment.end <= before.to || (is_decided(segment) && is_old_enough(segment))
+        };
         let inputs = || chain.sealed().iter().take_while(|(_, sealed)| may(sealed));
         let mut clean = 0_u128;
         let mut dirty = 0_u128;

@@ -74,7 +74,7 @@ impl Rewriting {
             let count = u64::try_from(header.record_count).unwrap_or(0);
             self.number += count;
             let kept = survivors.among(first..self.number);
-            let follows = self.filling.as_ref().map_or(self.end, |one| one.header.end())
+            let follows = self.filling.as_ref().map_or(self.end, |filling| filling.header.end())
                 == header.base_offset;
             if kept == count && follows && batch.len() >= COPIED_BYTES_MIN {
                 self.close_batch();

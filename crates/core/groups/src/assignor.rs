@@ -20,6 +20,6 @@ impl Assignor {
 
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
-        [Self::Uniform, Self::Range].into_iter().find(|one| one.name() == name)
+        [Self::Uniform, Self::Range].into_iter().find(|assignor| assignor.name() == name)
     }
 }

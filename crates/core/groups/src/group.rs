@@ -330,7 +330,11 @@ impl Group {
             protocol: self.protocol.clone(),
             leader: self.leader.clone(),
             since: wall,
-            members: self.members.values().map(|one| one.value(protocol, assignments)).collect(),
+            members: self
+                .members
+                .values()
+                .map(|member| member.value(protocol, assignments))
+                .collect(),
         }
     }
 

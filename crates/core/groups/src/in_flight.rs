@@ -217,9 +217,9 @@ impl InFlight {
 
     /// Refuses the responses that wait for changes of the group's members.
     pub(crate) fn refuse_members(&mut self, group: &str, out: &mut Vec<Effect>) {
-        let own = self.queue.iter_mut().filter(|one| {
-            one.group == group
-                && matches!(one.change, Change::Consumers { .. } | Change::Typed { .. })
+        let own = self.queue.iter_mut().filter(|queued| {
+            queued.group == group
+                && matches!(queued.change, Change::Consumers { .. } | Change::Typed { .. })
         });
         let refused = own.filter_map(|append| append.change.refusal(GroupError::NotAvailable));
         out.extend(refused.map(|(waiter, answer)| Effect::Answer { waiter, answer }));

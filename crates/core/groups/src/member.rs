@@ -132,7 +132,7 @@ impl Member {
 
 /// The size of these protocols with their metadata.
 pub(crate) fn bytes_of(protocols: &[Protocol]) -> usize {
-    protocols.iter().map(|one| one.name.len() + one.metadata.len()).sum()
+    protocols.iter().map(|protocol| protocol.name.len() + protocol.metadata.len()).sum()
 }
 
 /// Clients do not send negative timeouts. One counts as 0.

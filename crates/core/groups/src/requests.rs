@@ -203,7 +203,7 @@ impl Heartbeat {
                 .pattern
                 .as_ref()
                 .or(kept.pattern.as_ref())
-                .filter(|one| !one.is_empty())
+                .filter(|pattern| !pattern.is_empty())
                 .cloned(),
             rebalance_timeout_ms: self.rebalance_timeout_ms.unwrap_or(kept.rebalance_timeout_ms),
             assignor: self.assignor.or(kept.assignor),

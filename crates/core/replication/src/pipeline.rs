@@ -126,7 +126,8 @@ impl<K: Ord> Pipeline<K> {
     /// The reason to refuse a batch, if it was sent behind a refused one. Call this before each
     /// append.
     pub fn follows_refused(&mut self, of: &K, batch: Sent, now: UptimeMs) -> Option<AppendFailure> {
-        let refused = self.refused.get_mut(of).filter(|one| one.batch.request <= batch.request)?;
+        let refused =
+            self.refused.get_mut(of).filter(|refusal| refusal.batch.request <= batch.request)?;
         // A producer has one value of `acks`: with another one, this is not its next batch.
         let is_retry =
             batch.beginning == refused.batch.beginning || batch.acks != refused.batch.acks;
@@ -143,8 +144,8 @@ impl<K: Ord> Pipeline<K> {
     pub fn answered(&mut self, request: u64, now: UptimeMs) {
         self.answered = request;
         for Refused { first, last, .. } in self.refused.values_mut() {
-            for one in [first, last].into_iter().filter(|one| one.request <= request) {
-                one.answered_at.get_or_insert(now);
+            for sent in [first, last].into_iter().filter(|sent| sent.request <= request) {
+                sent.answered_at.get_or_insert(now);
             }
         }
     }

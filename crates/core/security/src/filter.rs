@@ -29,12 +29,13 @@ impl Filter {
     pub fn selects(&self, rule: &Rule) -> bool {
         let is =
             |filter: &Option<String>, value: &str| filter.as_deref().is_none_or(|f| f == value);
-        self.resource.map_or(rule.resource != ResourceType::Subject, |one| one == rule.resource)
+        self.resource
+            .map_or(rule.resource != ResourceType::Subject, |wanted| wanted == rule.resource)
             && self.selects_name(rule)
             && is(&self.principal, &rule.principal)
             && is(&self.host, &rule.host)
-            && self.operation.is_none_or(|one| one == rule.operation)
-            && self.permission.is_none_or(|one| one == rule.permission)
+            && self.operation.is_none_or(|wanted| wanted == rule.operation)
+            && self.permission.is_none_or(|wanted| wanted == rule.permission)
     }
 
     fn selects_name(&self, rule: &Rule) -> bool {

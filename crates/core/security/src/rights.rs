@@ -112,7 +112,7 @@ impl Rights {
         super_users: impl IntoIterator<Item = String>,
         allows_unprotected: bool,
     ) -> Self {
-        let super_users = super_users.into_iter().map(|one| one_spelling(&one).into()).collect();
+        let super_users = super_users.into_iter().map(|user| one_spelling(&user).into()).collect();
         let mut rights = Self { super_users, allows_unprotected, rules: BTreeMap::new() };
         for rule in rules {
             let host = match rule.host.as_str() {

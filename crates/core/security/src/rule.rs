@@ -39,7 +39,7 @@ macro_rules! words {
 
             /// The variant with this code of Kafka.
             pub fn from_code(code: i8) -> Option<Self> {
-                Self::ALL.iter().copied().find(|one| one.code() == code)
+                Self::ALL.iter().copied().find(|variant| variant.code() == code)
             }
 
             /// The name for people.
@@ -60,8 +60,11 @@ macro_rules! words {
             /// Accepts any letter case, and `_` for `-` as Kafka's tools write it.
             fn from_str(given: &str) -> Result<Self, UnknownWord> {
                 let plain = given.replace('_', "-");
-                let found = Self::ALL.iter().find(|one| one.word().eq_ignore_ascii_case(&plain));
-                let joined = || Self::ALL.iter().map(|one| one.word()).collect::<Vec<_>>().join(", ");
+                let found =
+                    Self::ALL.iter().find(|variant| variant.word().eq_ignore_ascii_case(&plain));
+                let joined = || {
+                    Self::ALL.iter().map(|variant| variant.word()).collect::<Vec<_>>().join(", ")
+                };
                 found.copied().ok_or_else(|| UnknownWord { given: given.into(), known: joined() })
             }
         }
@@ -201,12 +204,12 @@ mod tests {
 
     #[test]
     fn words_and_codes_lead_back_to_their_variant() {
-        for one in Operation::ALL {
-            assert_eq!(one.word().to_uppercase().replace('-', "_").parse(), Ok(*one));
-            assert_eq!(Operation::from_code(one.code()), Some(*one));
+        for operation in Operation::ALL {
+            assert_eq!(operation.word().to_uppercase().replace('-', "_").parse(), Ok(*operation));
+            assert_eq!(Operation::from_code(operation.code()), Some(*operation));
         }
-        for one in ResourceType::ALL {
-            assert_eq!(ResourceType::from_code(one.code()), Some(*one));
+        for resource in ResourceType::ALL {
+            assert_eq!(ResourceType::from_code(resource.code()), Some(*resource));
         }
         // ANY and MATCH are filters, not values of a rule.
         assert_eq!((Operation::from_code(1), PatternType::from_code(2)), (None, None));

@@ -42,7 +42,7 @@ impl Mechanism {
     }
 
     pub fn from_code(code: i8) -> Option<Self> {
-        Self::ALL.into_iter().find(|one| one.code() == code)
+        Self::ALL.into_iter().find(|mechanism| mechanism.code() == code)
     }
 }
 
@@ -226,7 +226,7 @@ impl Security {
     }
 
     pub fn revoked_serials(&self) -> impl Iterator<Item = &str> {
-        self.revoked.iter().filter_map(|one| match one {
+        self.revoked.iter().filter_map(|revocation| match revocation {
             Revoked::Serial(serial) => Some(serial.as_str()),
             Revoked::Role(_) => None,
         })

@@ -46,7 +46,7 @@ impl Host {
         newest: Option<u64>,
         recorded: Option<RecordedConnection>,
     ) -> Result<(), TransactionError> {
-        let recorded = recorded.filter(|one| Some(one.process) == self.process);
+        let recorded = recorded.filter(|connection| Some(connection.process) == self.process);
         let newest = match (newest, recorded) {
             (Some(newest), _) => newest,
             _ if given.opened_at > self.loaded_at => return Ok(()),

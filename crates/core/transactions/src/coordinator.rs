@@ -211,7 +211,8 @@ impl Coordinator {
     ) -> Result<Vec<Option<i64>>, TransactionError> {
         let transaction = self.of_sender(sender)?;
         transaction.check_current(sender.producer)?;
-        let serial = |one| transaction.includes(one).then_some(transaction.started_at.0);
+        let serial =
+            |partition| transaction.includes(partition).then_some(transaction.started_at.0);
         Ok(partitions.iter().map(serial).collect())
     }
 
@@ -243,7 +244,9 @@ impl Coordinator {
 
     /// Aborts the open transaction of an id as its timeout would. Returns whether there was one.
     pub fn abort(&mut self, id: &str, at: At, out: &mut Vec<Effect>) -> bool {
-        let Some(open) = self.describe(id).filter(|one| one.state == State::Ongoing) else {
+        let Some(open) =
+            self.describe(id).filter(|transaction| transaction.state == State::Ongoing)
+        else {
             return false;
         };
         self.change(id, open.fenced(Some(open.producer)), at, out);
@@ -408,9 +411,11 @@ impl Coordinator {
     /// Deletes ids without an open transaction that have not changed since `quiet_since`. Returns
     /// whether that were all; if not, call it again when the appends are committed.
     pub fn expire(&mut self, quiet_since: TimestampMs, out: &mut Vec<Effect>) -> bool {
-        let is_over = |one: &Transaction| !one.state.is_open() && one.updated_at <= quiet_since;
+        let is_over = |transaction: &Transaction| {
+            !transaction.state.is_open() && transaction.updated_at <= quiet_since
+        };
         let room = (IN_FLIGHT_MAX / 2).saturating_sub(self.in_flight.len());
-        let over = self.list().filter(|(_, one)| is_over(one)).take(room);
+        let over = self.list().filter(|(_, transaction)| is_over(transaction)).take(room);
         let over: Vec<String> = over.map(|(id, _)| id.to_owned()).collect();
         let is_done = over.len() < room;
         self.delete(over, out);
@@ -454,8 +459,10 @@ impl Coordinator {
 
     /// The whole state as records. A log that begins with them needs no earlier records.
     pub fn snapshot(&self) -> impl Iterator<Item = Record> {
-        self.list()
-            .map(|(id, one)| Record { transactional_id: id.to_owned(), value: Some(one.clone()) })
+        self.list().map(|(id, transaction)| Record {
+            transactional_id: id.to_owned(),
+            value: Some(transaction.clone()),
+        })
     }
 
     #[must_use]

@@ -82,15 +82,16 @@ fn encode_value(value: &Transaction) -> Vec<u8> {
     });
     out.fixed(value.updated_at.0.to_be_bytes());
     out.fixed(value.started_at.0.to_be_bytes());
-    let previous_id = value.previous.map(|one| one.id).filter(|id| *id != value.producer.id);
+    let previous_id =
+        value.previous.map(|previous| previous.id).filter(|id| *id != value.producer.id);
     let tags = [
         previous_id.map(|id| (PREVIOUS_ID, id.0.to_be_bytes().to_vec())),
         value.next_id.map(|id| (NEXT_ID, id.0.to_be_bytes().to_vec())),
         (value.protocol == Protocol::V2).then(|| (PROTOCOL, 2_i16.to_be_bytes().to_vec())),
-        value.previous.map(|one| (PREVIOUS_EPOCH, one.epoch.0.to_be_bytes().to_vec())),
-        value
-            .connection
-            .map(|one| (CONNECTION, [one.process, one.number].map(u64::to_be_bytes).concat())),
+        value.previous.map(|previous| (PREVIOUS_EPOCH, previous.epoch.0.to_be_bytes().to_vec())),
+        value.connection.map(|connection| {
+            (CONNECTION, [connection.process, connection.number].map(u64::to_be_bytes).concat())
+        }),
         (value.history != History::default())
             .then(|| (HISTORY, postcard::to_stdvec(&value.history).expect("plain data"))),
     ];

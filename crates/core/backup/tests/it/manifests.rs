@@ -99,7 +99,11 @@ impl World {
         }
         let found = chain.sealed().iter().map(|(key, sealed)| sealed.archived(*key).unwrap());
         assert!(
-            found.eq(self.segments.values().copied().filter(|one| one.end > chain.log_start()))
+            found.eq(self
+                .segments
+                .values()
+                .copied()
+                .filter(|segment| segment.end > chain.log_start()))
         );
     }
 

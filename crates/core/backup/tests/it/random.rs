@@ -64,8 +64,10 @@ fn take<T>(chance: &mut Chance, all: &mut Vec<T>) -> Option<T> {
 impl World {
     fn any_sealed(&mut self, holds: impl Fn(&Sealed) -> bool) -> Option<(SegmentId, Sealed)> {
         let id = partition(self.chance.one_in(2).into());
-        let sealed = self.metadata.partition(id)?.sealed().iter().filter(|(_, one)| holds(one));
-        let mut oldest = sealed.take(3).map(|(key, one)| (key.of(id), one.clone())).collect();
+        let sealed =
+            self.metadata.partition(id)?.sealed().iter().filter(|(_, segment)| holds(segment));
+        let mut oldest =
+            sealed.take(3).map(|(key, segment)| (key.of(id), segment.clone())).collect();
         take(&mut self.chance, &mut oldest)
     }
 
@@ -74,21 +76,21 @@ impl World {
         match self.chance.below(17) {
             0 => seal(&mut self.metadata, &[1, 2, 3], &[1, 2, 3]),
             1..=3 => {
-                let (segment, sealed) = self.any_sealed(|one| one.folder == 0)?;
+                let (segment, sealed) = self.any_sealed(|segment| segment.folder == 0)?;
                 let Sealed { end, bytes, max_timestamp, leader, reason, .. } = sealed;
                 let key = segment.into();
                 let digest = 7.into();
                 let folder = 0;
-                let one =
+                let object =
                     Archived { key, end, bytes, max_timestamp, leader, reason, digest, folder };
-                self.sent.push((ObjectName { folder: CLUSTER, segment, digest }, one));
+                self.sent.push((ObjectName { folder: CLUSTER, segment, digest }, object));
             }
             4..=6 => {
-                let (name, one) = take(&mut self.chance, &mut self.sent)?;
-                if self.objects.insert(name, (self.now, one)).is_some() {
+                let (name, object) = take(&mut self.chance, &mut self.sent)?;
+                if self.objects.insert(name, (self.now, object)).is_some() {
                     self.reached.count("uploaded twice");
                 }
-                self.twin.insert(name, (self.now, one));
+                self.twin.insert(name, (self.now, object));
                 let is_lost = self.chance.one_in(4);
                 if !is_lost {
                     self.answers.push(name);
@@ -99,12 +101,12 @@ impl World {
                 change(&mut self.metadata, BucketChange::Uploaded { segment, digest });
             }
             9 => {
-                let (id, _) = self.any_sealed(|one| !one.replicas.is_empty())?;
+                let (id, _) = self.any_sealed(|segment| !segment.replicas.is_empty())?;
                 change(&mut self.metadata, BucketChange::DropReplicas(vec![id]));
             }
             10 => {
                 let (SegmentId { partition, .. }, sealed) =
-                    self.any_sealed(|one| one.folder > 0)?;
+                    self.any_sealed(|segment| segment.folder > 0)?;
                 let expected = self.metadata.partition(partition)?.open().key.epoch;
                 let prune = Prune { partition, expected, log_start: sealed.end };
                 apply(&mut self.metadata, &Command::Prune(vec![prune]));
@@ -122,8 +124,8 @@ impl World {
         let changes = |own: &Metadata| follow::changes(own, source, |_| false, |_| false);
         let follow::Changes { created, followed, .. } = changes(&before);
         let created = created.into_iter().map(|(like, chains)| adopted(&like, chains));
-        for one in created.map(BucketChange::Adopt).chain([BucketChange::Follow(followed)]) {
-            assert_eq!(change(&mut self.reader, one), Reply::BucketChanged(Ok(())));
+        for step in created.map(BucketChange::Adopt).chain([BucketChange::Follow(followed)]) {
+            assert_eq!(change(&mut self.reader, step), Reply::BucketChanged(Ok(())));
         }
         assert_eq!(changes(&self.reader), follow::Changes::default(), "one pass is enough");
         for (id, chain) in self.reader.partitions() {
@@ -179,7 +181,7 @@ impl World {
         }
         let mut sealed = self.metadata.partitions().flat_map(|(_, chain)| chain.sealed());
         assert!(
-            sealed.all(|(_, one)| one.folder > 0 || !one.replicas.is_empty()),
+            sealed.all(|(_, segment)| segment.folder > 0 || !segment.replicas.is_empty()),
             "no copy is left"
         );
         let ago = self.chance.below(WINDOW_MS.unsigned_abs()).cast_signed();
@@ -205,7 +207,7 @@ impl World {
 
 fn plans(snapshot: &Metadata, objects: &Objects, at: TimestampMs) -> Vec<Plan> {
     let there = objects.iter().filter(|(_, (written, _))| *written <= at);
-    let objects_then = there.map(|(name, (_, one))| (*name, one.bytes + 1)).collect();
+    let objects_then = there.map(|(name, (_, object))| (*name, object.bytes + 1)).collect();
     let mut holdings = Holdings { objects: objects_then, ..Holdings::default() };
     let plan = |(id, chain): (_, &std::sync::Arc<_>)| {
         let unknown = holdings.unknown(snapshot, id, chain);

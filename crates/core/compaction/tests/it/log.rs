@@ -35,8 +35,8 @@ pub(crate) struct Log {
 pub(crate) fn entries(bytes: &[u8], base: Offset) -> (Vec<(Offset, Entry, bool)>, Offset) {
     let mut all = Vec::new();
     let mut end = base;
-    for one in batch::batches(bytes) {
-        let (header, batch) = one.unwrap();
+    for parsed in batch::batches(bytes) {
+        let (header, batch) = parsed.unwrap();
         assert_eq!(header.base_offset, std::mem::replace(&mut end, header.end()), "a gap");
         if header.is_control() || header.record_count == 0 {
             continue;

@@ -42,7 +42,8 @@ fn length(bytes: &[u8]) -> u64 {
 
 /// What a table has after these records.
 fn table<'a>(records: impl Iterator<Item = &'a Entry>) -> BTreeMap<&'a [u8], &'a [u8]> {
-    let newest: BTreeMap<_, _> = records.map(|one| (&*one.key, one.value.as_deref())).collect();
+    let newest: BTreeMap<_, _> =
+        records.map(|record| (&*record.key, record.value.as_deref())).collect();
     newest.into_iter().filter_map(|(key, value)| Some((key, value?))).collect()
 }
 
@@ -217,14 +218,18 @@ impl World {
         }
         let stable = self.log.last_stable();
         let decided = |all: &'_ BTreeMap<Offset, Entry>| {
-            all.range(..stable).map(|(_, one)| one.clone()).collect::<Vec<_>>()
+            all.range(..stable).map(|(_, record)| record.clone()).collect::<Vec<_>>()
         };
         assert!(
             table(decided(&read).iter()) == table(decided(&self.log.records).iter()),
             "the table differs from its twin's at {stable}"
         );
-        let newest: BTreeMap<_, _> =
-            self.log.records.range(..stable).map(|(offset, one)| (&one.key, *offset)).collect();
+        let newest: BTreeMap<_, _> = self
+            .log
+            .records
+            .range(..stable)
+            .map(|(offset, record)| (&record.key, *offset))
+            .collect();
         for offset in newest.into_values().filter(|offset| !read.contains_key(offset)) {
             let written_at = self.written_at.range(offset.plus(1)..).next().unwrap().1;
             assert!(

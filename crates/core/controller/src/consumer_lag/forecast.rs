@@ -100,7 +100,8 @@ impl Outlook {
     pub fn of(partition: &Partition<'_>, now: TimestampMs) -> Self {
         let Partition { sealed, open, log_start, .. } = partition;
         let filling = Filling::of(partition);
-        let mut bytes_from: u64 = open.bytes + sealed.iter().map(|one| one.bytes).sum::<u64>();
+        let mut bytes_from: u64 =
+            open.bytes + sealed.iter().map(|segment| segment.bytes).sum::<u64>();
         let mut goes = DeletionTime::In { ms: 0, cause: Cause::Age };
         let mut fates = Vec::with_capacity(sealed.len() + 1);
         for (at, segment) in sealed.iter().enumerate() {

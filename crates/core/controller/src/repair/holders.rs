@@ -88,7 +88,9 @@ impl Holders {
 
     /// The number of replicas that still have the data, even if they do not count.
     pub(super) fn left(&self, replicas: &[ReplicaId]) -> usize {
-        let is_left = |one: &&ReplicaId| self.worth(**one) == Worth::Counts || self.can_give(**one);
+        let is_left = |replica: &&ReplicaId| {
+            self.worth(**replica) == Worth::Counts || self.can_give(**replica)
+        };
         replicas.iter().filter(is_left).count()
     }
 
@@ -128,7 +130,7 @@ impl Holders {
         let named: Vec<&Node> = able().filter(is_named).collect();
         let kept = self.counted(replicas);
         let in_lost_rack =
-            |one: &&ReplicaId| self.worth(**one) == Worth::Missing { with_its_rack: true };
+            |replica: &&ReplicaId| self.worth(**replica) == Worth::Missing { with_its_rack: true };
         if !named.is_empty() {
             named
         } else if kept.len() + replicas.iter().filter(in_lost_rack).count() < wish.target {
@@ -159,7 +161,7 @@ impl Holders {
         let all: Vec<ReplicaId> = there.chain(new).collect();
         let copies = self.counted(&all).len();
         let at_hand: Vec<ReplicaId> =
-            all.iter().copied().filter(|one| self.is_at_hand(*one)).collect();
+            all.iter().copied().filter(|replica| self.is_at_hand(*replica)).collect();
         let is_spare = at_hand.len() > target.max(1) && assigned.is_empty();
         let replaced = if is_spare { self.replaced_by(new, &at_hand) } else { None };
         let stays = |replica: &ReplicaId| match self.worth(*replica) {
@@ -168,11 +170,12 @@ impl Holders {
             Worth::Missing { .. } => copies < target.max(1),
             Worth::Gone => false,
         };
-        let kept = if !assigned.is_empty() && assigned.iter().all(|one| at_hand.contains(one)) {
-            assigned.to_vec()
-        } else {
-            all.iter().copied().filter(stays).collect()
-        };
+        let kept =
+            if !assigned.is_empty() && assigned.iter().all(|replica| at_hand.contains(replica)) {
+                assigned.to_vec()
+            } else {
+                all.iter().copied().filter(stays).collect()
+            };
         let is_traced = kept.iter().any(|replica| replicas.contains(replica));
         match (is_traced, all.is_empty()) {
             (true, _) => kept,
@@ -186,9 +189,9 @@ impl Holders {
         let set = self.counted(all);
         let beside = |replica: &ReplicaId| self.nodes.same_rack(replica.node, &set);
         // The first copies may have made it less than tight.
-        let fullness = |one: &ReplicaId| self.nodes.get(one.node).map(|node| node.fullness);
-        let old = all.iter().copied().filter(|one| Some(*one) != new);
-        let worst = old.max_by_key(|one| (beside(one), fullness(one)))?;
+        let fullness = |replica: &ReplicaId| self.nodes.get(replica.node).map(|node| node.fullness);
+        let old = all.iter().copied().filter(|replica| Some(*replica) != new);
+        let worst = old.max_by_key(|replica| (beside(replica), fullness(replica)))?;
         let is_crowded = new.is_some_and(|new| all.contains(&new) && beside(&worst) > beside(&new));
         (is_crowded || fullness(&worst) > Some(Fullness::Roomy)).then_some(worst)
     }

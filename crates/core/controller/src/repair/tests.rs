@@ -301,8 +301,8 @@ fn whoever_is_to_have_a_segment_by_name_is_given_it_and_then_alone_has_it() {
         assert_eq!(now, replicas(regrouped), "{cluster}, {holders:?} to {assigned:?}");
     }
     let to_two = Wish { target: 1, assigned: &[member(2)] };
-    let one = nodes("1 2").regroup(&replicas(&[1]), Some(member(2)), to_two);
-    assert_eq!(one, replicas(&[1, 2]), "the only copy is let go with the next look");
+    let regrouped = nodes("1 2").regroup(&replicas(&[1]), Some(member(2)), to_two);
+    assert_eq!(regrouped, replicas(&[1, 2]), "the only copy is let go with the next look");
 }
 
 #[test]

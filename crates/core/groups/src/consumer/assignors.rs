@@ -104,7 +104,7 @@ fn balance(targets: &mut Targets, topics: &BTreeSet<TopicId>, readers: &[usize])
         if most <= least + 1 {
             break;
         }
-        let last = targets[from].iter().rfind(|one| topics.contains(&one.topic));
+        let last = targets[from].iter().rfind(|partition| topics.contains(&partition.topic));
         let Some(&partition) = last else { continue };
         targets[from].remove(&partition);
         targets[to].insert(partition);
@@ -175,13 +175,15 @@ mod tests {
                 let topics: Vec<_> = (0..targets.len()).map(&mut some).collect();
                 targets = assign(assignor, &topics, &targets);
                 let wanted: BTreeSet<_> =
-                    topics.iter().flatten().flat_map(|one| partitions(*one)).collect();
+                    topics.iter().flatten().flat_map(|topic| partitions(*topic)).collect();
                 let mut given: Vec<_> = targets.iter().flatten().copied().collect();
                 given.sort();
                 assert!(given.iter().eq(&wanted), "seed {seed}");
                 for (target, topics) in targets.iter().zip(&topics) {
                     assert!(
-                        target.iter().all(|one| topics.iter().any(|topic| topic.id == one.topic)),
+                        target.iter().all(|partition| topics
+                            .iter()
+                            .any(|topic| topic.id == partition.topic)),
                         "seed {seed}"
                     );
                 }
@@ -196,7 +198,9 @@ mod tests {
             &vec![vec![topic(1, 5), topic(2, 5)]; 2],
             &vec![BTreeSet::new(); 2],
         );
-        let numbers = |at: usize| targets[at].iter().map(|one| one.partition.0).collect::<Vec<_>>();
+        let numbers = |at: usize| {
+            targets[at].iter().map(|partition| partition.partition.0).collect::<Vec<_>>()
+        };
         assert_eq!((numbers(0), numbers(1)), (vec![0, 1, 2, 0, 1, 2], vec![3, 4, 3, 4]));
     }
 }

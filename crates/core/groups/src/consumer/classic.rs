@@ -25,11 +25,11 @@ use crate::{
 
 /// The partitions with these names, as far as their topics exist.
 fn by_id(named: &[(impl AsRef<str>, i32)], topics: &dyn Topics) -> BTreeSet<TopicPartition> {
-    let one = |(topic, index): &(_, i32)| {
+    let to_partition = |(topic, index): &(_, i32)| {
         let topic = topics.find(AsRef::as_ref(topic))?.id;
         Some(TopicPartition { topic, partition: PartitionIndex(*index) })
     };
-    named.iter().filter_map(one).collect()
+    named.iter().filter_map(to_partition).collect()
 }
 
 /// What a classic member says about itself, and what it reads.
@@ -83,19 +83,22 @@ impl Consumers {
     /// The group as a classic one, if all its members are classic and in the same generation.
     pub(crate) fn as_classic(&self, wall: TimestampMs) -> Option<GroupValue> {
         let first = self.members.values().next()?;
-        if !self.members.values().all(|one| one.value.classic.is_some() && one.epoch == first.epoch)
+        if !self
+            .members
+            .values()
+            .all(|consumer| consumer.value.classic.is_some() && consumer.epoch == first.epoch)
         {
             return None;
         }
         let protocol = self.shared(&first.value.classic.as_ref()?.protocols, "")?;
-        let member = |(id, one): (&String, &Consumer)| {
-            let classic = one.value.classic.as_ref()?;
+        let member = |(id, consumer): (&String, &Consumer)| {
+            let classic = consumer.value.classic.as_ref()?;
             Some(MemberValue {
                 member: id.clone(),
-                instance: one.value.instance.clone(),
-                client_id: one.value.client_id.clone(),
-                client_host: one.value.client_host.clone(),
-                rebalance_timeout_ms: one.value.rebalance_timeout_ms,
+                instance: consumer.value.instance.clone(),
+                client_id: consumer.value.client_id.clone(),
+                client_host: consumer.value.client_host.clone(),
+                rebalance_timeout_ms: consumer.value.rebalance_timeout_ms,
                 session_timeout_ms: classic.session_timeout_ms,
                 subscription: classic
                     .protocols
@@ -103,7 +106,7 @@ impl Consumers {
                     .find(|own| own.name == protocol)?
                     .metadata
                     .clone(),
-                assignment: self.encoded(one.owned()),
+                assignment: self.encoded(consumer.owned()),
             })
         };
         Some(GroupValue {
@@ -120,7 +123,7 @@ impl Consumers {
     fn shared<'a>(&self, protocols: &'a [Protocol], except: &str) -> Option<&'a str> {
         let others = self.members.iter().filter(|(id, _)| *id != except);
         let others: Vec<&ClassicValue> =
-            others.filter_map(|(_, one)| one.value.classic.as_ref()).collect();
+            others.filter_map(|(_, consumer)| consumer.value.classic.as_ref()).collect();
         let all_can = |name: &&str| {
             others.iter().all(|other| other.protocols.iter().any(|own| own.name == *name))
         };
@@ -130,7 +133,9 @@ impl Consumers {
     /// Partitions in the format of a classic assignment.
     pub(super) fn encoded(&self, partitions: impl Iterator<Item = TopicPartition>) -> Bytes {
         let mut by_topic: BTreeMap<_, Vec<i32>> = BTreeMap::new();
-        partitions.for_each(|one| by_topic.entry(one.topic).or_default().push(one.partition.0));
+        partitions.for_each(|partition| {
+            by_topic.entry(partition.topic).or_default().push(partition.partition.0);
+        });
         let named = self
             .topics
             .iter()
@@ -209,7 +214,9 @@ impl Consumers {
         let has_a_step = match member.progress() {
             Progress::Stable => false,
             Progress::Revoking => true,
-            Progress::Waiting => member.target.iter().any(|one| !self.owners.contains_key(one)),
+            Progress::Waiting => {
+                member.target.iter().any(|partition| !self.owners.contains_key(partition))
+            }
         };
         if has_a_step || member.epoch != self.epoch { Err(GroupError::Rebalancing) } else { Ok(()) }
     }

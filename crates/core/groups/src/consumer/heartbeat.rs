@@ -38,7 +38,7 @@ impl Consumers {
         }
         let member = &self.members[id];
         let has_no_more =
-            |has: &BTreeSet<_>| has.iter().all(|one| member.assigned.contains_key(one));
+            |has: &BTreeSet<_>| has.iter().all(|partition| member.assigned.contains_key(partition));
         let missed_one =
             request.epoch == member.previous_epoch && request.has.as_ref().is_some_and(has_no_more);
         if request.epoch != 0 && request.epoch != member.epoch && !missed_one {

@@ -30,8 +30,9 @@ pub(super) struct Consumer {
 
 impl Consumer {
     pub(super) fn restore(&mut self, value: &AssignmentValue) {
-        let given =
-            |all: &BTreeSet<TopicPartition>| all.iter().map(|one| (*one, value.epoch)).collect();
+        let given = |all: &BTreeSet<TopicPartition>| {
+            all.iter().map(|partition| (*partition, value.epoch)).collect()
+        };
         self.epoch = value.epoch;
         self.previous_epoch = value.previous_epoch;
         self.assigned = given(&value.assigned);
@@ -85,8 +86,8 @@ impl Consumer {
         has: Option<&BTreeSet<TopicPartition>>,
         is_free: impl Fn(&TopicPartition) -> bool,
     ) {
-        let may_read = |one: &TopicPartition| {
-            has.is_none_or(|has| has.contains(one)) && !planted::is("revocation-assumed")
+        let may_read = |partition: &TopicPartition| {
+            has.is_none_or(|has| has.contains(partition)) && !planted::is("revocation-assumed")
         };
         if self.revoking.keys().any(may_read) {
             return;
@@ -104,7 +105,7 @@ impl Consumer {
             self.previous_epoch = self.epoch;
             self.epoch = target_epoch;
         }
-        for partition in self.target.iter().filter(|one| is_free(one)) {
+        for partition in self.target.iter().filter(|partition| is_free(partition)) {
             self.assigned.entry(*partition).or_insert(target_epoch);
         }
     }

@@ -235,7 +235,7 @@ impl Consumers {
                 }
             }
             let names: BTreeSet<&String> =
-                self.members.values().flat_map(|one| self.subscription(one)).collect();
+                self.members.values().flat_map(|consumer| self.subscription(consumer)).collect();
             let found = names
                 .into_iter()
                 .filter_map(|name| Some((name.clone(), topics.find(name)?)))
@@ -260,7 +260,10 @@ impl Consumers {
     /// The assignor that most members ask for.
     fn assignor(&self) -> Assignor {
         let votes = |assignor| {
-            self.members.values().filter(|one| one.value.assignor == Some(assignor)).count()
+            self.members
+                .values()
+                .filter(|consumer| consumer.value.assignor == Some(assignor))
+                .count()
         };
         if votes(Assignor::Range) > votes(Assignor::Uniform) {
             Assignor::Range
@@ -332,7 +335,7 @@ impl Consumers {
         [
             ConsumerRecord::Member {
                 member: id.to_owned(),
-                value: member.map(|one| one.value.clone()),
+                value: member.map(|consumer| consumer.value.clone()),
             },
             ConsumerRecord::Assignment {
                 member: id.to_owned(),

@@ -33,8 +33,9 @@ pub struct DescribedConsumer {
 
 impl Consumers {
     pub(crate) fn state(&self) -> State {
-        let is_there =
-            |one: &Consumer| one.epoch == self.target_epoch && one.progress() == Progress::Stable;
+        let is_there = |consumer: &Consumer| {
+            consumer.epoch == self.target_epoch && consumer.progress() == Progress::Stable
+        };
         if self.members.is_empty() {
             State::Empty
         } else if self.epoch != self.target_epoch {
@@ -47,12 +48,12 @@ impl Consumers {
     }
 
     pub(crate) fn described(&self) -> DescribedConsumers {
-        let members = self.members.iter().map(|(id, one)| DescribedConsumer {
+        let members = self.members.iter().map(|(id, consumer)| DescribedConsumer {
             member: id.clone(),
-            epoch: one.epoch,
-            value: one.value.clone(),
-            assigned: one.assigned.keys().copied().collect(),
-            target: one.target.clone(),
+            epoch: consumer.epoch,
+            value: consumer.value.clone(),
+            assigned: consumer.assigned.keys().copied().collect(),
+            target: consumer.target.clone(),
         });
         let epoch = self.epoch;
         let target_epoch = self.target_epoch;
@@ -67,13 +68,13 @@ impl Consumers {
 
     /// In the form of a classic group, for tools that know no other.
     pub(crate) fn described_as_classic(&self) -> Described {
-        let members = self.members.iter().map(|(id, one)| DescribedMember {
+        let members = self.members.iter().map(|(id, consumer)| DescribedMember {
             member: id.clone(),
-            instance: one.value.instance.clone(),
-            client_id: one.value.client_id.clone(),
-            client_host: one.value.client_host.clone(),
-            metadata: crate::subscription::metadata(self.subscription(one)),
-            assignment: self.encoded(one.assigned.keys().copied()),
+            instance: consumer.value.instance.clone(),
+            client_id: consumer.value.client_id.clone(),
+            client_host: consumer.value.client_host.clone(),
+            metadata: crate::subscription::metadata(self.subscription(consumer)),
+            assignment: self.encoded(consumer.assigned.keys().copied()),
         });
         Described {
             state: self.state(),

@@ -133,8 +133,11 @@ impl Group {
 
     /// Writes what has changed. The response follows that.
     pub(super) fn save(&mut self, response: Option<(Waiter, Answer)>, context: &mut Context<'_>) {
-        let (records, members) =
-            self.consumers.as_mut().map(|one| one.take_unsaved(&self.id)).unwrap_or_default();
+        let (records, members) = self
+            .consumers
+            .as_mut()
+            .map(|consumers| consumers.take_unsaved(&self.id))
+            .unwrap_or_default();
         if !records.is_empty() {
             self.append(context, Change::Consumers { response, members }, records);
         } else if let Some((waiter, answer)) = response {

@@ -162,8 +162,10 @@ impl Group {
             return Err(GroupError::NotAvailable);
         }
         if let Some(consumers) = &mut self.consumers {
-            let results =
-                leavers.iter().map(|one| consumers.classic_leave(one, context.at.wall)).collect();
+            let results = leavers
+                .iter()
+                .map(|leaver| consumers.classic_leave(leaver, context.at.wall))
+                .collect();
             self.save(None, context);
             return Ok(results);
         }

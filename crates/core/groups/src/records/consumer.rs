@@ -96,12 +96,16 @@ impl ConsumerRecord {
                 out.tags(&[(EMPTY_SINCE_TAG, empty_since.0.to_be_bytes().to_vec())]);
                 (EPOCH, None, true)
             }
-            Self::Member { member, value } => {
-                (MEMBER, Some(member), value.as_ref().map(|one| one.encode(&mut out)).is_some())
-            }
-            Self::Assignment { member, value } => {
-                (ASSIGNMENT, Some(member), value.as_ref().map(|one| one.encode(&mut out)).is_some())
-            }
+            Self::Member { member, value } => (
+                MEMBER,
+                Some(member),
+                value.as_ref().map(|stored| stored.encode(&mut out)).is_some(),
+            ),
+            Self::Assignment { member, value } => (
+                ASSIGNMENT,
+                Some(member),
+                value.as_ref().map(|stored| stored.encode(&mut out)).is_some(),
+            ),
         };
         let mut key = kind.to_be_bytes().to_vec();
         put_text(&mut key, group);
@@ -215,7 +219,9 @@ impl AssignmentValue {
                 partitions.chunk_by(|a, b| a.topic == b.topic).collect::<Vec<_>>(),
                 |out, of_topic| {
                     out.fixed(*of_topic[0].topic.0.as_bytes());
-                    out.array(of_topic, |out, one| out.fixed(one.partition.0.to_be_bytes()));
+                    out.array(of_topic, |out, partition| {
+                        out.fixed(partition.partition.0.to_be_bytes());
+                    });
                     out.tags(&[]);
                 },
             );

@@ -159,7 +159,8 @@ impl World {
             let Answer::Heartbeat(answer) = answer else { panic!("{answer:?}") };
             let answer =
                 if self.fault(20, "lost") { Err(GroupError::NotAvailable) } else { answer };
-            let which = self.members.iter().position(|one| one.waits_for == Some(waiter)).unwrap();
+            let which =
+                self.members.iter().position(|member| member.waits_for == Some(waiter)).unwrap();
             let member = &mut self.members[which];
             member.waits_for = None;
             member.is_known = answer.is_ok();

@@ -12,12 +12,12 @@ fn partition(index: i32) -> TopicPartition {
 
 /// Node 2 lags in the segments of epoch 5 of these partitions.
 fn behind(partitions: &[i32]) -> Vec<OutOfSync> {
-    let one = |index: &i32| OutOfSync {
+    let out_of_sync = |index: &i32| OutOfSync {
         partition: partition(*index),
         epoch: Epoch(5),
         replicas: vec![NodeId(2)],
     };
-    partitions.iter().map(one).collect()
+    partitions.iter().map(out_of_sync).collect()
 }
 
 /// A leader, the controller, and a node that leads nothing.

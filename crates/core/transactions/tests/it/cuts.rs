@@ -109,7 +109,9 @@ impl World {
 
     fn init(&mut self) {
         let unused = Some(ProducerId(self.producer.id.0 + 1));
-        self.producer = self.decide(|one, out| one.init(ID, None, 1_000, unused, AT, out)).unwrap();
+        self.producer = self
+            .decide(|coordinator, out| coordinator.init(ID, None, 1_000, unused, AT, out))
+            .unwrap();
     }
 
     const fn sender(&self) -> Sender<'static> {
@@ -119,7 +121,7 @@ impl World {
     /// Begins a transaction with two records.
     fn begin(&mut self) -> Result<Divided, TransactionError> {
         let sender = self.sender();
-        self.decide(|one, out| one.add(sender, &[("t".into(), 0)], AT, out))?;
+        self.decide(|coordinator, out| coordinator.add(sender, &[("t".into(), 0)], AT, out))?;
         let partition = TopicPartition::default();
         let divided = Divided { partition, producer: self.producer, first: self.log_end };
         self.written.push(Written { divided, marker: None, ending: None });
@@ -130,7 +132,8 @@ impl World {
     fn end(&mut self, ending: Ending) -> Result<(), TransactionError> {
         let sender = self.sender();
         let protocol = self.protocol;
-        self.producer = self.decide(|one, out| one.end(sender, ending, protocol, None, AT, out))?;
+        self.producer = self
+            .decide(|coordinator, out| coordinator.end(sender, ending, protocol, None, AT, out))?;
         self.written.last_mut().unwrap().ending = Some(ending);
         Ok(())
     }
@@ -142,7 +145,7 @@ impl World {
         self.log_end = self.log_end.plus(1);
         let partition = TopicPartition::default();
         let end = LogEnd { partition, offset: self.log_end, epoch: self.cuts.epoch() };
-        self.decide(|one, out| one.markers_written(ID, &[end], AT, out));
+        self.decide(|coordinator, out| coordinator.markers_written(ID, &[end], AT, out));
     }
 
     fn whole(&mut self, ending: Ending) -> Divided {
@@ -240,7 +243,8 @@ fn commits_are_known_back_to_the_abort_before_them_and_while_the_producer_goes_o
         let mut all = endings.map(|ending| world.whole(ending)).to_vec();
         all.push(world.begin().unwrap());
         world.load(0);
-        let verdicts: Vec<Verdict> = all.into_iter().map(|one| world.verdict(one)).collect();
+        let verdicts: Vec<Verdict> =
+            all.into_iter().map(|transaction| world.verdict(transaction)).collect();
         let [commit, abort] = [Ending::Commit, Ending::Abort].map(Verdict::Decided);
         assert_eq!(
             verdicts,
@@ -262,9 +266,9 @@ fn a_cut_aborts_only_the_transactions_that_had_its_partition() {
     let mut world = World::new(Protocol::V1);
     world.cut(Offset::ZERO);
     world.begin().unwrap();
-    assert!(world.decide(|one, out| one.obey_cuts(AT, out)).is_empty());
+    assert!(world.decide(|coordinator, out| coordinator.obey_cuts(AT, out)).is_empty());
     world.cut(Offset::ZERO);
-    assert_eq!(world.decide(|one, out| one.obey_cuts(AT, out)), [ID]);
+    assert_eq!(world.decide(|coordinator, out| coordinator.obey_cuts(AT, out)), [ID]);
 }
 
 #[test]

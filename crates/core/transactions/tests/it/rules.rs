@@ -86,9 +86,11 @@ impl Play {
                 format!("{}{epoch}", if id.0 > 1 { "+" } else { "" })
             }
             Some(Err(why)) => format!("{why:?}"),
-            None => {
-                self.coordinator.describe("x").map_or("gone", |one| one.state.name()).to_owned()
-            }
+            None => self
+                .coordinator
+                .describe("x")
+                .map_or("gone", |transaction| transaction.state.name())
+                .to_owned(),
         }
     }
 

@@ -64,7 +64,8 @@ impl World {
     /// Uploads come in any order, and a revision may be replaced before its turn.
     fn upload(&mut self) {
         let chain = Arc::clone(chain_of(&self.metadata));
-        let waiting: Vec<_> = chain.sealed().iter().filter(|(_, one)| one.folder == 0).collect();
+        let waiting: Vec<_> =
+            chain.sealed().iter().filter(|(_, segment)| segment.folder == 0).collect();
         if waiting.is_empty() {
             return;
         }
@@ -123,7 +124,9 @@ impl World {
         let snapshot = self.snapshots.last().unwrap();
         let chain = chain_of(snapshot);
         let mut holdings = Holdings::default();
-        holdings.objects.extend(self.objects.iter().map(|(name, one)| (*name, one.bytes + 1)));
+        holdings
+            .objects
+            .extend(self.objects.iter().map(|(name, object)| (*name, object.bytes + 1)));
         holdings.damaged.extend(damaged);
         for name in holdings.unknown(snapshot, partition(0), chain) {
             holdings.described.insert(name, self.objects[&name]);
@@ -147,7 +150,7 @@ impl World {
     }
 
     fn check_plan(&self, plan: &Plan) {
-        let keys: Vec<_> = plan.sealed.iter().map(|one| one.key).collect();
+        let keys: Vec<_> = plan.sealed.iter().map(|segment| segment.key).collect();
         self.check_revisions(&keys);
         assert!(plan.may_lack_keys || !self.lacks_keys(&keys, plan.end), "{plan:?}");
     }
@@ -157,9 +160,9 @@ impl World {
         let whole = self.plan(&chain, None);
         self.check_plan(&whole);
         let mut uploaded_to = Offset::ZERO;
-        for one in self.objects.values().filter(|one| one.key.revision == 0) {
-            if one.key.base == uploaded_to {
-                uploaded_to = one.end;
+        for object in self.objects.values().filter(|object| object.key.revision == 0) {
+            if object.key.base == uploaded_to {
+                uploaded_to = object.end;
             }
         }
         if whole.log_start == Offset::ZERO {

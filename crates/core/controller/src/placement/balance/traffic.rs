@@ -20,9 +20,9 @@ impl Plan<'_> {
         let mark = self.mark(GIVES_PERCENT);
         for &(most, from) in loads.iter().rev().take_while(|(load, _)| *load > mark) {
             let is_free = |at: &usize| {
-                let one = &self.segments[*at];
-                let is_weighed = one.policy == LeaderPolicy::LeastLoaded && one.traffic > 0;
-                one.leader == from && is_weighed && self.may_move(*at)
+                let segment = &self.segments[*at];
+                let is_weighed = segment.policy == LeaderPolicy::LeastLoaded && segment.traffic > 0;
+                segment.leader == from && is_weighed && self.may_move(*at)
             };
             let mut led: Vec<usize> = (0..self.segments.len()).filter(is_free).collect();
             led.sort_by_key(|at| (!self.segments[*at].is_unsequenced, self.segments[*at].traffic));

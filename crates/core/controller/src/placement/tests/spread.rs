@@ -244,7 +244,8 @@ fn open_segments_leave_a_rack_that_is_away_and_come_back_with_it() {
         cluster.all = nodes(&with_c(c));
         cluster.settle(7);
         for placed in &cluster.placed {
-            let mut seen: Vec<_> = placed.replicas.iter().map(|one| one.node.0 % 3).collect();
+            let mut seen: Vec<_> =
+                placed.replicas.iter().map(|replica| replica.node.0 % 3).collect();
             seen.sort_unstable();
             seen.dedup();
             assert_eq!(seen.len(), racks, "{c}: {placed}");
@@ -371,7 +372,7 @@ fn no_placement_breaks_what_metadata_checks() {
 fn a_partition_that_is_assigned_elsewhere_rolls_there_and_is_not_moved_for_balance() {
     let all = nodes("1 2 3");
     let (replicas, leader) = set("1* 2");
-    let one = |at: i32, assigned| LedSegment {
+    let led_segment = |at: i32, assigned| LedSegment {
         is_unsequenced: false,
         is_by_operator: false,
         partition: TopicPartition { topic: TopicId::default(), partition: PartitionIndex(at) },
@@ -390,16 +391,25 @@ fn a_partition_that_is_assigned_elsewhere_rolls_there_and_is_not_moved_for_balan
     let there = [NodeId(1), NodeId(2)];
     let turned = [NodeId(2), NodeId(1)];
     let other = [NodeId(3), NodeId(1)];
-    let segments = [one(0, &there[..]), one(1, &turned), one(2, &other), one(3, &there)];
+    let segments = [
+        led_segment(0, &there[..]),
+        led_segment(1, &turned),
+        led_segment(2, &other),
+        led_segment(3, &there),
+    ];
     let moves = rebalance(&all, &segments, 9);
     let told: Vec<_> = moves
         .iter()
-        .map(|one| (one.partition.partition.0, one.placed.replicas.iter().map(|m| m.node.0)))
+        .map(|planned| {
+            (planned.partition.partition.0, planned.placed.replicas.iter().map(|m| m.node.0))
+        })
         .map(|(partition, replicas)| (partition, replicas.collect::<Vec<_>>()))
         .collect();
     assert_eq!(told, [(1, vec![2, 1]), (2, vec![3, 1])]);
     assert!(
-        moves.iter().all(|one| one.placed.leader.node == leader && one.cause == Cause::Reshape)
+        moves
+            .iter()
+            .all(|planned| planned.placed.leader.node == leader && planned.cause == Cause::Reshape)
     );
 }
 
@@ -455,12 +465,16 @@ fn each_topic_is_spread_over_the_nodes_whatever_else_they_lead() {
             }
         }
         let leads = |of: &dyn Fn(&(TopicId, NodeId, LeaderPolicy)) -> bool| {
-            let count = |node| led.iter().filter(|one| one.1 == NodeId(node) && of(one)).count();
+            let count = |node| {
+                led.iter()
+                    .filter(|leadership| leadership.1 == NodeId(node) && of(leadership))
+                    .count()
+            };
             gap([1, 2, 3].map(count).into_iter())
         };
         assert!(leads(&|_| true) <= 1, "{led:?}");
-        assert!(leads(&|one| one.2 == LeaderPolicy::LeastLoaded) <= 1, "{led:?}");
-        assert!(leads(&|one| one.2 == LeaderPolicy::Keep) <= 1, "{led:?}");
+        assert!(leads(&|leadership| leadership.2 == LeaderPolicy::LeastLoaded) <= 1, "{led:?}");
+        assert!(leads(&|leadership| leadership.2 == LeaderPolicy::Keep) <= 1, "{led:?}");
     }
 }
 
@@ -473,8 +487,9 @@ fn busy_partitions_are_spread_and_then_stay_while_their_rates_vary() {
         for salt in 0..20 {
             let mut cluster = Cluster::of("1 2 3 4 5 6", 24, 3, salt);
             let mut hot = hot.into_iter();
-            let rate =
-                |one: &Placed| if one.leader.node.0 == 1 { hot.next().unwrap() } else { others };
+            let rate = |placement: &Placed| {
+                if placement.leader.node.0 == 1 { hot.next().unwrap() } else { others }
+            };
             let rates: Vec<u64> = cluster.placed.iter().map(rate).collect();
             let mut moved = Vec::new();
             for round in 0..40_u64 {
@@ -485,7 +500,9 @@ fn busy_partitions_are_spread_and_then_stay_while_their_rates_vary() {
             }
             let of = |node| {
                 let all = cluster.placed.iter().zip(&rates);
-                all.filter(|(one, _)| one.leader.node.0 == node).map(|(_, rate)| rate).sum::<u64>()
+                all.filter(|(placement, _)| placement.leader.node.0 == node)
+                    .map(|(_, rate)| rate)
+                    .sum::<u64>()
             };
             assert!((1..=6).all(|node| of(node) <= busiest), "{rates:?}, salt {salt}");
             assert_eq!(moved[11..].iter().sum::<usize>(), 0, "{rates:?}, salt {salt}: {moved:?}");

@@ -186,10 +186,10 @@ impl World {
                 let client = &self.clients[pending.sent.client];
                 let owner = client.instance.clone().unwrap_or_else(|| member.clone());
                 for partition in &synced.assignment {
-                    let one = self.owners.entry((*generation, *partition));
-                    let one = one.or_insert_with(|| owner.clone());
+                    let first_owner = self.owners.entry((*generation, *partition));
+                    let first_owner = first_owner.or_insert_with(|| owner.clone());
                     assert_eq!(
-                        *one, owner,
+                        *first_owner, owner,
                         "partition {partition} has two owners in generation {generation}"
                     );
                 }

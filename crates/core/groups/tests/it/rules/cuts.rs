@@ -210,7 +210,7 @@ impl World {
     fn positions(&self) -> Vec<String> {
         let all = self.coordinator.positions(|_| true);
         all.iter()
-            .map(|one| format!("{} {} {}", one.group, one.topic, one.position.start()))
+            .map(|cut| format!("{} {} {}", cut.group, cut.topic, cut.position.start()))
             .collect()
     }
 }

@@ -172,12 +172,12 @@ impl Play {
             "fetch" => self.fetch(),
             "state" => self.state(),
             "list" => {
-                for one in self.coordinator.list() {
+                for listed in self.coordinator.list() {
                     self.responses.push(format!(
                         "{} {:?} {}",
-                        one.group,
-                        one.protocol_type,
-                        one.state.name()
+                        listed.group,
+                        listed.protocol_type,
+                        listed.state.name()
                     ));
                 }
             }
@@ -255,8 +255,8 @@ impl Play {
         let member = option(words, "id").map_or(client.id.clone(), str::to_owned);
         let instance = client.name.clone();
         let n = self.count;
-        let protocols = option(words, "can").unwrap_or("range:x").split('+').map(|one| {
-            let (name, metadata) = one.split_once(':').expect("name:metadata");
+        let protocols = option(words, "can").unwrap_or("range:x").split('+').map(|protocol| {
+            let (name, metadata) = protocol.split_once(':').expect("name:metadata");
             Protocol { name: name.into(), metadata: subscription(metadata) }
         });
         let join = Join {
@@ -268,7 +268,7 @@ impl Play {
             session_timeout_ms: number(words, "session", 10_000),
             rebalance_timeout_ms: number(words, "rebalance", 60_000),
             protocol_type: option(words, "type").unwrap_or("consumer").into(),
-            protocols: protocols.filter(|one| !one.name.is_empty()).collect(),
+            protocols: protocols.filter(|protocol| !protocol.name.is_empty()).collect(),
             id_required: !words.contains(&"v3"),
             can_skip_assignment: words.contains(&"skip"),
             random: n.to_string(),
@@ -372,7 +372,7 @@ impl Play {
         let response = match self.coordinator.describe("g") {
             Some(group) => {
                 let state = group.state.name();
-                let members = group.members.iter().map(|one| self.letter(&one.member));
+                let members = group.members.iter().map(|member| self.letter(&member.member));
                 let members: Vec<_> = members.collect();
                 format!("{state} {} {}", group.generation, members.join(" ")).trim().to_owned()
             }
@@ -431,8 +431,8 @@ impl Play {
     }
 }
 
-fn outcome<E: std::fmt::Debug>(one: &Result<(), E>) -> String {
-    match one {
+fn outcome<E: std::fmt::Debug>(result: &Result<(), E>) -> String {
+    match result {
         Ok(()) => "ok".to_owned(),
         Err(why) => format!("{why:?}"),
     }

@@ -55,7 +55,8 @@ impl Shard {
             loader.replay(Record::decode(&key, value.as_deref()).unwrap());
         }
         // A process has the coordinator twice in a row. Some are not allowed to record connections.
-        let process = Some(u64::from(self.epoch.unsigned_abs() / 2)).filter(|one| one % 4 != 3);
+        let process =
+            Some(u64::from(self.epoch.unsigned_abs() / 2)).filter(|process| process % 4 != 3);
         self.decider = loader.finish(u32::MAX, process, at, &mut out);
         self.epoch += 1;
         self.held = Vec::new();
@@ -157,11 +158,11 @@ impl Shard {
 
     pub(crate) fn marked(&mut self, order: Order) {
         let is_own = order.marker.coordinator_epoch == self.epoch;
-        let same = |one: &&mut Markers| {
-            is_own && (one.producer, one.serial) == (order.producer, order.serial)
+        let same = |pending: &&mut Markers| {
+            is_own && (pending.producer, pending.serial) == (order.producer, order.serial)
         };
         if let Some(markers) = self.marking.get_mut(order.id).filter(same) {
-            markers.partitions.retain(|one| *one != named(order.partition)[0]);
+            markers.partitions.retain(|partition| *partition != named(order.partition)[0]);
         }
     }
 }

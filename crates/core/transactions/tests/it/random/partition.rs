@@ -191,7 +191,7 @@ impl Partition {
             .iter()
             .flat_map(|(base, _, of)| of.aborted_between(from.max(*base), to).unwrap());
         let mut listed: BTreeMap<Offset, ProducerId> =
-            lists.map(|one| (one.first, one.producer)).collect();
+            lists.map(|aborted| (aborted.first, aborted.producer)).collect();
         let mut aborted = BTreeSet::new();
         for (header, value) in &self.log[index(from)..index(to)] {
             for (_, producer) in listed.extract_if(..=header.base_offset, |_, _| true) {

@@ -139,7 +139,9 @@ impl World {
 
     fn clients(&mut self) {
         let mut sent = Vec::new();
-        for (number, client) in (0..).zip(&mut self.clients).filter(|(_, one)| !one.is_stopped()) {
+        for (number, client) in
+            (0..).zip(&mut self.clients).filter(|(_, client)| !client.is_stopped())
+        {
             // Each one pauses now and then, for longer than its timeout.
             if !(self.now / 700 + number).is_multiple_of(5) && self.chance.one_in(3) {
                 sent.extend(client.act(&mut self.chance, self.now, &mut self.attempts));
@@ -188,8 +190,12 @@ impl World {
         for _ in 0..TIMEOUT_MS + 600 {
             self.step();
         }
-        let open: Vec<_> =
-            self.shard.decider.list().filter(|(_, one)| one.state.is_open()).collect();
+        let open: Vec<_> = self
+            .shard
+            .decider
+            .list()
+            .filter(|(_, transaction)| transaction.state.is_open())
+            .collect();
         assert!(open.is_empty(), "the coordinator has not ended {open:?}");
         let mut checker = Checker::new(&Limits::default());
         for (r, last) in [(0, false), (1, true)] {

@@ -61,10 +61,10 @@ impl Play {
         client.name = option(words, "name").map(str::to_owned).or(client.name.take());
         let epoch = number(words, "epoch", client.generation);
         let list =
-            |key| option(words, key).map(|text| text.split('+').filter(|one| !one.is_empty()));
-        let partition = |one: &str| TopicPartition {
-            topic: id(one),
-            partition: PartitionIndex(one[1..].parse().expect("a number")),
+            |key| option(words, key).map(|text| text.split('+').filter(|part| !part.is_empty()));
+        let partition = |word: &str| TopicPartition {
+            topic: id(word),
+            partition: PartitionIndex(word[1..].parse().expect("a number")),
         };
         let request = Heartbeat {
             group: "g".into(),
@@ -97,8 +97,8 @@ impl Play {
             Err(why) => return format!("{why:?}"),
         };
         self.clients.get_mut(letter).expect("it sent a request").generation = epoch;
-        let name = |one: &TopicPartition| {
-            format!("{}{}", char::from(one.topic.0.as_bytes()[0]), one.partition)
+        let name = |partition: &TopicPartition| {
+            format!("{}{}", char::from(partition.topic.0.as_bytes()[0]), partition.partition)
         };
         let assignment = assignment
             .map(|all| format!(" [{}]", all.iter().map(name).collect::<Vec<_>>().join("+")));
