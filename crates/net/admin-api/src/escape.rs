@@ -47,7 +47,8 @@ pub fn printable_bytes(bytes: &[u8]) -> Cow<'_, str> {
 
 /// Quotes a word for a command that a person may copy into a shell.
 pub fn in_shell(word: &str) -> Cow<'_, str> {
-    let is_plain = |one: char| one.is_ascii_alphanumeric() || "-_.,:=@/+%".contains(one);
+    let is_plain =
+        |character: char| character.is_ascii_alphanumeric() || "-_.,:=@/+%".contains(character);
     if !word.is_empty() && word.chars().all(is_plain) {
         return Cow::Borrowed(word);
     }
@@ -58,11 +59,11 @@ fn escaped(text: &str, is_escaped: impl Fn(char) -> bool) -> Cow<'_, str> {
     let Some(first) = text.find(&is_escaped) else { return Cow::Borrowed(text) };
     let (plain, rest) = text.split_at(first);
     let mut shown = plain.to_owned();
-    for one in rest.chars() {
-        if is_escaped(one) {
-            shown.extend(one.escape_default());
+    for character in rest.chars() {
+        if is_escaped(character) {
+            shown.extend(character.escape_default());
         } else {
-            shown.push(one);
+            shown.push(character);
         }
     }
     Cow::Owned(shown)
@@ -70,10 +71,10 @@ fn escaped(text: &str, is_escaped: impl Fn(char) -> bool) -> Cow<'_, str> {
 
 /// Control characters, direction marks and characters without a shape. Not the two joiners that
 /// Persian words and emoji need.
-fn is_hidden(one: char) -> bool {
-    one.is_control()
+fn is_hidden(character: char) -> bool {
+    character.is_control()
         || matches!(
-            one,
+            character,
             '\u{ad}'
                 | '\u{61c}'
                 | '\u{180e}'

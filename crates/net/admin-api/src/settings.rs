@@ -76,7 +76,7 @@ fn decoded(bytes: &[u8]) -> Result<String, NotText> {
 /// Trims the value of a flag or variable: blanks, Windows line ends and byte-order marks.
 #[must_use]
 pub fn value(given: &str) -> &str {
-    given.trim_matches(|one: char| one.is_whitespace() || one == '\u{feff}')
+    given.trim_matches(|character: char| character.is_whitespace() || character == '\u{feff}')
 }
 
 /// Why a line is not valid in any format, for example because it was copied with the page around
@@ -111,8 +111,8 @@ fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, NotText> {
 }
 
 /// No-break spaces of web pages, word processors and East Asian keyboards.
-const fn is_no_break(one: char) -> bool {
-    matches!(one, '\u{a0}' | '\u{2007}' | '\u{202f}' | '\u{3000}')
+const fn is_no_break(character: char) -> bool {
+    matches!(character, '\u{a0}' | '\u{2007}' | '\u{202f}' | '\u{3000}')
 }
 
 #[cfg(test)]

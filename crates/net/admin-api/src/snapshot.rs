@@ -124,12 +124,13 @@ impl Snapshot {
         self.answered_by = newer.answered_by;
         self.at_ms = newer.at_ms;
         self.health = newer.health;
-        for one in newer.items {
-            if let Some(entry) = self.nodes.iter_mut().find(|entry| entry.node.node == one.node) {
+        for update in newer.items {
+            if let Some(entry) = self.nodes.iter_mut().find(|entry| entry.node.node == update.node)
+            {
                 let before = entry.vitals.take();
-                entry.vitals = one.vitals.map(|vitals| vitals.after(before.as_ref()));
-                entry.vitals_age_ms = one.vitals_age_ms;
-                entry.silent = one.silent;
+                entry.vitals = update.vitals.map(|vitals| vitals.after(before.as_ref()));
+                entry.vitals_age_ms = update.vitals_age_ms;
+                entry.silent = update.silent;
             }
         }
         self
@@ -170,7 +171,7 @@ impl TopicEntry {
         self.replicas_target = changed.replicas_target;
         self.keeps = changed.keeps;
         for partition in changed.partitions {
-            let of = |one: &PartitionEntry| one.partition.cmp(&partition.partition);
+            let of = |entry: &PartitionEntry| entry.partition.cmp(&partition.partition);
             match self.partitions.binary_search_by(of) {
                 Ok(at) => self.partitions[at] = partition,
                 Err(at) => self.partitions.insert(at, partition),

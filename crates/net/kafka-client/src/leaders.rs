@@ -46,18 +46,18 @@ impl Client {
             let nodes = nodes.iter().copied().map(BrokerId).collect();
             ReassignablePartition::default().with_partition_index(*index).with_replicas(Some(nodes))
         };
-        let one = ReassignableTopic::default()
+        let reassignment = ReassignableTopic::default()
             .with_name(TopicName(StrBytes::from_string(topic.to_owned())))
             .with_partitions(replicas.iter().map(partition).collect());
         let request = AlterPartitionReassignmentsRequest::default()
             .with_timeout_ms(self.timeout_ms())
-            .with_topics(vec![one]);
+            .with_topics(vec![reassignment]);
         let response = self.ask_any(&request).await?;
         let about = || format!("topic {topic}");
         Error::check(response.error_code, response.error_message.as_deref(), about)?;
-        for one in response.responses.iter().flat_map(|topic| &topic.partitions) {
-            let about = || format!("{topic}/{}", one.partition_index);
-            Error::check(one.error_code, one.error_message.as_deref(), about)?;
+        for partition in response.responses.iter().flat_map(|topic| &topic.partitions) {
+            let about = || format!("{topic}/{}", partition.partition_index);
+            Error::check(partition.error_code, partition.error_message.as_deref(), about)?;
         }
         Ok(())
     }
@@ -87,12 +87,12 @@ impl Client {
         let response = self.ask_any(&request).await?;
         Error::check(response.error_code, None, || format!("topic {topic}"))?;
         let results = response.replica_election_results.iter();
-        for one in results.flat_map(|topic| &topic.partition_result) {
-            if one.error_code == ResponseError::ElectionNotNeeded.code() {
+        for partition in results.flat_map(|topic| &topic.partition_result) {
+            if partition.error_code == ResponseError::ElectionNotNeeded.code() {
                 continue;
             }
-            let about = || format!("{topic}/{}", one.partition_id);
-            Error::check(one.error_code, one.error_message.as_deref(), about)?;
+            let about = || format!("{topic}/{}", partition.partition_id);
+            Error::check(partition.error_code, partition.error_message.as_deref(), about)?;
         }
         Ok(())
     }

@@ -55,12 +55,12 @@ pub(crate) fn has_transactions(bytes: &[u8]) -> bool {
 
 /// The aborted batches of a response to a Fetch with `read_committed`.
 pub(crate) fn listed(bytes: &[u8], mut list: Vec<AbortedTransaction>) -> Outcomes {
-    list.sort_by_key(|one| one.first_offset);
+    list.sort_by_key(|aborted| aborted.first_offset);
     let mut list = list.into_iter().peekable();
     let mut producers = BTreeSet::new();
     let mut outcomes = Outcomes::new();
     for header in transactional(bytes) {
-        while let Some(begun) = list.next_if(|one| one.first_offset < header.end().0) {
+        while let Some(begun) = list.next_if(|aborted| aborted.first_offset < header.end().0) {
             producers.insert(begun.producer_id.0);
         }
         if header.is_control() {

@@ -38,8 +38,8 @@ impl Client {
             let about = || format!("quotas of client {client_id}");
             let done = self.ask_any(&request).await.and_then(|response| {
                 let mut entries = response.entries.iter();
-                entries.try_for_each(|one| {
-                    Error::check(one.error_code, one.error_message.as_deref(), about)
+                entries.try_for_each(|entry| {
+                    Error::check(entry.error_code, entry.error_message.as_deref(), about)
                 })
             });
             match done {

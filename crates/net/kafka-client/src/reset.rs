@@ -165,8 +165,8 @@ impl Reset {
     /// The offsets to commit, by topic.
     pub fn commits(&self) -> BTreeMap<&str, BTreeMap<i32, i64>> {
         let mut topics = BTreeMap::<&str, BTreeMap<i32, i64>>::new();
-        for one in self.items.iter().filter(|one| one.changes()) {
-            topics.entry(&one.topic).or_default().insert(one.partition, one.then);
+        for row in self.items.iter().filter(|row| row.changes()) {
+            topics.entry(&row.topic).or_default().insert(row.partition, row.then);
         }
         topics
     }
@@ -175,8 +175,8 @@ impl Reset {
     pub fn summary(&self) -> String {
         let sum =
             |count: fn(&Move) -> u64| self.items.iter().map(count).fold(0, u64::saturating_add);
-        let again = sum(|one| one.again);
-        let skipped = sum(|one| one.skipped);
+        let again = sum(|row| row.again);
+        let skipped = sum(|row| row.skipped);
         let group = printable(&self.group);
         format!("group {group} will read {again} records again and skip {skipped}")
     }

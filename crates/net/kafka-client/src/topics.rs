@@ -191,12 +191,12 @@ impl Client {
         count: i32,
         validate_only: bool,
     ) -> Result<(), Error> {
-        let one = CreatePartitionsTopic::default()
+        let growth = CreatePartitionsTopic::default()
             .with_name(TopicName(text(topic)))
             .with_count(count)
             .with_assignments(None);
         let request = CreatePartitionsRequest::default()
-            .with_topics(vec![one])
+            .with_topics(vec![growth])
             .with_timeout_ms(self.timeout_ms())
             .with_validate_only(validate_only);
         let response = self.ask_any(&request).await?;

@@ -127,9 +127,9 @@ mod tests {
     #[test]
     fn a_user_that_does_not_exist_always_has_the_same_salt() {
         let mechanism = Mechanism::ScramSha256;
-        let one = of_nobody(mechanism, "alice", b"secret");
-        assert_eq!(one, of_nobody(mechanism, "alice", b"secret"));
-        assert_ne!(one.salt, of_nobody(mechanism, "bob", b"secret").salt);
-        assert_eq!(one.salt.len(), SALT_BYTES);
+        let credential = of_nobody(mechanism, "alice", b"secret");
+        assert_eq!(credential, of_nobody(mechanism, "alice", b"secret"));
+        assert_ne!(credential.salt, of_nobody(mechanism, "bob", b"secret").salt);
+        assert_eq!(credential.salt.len(), SALT_BYTES);
     }
 }

@@ -69,16 +69,16 @@ fn node(before: &Snapshot, now: &NodeEntry) -> Option<NodeEntry> {
 
 /// The changed partitions; `None` if a partition was removed.
 fn changed(was: &TopicEntry, is: &TopicEntry) -> Option<TopicEntry> {
-    let find = |one: &PartitionEntry, of: &TopicEntry| {
-        of.partitions.binary_search_by_key(&one.partition, |other| other.partition).ok()
+    let find = |entry: &PartitionEntry, of: &TopicEntry| {
+        of.partitions.binary_search_by_key(&entry.partition, |other| other.partition).ok()
     };
-    if was.partitions.iter().any(|one| find(one, is).is_none()) {
+    if was.partitions.iter().any(|entry| find(entry, is).is_none()) {
         return None;
     }
     let others = is
         .partitions
         .iter()
-        .filter(|one| find(one, was).is_none_or(|at| was.partitions[at] != **one));
+        .filter(|entry| find(entry, was).is_none_or(|at| was.partitions[at] != **entry));
     Some(TopicEntry {
         topic: is.topic.clone(),
         replicas_target: is.replicas_target,

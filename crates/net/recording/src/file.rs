@@ -96,7 +96,7 @@ mod tests {
         let mut disk = Disk(Vec::new(), 14 + 250);
         let mut writer = Writer::new(&mut disk, "some.rec".into()).unwrap();
         let pushed: Vec<_> = (0..9).map(|at| writer.push(&record(at))).collect();
-        let errors = pushed.iter().filter_map(|one| one.as_ref().err());
+        let errors = pushed.iter().filter_map(|outcome| outcome.as_ref().err());
         let said: Vec<String> = errors.map(Stopped::to_string).collect();
         assert_eq!(said.len(), 1, "{said:?}");
         assert!(said[0].contains("some.rec") && said[0].contains("storage"), "{}", said[0]);

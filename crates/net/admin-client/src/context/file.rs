@@ -126,7 +126,9 @@ impl<'a> Place<'a> {
         let all = value.get_ref().as_array();
         let all =
             all.ok_or_else(|| self.wrong(&value.span(), key, "expected a list of strings"))?;
-        all.iter().map(|one| Ok((self.word(key, one)?.to_owned(), one.span()))).collect()
+        all.iter()
+            .map(|element| Ok((self.word(key, element)?.to_owned(), element.span())))
+            .collect()
     }
 
     fn keys(
@@ -212,9 +214,9 @@ mod tests {
         let config = parse(Path::new("f"), text).unwrap();
         assert_eq!(config.theme, Some(Theme::Sixteen));
         assert_eq!(config.current.as_deref(), Some("one"));
-        let one = &config.contexts["one"];
-        assert_eq!((one.endpoints.len(), one.production), (2, true));
-        assert_eq!(one.colour.map(|colour| colour.to_string()).as_deref(), Some("#123456"));
+        let context = &config.contexts["one"];
+        assert_eq!((context.endpoints.len(), context.production), (2, true));
+        assert_eq!(context.colour.map(|colour| colour.to_string()).as_deref(), Some("#123456"));
         assert_eq!(config.contexts["two words"].endpoints[0].port(), 1);
         assert_eq!(config.keys["open"], ["f2", "x"]);
         assert_eq!(parse(Path::new("f"), "").unwrap(), Config::default());
@@ -256,9 +258,9 @@ mod tests {
     fn another_current_context_leaves_all_else_as_it_is() {
         let rest = "[contexts.a] # mine\nendpoints = [\"n:1\"]\n[contexts.'b\"c']\nendpoints = [\"n:2\"]\n";
         let file = Path::new("f");
-        let one = with_current(file, rest, "a").unwrap();
-        assert_eq!(one, format!("current = \"a\"\n{rest}"));
-        let other = with_current(file, &one, "b\"c").unwrap();
+        let rewritten = with_current(file, rest, "a").unwrap();
+        assert_eq!(rewritten, format!("current = \"a\"\n{rest}"));
+        let other = with_current(file, &rewritten, "b\"c").unwrap();
         assert_eq!(other, format!("current = \"b\\\"c\"\n{rest}"));
         assert_eq!(parse(file, &other).unwrap().current.as_deref(), Some("b\"c"));
     }

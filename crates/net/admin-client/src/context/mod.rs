@@ -164,7 +164,7 @@ impl Config {
             return self.named(name);
         }
         if let Some(given) = set(asked.env_endpoints) {
-            let each = given.split(',').map(str::trim).filter(|one| !one.is_empty());
+            let each = given.split(',').map(str::trim).filter(|endpoint| !endpoint.is_empty());
             let endpoints: Vec<Endpoint> = each.map(str::parse).collect::<Result<_, _>>()?;
             if endpoints.is_empty() {
                 return Err(NoContext::Nothing { given });

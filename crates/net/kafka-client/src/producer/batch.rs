@@ -141,7 +141,8 @@ mod tests {
             assert_eq!((header.codec(), header.max_timestamp), (Ok(codec), TimestampMs(9)));
             assert_eq!((header.producer_id, header.base_sequence), (ProducerId(77), Sequence(40)));
             let records = Records::decode(&sent, 1000).unwrap();
-            let times: Vec<i64> = records.iter().map(|one| one.unwrap().timestamp.0).collect();
+            let times: Vec<i64> =
+                records.iter().map(|record| record.unwrap().timestamp.0).collect();
             assert_eq!(times, [5, 9, 7], "{codec:?}");
         }
     }

@@ -115,15 +115,15 @@ impl Lane {
     /// The offset of a stored batch; -1 if the node does not remember the offset.
     fn offset(&self, response: &ProduceResponse) -> Result<i64, Error> {
         let about = || format!("{}/{}", self.shared.topic, self.partition);
-        let one = response.responses.first().and_then(|topic| topic.partition_responses.first());
-        let one = one.ok_or_else(|| Error::missing(about()))?;
-        if one.error_code == ResponseError::DuplicateSequenceNumber.code() {
+        let answer = response.responses.first().and_then(|topic| topic.partition_responses.first());
+        let answer = answer.ok_or_else(|| Error::missing(about()))?;
+        if answer.error_code == ResponseError::DuplicateSequenceNumber.code() {
             return Ok(-1);
         }
-        let of_record = one.record_errors.first();
-        let of_record = of_record.and_then(|one| one.batch_index_error_message.as_deref());
-        let message = one.error_message.as_deref().filter(|text| !text.is_empty()).or(of_record);
-        Error::check(one.error_code, message, about).map(|()| one.base_offset)
+        let of_record = answer.record_errors.first();
+        let of_record = of_record.and_then(|error| error.batch_index_error_message.as_deref());
+        let message = answer.error_message.as_deref().filter(|text| !text.is_empty()).or(of_record);
+        Error::check(answer.error_code, message, about).map(|()| answer.base_offset)
     }
 
     /// Repeats all batches that are not stored, the oldest first.

@@ -124,7 +124,7 @@ impl Producer {
     /// [`Error`], if the partition of `writing` does not exist, or if the cluster returned no
     /// producer id.
     pub async fn new(client: &Client, topic: Topic, writing: Writing) -> Result<Self, Error> {
-        let is_there = |index| topic.partitions.iter().any(|one| one.index == index);
+        let is_there = |index| topic.partitions.iter().any(|entry| entry.index == index);
         if topic.partitions.is_empty() || !writing.partition.is_none_or(is_there) {
             let about = format!("{}/{}", topic.name, writing.partition.unwrap_or(0));
             let code = ResponseError::UnknownTopicOrPartition;
@@ -264,8 +264,8 @@ impl Producer {
     /// Starts the task that sends the batches of a partition.
     fn lane(&self, partition: i32) -> mpsc::Sender<Batch> {
         let (lane, batches) = mpsc::channel(1);
-        let known = self.topic.partitions.iter().find(|one| one.index == partition);
-        let leader = known.and_then(|one| one.leader).unwrap_or(-1);
+        let known = self.topic.partitions.iter().find(|entry| entry.index == partition);
+        let leader = known.and_then(|entry| entry.leader).unwrap_or(-1);
         let shared = Arc::clone(&self.shared);
         tokio::spawn(Lane { shared, partition, leader, sequence: 0 }.run(batches));
         lane

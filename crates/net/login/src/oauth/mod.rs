@@ -101,7 +101,7 @@ fn judge(claims: &Value, expected: Expected<'_>, now: Duration) -> Result<Bearer
     // The access tokens of Amazon Cognito name only their client.
     let audience = claims.get("aud").unwrap_or(&claims["client_id"]);
     let audiences = audience.as_array().map_or(std::slice::from_ref(audience), Vec::as_slice);
-    if !audiences.iter().any(|one| expected.audiences.iter().any(|known| one == known)) {
+    if !audiences.iter().any(|audience| expected.audiences.iter().any(|known| audience == known)) {
         return Err(TokenError::Audience);
     }
     let time = |claim: &Value| Duration::try_from_secs_f64(claim.as_f64()?).ok();
