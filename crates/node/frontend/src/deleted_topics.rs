@@ -53,7 +53,7 @@ impl DeletedTopics {
         all.insert(name.to_owned(), Deletion { at, logged: false });
         if all.len() > NAMES_MAX
             && let Some(oldest) =
-                all.iter().min_by_key(|(_, one)| one.at).map(|(name, _)| name.clone())
+                all.iter().min_by_key(|(_, deletion)| deletion.at).map(|(name, _)| name.clone())
         {
             all.remove(&oldest);
         }
@@ -64,10 +64,10 @@ impl DeletedTopics {
     pub fn may_return(&self, name: &str, requester: Requester) -> bool {
         let mut all = self.0.lock();
         let deletion = all.get_mut(name);
-        if may_return(deletion.as_deref().map(|one| one.at), requester) {
+        if may_return(deletion.as_deref().map(|deletion| deletion.at), requester) {
             return true;
         }
-        if let Some(deletion) = deletion.filter(|one| !one.logged) {
+        if let Some(deletion) = deletion.filter(|deletion| !deletion.logged) {
             deletion.logged = true;
             info!(
                 topic = name,

@@ -251,7 +251,7 @@ impl Frontend {
         let mut sound: Vec<&mut Result<Change, Refusal>> =
             changes.iter_mut().filter(|change| change.is_ok()).collect();
         for some in sound.chunks_mut(CHANGES_PER_COMMAND_MAX) {
-            let wanted = some.iter().filter_map(|one| one.as_ref().ok().cloned()).collect();
+            let wanted = some.iter().filter_map(|slot| slot.as_ref().ok().cloned()).collect();
             let outcomes = match self.broker.raft.propose(&Command::ChangeSecurity(wanted)).await {
                 Ok(Answer::SecurityChanged(outcomes)) => outcomes,
                 other => {
@@ -259,15 +259,15 @@ impl Frontend {
                         Ok(other) => Refusal::unexpected(&other),
                         Err(why) => why.into(),
                     };
-                    for one in some.iter_mut() {
-                        **one = Err(refusal.clone());
+                    for slot in some.iter_mut() {
+                        **slot = Err(refusal.clone());
                     }
                     continue;
                 }
             };
-            for (one, outcome) in some.iter_mut().zip(outcomes) {
+            for (slot, outcome) in some.iter_mut().zip(outcomes) {
                 if let Err(why) = outcome {
-                    **one = Err(Refusal::from(&why));
+                    **slot = Err(Refusal::from(&why));
                 }
             }
         }

@@ -97,14 +97,14 @@ fn translate_escape<'a>(text: &'a str, is_in_set: bool, out: &mut String) -> &'a
     let mut chars = text.chars();
     let kind = chars.next();
     let mut rest = chars.as_str();
-    let literal = |one: char| format!("\\x{{{:x}}}", u32::from(one));
+    let literal = |character: char| format!("\\x{{{:x}}}", u32::from(character));
     match (kind, named_class(rest)) {
         (Some('Q'), _) => {
             let (quoted, after) = rest.split_once("\\E").unwrap_or((rest, ""));
             out.extend(quoted.chars().map(literal));
             return after;
         }
-        (Some(one @ ('<' | '>')), _) => out.push_str(&literal(one)),
+        (Some(character @ ('<' | '>')), _) => out.push_str(&literal(character)),
         (Some(kind @ ('p' | 'P')), Some((class, is_negated, after))) => {
             let not = if is_negated == (kind == 'p') { "^" } else { "" };
             let (open, close) = if is_in_set { ("", "") } else { ("[", "]") };
@@ -168,7 +168,7 @@ mod tests {
             ("(?!a).", "b", None),
         ] {
             assert_eq!(
-                Pattern::new(pattern).ok().map(|one| one.matches(name)),
+                Pattern::new(pattern).ok().map(|compiled| compiled.matches(name)),
                 expected,
                 "{pattern}"
             );

@@ -130,9 +130,9 @@ impl Throttle {
 
     /// For how long the client has to pause now.
     pub fn pause(&self) -> Duration {
-        self.0
-            .as_ref()
-            .map_or(Duration::ZERO, |one| one.connection.paused_for(one.usage.clock.uptime()))
+        self.0.as_ref().map_or(Duration::ZERO, |account| {
+            account.connection.paused_for(account.usage.clock.uptime())
+        })
     }
 
     /// The most bytes of a Fetch response: those of one second, so that its pause is short.

@@ -284,7 +284,9 @@ impl Checked {
 
     /// Whether the permission on the cluster is enough.
     fn allows_all(&self, needs: Needs) -> bool {
-        needs.cluster.is_some_and(|one| self.allows(one, (ResourceType::Cluster, CLUSTER)))
+        needs
+            .cluster
+            .is_some_and(|operation| self.allows(operation, (ResourceType::Cluster, CLUSTER)))
     }
 
     fn judge(

@@ -29,23 +29,27 @@ pub(super) fn audit(frontend: &Frontend, client: &Client, api: Api, body: &Body)
 /// config, user or rule.
 fn subjects(body: &Body) -> Option<String> {
     Some(match body {
-        Body::CreateTopics(body) => list("topic", body.topics.iter().map(|one| one.name.as_str())),
+        Body::CreateTopics(body) => {
+            list("topic", body.topics.iter().map(|topic| topic.name.as_str()))
+        }
         Body::DeleteTopics(body) => {
             let by_id: Vec<String> = body
                 .topics
                 .iter()
-                .map(|one| match &one.name {
+                .map(|topic| match &topic.name {
                     Some(name) => name.to_string(),
-                    None => one.topic_id.to_string(),
+                    None => topic.topic_id.to_string(),
                 })
                 .collect();
             let by_name = body.topic_names.iter().map(|name| name.as_str());
             list("topic", by_name.chain(by_id.iter().map(String::as_str)))
         }
         Body::CreatePartitions(body) => {
-            list("topic", body.topics.iter().map(|one| one.name.as_str()))
+            list("topic", body.topics.iter().map(|topic| topic.name.as_str()))
         }
-        Body::DeleteRecords(body) => list("topic", body.topics.iter().map(|one| one.name.as_str())),
+        Body::DeleteRecords(body) => {
+            list("topic", body.topics.iter().map(|topic| topic.name.as_str()))
+        }
         Body::DeleteGroups(body) => {
             list("group", body.groups_names.iter().map(|name| name.as_str()))
         }
@@ -53,29 +57,32 @@ fn subjects(body: &Body) -> Option<String> {
         Body::AlterShareGroupOffsets(body) => list("group", [body.group_id.as_str()].into_iter()),
         Body::DeleteShareGroupOffsets(body) => list("group", [body.group_id.as_str()].into_iter()),
         Body::AlterConfigs(body) => {
-            list("config", body.resources.iter().map(|one| one.resource_name.as_str()))
+            list("config", body.resources.iter().map(|resource| resource.resource_name.as_str()))
         }
         Body::IncrementalAlterConfigs(body) => {
-            list("config", body.resources.iter().map(|one| one.resource_name.as_str()))
+            list("config", body.resources.iter().map(|resource| resource.resource_name.as_str()))
         }
         Body::CreateAcls(body) => {
-            list("rule", body.creations.iter().map(|one| one.principal.as_str()))
+            list("rule", body.creations.iter().map(|creation| creation.principal.as_str()))
         }
         Body::DeleteAcls(body) => {
-            let principals = body.filters.iter().map(|one| one.principal_filter.as_deref());
-            list("rule", principals.map(|one| one.unwrap_or("*")))
+            let principals = body.filters.iter().map(|filter| filter.principal_filter.as_deref());
+            list("rule", principals.map(|principal| principal.unwrap_or("*")))
         }
         Body::AlterUserScramCredentials(body) => {
-            let deleted = body.deletions.iter().map(|one| one.name.as_str());
-            list("user", deleted.chain(body.upsertions.iter().map(|one| one.name.as_str())))
+            let deleted = body.deletions.iter().map(|deletion| deletion.name.as_str());
+            list(
+                "user",
+                deleted.chain(body.upsertions.iter().map(|upsertion| upsertion.name.as_str())),
+            )
         }
         Body::WriteTxnMarkers(body) => {
             let topics = body.markers.iter().flat_map(|marker| &marker.topics);
-            list("topic", topics.map(|one| one.name.as_str()))
+            list("topic", topics.map(|topic| topic.name.as_str()))
         }
         Body::AlterClientQuotas(body) => {
             let parts = body.entries.iter().flat_map(|entry| &entry.entity);
-            list("quota", parts.map(|one| one.entity_name.as_deref().unwrap_or("<default>")))
+            list("quota", parts.map(|part| part.entity_name.as_deref().unwrap_or("<default>")))
         }
         _ => return None,
     })

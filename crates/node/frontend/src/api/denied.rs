@@ -35,14 +35,15 @@ pub(super) fn check(head: &Head, body: &Body) -> Option<Reply> {
             &DescribeAclsResponse::default().with_error_code(code).with_error_message(words),
         ),
         Body::CreateAcls(request) => {
-            let one = AclCreationResult::default().with_error_code(code).with_error_message(words);
-            let results = vec![one; request.creations.len()];
+            let result =
+                AclCreationResult::default().with_error_code(code).with_error_message(words);
+            let results = vec![result; request.creations.len()];
             head.ready(&CreateAclsResponse::default().with_results(results))
         }
         Body::DeleteAcls(request) => {
-            let one =
+            let result =
                 DeleteAclsFilterResult::default().with_error_code(code).with_error_message(words);
-            let results = vec![one; request.filters.len()];
+            let results = vec![result; request.filters.len()];
             head.ready(&DeleteAclsResponse::default().with_filter_results(results))
         }
         Body::DescribeLogDirs(_) => {
@@ -93,8 +94,8 @@ fn no_user_changed(
     code: i16,
     words: Option<&StrBytes>,
 ) -> AlterUserScramCredentialsResponse {
-    let deleted = request.deletions.iter().map(|one| &one.name);
-    let set = request.upsertions.iter().map(|one| &one.name);
+    let deleted = request.deletions.iter().map(|deletion| &deletion.name);
+    let set = request.upsertions.iter().map(|upsertion| &upsertion.name);
     let users: BTreeSet<&StrBytes> = deleted.chain(set).collect();
     let results = users.into_iter().map(|user| {
         AlterUserScramCredentialsResult::default()

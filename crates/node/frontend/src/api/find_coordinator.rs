@@ -77,11 +77,11 @@ pub(crate) fn begin(
             let access = &head.access;
             let may =
                 if kind == GROUP { access.group(&key) } else { access.transactional_id(&key) };
-            let one = match may {
+            let outcome = match may {
                 Ok(()) => endpoint(&frontend, &endpoints, (kind, &key), &mut leader_wait).await,
                 Err(refusal) => Err(refusal),
             };
-            found.push((key, one));
+            found.push((key, outcome));
         }
         head.frames(&respond(head.version, found))
     })
@@ -137,7 +137,7 @@ fn respond(
     version: i16,
     found: Vec<(StrBytes, Result<Endpoint, Refusal>)>,
 ) -> FindCoordinatorResponse {
-    let mut coordinators = found.into_iter().map(|(key, one)| match one {
+    let mut coordinators = found.into_iter().map(|(key, outcome)| match outcome {
         Ok(node) => Coordinator::default()
             .with_key(key)
             .with_node_id(BrokerId(node.id.0))
@@ -153,13 +153,13 @@ fn respond(
     if version >= BATCH_SINCE {
         return FindCoordinatorResponse::default().with_coordinators(coordinators.collect());
     }
-    let one = coordinators.next().unwrap_or_default();
+    let coordinator = coordinators.next().unwrap_or_default();
     FindCoordinatorResponse::default()
-        .with_error_code(one.error_code)
-        .with_error_message(one.error_message)
-        .with_node_id(one.node_id)
-        .with_host(one.host)
-        .with_port(one.port)
+        .with_error_code(coordinator.error_code)
+        .with_error_message(coordinator.error_message)
+        .with_node_id(coordinator.node_id)
+        .with_host(coordinator.host)
+        .with_port(coordinator.port)
 }
 
 #[cfg(test)]
@@ -176,14 +176,21 @@ mod tests {
             for (outcome, expected) in
                 [(Ok(node.clone()), (0, 2, 9092)), (Err(refused), (42, -1, -1))]
             {
-                let one = || (StrBytes::from_static_str("g"), outcome.clone());
-                let found = if version >= BATCH_SINCE { vec![one(), one()] } else { vec![one()] };
+                let keyed_outcome = || (StrBytes::from_static_str("g"), outcome.clone());
+                let found = if version >= BATCH_SINCE {
+                    vec![keyed_outcome(), keyed_outcome()]
+                } else {
+                    vec![keyed_outcome()]
+                };
                 let asked = found.len();
                 let response = respond(version, found);
                 response::encode(1, version, &response).unwrap();
                 let told: Vec<_> = if version >= BATCH_SINCE {
                     let many = response.coordinators.iter();
-                    many.map(|one| (one.error_code, one.node_id.0, one.port)).collect()
+                    many.map(|coordinator| {
+                        (coordinator.error_code, coordinator.node_id.0, coordinator.port)
+                    })
+                    .collect()
                 } else {
                     vec![(response.error_code, response.node_id.0, response.port)]
                 };

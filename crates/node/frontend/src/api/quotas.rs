@@ -63,12 +63,12 @@ pub(super) fn describe(
 
 fn check_filter(components: &[ComponentData]) -> Result<(), Refusal> {
     let mut seen = Entity::default();
-    for one in components {
-        if seen.part_mut(&one.entity_type)?.replace(Name::Default).is_some() {
+    for component in components {
+        if seen.part_mut(&component.entity_type)?.replace(Name::Default).is_some() {
             return Err(QuotaRefusal::Twice.into());
         }
-        if !(EXACT..=ANY).contains(&one.match_type)
-            || (one.match_type == EXACT) != one._match.is_some()
+        if !(EXACT..=ANY).contains(&component.match_type)
+            || (component.match_type == EXACT) != component._match.is_some()
         {
             return Err(Refusal::invalid(
                 "a filter has a name exactly if its match type is 0; the others are 1 and 2",

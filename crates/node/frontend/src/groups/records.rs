@@ -40,7 +40,7 @@ pub(super) fn decode(
     }
     let record = Record::decode(key, value)?;
     Ok(if header.is_transactional() {
-        record.map(|one| one.in_transaction(producer))
+        record.map(|record| record.in_transaction(producer))
     } else {
         record
     })

@@ -155,14 +155,14 @@ async fn outcome_of(receipts: Vec<Receipt>) -> Option<Outcome> {
     let mut all: Option<Outcome> = None;
     for receipt in receipts {
         // There is no timeout: the wait also ends when this node loses the leadership.
-        let one = match receipt.outcome().await {
+        let outcome = match receipt.outcome().await {
             Ok(_appended) => Outcome::Committed,
             Err(failure) => outcome(&failure)?,
         };
-        if all.is_some_and(|all| all != one) {
+        if all.is_some_and(|all| all != outcome) {
             return None;
         }
-        all = Some(one);
+        all = Some(outcome);
     }
     all
 }

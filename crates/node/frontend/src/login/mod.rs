@@ -63,14 +63,14 @@ pub async fn new_credentials(
     let user = user.to_owned();
     let password = Secret::new(password);
     let made = spawn_blocking(move || {
-        let one = |mechanism| {
+        let credential_for = |mechanism| {
             let salt: [u8; credential::SALT_BYTES] = rand::random();
             let iterations = credential::ITERATIONS_DEFAULT;
             let credential =
                 credential::of_password(mechanism, password.expose(), salt.to_vec(), iterations);
             Change::SetCredential { user: user.clone(), mechanism, credential }
         };
-        Mechanism::ALL.map(one).to_vec()
+        Mechanism::ALL.map(credential_for).to_vec()
     });
     made.await
 }

@@ -41,7 +41,9 @@ impl Identity {
 
     /// The owner of a certificate. `None` if it has no role and no rule matches its name.
     pub fn of_certificate(certificate: &Certificate, rules: &PrincipalRules) -> Option<Self> {
-        let role = role_by(|name| certificate.organisations.iter().any(|one| one == name));
+        let role = role_by(|name| {
+            certificate.organisations.iter().any(|organisation| organisation == name)
+        });
         // Rules that were written for clients must not lock the operators out.
         let whole = || role.map(|_| certificate.subject.clone());
         let name = rules.apply(&certificate.subject).or_else(whole)?;
@@ -106,7 +108,7 @@ pub fn is_administrator(security: &Security, principal: &str) -> bool {
 
 /// The role of a user in the admin API: a super user is an administrator.
 pub fn role_of(config: &SecurityConfig, security: &Security, principal: &str) -> Option<Role> {
-    if config.super_users.iter().any(|one| one_spelling(one) == one_spelling(principal)) {
+    if config.super_users.iter().any(|user| one_spelling(user) == one_spelling(principal)) {
         return Some(Role::Admin);
     }
     security.role(principal.strip_prefix("User:")?)
@@ -172,7 +174,7 @@ impl Session {
     /// The logins that the client can begin. Neither a password nor a token is accepted where others
     /// can read it.
     pub fn offers(&self) -> Vec<Exchange> {
-        let scram = Mechanism::ALL.map(|one| (Login::Scram, Exchange::Scram(one)));
+        let scram = Mechanism::ALL.map(|mechanism| (Login::Scram, Exchange::Scram(mechanism)));
         let readable =
             [(Login::Plain, Exchange::Plain), (Login::OauthBearer, Exchange::OauthBearer)];
         let mut all = Vec::from(scram);

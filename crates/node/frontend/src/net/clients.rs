@@ -123,8 +123,11 @@ impl Clients {
 
     /// The client id of each connected producer with a transactional id.
     pub fn transactional(&self) -> BTreeMap<String, String> {
-        let ids = |one: &Arc<Connection>| {
-            Some((one.transactional_id.get()?.to_string(), one.client_id.get()?.to_string()))
+        let ids = |connection: &Arc<Connection>| {
+            Some((
+                connection.transactional_id.get()?.to_string(),
+                connection.client_id.get()?.to_string(),
+            ))
         };
         self.open.lock().values().filter_map(ids).collect()
     }
@@ -245,7 +248,7 @@ impl Connection {
     /// Counts a command of the text protocol.
     pub fn count_command(&self, activity: Activity) {
         self.last.store(TEXT, Relaxed);
-        let place = ACTIVITIES.iter().position(|one| *one == activity);
+        let place = ACTIVITIES.iter().position(|known| *known == activity);
         self.did[place.unwrap_or(ACTIVITIES.len() - 1)].fetch_add(1, Relaxed);
     }
 
@@ -380,7 +383,9 @@ impl fmt::Display for Connection {
 fn shown(said: &str) -> Box<str> {
     let end = (0..=said.len().min(CLIENT_ID_BYTES_MAX)).rev().find(|at| said.is_char_boundary(*at));
     let kept = &said[..end.unwrap_or(0)];
-    kept.chars().map(|one| if one.is_control() { '\u{fffd}' } else { one }).collect()
+    kept.chars()
+        .map(|character| if character.is_control() { '\u{fffd}' } else { character })
+        .collect()
 }
 
 fn name_of(last: i32) -> Option<String> {
@@ -428,7 +433,7 @@ mod tests {
         let second = clients.enter(here(2), true, UptimeMs(6));
         let numbers = |after, limit| {
             let (page, more) = clients.page(after, limit);
-            (page.iter().map(|one| one.number).collect::<Vec<_>>(), more)
+            (page.iter().map(|client| client.number).collect::<Vec<_>>(), more)
         };
         assert_eq!(numbers(None, 10), (vec![1, 2], false));
         assert_eq!(numbers(None, 1), (vec![1], true));

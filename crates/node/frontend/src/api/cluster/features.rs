@@ -148,7 +148,7 @@ mod tests {
             let refused = Refusal::new(ResponseError::InvalidUpdateVersion, "why".to_owned());
             let response = response(version, vec![(&update, Ok(())), (&update, Err(refused))]);
             wire::encode(1, version, &response).unwrap();
-            let each: Vec<i16> = response.results.iter().map(|one| one.error_code).collect();
+            let each: Vec<i16> = response.results.iter().map(|result| result.error_code).collect();
             let expected = if version < 2 { (0, vec![0, 95]) } else { (95, vec![]) };
             assert_eq!((response.error_code, each), expected);
         }

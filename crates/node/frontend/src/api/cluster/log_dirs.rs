@@ -63,14 +63,14 @@ fn describe(
     disk: &NodeDisk,
 ) -> DescribeLogDirsResult {
     let Broker { store, identity, .. } = &*frontend.broker;
-    let member = store.members().into_iter().find(|one| one.path == Path::new(&disk.path));
+    let member = store.members().into_iter().find(|member| member.path == Path::new(&disk.path));
     let Some(member) = member else { return offline(disk) };
     if disk.state == DiskState::Failed {
         return offline(disk);
     }
     // A single disk does not list its segments.
     let has = |id, replicas: &[ReplicaId]| {
-        replicas.iter().any(|one| one.storage == identity.storage)
+        replicas.iter().any(|replica| replica.storage == identity.storage)
             && (disk.segments.is_none() || member.store.has(id))
     };
     let space = disk::space_of(&member);
@@ -195,7 +195,7 @@ mod tests {
         let topics = topics(
             &world.metadata,
             &wanted(request),
-            |_, all| all.iter().any(|one| one.storage == own),
+            |_, all| all.iter().any(|replica| replica.storage == own),
             |_| 100,
         );
         let result = DescribeLogDirsResult::default().with_topics(topics.clone());
@@ -205,7 +205,7 @@ mod tests {
         }
         let sizes = |topic: &DescribeLogDirsTopic| {
             let all = topic.partitions.iter();
-            all.map(|one| (one.partition_index, one.partition_size)).collect()
+            all.map(|partition| (partition.partition_index, partition.partition_size)).collect()
         };
         topics.iter().map(|topic| (topic.name.to_string(), sizes(topic))).collect()
     }

@@ -50,7 +50,7 @@ pub(crate) async fn begin(
 fn is_of_metadata(request: &DescribeQuorumRequest) -> bool {
     match &request.topics[..] {
         [topic] if &*topic.topic_name == TOPIC => {
-            matches!(&topic.partitions[..], [one] if one.partition_index == PARTITION)
+            matches!(&topic.partitions[..], [partition] if partition.partition_index == PARTITION)
         }
         _ => false,
     }
@@ -68,7 +68,7 @@ fn refused(request: &DescribeQuorumRequest, refusal: &Refusal) -> DescribeQuorum
             .with_high_watermark(UNKNOWN)
     };
     let topics = request.topics.iter().map(|topic| {
-        let indexes = topic.partitions.iter().map(|one| one.partition_index);
+        let indexes = topic.partitions.iter().map(|partition| partition.partition_index);
         TopicData::default()
             .with_topic_name(topic.topic_name.clone())
             .with_partitions(indexes.map(partition).collect())
@@ -146,10 +146,11 @@ mod tests {
 
     fn request(topics: &[(&str, &[i32])]) -> DescribeQuorumRequest {
         let topics = topics.iter().map(|(name, indexes)| {
-            let one = |index: &i32| AskedPartition::default().with_partition_index(*index);
+            let asked_partition =
+                |index: &i32| AskedPartition::default().with_partition_index(*index);
             AskedTopic::default()
                 .with_topic_name(StrBytes::from_string((*name).to_owned()).into())
-                .with_partitions(indexes.iter().map(one).collect())
+                .with_partitions(indexes.iter().map(asked_partition).collect())
         });
         DescribeQuorumRequest::default().with_topics(topics.collect())
     }
@@ -203,9 +204,9 @@ mod tests {
         assert_eq!(told, (1, 7, 10));
         let all = partition.current_voters.iter().chain(&partition.observers);
         let states: Vec<_> = all
-            .map(|one| {
-                let times = (one.last_fetch_timestamp, one.last_caught_up_timestamp);
-                (one.replica_id.0, one.log_end_offset, times)
+            .map(|replica| {
+                let times = (replica.last_fetch_timestamp, replica.last_caught_up_timestamp);
+                (replica.replica_id.0, replica.log_end_offset, times)
             })
             .collect();
         let expected =

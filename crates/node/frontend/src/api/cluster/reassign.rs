@@ -43,7 +43,7 @@ pub(crate) async fn alter(
     let may_change = head.version < FACTOR_SINCE || request.allow_replication_factor_change;
     let mut planned = plan(&frontend.broker.metadata(), request, may_change);
     let mut sound: Vec<&mut PlannedAssignment> =
-        planned.iter_mut().filter(|one| matches!(one.outcome, Ok(Some(_)))).collect();
+        planned.iter_mut().filter(|assignment| matches!(assignment.outcome, Ok(Some(_)))).collect();
     for some in sound.chunks_mut(CHANGES_PER_COMMAND_MAX) {
         propose(frontend, some).await;
     }
@@ -54,23 +54,25 @@ pub(crate) async fn alter(
 }
 
 async fn propose(frontend: &Frontend, planned: &mut [&mut PlannedAssignment]) {
-    let assigns: Vec<Assign> =
-        planned.iter().filter_map(|one| one.outcome.as_ref().ok().cloned().flatten()).collect();
+    let assigns: Vec<Assign> = planned
+        .iter()
+        .filter_map(|assignment| assignment.outcome.as_ref().ok().cloned().flatten())
+        .collect();
     let outcomes = match frontend.broker.raft.propose(&Command::Assign(assigns)).await {
         Ok(Answer::Assigned(outcomes)) => outcomes,
         Ok(other) => return all_refused(planned, &Refusal::unexpected(&other)),
         Err(why) => return all_refused(planned, &why.into()),
     };
-    for (one, outcome) in planned.iter_mut().zip(outcomes) {
+    for (assignment, outcome) in planned.iter_mut().zip(outcomes) {
         if let Err(refusal) = outcome {
-            one.outcome = Err(refusal.into());
+            assignment.outcome = Err(refusal.into());
         }
     }
 }
 
 fn all_refused(planned: &mut [&mut PlannedAssignment], refusal: &Refusal) {
-    for one in planned {
-        one.outcome = Err(refusal.clone());
+    for assignment in planned {
+        assignment.outcome = Err(refusal.clone());
     }
 }
 
@@ -118,8 +120,8 @@ fn listed(
         }
         Some(asked) => {
             let mut wanted: BTreeMap<&TopicName, BTreeSet<i32>> = BTreeMap::new();
-            for one in asked {
-                wanted.entry(&one.name).or_default().extend(&one.partition_indexes);
+            for topic in asked {
+                wanted.entry(&topic.name).or_default().extend(&topic.partition_indexes);
             }
             for (name, indexes) in wanted {
                 let Some(topic) = metadata.topic_named(name) else { continue };

@@ -42,17 +42,17 @@ pub(crate) async fn begin(
 ) -> Reply {
     let metadata = frontend.broker.metadata();
     let settings = frontend.broker.settings();
-    let names = request.resources.iter().map(|one| (one.resource_type, &one.resource_name));
+    let names = request.resources.iter().map(|asked| (asked.resource_type, &asked.resource_name));
     let twice = times(names);
-    let parts = request.resources.iter().map(|one| {
-        let key = (one.resource_type, &one.resource_name);
-        let given = one.configs.iter().map(|config| (&*config.name, config.value.as_deref()));
+    let parts = request.resources.iter().map(|asked| {
+        let key = (asked.resource_type, &asked.resource_name);
+        let given = asked.configs.iter().map(|config| (&*config.name, config.value.as_deref()));
         let outcome = target(&head.access, key, &twice).and_then(|resource| {
             command(frontend, (&metadata, &settings), &resource, |set, rules| {
                 change::replace(set, rules, given)
             })
         });
-        ResourceChange { kind: one.resource_type, name: one.resource_name.clone(), outcome }
+        ResourceChange { kind: asked.resource_type, name: asked.resource_name.clone(), outcome }
     });
     let parts = carry_out(frontend, parts.collect(), request.validate_only).await;
     let responses = parts.into_iter().map(|(kind, name, code, message)| {
@@ -73,11 +73,11 @@ pub(crate) async fn begin_incrementally(
 ) -> Reply {
     let metadata = frontend.broker.metadata();
     let settings = frontend.broker.settings();
-    let names = request.resources.iter().map(|one| (one.resource_type, &one.resource_name));
+    let names = request.resources.iter().map(|asked| (asked.resource_type, &asked.resource_name));
     let twice = times(names);
-    let parts = request.resources.iter().map(|one| {
-        let key = (one.resource_type, &one.resource_name);
-        let given = one.configs.iter().map(|config| {
+    let parts = request.resources.iter().map(|asked| {
+        let key = (asked.resource_type, &asked.resource_name);
+        let given = asked.configs.iter().map(|config| {
             (&*config.name, Operation::from_code(config.config_operation), config.value.as_deref())
         });
         let outcome = target(&head.access, key, &twice).and_then(|resource| {
@@ -94,7 +94,7 @@ pub(crate) async fn begin_incrementally(
                 change::alter(set, rules, given)
             })
         });
-        ResourceChange { kind: one.resource_type, name: one.resource_name.clone(), outcome }
+        ResourceChange { kind: asked.resource_type, name: asked.resource_name.clone(), outcome }
     });
     let parts = carry_out(frontend, parts.collect(), request.validate_only).await;
     let responses = parts.into_iter().map(|(kind, name, code, message)| {

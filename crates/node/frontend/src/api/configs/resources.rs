@@ -97,7 +97,7 @@ mod tests {
             let told: Vec<_> = response
                 .config_resources
                 .iter()
-                .map(|one| (one.resource_type, &*one.resource_name))
+                .map(|resource| (resource.resource_type, &*resource.resource_name))
                 .collect();
             assert_eq!((response.error_code, told.as_slice()), (code, expected), "{kinds:?}");
         }

@@ -140,7 +140,8 @@ fn topic_entries(
 ) -> Vec<ConfigView> {
     let Levels { set, node, built_in } = levels;
     let entries = ENTRIES.iter();
-    let entries = entries.filter(|one| !one.is_of_some_versions || set.contains_key(one.name));
+    let entries =
+        entries.filter(|entry| !entry.is_of_some_versions || set.contains_key(entry.name));
     let entries = entries.map(|entry| {
         let broker_name = entry.broker.unwrap_or(entry.name);
         let synonym = |name, value, source| Synonym { name, value: Some(value), source };
@@ -169,9 +170,9 @@ fn topic_entries(
 /// The dynamic configs that are set for all brokers.
 pub(super) fn of_all_nodes(cluster: &BTreeMap<String, String>) -> Vec<ConfigView> {
     let mut all = of_node(&Config::default(), &BTreeMap::new(), cluster);
-    all.retain(|one| one.source == Source::AllNodesWhileRunning);
-    for one in &mut all {
-        one.synonyms.truncate(1);
+    all.retain(|entry| entry.source == Source::AllNodesWhileRunning);
+    for entry in &mut all {
+        entry.synonyms.truncate(1);
     }
     all
 }
@@ -185,13 +186,13 @@ pub(super) fn of_node(
 ) -> Vec<ConfigView> {
     let mut shown: Vec<ConfigView> =
         config.kafka_entries().into_iter().map(|entry| of_process(entry, own, cluster)).collect();
-    for one in node_configs::all(&TopicConfig::defaults(config)) {
-        let mut synonyms = dynamic((one.name, one.name), own, cluster);
-        let value = one.default.clone();
+    for setting in node_configs::all(&TopicConfig::defaults(config)) {
+        let mut synonyms = dynamic((setting.name, setting.name), own, cluster);
+        let value = setting.default.clone();
         if value.is_some() || synonyms.is_empty() {
-            synonyms.push(Synonym { name: one.name, value, source: Source::Default });
+            synonyms.push(Synonym { name: setting.name, value, source: Source::Default });
         }
-        shown.push(node_entry(one, synonyms));
+        shown.push(node_entry(setting, synonyms));
     }
     let id = ("broker.id", KafkaKind::Int, config.node.id.0.to_string(), "The same as node.id");
     let fixed = FIXED.iter().map(|(name, kind, value, doc)| (*name, *kind, (*value).into(), *doc));
@@ -306,7 +307,7 @@ mod tests {
         let retention = |set: &[(&str, &str)], settings: &[&str]| {
             let entry = shown(set, settings).remove("retention.ms").unwrap();
             let synonyms: Vec<_> =
-                entry.synonyms.iter().map(|one| (one.name, one.source)).collect();
+                entry.synonyms.iter().map(|synonym| (synonym.name, synonym.source)).collect();
             assert_eq!(entry.source, synonyms[0].1);
             (entry.value.unwrap(), synonyms)
         };

@@ -530,8 +530,8 @@ impl PartitionRead {
     }
 }
 
-const fn listed(one: &walrus_replication::Aborted) -> Aborted {
-    Aborted { producer_id: one.producer.0, first_offset: one.first.0 }
+const fn listed(aborted: &walrus_replication::Aborted) -> Aborted {
+    Aborted { producer_id: aborted.producer.0, first_offset: aborted.first.0 }
 }
 
 /// Without a transactional batch no consumer needs the aborted transactions.

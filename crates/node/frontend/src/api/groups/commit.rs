@@ -152,7 +152,7 @@ pub(super) fn known(
 pub(super) async fn answer(asked: PendingAnswer, not_found: GroupError) -> CommitResults {
     match asked.answer().await {
         Ok(Answer::Commit(Ok(each))) => {
-            Ok(each.into_iter().map(|one| one.map_err(|why| Refusal::from(&why))).collect())
+            Ok(each.into_iter().map(|outcome| outcome.map_err(|why| Refusal::from(&why))).collect())
         }
         Ok(Answer::Commit(Err(GroupError::NotFound))) => Err(Refusal::from(&not_found)),
         Ok(Answer::Commit(Err(why))) => Err(Refusal::from(&why)),

@@ -71,8 +71,10 @@ async fn find(
     let DescribedConsumers { state, epoch, target_epoch, assignor, members } =
         found.map_err(|why| Refusal::from(&why))?.ok_or_else(unknown)?;
     let metadata = frontend.broker.metadata();
-    let members: Vec<Member> = members.into_iter().map(|one| member(&metadata, one)).collect();
-    let assignments = members.iter().flat_map(|one| [&one.assignment, &one.target_assignment]);
+    let members: Vec<Member> =
+        members.into_iter().map(|consumer| member(&metadata, consumer)).collect();
+    let assignments =
+        members.iter().flat_map(|member| [&member.assignment, &member.target_assignment]);
     let topics = assignments.flat_map(|assignment| &assignment.topic_partitions);
     check_sees(head, topics.map(|topic| topic.topic_name.as_str()))?;
     Ok(DescribedGroup::default()

@@ -175,8 +175,9 @@ async fn find(
         };
         let topic = |(topic, partitions): &(TopicName, Vec<i32>)| {
             let may = access.topic(topic).is_ok();
-            let one = |index: &i32| if may { of(topic, *index) } else { (*index, Found::Nothing) };
-            (topic.clone(), partitions.iter().map(one).collect())
+            let look_up =
+                |index: &i32| if may { of(topic, *index) } else { (*index, Found::Nothing) };
+            (topic.clone(), partitions.iter().map(look_up).collect())
         };
         wanted.iter().map(topic).collect()
     });
@@ -305,7 +306,13 @@ mod tests {
             let told: Vec<_> = answer.topics[0]
                 .partitions
                 .iter()
-                .map(|one| (one.committed_offset, one.error_code, one.metadata.as_deref()))
+                .map(|partition| {
+                    (
+                        partition.committed_offset,
+                        partition.error_code,
+                        partition.metadata.as_deref(),
+                    )
+                })
                 .collect();
             assert_eq!(told, [(5, 0, Some("words")), (-1, 0, Some(""))], "version {version}");
         }
@@ -332,7 +339,7 @@ mod tests {
                 (answer.error_code, Some(answer.topics[0].partitions[0].error_code))
             } else {
                 let group = one_of_many(&head, library, wanted, refused);
-                (group.error_code, group.topics.first().map(|one| one.partitions[0].error_code))
+                (group.error_code, group.topics.first().map(|topic| topic.partitions[0].error_code))
             };
             assert_eq!(codes, expected, "version {version}, {library:?}, {error:?}");
         }

@@ -39,7 +39,7 @@ pub async fn leave(frontend: &Arc<Frontend>, head: Head, request: LeaveGroupRequ
         Err(why) => Err(Refusal::from(&why)),
     };
     let mut each = match left {
-        Ok(each) => each.into_iter().map(|one| one.map_err(|why| Refusal::from(&why))),
+        Ok(each) => each.into_iter().map(|outcome| outcome.map_err(|why| Refusal::from(&why))),
         Err(why) => {
             return head.ready(&LeaveGroupResponse::default().with_error_code(why.code.code()));
         }

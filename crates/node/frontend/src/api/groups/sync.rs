@@ -23,10 +23,9 @@ pub async fn sync(frontend: &Arc<Frontend>, head: Head, request: SyncGroupReques
     if head.version >= PROTOCOL_SINCE && !says {
         return head.ready(&respond(Err(Refusal::from(&GroupError::InconsistentProtocol))));
     }
-    let assignments = request
-        .assignments
-        .iter()
-        .map(|one| (kept(&one.member_id), Bytes::copy_from_slice(&one.assignment)));
+    let assignments = request.assignments.iter().map(|assignment| {
+        (kept(&assignment.member_id), Bytes::copy_from_slice(&assignment.assignment))
+    });
     let sync = Sync {
         group: kept(&request.group_id),
         member: kept(&request.member_id),

@@ -170,7 +170,7 @@ fn is_led_by_lost(seen: &ClusterView, wanted: Option<&[RequestedTopic]>) -> bool
     let Some(wanted) = wanted else {
         return metadata.topics().any(|topic| seen.is_led_by_lost(topic));
     };
-    let mut topics = wanted.iter().filter_map(|one| match one {
+    let mut topics = wanted.iter().filter_map(|requested| match requested {
         RequestedTopic::Name(name) => metadata.topic_named(name),
         RequestedTopic::Id(id) => metadata.topic(TopicId(*id)),
         RequestedTopic::Unsupported(_) => None,
@@ -187,7 +187,7 @@ fn wanted(request: &MetadataRequest, version: i16) -> Option<Vec<RequestedTopic>
     }
     let mut seen = BTreeSet::new();
     let wanted = topics.iter().map(|topic| one(topic, version));
-    Some(wanted.filter(|one| seen.insert(one.clone())).collect())
+    Some(wanted.filter(|requested| seen.insert(requested.clone())).collect())
 }
 
 fn one(topic: &MetadataRequestTopic, version: i16) -> RequestedTopic {
@@ -233,7 +233,7 @@ async fn create_missing(
 /// Topics that do not exist. Internal topics are left out: brokers create them, with the right
 /// number of partitions.
 fn missing(metadata: &Metadata, wanted: &[RequestedTopic]) -> Vec<TopicName> {
-    let missing = wanted.iter().filter_map(|one| match one {
+    let missing = wanted.iter().filter_map(|requested| match requested {
         RequestedTopic::Name(name) if topics::is_internal(name) => None,
         RequestedTopic::Name(name) if metadata.topic_named(name).is_none() => Some(name.clone()),
         RequestedTopic::Name(_) | RequestedTopic::Id(_) | RequestedTopic::Unsupported(_) => None,
@@ -248,7 +248,7 @@ fn answer(
     not_created: &BTreeMap<TopicName, Refusal>,
 ) -> Vec<MetadataResponseTopic> {
     let metadata = &seen.metadata;
-    let answers = wanted.into_iter().map(|one| match one {
+    let answers = wanted.into_iter().map(|requested| match requested {
         RequestedTopic::Name(name) => match (access.topic(&name), metadata.topic_named(&name)) {
             (Err(refusal), _) => refused(Some(name), Uuid::nil(), &refusal),
             (Ok(()), Some(topic)) => show(seen, topic),

@@ -68,12 +68,12 @@ pub(crate) fn describe(
     let mut found: BTreeMap<_, Vec<AclDescription>> = BTreeMap::new();
     let metadata = frontend.broker.metadata();
     for rule in metadata.security().rules().iter().filter(|rule| filter.selects(rule)) {
-        let one = AclDescription::default()
+        let description = AclDescription::default()
             .with_principal(text(&rule.principal))
             .with_host(text(&rule.host))
             .with_operation(rule.operation.code())
             .with_permission_type(rule.permission.code());
-        found.entry((rule.resource, &rule.name, rule.pattern)).or_default().push(one);
+        found.entry((rule.resource, &rule.name, rule.pattern)).or_default().push(description);
     }
     let resources = found.into_iter().map(|((resource, name, pattern), acls)| {
         DescribeAclsResource::default()
@@ -94,7 +94,7 @@ pub(crate) async fn create(
     let mut outcomes: Vec<Result<Change, Refusal>> = request
         .creations
         .iter()
-        .map(|one| check_on(frontend).and_then(|()| rule(one)).map(Change::AddRule))
+        .map(|creation| check_on(frontend).and_then(|()| rule(creation)).map(Change::AddRule))
         .collect();
     frontend.change_security(&mut outcomes).await;
     let results = outcomes.into_iter().map(|outcome| match outcome {
@@ -113,16 +113,16 @@ pub(crate) async fn delete(
     request: &DeleteAclsRequest,
 ) -> Reply {
     let mut results = Vec::with_capacity(request.filters.len());
-    for one in &request.filters {
+    for asked in &request.filters {
         let filter = check_on(frontend).and_then(|()| {
             filter(
-                one.resource_type_filter,
-                one.pattern_type_filter,
-                &one.resource_name_filter,
-                &one.principal_filter,
-                &one.host_filter,
-                one.operation,
-                one.permission_type,
+                asked.resource_type_filter,
+                asked.pattern_type_filter,
+                &asked.resource_name_filter,
+                &asked.principal_filter,
+                &asked.host_filter,
+                asked.operation,
+                asked.permission_type,
             )
         });
         results.push(match filter {
@@ -162,22 +162,23 @@ async fn deleted(frontend: &Arc<Frontend>, filter: &Filter) -> DeleteAclsFilterR
 }
 
 /// The rule that a request wants to add.
-fn rule(one: &AclCreation) -> Result<Rule, Refusal> {
+fn rule(creation: &AclCreation) -> Result<Rule, Refusal> {
     let unknown = |what: &str, code: i8| {
         Refusal::invalid(format!("{what} {code} is not valid in a rule, only in a filter"))
     };
-    let resource = ResourceType::from_code(one.resource_type);
-    let pattern = PatternType::from_code(one.resource_pattern_type);
-    let operation = Operation::from_code(one.operation);
-    let permission = Permission::from_code(one.permission_type);
+    let resource = ResourceType::from_code(creation.resource_type);
+    let pattern = PatternType::from_code(creation.resource_pattern_type);
+    let operation = Operation::from_code(creation.operation);
+    let permission = Permission::from_code(creation.permission_type);
     Ok(Rule {
-        resource: resource.ok_or_else(|| unknown("resource type", one.resource_type))?,
-        name: one.resource_name.to_string(),
-        pattern: pattern.ok_or_else(|| unknown("pattern type", one.resource_pattern_type))?,
-        principal: one.principal.to_string(),
-        host: one.host.to_string(),
-        operation: operation.ok_or_else(|| unknown("operation", one.operation))?,
-        permission: permission.ok_or_else(|| unknown("permission type", one.permission_type))?,
+        resource: resource.ok_or_else(|| unknown("resource type", creation.resource_type))?,
+        name: creation.resource_name.to_string(),
+        pattern: pattern.ok_or_else(|| unknown("pattern type", creation.resource_pattern_type))?,
+        principal: creation.principal.to_string(),
+        host: creation.host.to_string(),
+        operation: operation.ok_or_else(|| unknown("operation", creation.operation))?,
+        permission: permission
+            .ok_or_else(|| unknown("permission type", creation.permission_type))?,
     })
 }
 

@@ -46,13 +46,14 @@ pub(crate) fn may_ask(client: &Client, frame: &[u8]) -> bool {
 /// SaslHandshake: chooses a mechanism.
 pub(crate) fn handshake(client: &mut Client, head: &Head, request: &SaslHandshakeRequest) -> Reply {
     let known = client.session.offers();
-    let names = known.iter().map(|one| StrBytes::from_static_str(one.name())).collect();
+    let names = known.iter().map(|exchange| StrBytes::from_static_str(exchange.name())).collect();
     let response = SaslHandshakeResponse::default().with_mechanisms(names);
     let refused = |code: ResponseError| response.clone().with_error_code(code.code());
     if known.is_empty() || !client.session.may_begin() {
         return head.ready(&refused(ResponseError::IllegalSaslState));
     }
-    let Some(exchange) = known.into_iter().find(|one| one.name() == &*request.mechanism) else {
+    let Some(exchange) = known.into_iter().find(|exchange| exchange.name() == &*request.mechanism)
+    else {
         // A client of another mechanism will not succeed here.
         let refused = refused(ResponseError::UnsupportedSaslMechanism);
         return Reply::Last(head.frames(&refused));

@@ -53,7 +53,7 @@ fn described(
         }
         Some(users) => {
             let counted = times(users.iter().map(|user| &user.name)).into_iter();
-            let one = |(name, times): (&StrBytes, usize)| {
+            let describe_user = |(name, times): (&StrBytes, usize)| {
                 let known = security.users().get(&**name).filter(|user| has_password(user));
                 let refusal = match known {
                     _ if times > 1 => Refusal::new(
@@ -76,7 +76,7 @@ fn described(
                     .with_error_code(refusal.code.code())
                     .with_error_message(refusal.words())
             };
-            counted.map(one).collect()
+            counted.map(describe_user).collect()
         }
     };
     DescribeUserScramCredentialsResponse::default().with_error_message(None).with_results(results)
@@ -135,8 +135,12 @@ fn changes(
     security: &Security,
     request: &AlterUserScramCredentialsRequest,
 ) -> (Vec<StrBytes>, Vec<Result<Change, Refusal>>) {
-    let deleted = request.deletions.iter().map(|one| (&one.name, one.mechanism, None));
-    let set = request.upsertions.iter().map(|one| (&one.name, one.mechanism, Some(one)));
+    let deleted =
+        request.deletions.iter().map(|deletion| (&deletion.name, deletion.mechanism, None));
+    let set = request
+        .upsertions
+        .iter()
+        .map(|upsertion| (&upsertion.name, upsertion.mechanism, Some(upsertion)));
     let asked: Vec<_> = deleted.chain(set).collect();
     let times = times(asked.iter().map(|(user, _, _)| *user));
     let mut each = BTreeMap::new();
@@ -175,7 +179,8 @@ fn change(
             }
         };
     };
-    let iterations = u32::try_from(given.iterations).ok().filter(|one| ITERATIONS.contains(one));
+    let iterations =
+        u32::try_from(given.iterations).ok().filter(|count| ITERATIONS.contains(count));
     let Some(iterations) = iterations else {
         let min = ITERATIONS.start();
         let max = ITERATIONS.end();
@@ -241,7 +246,7 @@ mod tests {
             let response = described(&security(), &request);
             response::encode(1, 0, &response).unwrap();
             let told: Vec<_> =
-                response.results.iter().map(|one| (&*one.user, one.error_code)).collect();
+                response.results.iter().map(|result| (&*result.user, result.error_code)).collect();
             assert_eq!(told, expected);
         }
     }
@@ -277,7 +282,9 @@ mod tests {
             let told: Vec<_> = names
                 .iter()
                 .zip(&outcomes)
-                .map(|(name, outcome)| (&**name, outcome.as_ref().err().map(|one| one.code)))
+                .map(|(name, outcome)| {
+                    (&**name, outcome.as_ref().err().map(|refusal| refusal.code))
+                })
                 .collect();
             assert_eq!(told, expected.to_vec());
         }

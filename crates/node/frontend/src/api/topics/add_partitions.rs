@@ -198,8 +198,8 @@ mod tests {
             (5, Some(&[]), Err(InvalidReplicaAssignment)),
         ] {
             let assignments = brokers.map(|brokers| {
-                let one = |id: &i32| vec![BrokerId(*id)];
-                let list = brokers.iter().map(one);
+                let single_replica = |id: &i32| vec![BrokerId(*id)];
+                let list = brokers.iter().map(single_replica);
                 list.map(|ids| CreatePartitionsAssignment::default().with_broker_ids(ids)).collect()
             });
             let asked = CreatePartitionsTopic::default();

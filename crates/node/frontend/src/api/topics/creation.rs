@@ -230,7 +230,7 @@ fn commands(placed: Vec<Placed>) -> Vec<Vec<Placed>> {
     let mut commands: Vec<Vec<Placed>> = Vec::new();
     let mut members = 0;
     for topic in placed {
-        let more: usize = topic.partitions.iter().map(|one| one.replicas.len()).sum();
+        let more: usize = topic.partitions.iter().map(|placement| placement.replicas.len()).sum();
         members += more;
         match commands.last_mut() {
             Some(last)
@@ -309,8 +309,11 @@ mod tests {
         creation.place_again(&nodes_of(&world), overtaken);
         assert!(propose(&mut creation, &mut world).is_empty());
 
-        let codes: Vec<_> =
-            creation.outcomes.iter().map(|one| one.as_ref().map_err(|why| why.code)).collect();
+        let codes: Vec<_> = creation
+            .outcomes
+            .iter()
+            .map(|outcome| outcome.as_ref().map_err(|why| why.code))
+            .collect();
         assert_eq!(codes[0], Err(ResponseError::TopicAlreadyExists));
         for (at, name) in [(1, "new"), (2, "other")] {
             let made = codes[at].unwrap();
@@ -346,9 +349,10 @@ mod tests {
     #[test]
     fn topics_share_a_command_up_to_its_size_limit() {
         let topic = |at: usize, partitions: usize, members: usize| {
-            let one = walrus_testing::cluster::placement();
-            let one = Placement { replicas: vec![one.replicas[0]; members], ..one };
-            Placed { at, id: TopicId(Uuid::nil()), partitions: vec![one; partitions] }
+            let placement = walrus_testing::cluster::placement();
+            let placement =
+                Placement { replicas: vec![placement.replicas[0]; members], ..placement };
+            Placed { at, id: TopicId(Uuid::nil()), partitions: vec![placement; partitions] }
         };
         let sizes = |topics: Vec<Placed>| -> Vec<usize> {
             let commands = commands(topics);

@@ -169,8 +169,10 @@ mod tests {
         let (access, throttle) = Default::default();
         let head = Head { api: Api::DeleteTopics, version, correlation_id: 1, access, throttle };
         let targets = targets(request, &head, &metadata);
-        let codes: Vec<_> =
-            targets.iter().map(|one| one.outcome.as_ref().err().map(|why| why.code)).collect();
+        let codes: Vec<_> = targets
+            .iter()
+            .map(|target| target.outcome.as_ref().err().map(|why| why.code))
+            .collect();
         let results = targets.into_iter().map(|target| result(target, version)).collect();
         let response = DeleteTopicsResponse::default().with_responses(results);
         response::encode(1, version, &response).unwrap();

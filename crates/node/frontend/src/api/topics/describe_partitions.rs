@@ -220,7 +220,7 @@ mod tests {
         let without_listener = Vec::new();
         let seen = ClusterView { metadata: Arc::new(metadata), lost, lag, without_listener };
         let name = |name: &str| TopicName(StrBytes::from_string(name.to_owned()));
-        let topics = names.iter().map(|one| TopicRequest::default().with_name(name(one)));
+        let topics = names.iter().map(|topic| TopicRequest::default().with_name(name(topic)));
         let cursor = from.map(|(topic, partition)| {
             AskedCursor::default().with_topic_name(name(topic)).with_partition_index(partition)
         });
@@ -232,8 +232,11 @@ mod tests {
         response::encode(1, 0, &response).unwrap();
         let shown = response.topics.iter().map(|topic| {
             let name = topic.name.as_ref().map_or("", |name| name.as_str());
-            let partitions: Vec<String> =
-                topic.partitions.iter().map(|one| one.partition_index.to_string()).collect();
+            let partitions: Vec<String> = topic
+                .partitions
+                .iter()
+                .map(|partition| partition.partition_index.to_string())
+                .collect();
             match topic.error_code {
                 0 => format!("{name}:{}", partitions.join(",")),
                 code => format!("{name}!{code}"),

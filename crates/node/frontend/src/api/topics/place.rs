@@ -113,10 +113,14 @@ mod tests {
             let placed = place(&nodes(count, &[]), wanted(30, target, &[])).unwrap();
             assert_eq!(placed.len(), 30);
             let mut led: BTreeMap<NodeId, usize> = BTreeMap::new();
-            for one in &placed {
-                assert_eq!((one.replicas.len(), one.write_quorum), (members, w), "{count} nodes");
-                assert!(ids(one).contains(&one.leader.node.0));
-                *led.entry(one.leader.node).or_default() += 1;
+            for placement in &placed {
+                assert_eq!(
+                    (placement.replicas.len(), placement.write_quorum),
+                    (members, w),
+                    "{count} nodes"
+                );
+                assert!(ids(placement).contains(&placement.leader.node.0));
+                *led.entry(placement.leader.node).or_default() += 1;
             }
             let each = 30 / usize::try_from(count).unwrap();
             assert!(led.values().all(|led| *led == each), "{count} nodes: {led:?}");
@@ -127,8 +131,10 @@ mod tests {
     fn assignments_of_the_client_are_kept_and_the_first_live_broker_leads() {
         let chosen = [vec![NodeId(3), NodeId(1)], vec![NodeId(1), NodeId(2)]];
         let placed = place(&nodes(3, &[1]), wanted(2, 2, &chosen)).unwrap();
-        let seen: Vec<_> =
-            placed.iter().map(|one| (ids(one), one.leader.node.0, one.write_quorum)).collect();
+        let seen: Vec<_> = placed
+            .iter()
+            .map(|placement| (ids(placement), placement.leader.node.0, placement.write_quorum))
+            .collect();
         assert_eq!(seen, [(vec![3, 1], 3, 2), (vec![1, 2], 2, 2)]);
         assert_eq!(placed[0].leader.broker_epoch, BrokerEpoch(7));
         let gone = place(&nodes(1, &[]), wanted(1, 1, &[vec![NodeId(2)]])).unwrap_err();

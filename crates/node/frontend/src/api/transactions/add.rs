@@ -53,7 +53,9 @@ pub async fn add_partitions(
     let may = head.access.transactional_id(sender.transactional_id);
     let refused: Vec<Option<ResponseError>> = partitions
         .iter()
-        .map(|one| may.clone().and_then(|()| check(frontend, &head, one)).err().map(|why| why.code))
+        .map(|partition| {
+            may.clone().and_then(|()| check(frontend, &head, partition)).err().map(|why| why.code)
+        })
         .collect();
     let for_others = if may.is_err() || refused.iter().any(Option::is_some) {
         ResponseError::OperationNotAttempted.code()

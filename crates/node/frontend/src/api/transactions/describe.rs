@@ -47,12 +47,13 @@ async fn listed(
         frontend.transactions.all(&frontend.broker).await.map_err(|why| Refusal::from(&why))?
     {
         let found = shard.look(|coordinator| {
-            let passing = coordinator.list().filter(|(_, one)| passes(request, one, now));
-            listed.extend(passing.map(|(id, one)| {
+            let passing =
+                coordinator.list().filter(|(_, transaction)| passes(request, transaction, now));
+            listed.extend(passing.map(|(id, transaction)| {
                 Listed::default()
                     .with_transactional_id(TransactionalId(StrBytes::from_string(id.to_owned())))
-                    .with_producer_id(ProducerId(one.producer.id.0))
-                    .with_transaction_state(StrBytes::from_static_str(one.state.name()))
+                    .with_producer_id(ProducerId(transaction.producer.id.0))
+                    .with_transaction_state(StrBytes::from_static_str(transaction.state.name()))
             }));
         });
         found.map_err(|why| Refusal::from(&why))?;
@@ -64,20 +65,21 @@ async fn listed(
     Ok(listed)
 }
 
-fn passes(request: &ListTransactionsRequest, one: &Transaction, now: TimestampMs) -> bool {
+fn passes(request: &ListTransactionsRequest, transaction: &Transaction, now: TimestampMs) -> bool {
     let ListTransactionsRequest {
         state_filters: states,
         producer_id_filters: ids,
         duration_filter,
         ..
     } = request;
-    (states.is_empty() || states.iter().any(|state| state.as_str() == one.state.name()))
-        && (ids.is_empty() || ids.contains(&ProducerId(one.producer.id.0)))
-        && (*duration_filter < 0 || now.0.saturating_sub(started_at(one)) > *duration_filter)
+    (states.is_empty() || states.iter().any(|state| state.as_str() == transaction.state.name()))
+        && (ids.is_empty() || ids.contains(&ProducerId(transaction.producer.id.0)))
+        && (*duration_filter < 0
+            || now.0.saturating_sub(started_at(transaction)) > *duration_filter)
 }
 
-const fn started_at(one: &Transaction) -> i64 {
-    if matches!(one.state, State::Empty) { -1 } else { one.started_at.0 }
+const fn started_at(transaction: &Transaction) -> i64 {
+    if matches!(transaction.state, State::Empty) { -1 } else { transaction.started_at.0 }
 }
 
 /// Returns the state of each transactional id.
@@ -110,19 +112,19 @@ async fn find(frontend: &Arc<Frontend>, head: &Head, id: &str) -> Result<Transac
     found.map_err(|why| Refusal::from(&why))?.ok_or_else(unknown)
 }
 
-fn described(head: &Head, one: &Transaction) -> TransactionState {
+fn described(head: &Head, transaction: &Transaction) -> TransactionState {
     let seen: Vec<_> =
-        one.partitions.iter().filter(|(topic, _)| head.access.sees_topic(topic)).collect();
+        transaction.partitions.iter().filter(|(topic, _)| head.access.sees_topic(topic)).collect();
     let topics = seen.chunk_by(|a, b| a.0 == b.0).map(|some| {
         TopicData::default()
             .with_topic(TopicName(StrBytes::from_string(some[0].0.clone())))
             .with_partitions(some.iter().map(|(_, index)| *index).collect())
     });
     TransactionState::default()
-        .with_transaction_state(StrBytes::from_static_str(one.state.name()))
-        .with_transaction_timeout_ms(i32::try_from(one.timeout_ms).unwrap_or(i32::MAX))
-        .with_transaction_start_time_ms(started_at(one))
-        .with_producer_id(ProducerId(one.producer.id.0))
-        .with_producer_epoch(one.producer.epoch.0)
+        .with_transaction_state(StrBytes::from_static_str(transaction.state.name()))
+        .with_transaction_timeout_ms(i32::try_from(transaction.timeout_ms).unwrap_or(i32::MAX))
+        .with_transaction_start_time_ms(started_at(transaction))
+        .with_producer_id(ProducerId(transaction.producer.id.0))
+        .with_producer_epoch(transaction.producer.epoch.0)
         .with_topics(topics.collect())
 }

@@ -36,8 +36,8 @@ pub(super) fn plan(
 ) -> Vec<PlannedAssignment> {
     let mut times: BTreeMap<(&TopicName, i32), usize> = BTreeMap::new();
     for topic in &request.topics {
-        for one in &topic.partitions {
-            *times.entry((&topic.name, one.partition_index)).or_default() += 1;
+        for partition in &topic.partitions {
+            *times.entry((&topic.name, partition.partition_index)).or_default() += 1;
         }
     }
     let is_twice = |topic, index| times.get(&(topic, index)).is_some_and(|times| *times > 1);
@@ -45,12 +45,12 @@ pub(super) fn plan(
     for topic in &request.topics {
         let before = planned.len();
         let known = metadata.topic_named(&topic.name);
-        for one in &topic.partitions {
-            let index = one.partition_index;
+        for partition in &topic.partitions {
+            let index = partition.partition_index;
             let outcome = if is_twice(&topic.name, index) {
                 Err(Refusal::invalid("the request assigns this partition twice"))
             } else {
-                judge(metadata, known.map(|known| &**known), index, one.replicas.as_deref())
+                judge(metadata, known.map(|known| &**known), index, partition.replicas.as_deref())
             };
             planned.push(PlannedAssignment { topic: topic.name.clone(), index, outcome });
         }
@@ -153,7 +153,7 @@ fn check_factor(
     may_change: bool,
 ) {
     let target = usize::from(topic.replicas_target);
-    let size = |one: &PlannedAssignment| match &one.outcome {
+    let size = |change: &PlannedAssignment| match &change.outcome {
         Ok(Some(Assign { assignment: Some(assignment), .. })) => Some(assignment.to.len()),
         Ok(_) | Err(_) => None,
     };
@@ -163,8 +163,8 @@ fn check_factor(
     if may_change && is_whole {
         return;
     }
-    for one in planned {
-        let Some(given) = size(one).filter(|given| *given != target) else { continue };
+    for change in planned {
+        let Some(given) = size(change).filter(|given| *given != target) else { continue };
         let why = if may_change {
             format!(
                 "the partition would have {given} replicas, but the topic {} has the replication \
@@ -178,6 +178,6 @@ fn check_factor(
                  does not allow."
             )
         };
-        one.outcome = Err(Refusal::new(ResponseError::InvalidReplicationFactor, why));
+        change.outcome = Err(Refusal::new(ResponseError::InvalidReplicationFactor, why));
     }
 }

@@ -37,8 +37,8 @@ fn request(partitions: &[Wish<'_>]) -> AlterPartitionReassignmentsRequest {
 /// Applies a request and returns an error code per partition.
 fn assign(metadata: &mut Metadata, partitions: &[Wish<'_>], may_change: bool) -> Vec<i16> {
     let mut planned = plan(metadata, &request(partitions), may_change);
-    for one in &mut planned {
-        let Ok(Some(change)) = &one.outcome else { continue };
+    for assignment in &mut planned {
+        let Ok(Some(change)) = &assignment.outcome else { continue };
         match fake::apply(metadata, &Command::Assign(vec![change.clone()])) {
             Reply::Assigned(each) => assert_eq!(each, [Ok(())]),
             other => panic!("{other:?}"),
@@ -49,7 +49,7 @@ fn assign(metadata: &mut Metadata, partitions: &[Wish<'_>], may_change: bool) ->
         response::encode(1, version, &response).unwrap();
     }
     let topics = response.responses.iter();
-    topics.flat_map(|topic| &topic.partitions).map(|one| one.error_code).collect()
+    topics.flat_map(|topic| &topic.partitions).map(|partition| partition.error_code).collect()
 }
 
 /// Running reassignments as `index: replicas +adding -removing`.
@@ -67,10 +67,14 @@ fn under_way(metadata: &Metadata, asked: Option<&[i32]>) -> Vec<String> {
     };
     let topics = response.topics.iter().flat_map(|topic| &topic.partitions);
     topics
-        .map(|one| {
-            let adding = ids(&one.adding_replicas);
-            let removing = ids(&one.removing_replicas);
-            format!("{}: {} +{adding} -{removing}", one.partition_index, ids(&one.replicas))
+        .map(|partition| {
+            let adding = ids(&partition.adding_replicas);
+            let removing = ids(&partition.removing_replicas);
+            format!(
+                "{}: {} +{adding} -{removing}",
+                partition.partition_index,
+                ids(&partition.replicas)
+            )
         })
         .collect()
 }

@@ -81,7 +81,11 @@ fn an_invalid_batch_gets_kafka_s_error_code() {
         ("magic 1", old_magic(1), Some(InvalidRecord)),
         ("magic 3", old_magic(3), Some(CorruptMessage)),
         ("a codec", with(|header| header.attributes = 6), Some(UnsupportedCompressionType)),
-        ("a count that fits no offsets", with(|one| one.record_count = 3), Some(InvalidRecord)),
+        (
+            "a count that fits no offsets",
+            with(|header| header.record_count = 3),
+            Some(InvalidRecord),
+        ),
         (
             "more records than there are",
             with(|header| (header.record_count, header.last_offset_delta) = (3, 2)),
