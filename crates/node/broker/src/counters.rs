@@ -253,27 +253,27 @@ impl Metrics {
             cut,
             copied_bytes,
         } = &*self.0;
-        let one = |count: &AtomicU64| count.load(Relaxed);
+        let read = |count: &AtomicU64| count.load(Relaxed);
         Counts {
-            connections: one(connections),
-            connections_accepted: one(connections_accepted),
-            connections_refused: one(connections_refused),
-            requests: iter::zip(Api::ALL, requests.iter().map(one)).collect(),
+            connections: read(connections),
+            connections_accepted: read(connections_accepted),
+            connections_refused: read(connections_refused),
+            requests: iter::zip(Api::ALL, requests.iter().map(read)).collect(),
             took: iter::zip(Api::ALL, took.iter().map(Times::read)).collect(),
-            frames_refused: one(frames_refused),
-            handshakes_failed: one(handshakes_failed),
-            logins_failed: one(logins_failed),
-            closed_unanswered: one(closed_unanswered),
+            frames_refused: read(frames_refused),
+            handshakes_failed: read(handshakes_failed),
+            logins_failed: read(logins_failed),
+            closed_unanswered: read(closed_unanswered),
             produce_refused: errors(produce_refused),
             fetch_refused: errors(fetch_refused),
-            text_commands: iter::zip(TEXT_COMMANDS, text_commands.iter().map(one)).collect(),
-            produced_records: one(produced_records),
-            produced_bytes: one(produced_bytes),
-            fetched_bytes: one(fetched_bytes),
-            rolled: one(rolled),
+            text_commands: iter::zip(TEXT_COMMANDS, text_commands.iter().map(read)).collect(),
+            produced_records: read(produced_records),
+            produced_bytes: read(produced_bytes),
+            fetched_bytes: read(fetched_bytes),
+            rolled: read(rolled),
             roll_parked: roll_parked.read(),
-            cut: one(cut),
-            copied_bytes: one(copied_bytes),
+            cut: read(cut),
+            copied_bytes: read(copied_bytes),
         }
     }
 

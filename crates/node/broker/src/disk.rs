@@ -44,10 +44,10 @@ pub fn space(broker: &Broker) -> Option<Space> {
     }
     let of = |disk: &Member| Some((rustix::fs::stat(&disk.path).ok()?.st_dev, space_of(disk)?));
     let by_device: BTreeMap<_, _> = disks.iter().rev().filter_map(of).collect();
-    by_device.into_values().reduce(|sum, one| Space {
-        total_bytes: sum.total_bytes.saturating_add(one.total_bytes),
-        free_bytes: sum.free_bytes.saturating_add(one.free_bytes),
-        reserved_bytes: sum.reserved_bytes.saturating_add(one.reserved_bytes),
+    by_device.into_values().reduce(|sum, device| Space {
+        total_bytes: sum.total_bytes.saturating_add(device.total_bytes),
+        free_bytes: sum.free_bytes.saturating_add(device.free_bytes),
+        reserved_bytes: sum.reserved_bytes.saturating_add(device.reserved_bytes),
     })
 }
 

@@ -78,10 +78,10 @@ pub fn view(broker: &Broker, gone: &DeletionStats, metadata: &Metadata) -> GcVie
     let name = |topic| name_of(metadata, topic);
     let more = |all: usize, told: usize| u64::try_from(all.saturating_sub(told)).unwrap_or(0);
     let held = gone.held.iter().take(HELD_MAX).map(|segment| held(segment, &name));
-    let leftovers = gone.leftovers.iter().take(LEFTOVERS_MAX).map(|one| Leftover {
-        what: removal(one.what, &name),
-        since_ms: milliseconds(one.age),
-        why: one.why.clone(),
+    let leftovers = gone.leftovers.iter().take(LEFTOVERS_MAX).map(|leftover| Leftover {
+        what: removal(leftover.what, &name),
+        since_ms: milliseconds(leftover.age),
+        why: leftover.why.clone(),
     });
     let on_disk = gone.held.iter().filter(|segment| segment.on_disk);
     GcView {
@@ -100,31 +100,31 @@ pub fn view(broker: &Broker, gone: &DeletionStats, metadata: &Metadata) -> GcVie
     }
 }
 
-fn held(one: &PrunedHeld, name: &dyn Fn(TopicId) -> String) -> HeldSegment {
+fn held(pruned: &PrunedHeld, name: &dyn Fn(TopicId) -> String) -> HeldSegment {
     HeldSegment {
-        topic: name(one.id.partition.topic),
-        partition: one.id.partition.partition,
-        epoch: one.id.epoch,
-        base: one.id.base,
-        bytes: one.bytes,
-        since_ms: milliseconds(one.age),
-        on_disk: one.on_disk,
-        holders: one.holders.iter().map(holder).collect(),
-        unnamed: u64::try_from(one.unnamed).unwrap_or(u64::MAX),
+        topic: name(pruned.id.partition.topic),
+        partition: pruned.id.partition.partition,
+        epoch: pruned.id.epoch,
+        base: pruned.id.base,
+        bytes: pruned.bytes,
+        since_ms: milliseconds(pruned.age),
+        on_disk: pruned.on_disk,
+        holders: pruned.holders.iter().map(holder).collect(),
+        unnamed: u64::try_from(pruned.unnamed).unwrap_or(u64::MAX),
     }
 }
 
-fn holder(one: &segment::Holder) -> Holder {
+fn holder(holder: &segment::Holder) -> Holder {
     Holder {
-        purpose: match one.purpose {
+        purpose: match holder.purpose {
             segment::Purpose::Read => Purpose::Read,
             segment::Purpose::Lookup => Purpose::Lookup,
             segment::Purpose::Copy => Purpose::Copy,
             segment::Purpose::Repair => Purpose::Repair,
             segment::Purpose::Write => Purpose::Write,
         },
-        whose: one.whose.as_ref().map(ToString::to_string),
-        for_ms: one
+        whose: holder.whose.as_ref().map(ToString::to_string),
+        for_ms: holder
             .since
             .map(|since| milliseconds(Instant::now().saturating_duration_since(since))),
     }

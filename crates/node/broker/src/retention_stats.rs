@@ -97,9 +97,9 @@ impl RetentionPass {
 
     fn keep_soonest(&mut self) {
         let last = |lacking: Option<u64>| lacking.unwrap_or(u64::MAX);
-        self.0.next.sort_by_key(|one| {
-            let at = one.at_ms.map_or(i64::MAX, |at| at.0);
-            (at, last(one.lacking_bytes), last(one.lacking_segments))
+        self.0.next.sort_by_key(|segment| {
+            let at = segment.at_ms.map_or(i64::MAX, |at| at.0);
+            (at, last(segment.lacking_bytes), last(segment.lacking_segments))
         });
         self.0.next.truncate(NEXT_MAX);
     }

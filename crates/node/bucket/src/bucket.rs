@@ -234,8 +234,8 @@ impl Bucket {
         let store = Arc::clone(&self.store);
         self.begin(Box::pin(async move {
             let mut deleted = store.get().await?.delete_stream(paths);
-            while let Some(one) = deleted.next().await {
-                match one {
+            while let Some(outcome) = deleted.next().await {
+                match outcome {
                     Ok(_) | Err(Error::NotFound { .. }) => {}
                     Err(other) => return Err(other),
                 }

@@ -105,7 +105,7 @@ impl Section for ListenersConfig {
 
     fn conflicts(&self) -> Vec<Conflict> {
         let refuse = |why| Conflict { key: LISTENERS, why };
-        let names = self.further.iter().map(|one| one.name.as_str());
+        let names = self.further.iter().map(|listener| listener.name.as_str());
         let twice = names.enumerate().find(|(at, name)| {
             self.further[..*at].iter().any(|earlier| earlier.name.eq_ignore_ascii_case(name))
         });
@@ -114,12 +114,12 @@ impl Section for ListenersConfig {
         let many = (self.further.len() > LISTENERS_MAX).then(|| {
             format!("has {} entries, and {LISTENERS_MAX} is the maximum", self.further.len())
         });
-        let nowhere = self.further.iter().filter_map(|one| {
-            let at = one.advertise.as_ref().filter(|at| at.host.is_wildcard())?;
+        let nowhere = self.further.iter().filter_map(|listener| {
+            let at = listener.advertise.as_ref().filter(|at| at.host.is_wildcard())?;
             Some(format!(
                 "must advertise an address that clients of {} can connect to, and {} is a \
                  wildcard: use a host name or an IP address",
-                one.name, at.host
+                listener.name, at.host
             ))
         });
         twice.into_iter().chain(many).chain(nowhere).map(refuse).collect()
@@ -185,7 +185,7 @@ fn set<T>(at: &mut Option<T>, value: T) -> Result<(), NotAnAddress> {
 }
 
 fn checked(name: &str) -> Result<&str, NotAnAddress> {
-    let letter = |one: u8| one.is_ascii_alphanumeric() || matches!(one, b'-' | b'_');
+    let letter = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
     let reserved = [CLIENT, ADVERTISE].iter().any(|word| word.eq_ignore_ascii_case(name));
     let fits = (1..=NAME_BYTES_MAX).contains(&name.len()) && name.bytes().all(letter) && !reserved;
     if fits { Ok(name) } else { Err(NotAnAddress) }
@@ -250,7 +250,7 @@ pub(super) fn of_file(
         };
         let text = format!("{name}={bind}{further}");
         match read(&text) {
-            Ok(one) if one.len() == 1 => texts.push(text),
+            Ok(parsed) if parsed.len() == 1 => texts.push(text),
             Ok(_) | Err(NotAnAddress) => {
                 problems.push(problem(line, &key, format!("is {text} and must be {ALLOWED}")));
             }

@@ -145,17 +145,20 @@ impl Config {
         ];
         ports.extend(self.registry_listen().map(|at| ("registry.port", None, at)));
         let further = self.listeners.further.iter();
-        ports.extend(further.map(|one| ("listeners", Some(&*one.name), one.bind.clone())));
+        ports.extend(
+            further.map(|listener| ("listeners", Some(&*listener.name), listener.bind.clone())),
+        );
         let mut found = Vec::new();
-        for (at, (key, name, one)) in ports.iter().enumerate() {
+        for (at, (key, name, address)) in ports.iter().enumerate() {
             for (other_key, other_name, other) in &ports[..at] {
-                let meet =
-                    one.host == other.host || one.host.is_wildcard() || other.host.is_wildcard();
-                if one.port != 0 && one.port == other.port && meet {
+                let meet = address.host == other.host
+                    || address.host.is_wildcard()
+                    || other.host.is_wildcard();
+                if address.port != 0 && address.port == other.port && meet {
                     let other = other_name.unwrap_or(other_key);
                     let is = match name {
-                        Some(name) => format!("uses port {} for {name}", one.port),
-                        None => format!("is {}", one.port),
+                        Some(name) => format!("uses port {} for {name}", address.port),
+                        None => format!("is {}", address.port),
                     };
                     let why = format!("{is}, and {other} uses the same port: change one of them");
                     found.push(Conflict { key, why });

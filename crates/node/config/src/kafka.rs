@@ -61,10 +61,11 @@ impl Config {
             CLIENT => format!("PLAINTEXT://{at}"),
             name => format!("{name}://{at}"),
         };
-        let listen = listeners.iter().map(|one| named(&one.name, one.bind.clone()));
+        let listen = listeners.iter().map(|listener| named(&listener.name, listener.bind.clone()));
         let listen = Some(listen.collect::<Vec<_>>().join(","));
-        let advertised =
-            listeners.iter().filter_map(|one| Some(named(&one.name, one.advertised()?)));
+        let advertised = listeners
+            .iter()
+            .filter_map(|listener| Some(named(&listener.name, listener.advertised()?)));
         let advertised =
             Some(advertised.collect::<Vec<_>>().join(",")).filter(|all| !all.is_empty());
         entries.push(entry(

@@ -184,7 +184,7 @@ impl Config {
         let mut config = self.clone();
         for (key, value, source) in values {
             if let Some(Err(Problem { why, .. })) =
-                config.put(|one| one.key == *key, source.clone(), value)
+                config.put(|setting| setting.key == *key, source.clone(), value)
             {
                 tracing::warn!(key, value, why, "a stored setting is invalid and does not apply");
             }
@@ -194,8 +194,12 @@ impl Config {
 
     /// The value of a setting; empty if it has none.
     pub fn text_of(&self, key: &str) -> String {
-        let value =
-            self.clone().settings().iter().find(|one| one.key == key).map(|one| one.slot.show());
+        let value = self
+            .clone()
+            .settings()
+            .iter()
+            .find(|setting| setting.key == key)
+            .map(|setting| setting.slot.show());
         value.as_ref().and_then(text).unwrap_or_default()
     }
 
@@ -405,20 +409,24 @@ impl Config {
     /// The error for an unknown key, with a suggestion.
     pub(super) fn unknown(&mut self, source: Source, key: &str) -> Problem {
         let settings = self.settings();
-        let as_kafka = settings.iter().find(|one| one.kafka.is_some_and(|(name, _)| name == key));
-        let nearest = settings.iter().min_by_key(|one| strsim::levenshtein(one.key, key));
-        let nearest = nearest.filter(|one| strsim::levenshtein(one.key, key) <= 1 + key.len() / 4);
+        let as_kafka =
+            settings.iter().find(|setting| setting.kafka.is_some_and(|(name, _)| name == key));
+        let nearest = settings.iter().min_by_key(|setting| strsim::levenshtein(setting.key, key));
+        let nearest =
+            nearest.filter(|setting| strsim::levenshtein(setting.key, key) <= 1 + key.len() / 4);
         let section = key.split('.').next().unwrap_or(key);
-        let mut siblings =
-            settings.iter().filter(|one| one.key.split('.').next() == Some(section)).peekable();
-        let why = if let Some(one) = as_kafka.or(nearest) {
-            format!("is not a setting; did you mean {}?", one.key)
+        let mut siblings = settings
+            .iter()
+            .filter(|setting| setting.key.split('.').next() == Some(section))
+            .peekable();
+        let why = if let Some(setting) = as_kafka.or(nearest) {
+            format!("is not a setting; did you mean {}?", setting.key)
         } else if siblings.peek().is_some() {
-            let keys: Vec<&str> = siblings.map(|one| one.key).collect();
+            let keys: Vec<&str> = siblings.map(|setting| setting.key).collect();
             format!("is not a setting; {section} has {}", keys.join(", "))
         } else {
             let mut sections: Vec<&str> =
-                settings.iter().filter_map(|one| one.key.split('.').next()).collect();
+                settings.iter().filter_map(|setting| setting.key.split('.').next()).collect();
             sections.dedup();
             format!("is not a setting; the sections are {}", sections.join(", "))
         };

@@ -95,7 +95,10 @@ fn targets(filter: &str) -> Result<Targets, ParseError> {
         }
         character == ',' && depth == 0
     });
-    for directive in directives.map(str::trim).filter(|one| !one.is_empty() && !one.contains('[')) {
+    for directive in directives
+        .map(str::trim)
+        .filter(|directive| !directive.is_empty() && !directive.contains('['))
+    {
         // The library accepts `=` as the target "" with the level "error". Make it invalid.
         let directive = if directive.starts_with('=') { "==" } else { directive };
         let aliases = PARTS.iter().map(|part| ("walrusd", *part)).chain(ALIASES.iter().copied());

@@ -35,18 +35,18 @@ fn settings() -> Roff {
         "The file given with --config is YAML, with one mapping for each section: client.port is \
          the key port of the section client.",
     )]);
-    for one in Config::default().listed() {
+    for setting in Config::default().listed() {
         roff.control("TP", []);
-        roff.text([bold(one.key)]);
-        let names: Vec<&str> = [one.flag, one.env].into_iter().flatten().collect();
+        roff.text([bold(setting.key)]);
+        let names: Vec<&str> = [setting.flag, setting.env].into_iter().flatten().collect();
         let names =
             if names.is_empty() { String::new() } else { format!(" ({})", names.join(", ")) };
         let text = format!(
             "{}{names}. {} Must be {}. Default: {}.",
-            one.about,
-            one.advice,
-            one.allowed,
-            shown(&one.default)
+            setting.about,
+            setting.advice,
+            setting.allowed,
+            shown(&setting.default)
         );
         roff.text([roman(text)]);
     }

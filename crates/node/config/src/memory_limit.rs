@@ -34,7 +34,7 @@ fn smallest(own: &str, root: &Path) -> Option<u64> {
         let path = fields.next().unwrap_or("");
         let (folder, file) = match kind {
             "" => (root.to_path_buf(), "memory.max"),
-            _ if kind.split(',').any(|one| one == "memory") => {
+            _ if kind.split(',').any(|controller| controller == "memory") => {
                 (root.join("memory"), "memory.limit_in_bytes")
             }
             _ => return Vec::new(),

@@ -71,11 +71,16 @@ pub(super) fn shown(value: &Value) -> String {
 
 fn table(listed: &[Listed]) -> String {
     let width = |of: &dyn Fn(&Listed) -> usize| listed.iter().map(of).max().unwrap_or(0);
-    let keys = width(&|one| one.key.len());
-    let values = width(&|one| shown(&one.value).chars().count());
+    let keys = width(&|setting| setting.key.len());
+    let values = width(&|setting| shown(&setting.value).chars().count());
     let mut text = format!("{:keys$}  {:values$}  SOURCE\n", "SETTING", "VALUE");
-    for one in listed {
-        let row = format!("{:keys$}  {:values$}  {}\n", one.key, shown(&one.value), one.source);
+    for setting in listed {
+        let row = format!(
+            "{:keys$}  {:values$}  {}\n",
+            setting.key,
+            shown(&setting.value),
+            setting.source
+        );
         text += &row;
     }
     text
@@ -85,8 +90,8 @@ fn table(listed: &[Listed]) -> String {
 fn yaml(listed: &[Listed]) -> String {
     let mut text = String::new();
     let mut open = "";
-    for one in listed {
-        let Listed { key, value, source, .. } = one;
+    for setting in listed {
+        let Listed { key, value, source, .. } = setting;
         let (section, name) = key.split_once('.').unwrap_or((key, ""));
         if name.is_empty() {
             // `listeners` is a section with a single value.
@@ -103,9 +108,9 @@ fn yaml(listed: &[Listed]) -> String {
 }
 
 fn json(listed: &[Listed]) -> String {
-    let item = |one: &Listed| {
-        let mut source = json!({ "kind": one.source.kind() });
-        match &one.source {
+    let item = |setting: &Listed| {
+        let mut source = json!({ "kind": setting.source.kind() });
+        match &setting.source {
             Source::Flag(name) | Source::Env(name) => source["name"] = json!(name),
             Source::File { path, line } => {
                 source["path"] = json!(path.display().to_string());
@@ -115,11 +120,11 @@ fn json(listed: &[Listed]) -> String {
             Source::Node | Source::Cluster | Source::OtherNode(_) | Source::Default => {}
         }
         json!({
-            "key": one.key,
-            "value": one.value,
-            "default": one.default,
+            "key": setting.key,
+            "value": setting.value,
+            "default": setting.default,
             "source": source,
-            "kafka_name": one.kafka.map(|(name, _)| name),
+            "kafka_name": setting.kafka.map(|(name, _)| name),
         })
     };
     let items: Vec<Value> = listed.iter().map(item).collect();

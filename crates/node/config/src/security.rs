@@ -106,7 +106,7 @@ impl FromStr for ClientAuth {
 
     fn from_str(given: &str) -> Result<Self, ()> {
         let all = [Self::None, Self::Requested, Self::Required];
-        all.into_iter().find(|one| one.to_string().eq_ignore_ascii_case(given)).ok_or(())
+        all.into_iter().find(|variant| variant.to_string().eq_ignore_ascii_case(given)).ok_or(())
     }
 }
 

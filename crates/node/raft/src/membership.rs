@@ -221,8 +221,8 @@ impl Quorum {
     /// # Errors
     /// [`MembershipError`].
     pub async fn swap(&self, voter: RaftId, learner: RaftId) -> Result<(), MembershipError> {
-        let stay = self.members().into_iter().filter(|one| one.votes && one.id != voter);
-        let voters = stay.map(|one| one.id).chain([learner]).collect();
+        let stay = self.members().into_iter().filter(|peer| peer.votes && peer.id != voter);
+        let voters = stay.map(|peer| peer.id).chain([learner]).collect();
         self.change(ChangeMembers::ReplaceAllVoters(voters)).await
     }
 
@@ -240,7 +240,7 @@ impl Quorum {
         if !self.has(member) {
             return Ok(());
         }
-        if self.members().iter().any(|one| one.id == member && (one.votes || one.is_changing)) {
+        if self.members().iter().any(|peer| peer.id == member && (peer.votes || peer.is_changing)) {
             self.demote(member).await?;
         }
         match self.change(ChangeMembers::RemoveNodes([member].into())).await {

@@ -20,7 +20,7 @@ use crate::bucket::{BucketFailure, read_end};
 /// The store has failed.
 pub async fn snapshots(bucket: &Bucket, folder: ClusterId) -> Result<Vec<Listed>, BucketFailure> {
     let mut all = bucket.list(&Area::Snapshots.of(folder)).await?;
-    all.retain(|one| last_part(&one.name).parse::<u64>().is_ok());
+    all.retain(|object| last_part(&object.name).parse::<u64>().is_ok());
     Ok(all)
 }
 
@@ -49,11 +49,11 @@ pub async fn objects(
     folder: ClusterId,
     known: Arc<Metadata>,
 ) -> Result<impl Iterator<Item = (ObjectName, Listed)> + use<>, BucketFailure> {
-    let is_other = move |one: &Listed| {
-        ObjectName::parse(&one.name).is_some_and(|name| !name.is_recorded_in(&known))
+    let is_other = move |object: &Listed| {
+        ObjectName::parse(&object.name).is_some_and(|name| !name.is_recorded_in(&known))
     };
     let all = bucket.list_where(&Area::Segments.of(folder), is_other).await?;
-    Ok(all.into_iter().filter_map(|one| Some((ObjectName::parse(&one.name)?, one))))
+    Ok(all.into_iter().filter_map(|object| Some((ObjectName::parse(&object.name)?, object))))
 }
 
 /// The topics that were purged in any of these folders.
@@ -67,7 +67,7 @@ pub async fn purged(
     let mut topics = BTreeSet::new();
     for folder in folders {
         let all = bucket.list(&Area::Purged.of(*folder)).await?;
-        topics.extend(all.iter().filter_map(|one| TopicId::parse(last_part(&one.name))));
+        topics.extend(all.iter().filter_map(|object| TopicId::parse(last_part(&object.name))));
     }
     Ok(topics)
 }

@@ -92,7 +92,9 @@ fn look(
             lag_bytes += missing().map(|(_, sealed)| sealed.bytes).sum::<u64>();
             let mut exposure = exposures.remove(&id).unwrap_or_else(|| {
                 let mut new = Exposure::default();
-                missing().for_each(|(_, one)| new.committed(one.end, one.max_timestamp.min(now)));
+                missing().for_each(|(_, segment)| {
+                    new.committed(segment.end, segment.max_timestamp.min(now));
+                });
                 new
             });
             let open = chain.open().key.of(id);
@@ -115,7 +117,7 @@ fn look(
         exposed
             .extend(age_ms.map(|age_ms| Exposed { topic: topic.topic.name.to_string(), age_ms }));
     }
-    exposed.sort_by_key(|one| std::cmp::Reverse(one.age_ms));
+    exposed.sort_by_key(|exposure| std::cmp::Reverse(exposure.age_ms));
     exposed.truncate(EXPOSED_MAX);
     broker.bucket.count(|view| (view.exposed, view.lag_bytes) = (exposed, lag_bytes));
     look.drops.truncate(DROPS_MAX);

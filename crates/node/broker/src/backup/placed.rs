@@ -48,7 +48,7 @@ pub fn topic(
 
 /// Makes a topic fit a read-only cluster, which is healthy with fewer nodes than its source has.
 pub fn for_reading(topic: &mut NewTopic) {
-    let placed = topic.partitions.iter().map(|one| one.replicas.len()).max();
+    let placed = topic.partitions.iter().map(|partition| partition.replicas.len()).max();
     topic.replicas_target = placed.and_then(|replicas| replicas.try_into().ok()).unwrap_or(1);
     topic.configs.retain(|(name, _)| name != "min.insync.replicas");
 }

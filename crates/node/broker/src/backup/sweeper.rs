@@ -98,7 +98,7 @@ async fn sweep(broker: &Broker, bucket: &Bucket) -> Result<usize, BucketFailure>
     }
     // After the objects: what these snapshots name stays until the next sweep, for an undelete that
     // has just read one of them.
-    let written: Vec<_> = sweeper.snapshots.iter().map(|one| one.at).collect();
+    let written: Vec<_> = sweeper.snapshots.iter().map(|snapshot| snapshot.at).collect();
     let old = sweeper.window.old_snapshots(&written).into_iter();
     sweeper.delete(me, old.map(|index| sweeper.snapshots[index].name.clone()).collect()).await?;
     if deleted > 0 {
@@ -127,13 +127,13 @@ impl Sweeper<'_> {
             && self.window.has(super::reclaim::check(self.broker, bucket, folder).await?.at);
         let objects = contents::objects(bucket, folder, self.broker.metadata()).await?;
         let objects =
-            objects.map(|(name, one)| (name, if is_kept { self.window.now } else { one.at }));
+            objects.map(|(name, object)| (name, if is_kept { self.window.now } else { object.at }));
         let mut sweep = Sweep::new(objects, self.window, oldest.at, &self.purged);
         // Forks may have the rest.
         sweep.keep_of_snapshot(&self.broker.metadata());
-        for one in &self.snapshots {
+        for listed in &self.snapshots {
             if sweep.needs_snapshots() {
-                match contents::snapshot(bucket, &one.name).await {
+                match contents::snapshot(bucket, &listed.name).await {
                     Ok(snapshot) => sweep.keep_of_snapshot(&snapshot),
                     // No restore can use it.
                     Err(BucketFailure::Damaged { .. }) => {}
@@ -153,7 +153,7 @@ impl Sweeper<'_> {
         } else if !is_kept {
             for area in [Area::Snapshots, Area::Tails] {
                 let all = bucket.list(&area.of(folder)).await?;
-                self.delete(folder, all.into_iter().map(|one| one.name).collect()).await?;
+                self.delete(folder, all.into_iter().map(|object| object.name).collect()).await?;
             }
         }
         Ok(deleted)

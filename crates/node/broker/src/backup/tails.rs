@@ -82,10 +82,10 @@ fn unsent(backup: &Backup<'_>) -> Vec<Unsent> {
             all.push(Unsent { segment, sent, high_watermark: marks.high_watermark, bytes });
         }
     }
-    all.sort_by_key(|one| one.bytes);
+    all.sort_by_key(|unsent| unsent.bytes);
     let mut total = 0;
-    all.retain(|one| {
-        total += one.bytes;
+    all.retain(|unsent| {
+        total += unsent.bytes;
         total <= TAIL_BYTES_MAX
     });
     all
@@ -96,9 +96,9 @@ fn read_all(all: &[Unsent], leader: NodeId) -> (Vec<Bytes>, Vec<Piece>, Vec<Sent
     let mut bytes = Vec::new();
     let mut pieces = Vec::<Piece>::new();
     let mut sent = Vec::new();
-    for one in all {
-        let Sent { segment, end: from, bytes: before } = one.sent;
-        let (batches, to) = match read(one) {
+    for unsent in all {
+        let Sent { segment, end: from, bytes: before } = unsent.sent;
+        let (batches, to) = match read(unsent) {
             Ok((batches, to)) if to > from => (batches, to),
             Ok(_) => continue,
             Err(why) => {
@@ -116,11 +116,11 @@ fn read_all(all: &[Unsent], leader: NodeId) -> (Vec<Bytes>, Vec<Piece>, Vec<Sent
 }
 
 /// Copies the batches: many small ones would be as many writes to the socket.
-fn read(one: &Unsent) -> Result<(Vec<u8>, Offset), ReadError> {
+fn read(unsent: &Unsent) -> Result<(Vec<u8>, Offset), ReadError> {
     let mut batches = Vec::new();
-    let mut next = one.sent.end;
+    let mut next = unsent.sent.end;
     loop {
-        let chunk = one.segment.read(next, one.high_watermark, CHUNK_BYTES_MAX)?;
+        let chunk = unsent.segment.read(next, unsent.high_watermark, CHUNK_BYTES_MAX)?;
         if chunk.total == 0 {
             return Ok((batches, next));
         }

@@ -134,8 +134,8 @@ async fn upload_all(
             Err(why) => why.to_string(),
         };
         debug!(segment = %id, why, "cannot upload a segment now; will retry");
-        if let Some(one) = waiting.get_mut(&id) {
-            one.again = Instant::now() + one.seen.elapsed().clamp(backup.tick(), PAUSE_MAX);
+        if let Some(upload) = waiting.get_mut(&id) {
+            upload.again = Instant::now() + upload.seen.elapsed().clamp(backup.tick(), PAUSE_MAX);
         }
     }
     Ok(())

@@ -38,7 +38,7 @@ async fn last_object(
 ) -> Result<Option<(u64, Listed)>, BucketFailure> {
     let all = bucket.list(&Area::Claims.of(folder)).await?;
     let numbered =
-        all.into_iter().filter_map(|one| Some((last_part(&one.name).parse().ok()?, one)));
+        all.into_iter().filter_map(|object| Some((last_part(&object.name).parse().ok()?, object)));
     Ok(numbered.max_by_key(|(number, _)| *number))
 }
 

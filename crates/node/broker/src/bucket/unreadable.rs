@@ -67,15 +67,18 @@ impl ClusterBucket {
     pub fn unreadable(&self) -> Vec<Unreadable> {
         let metadata = std::sync::Arc::clone(&self.metadata.borrow());
         let mut all = self.unreadable.lock();
-        all.retain(|_, one| one.shown(&metadata).is_some());
+        all.retain(|_, segment| segment.shown(&metadata).is_some());
         all.values().cloned().collect()
     }
 
     /// Those without a replica first.
     pub fn unreadable_segments(&self) -> Vec<UnreadableSegment> {
-        let mut all: Vec<_> =
-            self.unreadable().iter().filter_map(|one| one.shown(&self.metadata.borrow())).collect();
-        all.sort_by_key(|one| one.has_replica);
+        let mut all: Vec<_> = self
+            .unreadable()
+            .iter()
+            .filter_map(|segment| segment.shown(&self.metadata.borrow()))
+            .collect();
+        all.sort_by_key(|segment| segment.has_replica);
         all
     }
 }

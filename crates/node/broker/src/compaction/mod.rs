@@ -171,7 +171,7 @@ async fn compact(
 /// Only records that the bucket has may replace older ones. Otherwise a restore could find neither.
 fn limit(broker: &Broker, topic: &TopicView, chain: &Chain) -> Offset {
     let mut missing =
-        chain.sealed().iter().filter(|(key, one)| one.folder == 0 && key.revision == 0);
+        chain.sealed().iter().filter(|(key, segment)| segment.folder == 0 && key.revision == 0);
     let first = if broker.is_uploaded(topic) { missing.next() } else { None };
     first.map_or(Offset(i64::MAX), |(key, _)| key.base)
 }

@@ -122,7 +122,7 @@ impl<'a> Run<'a> {
         // The result needs room before its inputs are deleted. On a full disk a run that fails for
         // a large result could free space with small ones.
         let full = broker.controller.node_reports().full_disks;
-        let is_full = self.chain.open().replicas.iter().any(|one| full.contains(&one.node));
+        let is_full = self.chain.open().replicas.iter().any(|replica| full.contains(&replica.node));
         let room = if is_full { 0 } else { broker.store.stats().room_bytes };
         let keep = monitor::keep(config);
         Joining {
@@ -154,7 +154,9 @@ impl<'a> Run<'a> {
                 aborted_in(self.broker, &self.partition, key.base..end).await?
             };
             marking.begin_segment(
-                aborted.into_iter().map(|one| (one.producer, one.first, one.marker)),
+                aborted.into_iter().map(|transaction| {
+                    (transaction.producer, transaction.first, transaction.marker)
+                }),
             );
             let mut input = Input::open(self.broker, self.partition.id(), &self.plan.inputs[at]);
             while let Some(pieces) = self.read(&mut input).await? {
@@ -183,11 +185,11 @@ impl<'a> Run<'a> {
         let mut output = Output::new(segment, end, self.replicas(group.clone())?);
         let mut rewriting =
             Rewriting::new(first.base, first.epoch, marked.segments[group.start].records.start);
-        for (one, counted) in inputs.iter().zip(&marked.segments[group]) {
+        for (segment, counted) in inputs.iter().zip(&marked.segments[group]) {
             if rewriting.skips(counted, &marked.survivors) {
                 continue;
             }
-            let mut input = Input::open(self.broker, id, one);
+            let mut input = Input::open(self.broker, id, segment);
             while let Some(pieces) = self.read(&mut input).await? {
                 let marked = Arc::clone(marked);
                 let read = move || {
@@ -219,11 +221,12 @@ impl<'a> Run<'a> {
     fn replicas(&self, inputs: Range<usize>) -> Result<Vec<ReplicaId>, RunError> {
         let metadata = self.broker.metadata();
         let open = metadata.partition(self.partition.id()).ok_or(Unavailable::Unknown)?.open();
-        let serves =
-            |one: &ReplicaId| metadata.node(one.node).is_some_and(|node| node.state.serves());
+        let serves = |replica: &ReplicaId| {
+            metadata.node(replica.node).is_some_and(|node| node.state.serves())
+        };
         let target = usize::from(self.topic.topic.replicas_target);
         let needs = |(_, sealed): &(SegmentKey, Sealed)| {
-            let in_service = sealed.replicas.iter().filter(|one| serves(one)).count();
+            let in_service = sealed.replicas.iter().filter(|replica| serves(replica)).count();
             in_service.max(sealed.replicas.len().min(target) / 2 + 1).min(target)
         };
         let needed = self.plan.inputs[inputs].iter().map(needs).max().unwrap_or(1);

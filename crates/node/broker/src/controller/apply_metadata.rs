@@ -149,7 +149,7 @@ fn gone_since(
         let is_kept = !is_internal && is_expired(new, segment);
         (segment, if is_kept { Gone::Kept } else { Gone::ForGood })
     });
-    let spare = of(held_by_others(broker, old, new)).map(|one| (one, Gone::ForGood));
+    let spare = of(held_by_others(broker, old, new)).map(|segment| (segment, Gone::ForGood));
     pruned.chain(spare).collect()
 }
 
@@ -196,10 +196,13 @@ fn remove_unused_revisions(broker: &Arc<Broker>, id: TopicPartition) {
     });
     let metadata = broker.metadata();
     let Some(chain) = metadata.partition(id) else { return };
-    let is_unused = |one: &SegmentId| {
-        one.revision > 0 && !is_upcoming(chain, *one) && !chain.contains((*one).into())
+    let is_unused = |segment: &SegmentId| {
+        segment.revision > 0 && !is_upcoming(chain, *segment) && !chain.contains((*segment).into())
     };
-    prune(broker, on_disk.into_iter().filter(is_unused).map(|one| (one, Gone::ForGood)).collect());
+    prune(
+        broker,
+        on_disk.into_iter().filter(is_unused).map(|segment| (segment, Gone::ForGood)).collect(),
+    );
 }
 
 /// Segments whose replica moved from this broker to others since `old`.

@@ -75,7 +75,7 @@ async fn look(broker: &Arc<Broker>) {
         // Refused or lost commands are repeated by the next check.
         let refused: Vec<Option<String>> = match broker.raft.propose(&command).await {
             Ok(Reply::Pruned(all)) => {
-                all.into_iter().map(|one| one.err().map(|why| why.to_string())).collect()
+                all.into_iter().map(|outcome| outcome.err().map(|why| why.to_string())).collect()
             }
             Ok(other) => {
                 error!(?other, "unexpected reply to a prune command");

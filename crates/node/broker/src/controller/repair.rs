@@ -204,7 +204,8 @@ pub fn movable_bytes(metadata: &Metadata, nodes: &Nodes, from: NodeId, enough: u
     for (id, link) in metadata.held_by(from) {
         let Some(lists) = Lists::of(metadata, link.key().of(id)) else { continue };
         let UnderReplicated { replicas, wish, bytes, .. } = lists.short();
-        let is_spare = holders.regroup(replicas, None, wish).iter().all(|one| one.node != from);
+        let is_spare =
+            holders.regroup(replicas, None, wish).iter().all(|replica| replica.node != from);
         if is_spare || holders.relief(replicas, wish).is_some() {
             sum += bytes;
         }
@@ -251,7 +252,7 @@ pub(crate) async fn note_arrived<C: Cluster>(cluster: Arc<C>, arrived: Vec<Assig
     let partitions = arrived.len();
     match cluster.propose(Command::Assign(arrived)).await {
         Ok(Reply::Assigned(each)) => {
-            if let Some(Err(why)) = each.iter().find(|one| one.is_err()) {
+            if let Some(Err(why)) = each.iter().find(|outcome| outcome.is_err()) {
                 debug!(%why, "the partition was reassigned in the meantime");
             }
             info!(partitions, "partition reassignment completed");

@@ -143,14 +143,14 @@ async fn ask(broker: &Arc<Broker>, leader: NodeId, leave: Leave) -> Result<(), r
 
 /// Rolls those segments that this broker still leads. The replica asks until they are sealed.
 pub async fn roll(broker: &Arc<Broker>, Leave { replica, segments }: Leave) {
-    let one = |(id, stores): (SegmentId, bool)| async move {
+    let roll_segment = |(id, stores): (SegmentId, bool)| async move {
         let topic = broker.topic_by_id(id.partition.topic)?;
         let partition = broker.partition(&topic, id.partition.partition.0).await.ok()?;
         let without = (!stores && replica != broker.replica_id()).then_some(replica);
         partition.begin_roll_without(id.epoch, RollReason::Drain, without, broker.clock.uptime());
         Some(())
     };
-    join_all(segments.into_iter().take(ROLLS_MAX).map(one)).await;
+    join_all(segments.into_iter().take(ROLLS_MAX).map(roll_segment)).await;
 }
 
 async fn keep_draining(broker: &Arc<Broker>) {

@@ -52,8 +52,8 @@ impl Disks {
                     warn!(%why, "cannot hand missing segments to the repair; this node copies them itself");
                 }
             }
-            for one in newly {
-                one.lost = Some(lost.clone());
+            for disk in newly {
+                disk.lost = Some(lost.clone());
             }
         }
         self.update(|saved| *saved = list)
@@ -85,7 +85,8 @@ fn sort_out(
 }
 
 fn others(metadata: &Metadata, link: Link<'_>, me: ReplicaId) -> Vec<ReplicaId> {
-    let is_other = |one: &ReplicaId| *one != me && !metadata.disk_is_removed(one.storage);
+    let is_other =
+        |replica: &ReplicaId| *replica != me && !metadata.disk_is_removed(replica.storage);
     link.replicas().iter().copied().filter(is_other).collect()
 }
 

@@ -85,8 +85,8 @@ impl Disks {
     /// Why the node has to restart within its process, if it has to.
     pub fn restart_reason(&self) -> Option<String> {
         let further = self.stores.members().into_iter().skip(1);
-        let mut failed = further.filter_map(|one| {
-            Some(format!("the disk {} has failed: {}", one.path.display(), one.store.failed()?))
+        let mut failed = further.filter_map(|disk| {
+            Some(format!("the disk {} has failed: {}", disk.path.display(), disk.store.failed()?))
         });
         let is_wanted = self.wants_restart.load(Ordering::Relaxed);
         failed.next().or_else(|| is_wanted.then(|| "a failed disk is back".to_owned()))

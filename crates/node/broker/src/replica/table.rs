@@ -117,8 +117,9 @@ impl Replicas {
             return Ok(None);
         };
         let newest = |chain: &Chain| {
-            let stored = chain.sealed().iter().filter(|(key, one)| {
-                one.folder > 0 && (one.end <= base || one.is_folded() && key.base < base)
+            let stored = chain.sealed().iter().filter(|(key, segment)| {
+                segment.folder > 0
+                    && (segment.end <= base || segment.is_folded() && key.base < base)
             });
             stored.last().map(|(key, _)| *key)
         };

@@ -100,7 +100,7 @@ impl Scrubber<'_> {
         let storage = self.broker.identity.storage;
         for (partition, chain) in metadata.partitions() {
             let here = chain.sealed().iter().filter(|(key, sealed)| {
-                sealed.replicas.iter().any(|one| one.storage == storage)
+                sealed.replicas.iter().any(|replica| replica.storage == storage)
                     && is_due(key.of(partition))
             });
             self.due.extend(here.map(|(key, sealed)| (key.of(partition), sealed.bytes)));
@@ -153,7 +153,7 @@ impl Scrubber<'_> {
         // The state comes first, because a leader may be waiting for it.
         let state_damage = self.states.heal(broker, id).await;
         let scrubbed = broker.replicas.scrub(id, &mut self.pace, &read).await;
-        let topic = broker.metadata().topic(id.partition.topic).map(|one| one.name.to_string());
+        let topic = broker.metadata().topic(id.partition.topic).map(|topic| topic.name.to_string());
         let topic = topic.unwrap_or_default();
         let node = broker.identity.node;
         match scrubbed {

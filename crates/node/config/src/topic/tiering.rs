@@ -50,7 +50,8 @@ mod tests {
             ("local.retention.bytes=5 remote.log.copy.disable=true", true, "equal to"),
         ] {
             let set = ["remote.storage.enable=true"].into_iter().chain(configs.split(' '));
-            let set = set.filter_map(|one| one.split_once('=')).map(|(k, v)| (k.into(), v.into()));
+            let set =
+                set.filter_map(|pair| pair.split_once('=')).map(|(k, v)| (k.into(), v.into()));
             let config = TopicConfig::defaults(&crate::Config::default()).with(&set.collect());
             let found = config.tiering_problem(has_bucket).unwrap_or_default();
             assert!(found.contains(problem) && found.is_empty() == problem.is_empty(), "{configs}");

@@ -275,7 +275,7 @@ fn a_learner_that_got_the_vote_of_a_dead_voter_counts_in_its_place() {
     // Raft publishes its members after it has applied the entries.
     group.eventually("the new voters, at the earlier voter", |group| {
         let members = group.life(3).node.quorum().members();
-        members.iter().map(|one| one.votes).eq([true, true, false, true])
+        members.iter().map(|member| member.votes).eq([true, true, false, true])
     });
 }
 

@@ -36,7 +36,10 @@ impl ControllerState {
         };
         let stuck = watch.stuck_disk(now)?;
         let spares = |open: &Open| {
-            stuck.spares(open.replicas.iter().map(|one| one.node), usize::from(open.write_quorum))
+            stuck.spares(
+                open.replicas.iter().map(|replica| replica.node),
+                usize::from(open.write_quorum),
+            )
         };
         let is_spared = metadata.partitions().all(|(_, chain)| spares(chain.open()));
         if is_spared { watch.condemn(&stuck, now) } else { None }
@@ -71,10 +74,11 @@ mod tests {
     #[test]
     fn a_node_is_fenced_for_its_disk_when_no_partition_needs_it() {
         let metadata = fake::cluster(3, 4);
-        let one = |node, now| if node == 2 { now } else { 0 };
-        let fence = flushing(&metadata, 2_100, one).expect("two others have quick disks");
+        let second_is_slow = |node, now| if node == 2 { now } else { 0 };
+        let fence =
+            flushing(&metadata, 2_100, second_is_slow).expect("two others have quick disks");
         assert_eq!(fence.node, NodeId(2));
-        assert_eq!(flushing(&metadata, 2_000, one), None);
+        assert_eq!(flushing(&metadata, 2_000, second_is_slow), None);
         assert_eq!(flushing(&metadata, 3_000, |_, now| now), None, "all are slow alike");
         let two = |node, now| if node == 1 { 0 } else { now };
         assert_eq!(flushing(&metadata, 3_000, two), None, "one is no quorum");

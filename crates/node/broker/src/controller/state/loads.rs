@@ -76,9 +76,9 @@ impl ControllerState {
         *due = UptimeMs(now.0 + REPORT_EVERY_MS);
         let is_recent = |at| now.since(at) < RECENT_MS;
         let (led, fullness) = look();
-        let found = led.iter().filter(|one| one.unsequenced_at().is_some_and(is_recent));
-        let unsequenced = found.map(|one| one.id()).take(REPORTED_MAX).collect();
-        let written = led.iter().map(|one| (one.id(), one.take_written()));
+        let found = led.iter().filter(|leader| leader.unsequenced_at().is_some_and(is_recent));
+        let unsequenced = found.map(|leader| leader.id()).take(REPORTED_MAX).collect();
+        let written = led.iter().map(|leader| (leader.id(), leader.take_written()));
         let mut written: Vec<_> = written.filter(|(_, bytes)| *bytes > 0).collect();
         written.sort_by_key(|(_, bytes)| Reverse(*bytes));
         written.truncate(REPORTED_MAX);

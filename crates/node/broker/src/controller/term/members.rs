@@ -17,13 +17,13 @@ impl<C: Cluster> ControllerTerm<C> {
     /// Changes the metadata quorum if necessary, one change at a time.
     pub(super) fn look_at_members(&mut self, now: UptimeMs) {
         self.membership_at = Some(UptimeMs(now.0 + MEMBERSHIP_EACH_MS));
-        let members = self.cluster.members().into_iter().map(|one| Member {
-            node: one.peer.node,
-            id: one.id.into(),
-            votes: one.votes,
-            is_changing: one.is_changing,
-            lag_entries: one.lag_entries,
-            silent_ms: self.state.silent_ms(one.peer.node, now),
+        let members = self.cluster.members().into_iter().map(|member| Member {
+            node: member.peer.node,
+            id: member.id.into(),
+            votes: member.votes,
+            is_changing: member.is_changing,
+            lag_entries: member.lag_entries,
+            silent_ms: self.state.silent_ms(member.peer.node, now),
         });
         let members = members.collect::<Vec<_>>();
         let me = self.cluster.me();
