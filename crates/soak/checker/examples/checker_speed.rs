@@ -56,7 +56,7 @@ fn write(mut file: impl Write, records: u64, span: u64) -> io::Result<()> {
         writeln!(file, r#"{{"starts":{{"t":0,"r":1,"p":{p},"o":0}}}}"#)?;
     }
     let lines = records.div_ceil(span);
-    let one = |line: u64| {
+    let fields_of = |line: u64| {
         let turn = line / PARTITIONS;
         let p = line % PARTITIONS;
         let w = turn % WRITERS;
@@ -67,9 +67,9 @@ fn write(mut file: impl Write, records: u64, span: u64) -> io::Result<()> {
     };
     for line in 0..lines {
         let t = line * span * 10;
-        let one = one(line);
-        writeln!(file, r#"{{"acked":{{"t":{t},{one}}}}}"#)?;
-        writeln!(file, r#"{{"read":{{"t":{t},"r":1,{one}}}}}"#)?;
+        let fields = fields_of(line);
+        writeln!(file, r#"{{"acked":{{"t":{t},{fields}}}}}"#)?;
+        writeln!(file, r#"{{"read":{{"t":{t},"r":1,{fields}}}}}"#)?;
     }
     let t = records * 10;
     for p in 0..PARTITIONS {
@@ -77,7 +77,7 @@ fn write(mut file: impl Write, records: u64, span: u64) -> io::Result<()> {
         writeln!(file, r#"{{"starts":{{"t":{t},"r":2,"p":{p},"o":0}}}}"#)?;
     }
     for line in 0..lines {
-        writeln!(file, r#"{{"read":{{"t":{t},"r":2,{}}}}}"#, one(line))?;
+        writeln!(file, r#"{{"read":{{"t":{t},"r":2,{}}}}}"#, fields_of(line))?;
     }
     file.flush()
 }

@@ -59,10 +59,10 @@ fn status_kib(status: &str, key: &str) -> Option<u64> {
 fn usage_of_all(pids: &[u32]) -> Result<Usage> {
     let mut sum = Usage { cpu_s: 0.0, rss_kib: 0, rss_high_water_kib: 0 };
     for pid in pids {
-        let one = usage(*pid)?;
-        sum.cpu_s += one.cpu_s;
-        sum.rss_kib += one.rss_kib;
-        sum.rss_high_water_kib += one.rss_high_water_kib;
+        let used = usage(*pid)?;
+        sum.cpu_s += used.cpu_s;
+        sum.rss_kib += used.rss_kib;
+        sum.rss_high_water_kib += used.rss_high_water_kib;
     }
     Ok(sum)
 }

@@ -189,8 +189,11 @@ mod tests {
         let steps = vec![(9, kill()), (2, action(Fault::Restart, None)), (70, kill())];
         let timeline =
             Timeline::new(&playbook(vec![phase(60, vec![], None), phase(20, steps, None)]), 1);
-        let seen: Vec<_> =
-            timeline.actions.iter().map(|one| (one.at, one.phase, one.lasts)).collect();
+        let seen: Vec<_> = timeline
+            .actions
+            .iter()
+            .map(|scheduled| (scheduled.at, scheduled.phase, scheduled.lasts))
+            .collect();
         assert_eq!(seen, [(secs(62), 1, None), (secs(69), 1, Some(secs(11)))]);
         assert_eq!(timeline.ends, secs(80));
     }
@@ -202,14 +205,16 @@ mod tests {
             assert!(timeline.actions.len() > 10);
             for span in &timeline.phases {
                 let mut free = span.begins;
-                for one in
-                    timeline.actions.iter().filter(|one| (span.begins..span.ends).contains(&one.at))
+                for scheduled in timeline
+                    .actions
+                    .iter()
+                    .filter(|scheduled| (span.begins..span.ends).contains(&scheduled.at))
                 {
-                    let quiet = one.at - free;
+                    let quiet = scheduled.at - free;
                     assert!(quiet >= secs(5) && quiet <= secs(16), "{quiet:?}, seed {seed}");
-                    free = one.at + one.lasts.unwrap_or_default();
+                    free = scheduled.at + scheduled.lasts.unwrap_or_default();
                     assert!(free <= span.ends);
-                    assert_eq!(one.lasts, one.action.lasts);
+                    assert_eq!(scheduled.lasts, scheduled.action.lasts);
                 }
             }
         }
@@ -222,7 +227,7 @@ mod tests {
         assert_ne!(both, Timeline::new(&playbook(vec![storm(300), storm(300)]), 8));
         let changed = Timeline::new(&playbook(vec![phase(300, vec![], None), storm(300)]), 7);
         let second = |all: &Timeline| -> Vec<_> {
-            all.actions.iter().filter(|one| one.phase == 1).cloned().collect()
+            all.actions.iter().filter(|scheduled| scheduled.phase == 1).cloned().collect()
         };
         assert_eq!(second(&both), second(&changed));
     }

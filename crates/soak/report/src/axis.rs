@@ -83,7 +83,7 @@ impl Axis {
 fn step(most: u64) -> u64 {
     let least = most.div_ceil(4).max(1);
     let power = 10_u64.pow(least.ilog10());
-    let steps = [1, 2, 5, 10].map(|one| power.saturating_mul(one));
+    let steps = [1, 2, 5, 10].map(|factor| power.saturating_mul(factor));
     steps.into_iter().find(|step| *step >= least).unwrap_or(least)
 }
 

@@ -44,7 +44,8 @@ impl Page {
     fn wrap(&mut self, mut line: String, margin: usize, text: &str) {
         let mut is_begun = false;
         // Numbers and their units are separated by a non-breaking space.
-        let words = text.split(|one: char| one.is_whitespace() && one != '\u{a0}');
+        let words =
+            text.split(|character: char| character.is_whitespace() && character != '\u{a0}');
         for word in words.filter(|word| !word.is_empty()) {
             if is_begun && line.chars().count() + 1 + word.chars().count() > WIDTH {
                 self.text += &format!("{line}\n");
@@ -75,7 +76,9 @@ pub(crate) fn page(report: &Report) -> String {
             found(&mut page, finding);
         }
         page.heading("Invariants");
-        for invariant in verdict.invariants.iter().filter(|one| one.wanted || one.broken > 0) {
+        for invariant in
+            verdict.invariants.iter().filter(|invariant| invariant.wanted || invariant.broken > 0)
+        {
             let times = count(invariant.exercised, "time");
             page.row(held(invariant.outcome), &format!("{} ({times})", invariant.what));
         }

@@ -53,13 +53,13 @@ pub(crate) fn bytes(number: u64) -> String {
 
 fn scaled(number: u64, step: u64, units: &[&str]) -> String {
     let mut unit = 0;
-    let mut one = 1;
-    while number / one >= step && unit + 1 < units.len() {
+    let mut unit_size = 1;
+    while number / unit_size >= step && unit + 1 < units.len() {
         unit += 1;
-        one *= step;
+        unit_size *= step;
     }
-    let whole = number / one;
-    let tenth = number % one * 10 / one;
+    let whole = number / unit_size;
+    let tenth = number % unit_size * 10 / unit_size;
     let is_exact = unit == 0 || whole >= 100 || tenth == 0;
     let rest = if is_exact { String::new() } else { format!(".{tenth}") };
     tight(&format!("{whole}{rest}{}", units[unit]))

@@ -89,10 +89,10 @@ async fn clear(left: Leftover, report: &mut impl FnMut(&str)) -> Result<(), Erro
         Error::failed("cannot log in to undo the faults of an earlier run", why)
             .next(format!("restore that file, or undo by hand and delete {}", left.path.display()))
     })?;
-    for one in &left.undos {
-        report(&format!("cleanup after an earlier run: {}", words(one)));
+    for pending in &left.undos {
+        report(&format!("cleanup after an earlier run: {}", words(pending)));
         let mut tried = 1;
-        while let Err(why) = undo(one, &login).await {
+        while let Err(why) = undo(pending, &login).await {
             if tried == TRIES {
                 return Err(why);
             }

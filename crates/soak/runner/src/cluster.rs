@@ -220,11 +220,13 @@ impl Cluster {
         }
         let mut found = Vec::new();
         for topic in self.kafka.topics().await? {
-            for one in topic.partitions {
-                let place = format!("{}/{}", topic.name, one.index);
-                let what = match one.leader {
+            for partition in topic.partitions {
+                let place = format!("{}/{}", topic.name, partition.index);
+                let what = match partition.leader {
                     None => "has no leader",
-                    Some(_) if one.in_sync.len() < one.replicas.len() => "has out-of-sync replicas",
+                    Some(_) if partition.in_sync.len() < partition.replicas.len() => {
+                        "has out-of-sync replicas"
+                    }
                     Some(_) => continue,
                 };
                 found.push(((what.to_owned(), place.clone()), format!("{place} {what}")));

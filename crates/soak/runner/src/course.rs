@@ -150,14 +150,14 @@ async fn drive(
             began += entered.elapsed();
         }
         let ends = began + span.ends;
-        while let Some((one, id)) =
-            actions.next_if(|(one, _): &(Scheduled, u32)| one.phase == index)
+        while let Some((scheduled, id)) =
+            actions.next_if(|(scheduled, _): &(Scheduled, u32)| scheduled.phase == index)
         {
-            until(run, clients, began + one.at).await?;
+            until(run, clients, began + scheduled.at).await?;
             if run.is_stopped() {
                 break;
             }
-            tasks.spawn_local(act::carry_out(Arc::clone(run), id, one, ends));
+            tasks.spawn_local(act::carry_out(Arc::clone(run), id, scheduled, ends));
         }
         until(run, clients, ends).await?;
         let Some(wanted) = phase.until else { continue };

@@ -149,12 +149,12 @@ impl Reporter {
 fn rates(seen: &State) -> RunRates {
     let last = || seen.last.values();
     RunRates {
-        acked: last().map(|one| one.acked).sum(),
-        read: last().map(|one| one.read).sum(),
-        failed: last().map(|one| one.refused + one.unknown).sum(),
-        p50_us: last().map(|one| one.p50_us).max().unwrap_or(0),
-        p99_us: last().map(|one| one.p99_us).max().unwrap_or(0),
-        pause_ms: last().map(|one| one.pause_ms).max().unwrap_or(0),
+        acked: last().map(|sample| sample.acked).sum(),
+        read: last().map(|sample| sample.read).sum(),
+        failed: last().map(|sample| sample.refused + sample.unknown).sum(),
+        p50_us: last().map(|sample| sample.p50_us).max().unwrap_or(0),
+        p99_us: last().map(|sample| sample.p99_us).max().unwrap_or(0),
+        pause_ms: last().map(|sample| sample.pause_ms).max().unwrap_or(0),
     }
 }
 

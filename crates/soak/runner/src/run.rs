@@ -226,8 +226,8 @@ async fn clear(run: Arc<Run>, verdict: &Verdict, view: View) -> Result<(), Error
         let kept = if is_local { "the data of the nodes is" } else { "the topics of the run are" };
         view.note(&format!("{kept} kept because the run failed"));
     } else {
-        for one in undos.left() {
-            cleanup::undo(&one, &login).await?;
+        for undo in undos.left() {
+            cleanup::undo(&undo, &login).await?;
         }
     }
     undos.finish();

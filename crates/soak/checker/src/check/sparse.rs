@@ -344,8 +344,8 @@ impl<'a> Judge<'a> {
         };
         let newest = of_key.iter().filter(|(at, _)| at.as_ref().is_some_and(was_received));
         match newest.max_by_key(|(at, _)| *at) {
-            Some((Some(older), one))
-                if !one.is_tombstone && t.saturating_sub(since) < tombstone_us =>
+            Some((Some(older), record))
+                if !record.is_tombstone && t.saturating_sub(since) < tombstone_us =>
             {
                 Absence::KeyIsBack(*older)
             }

@@ -409,7 +409,7 @@ fn a_transaction_is_read_whole_once_and_only_if_it_may_have_been_committed() {
         let entries: Vec<Entry> =
             history("").into_iter().chain(lines.split(", ").map(of_transaction)).collect();
         let found: Vec<Kind> =
-            judged(&entries, &limits()).anomalies.iter().map(|one| one.kind).collect();
+            judged(&entries, &limits()).anomalies.iter().map(|anomaly| anomaly.kind).collect();
         assert_eq!(found, expected, "{lines}");
     }
 }

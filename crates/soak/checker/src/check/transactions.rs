@@ -58,8 +58,10 @@ impl Findings<'_> {
         self.1.add(self.0, kind, place, 1, || (Some(t), Some(offset), what));
     }
 
-    fn of_transaction(&mut self, kind: Kind, id: u64, one: &Transaction, what: &str) {
-        self.1.add(self.0, kind, one.place, 1, || (None, None, format!("transaction {id} {what}")));
+    fn of_transaction(&mut self, kind: Kind, id: u64, transaction: &Transaction, what: &str) {
+        self.1.add(self.0, kind, transaction.place, 1, || {
+            (None, None, format!("transaction {id} {what}"))
+        });
     }
 }
 
@@ -135,10 +137,10 @@ impl Transactions {
                     read,
                     "was read, and no file has that transaction",
                 ),
-                Some(one) if one.ending == Ending::Aborted => {
+                Some(transaction) if transaction.ending == Ending::Aborted => {
                     findings.of_read(Kind::AbortedRead, read, "was read, although it was aborted");
                 }
-                Some(one) if record.1 >= one.records => {
+                Some(transaction) if record.1 >= transaction.records => {
                     findings.of_read(Kind::Foreign, read, "was read, but never acknowledged");
                 }
                 Some(_) => {}
@@ -169,18 +171,20 @@ impl Transactions {
 
     /// A committed transaction is whole; one with an unknown result is whole or absent (G1b).
     fn judge_wholeness(&self, log: &BTreeSet<Record>, findings: &mut Findings<'_>) {
-        for (id, one) in self.all.iter().filter(|(_, one)| one.ending != Ending::Aborted) {
-            let found = log.range((*id, 0)..(*id, one.records)).count();
-            if found == 0 && one.records > 0 && one.ending == Ending::Committed {
+        for (id, transaction) in
+            self.all.iter().filter(|(_, transaction)| transaction.ending != Ending::Aborted)
+        {
+            let found = log.range((*id, 0)..(*id, transaction.records)).count();
+            if found == 0 && transaction.records > 0 && transaction.ending == Ending::Committed {
                 findings.of_transaction(
                     Kind::Lost,
                     *id,
-                    one,
+                    transaction,
                     "was committed, and none of its records is there",
                 );
-            } else if found > 0 && u64::try_from(found) != Ok(one.records) {
-                let what = format!("has {found} of its {} records in the log", one.records);
-                findings.of_transaction(Kind::Torn, *id, one, &what);
+            } else if found > 0 && u64::try_from(found) != Ok(transaction.records) {
+                let what = format!("has {found} of its {} records in the log", transaction.records);
+                findings.of_transaction(Kind::Torn, *id, transaction, &what);
             }
         }
     }
@@ -191,20 +195,19 @@ impl Transactions {
         let read: BTreeSet<u64> = self.reads.iter().map(|read| read.record.0).collect();
         let mut left: BTreeMap<u64, usize> = BTreeMap::new();
         let mut consumers: BTreeMap<Record, Vec<u64>> = BTreeMap::new();
-        let effective = self
-            .all
-            .iter()
-            .filter(|(id, one)| one.ending == Ending::Committed || read.contains(id));
-        for (id, one) in effective {
+        let effective = self.all.iter().filter(|(id, transaction)| {
+            transaction.ending == Ending::Committed || read.contains(id)
+        });
+        for (id, transaction) in effective {
             left.insert(*id, 0);
-            for input in &one.inputs {
+            for input in &transaction.inputs {
                 let others = consumers.entry(*input).or_default();
                 if let Some(other) = others.first() {
                     let what = format!(
                         "has consumed record {} of transaction {}, as {other} has",
                         input.1, input.0
                     );
-                    findings.of_transaction(Kind::ProcessedTwice, *id, one, &what);
+                    findings.of_transaction(Kind::ProcessedTwice, *id, transaction, &what);
                 }
                 others.push(*id);
             }

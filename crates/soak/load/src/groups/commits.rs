@@ -389,8 +389,9 @@ mod tests {
     fn no_two_consumers_commit_for_the_same_partition_of_a_group() {
         for (consumers, groups, partitions) in [(64, 0, 1), (64, 1, 64), (64, 7, 10)] {
             let settings = settings(consumers, groups, partitions);
-            let places: std::collections::BTreeSet<_> =
-                (0..consumers).map(|one| settings.place(one).expect("it has a place")).collect();
+            let places: std::collections::BTreeSet<_> = (0..consumers)
+                .map(|consumer| settings.place(consumer).expect("it has a place"))
+                .collect();
             assert_eq!(places.len(), usize::from(consumers), "{groups} groups");
         }
         assert!(settings(64, 1, 63).place(63).is_err());

@@ -74,7 +74,7 @@ async fn run_here(cluster: &Cluster, settings: &IdleGroupsSettings) -> Result<Id
     let measured = Duration::try_from_secs_f64(settings.seconds).context("--seconds")?;
     let crew_settings = CrewSettings {
         bootstrap: cluster.bootstrap.clone(),
-        groups: (0..settings.groups).map(|one| format!("{}-{one}", settings.group)).collect(),
+        groups: (0..settings.groups).map(|index| format!("{}-{index}", settings.group)).collect(),
         members: settings.members.into(),
         every: Duration::from_millis(settings.heartbeat_ms),
         session_timeout_ms: settings.session_timeout_ms,

@@ -189,7 +189,8 @@ impl Group<'_> {
                      {shares:?}"
                 );
             }
-            if let Some(ended) = self.members.iter().position(|one| one.thread.is_finished()) {
+            if let Some(ended) = self.members.iter().position(|member| member.thread.is_finished())
+            {
                 bail!("member {ended} ended unexpectedly");
             }
             thread::sleep(LOOK_EVERY);

@@ -170,8 +170,8 @@ mod tests {
         let (run, sent) = sample();
         let mut history = History::appending_to(&path).expect("it opens");
         history.open_run(run.clone()).expect("it writes");
-        for one in &sent {
-            history.push(one.clone()).expect("it writes");
+        for entry in &sent {
+            history.push(entry.clone()).expect("it writes");
         }
         history.flush().expect("it writes");
 

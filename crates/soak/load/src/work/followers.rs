@@ -41,9 +41,11 @@ impl ClientContext for Followers {
 
     fn stats(&self, statistics: Statistics) {
         let partitions = statistics.topics.into_values().flat_map(|topic| topic.partitions);
-        let at_followers = partitions
-            .filter(|(_, one)| one.leader >= 0 && one.broker >= 0 && one.broker != one.leader);
-        let now: BTreeMap<i32, u64> = at_followers.map(|(at, one)| (at, one.rxmsgs)).collect();
+        let at_followers = partitions.filter(|(_, partition)| {
+            partition.leader >= 0 && partition.broker >= 0 && partition.broker != partition.leader
+        });
+        let now: BTreeMap<i32, u64> =
+            at_followers.map(|(at, partition)| (at, partition.rxmsgs)).collect();
         let mut known = self.fetched.lock().expect("nothing panics with the counts in hand");
         let more = now.iter().filter_map(|(at, records)| records.checked_sub(*known.get(at)?));
         self.work.tally.count(counts::FOLLOWER_READS, more.sum());

@@ -151,7 +151,8 @@ pub(super) fn read(
 
 /// Checks that a partition has no open transaction.
 fn stable(consumers: [&BaseConsumer; 2], topic: &str, partition: i32) -> Result<()> {
-    let [all, committed] = consumers.map(|one| watermarks(one, topic, partition, METADATA_TIMEOUT));
+    let [all, committed] =
+        consumers.map(|consumer| watermarks(consumer, topic, partition, METADATA_TIMEOUT));
     let end = all?.1;
     let stable = committed?.1;
     ensure!(

@@ -67,13 +67,13 @@ impl Explained {
             lasts_ms: Some((phase.ends - phase.begins).as_millis()),
             is_random: false,
         });
-        let faults = timeline.actions.iter().map(|one| Event {
-            at_ms: one.at.as_millis(),
-            phase: timeline.phases[one.phase].name.clone(),
-            fault: Some(one.action.fault.name()),
-            what: what(one),
-            lasts_ms: one.lasts.map(|lasts| lasts.as_millis()),
-            is_random: one.is_random,
+        let faults = timeline.actions.iter().map(|scheduled| Event {
+            at_ms: scheduled.at.as_millis(),
+            phase: timeline.phases[scheduled.phase].name.clone(),
+            fault: Some(scheduled.action.fault.name()),
+            what: what(scheduled),
+            lasts_ms: scheduled.lasts.map(|lasts| lasts.as_millis()),
+            is_random: scheduled.is_random,
         });
         let mut events: Vec<Event> = phases.chain(faults).collect();
         events.sort_by_key(|event| event.at_ms);
@@ -146,8 +146,11 @@ fn of_rounds(rounds: &Rounds, seed: u64) -> Vec<Event> {
     events
 }
 
-fn what(one: &Scheduled) -> String {
-    one.action.fault.in_words(&one.action.on.as_ref().map(Who::to_string).unwrap_or_default())
+fn what(scheduled: &Scheduled) -> String {
+    scheduled
+        .action
+        .fault
+        .in_words(&scheduled.action.on.as_ref().map(Who::to_string).unwrap_or_default())
 }
 
 fn section(text: &mut String, head: &str, lines: impl Iterator<Item = String>) {

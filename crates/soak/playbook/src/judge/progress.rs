@@ -12,8 +12,8 @@ pub(super) fn judged(playbook: &Playbook, story: &Story) -> (Vec<Invariant>, Vec
     if !playbook.phases.iter().any(|phase| phase.until == Some(Until::Progress)) {
         return (Vec::new(), Vec::new());
     }
-    let stalls = || story.progress.iter().filter(|(_, one)| !one.stalled.is_empty());
-    let unnoticed = || stalls().filter(|(_, one)| one.health_was_ok);
+    let stalls = || story.progress.iter().filter(|(_, progress)| !progress.stalled.is_empty());
+    let unnoticed = || stalls().filter(|(_, progress)| progress.health_was_ok);
     let invariant = |what: &str, broken: usize| {
         let outcome = match (broken, story.progress.len()) {
             (1.., _) => Outcome::Fail,
@@ -28,15 +28,15 @@ pub(super) fn judged(playbook: &Playbook, story: &Story) -> (Vec<Invariant>, Vec
         invariant("every client goes on after the faults", stalls().count()),
         invariant("health is not OK while a client cannot go on", unnoticed().count()),
     ];
-    let finding = |code: &str, what: &str, next: &str, (t, one): &(u64, Progress)| Finding {
+    let finding = |code: &str, what: &str, next: &str, (t, progress): &(u64, Progress)| Finding {
         outcome: Outcome::Fail,
         code: code.to_owned(),
         what: format!(
             "{what} for {}, from {} after the start{}: {}",
-            Unit::Ms.words(t.saturating_sub(one.since)),
-            Unit::Ms.words(one.since),
-            story.meanwhile(one.since),
-            one.stalled.join("; ")
+            Unit::Ms.words(t.saturating_sub(progress.since)),
+            Unit::Ms.words(progress.since),
+            story.meanwhile(progress.since),
+            progress.stalled.join("; ")
         ),
         next: next.to_owned(),
         examples: Vec::new(),

@@ -190,7 +190,8 @@ fn a_client_that_does_not_go_on_fails_the_run_and_so_does_health_that_is_ok_mean
             progress: crate::run::Progress { since: 4_000, stalled, health_was_ok },
         });
         let verdict = judge(&playbook, log().into_iter().chain(progress), Ok(&history()));
-        let codes: Vec<&str> = verdict.findings.iter().map(|one| one.code.as_str()).collect();
+        let codes: Vec<&str> =
+            verdict.findings.iter().map(|finding| finding.code.as_str()).collect();
         assert_eq!(codes.join(" "), expected);
         assert_eq!(verdict.outcome == Outcome::Fail, expected.starts_with("stalled"));
     }

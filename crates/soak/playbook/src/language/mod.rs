@@ -189,6 +189,6 @@ impl Kind {
 
 /// Normalizes a key: `replication_factor` and `replicationFactor` are the same.
 pub(crate) fn plain(key: &str) -> String {
-    let kept = key.chars().filter(|one| !matches!(one, '-' | '_' | ' '));
+    let kept = key.chars().filter(|character| !matches!(character, '-' | '_' | ' '));
     kept.flat_map(char::to_lowercase).collect()
 }

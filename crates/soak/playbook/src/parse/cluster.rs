@@ -54,8 +54,10 @@ pub(super) fn cluster(reading: &mut Reading, node: Option<&Node>) -> Option<Targ
     reading.known.checks = None;
     let brokers = fields.values(reading, "bootstrap", values::text);
     let brokers = brokers.iter().flat_map(|(_, text)| text.split(','));
-    let bootstrap =
-        brokers.map(|one| one.trim().to_owned()).filter(|one| !one.is_empty()).collect();
+    let bootstrap = brokers
+        .map(|broker| broker.trim().to_owned())
+        .filter(|broker| !broker.is_empty())
+        .collect();
     Some(Target::Kafka(Kafka { bootstrap, commands }))
 }
 

@@ -191,7 +191,7 @@ pub(super) fn with_variables(reading: &mut Reading, mut root: Node, set: &Variab
     for (name, value) in set {
         if values.insert(name.clone(), value.clone()).is_none() {
             let names: Vec<&str> =
-                values.keys().map(String::as_str).filter(|one| one != name).collect();
+                values.keys().map(String::as_str).filter(|key| key != name).collect();
             let expected = match names.join(", ") {
                 none if none.is_empty() => "no variable: the playbook has none".to_owned(),
                 names => format!("a variable of the playbook: {names}"),

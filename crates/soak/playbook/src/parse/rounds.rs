@@ -40,10 +40,11 @@ pub(super) fn rounds(reading: &mut Reading, node: &Node, whole: &Fields<'_>) -> 
     });
     let all = || features.iter().chain(&settings);
     // Only a round with everything has every workload that some feature changes.
-    let everything = all().fold(base.clone(), |known, (_, one)| merged(part(one, &ADDS), known));
+    let everything =
+        all().fold(base.clone(), |known, (_, feature)| merged(part(feature, &ADDS), known));
     let workloads = check(reading, &everything);
-    for (_, one) in all() {
-        check(reading, &without_changes(merged(part(one, &ADDS), base.clone())));
+    for (_, feature) in all() {
+        check(reading, &without_changes(merged(part(feature, &ADDS), base.clone())));
     }
     // Events may only name what every round has.
     check(reading, &base);
@@ -82,7 +83,10 @@ fn check(reading: &mut Reading, sections: &Node) -> Vec<String> {
         reading.wrong(node.place, "`rounds` on a running cluster", "local nodes", None);
     }
     cluster::topics(reading, fields.node("topics"));
-    load::workloads(reading, fields.node("workloads")).into_iter().map(|one| one.name).collect()
+    load::workloads(reading, fields.node("workloads"))
+        .into_iter()
+        .map(|workload| workload.name)
+        .collect()
 }
 
 /// These keys as a mapping.
@@ -142,7 +146,8 @@ fn feature(
     let adds = mapping(&part(fields, &ADDS));
     let added =
         adds.get("workloads").and_then(Yaml::as_mapping).into_iter().flat_map(Mapping::values);
-    let libraries = added.filter_map(|one| values::library(one["library"].as_str()?)).collect();
+    let libraries =
+        added.filter_map(|workload| values::library(workload["library"].as_str()?)).collect();
     Some(Feature { name, adds, libraries, shown_by, not_with, quiet })
 }
 

@@ -168,7 +168,7 @@ pub(super) fn name(given: &str) -> Option<String> {
 /// Nodes: `the leader of orders/0`. Articles are optional; names are case-sensitive.
 pub(super) fn who(given: &str) -> Option<Who> {
     let words: Vec<&str> = given
-        .split(|one: char| one.is_whitespace() || one == ',')
+        .split(|character: char| character.is_whitespace() || character == ',')
         .filter(|word| !word.is_empty())
         .collect();
     let low: Vec<String> = words.iter().map(|word| word.to_ascii_lowercase()).collect();

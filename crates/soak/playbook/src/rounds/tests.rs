@@ -60,8 +60,8 @@ fn a_feature_changes_only_the_workloads_that_its_round_has() {
     let whole = read(SMALL).unwrap();
     let clients = |round: super::Round<'_>| {
         let workloads = read(&round.text(&whole)).unwrap().workloads.into_iter();
-        let clients = workloads.map(|one| match one.does {
-            Does::Consume(load) => format!("{} {}", one.name, load.clients),
+        let clients = workloads.map(|workload| match workload.does {
+            Does::Consume(load) => format!("{} {}", workload.name, load.clients),
             other => panic!("{other:?}"),
         });
         clients.collect::<Vec<_>>().join(", ")

@@ -29,7 +29,8 @@ pub(super) fn table(name: &str, head: &[&str], rows: &Markup) -> Markup {
 /// Invariants and budgets.
 pub(super) fn invariants_and_budgets(report: &Report) -> Markup {
     let Some(verdict) = &report.verdict else { return html! {} };
-    let invariants = verdict.invariants.iter().filter(|one| one.wanted || one.broken > 0);
+    let invariants =
+        verdict.invariants.iter().filter(|invariant| invariant.wanted || invariant.broken > 0);
     let rows = html! {
         @for invariant in invariants {
             tr {

@@ -172,13 +172,15 @@ pub(super) async fn move_leaders(act: &mut Act<'_>, topic: &str) -> Result<(), E
     let kafka = &act.run.cluster.kafka;
     let before = leaders(&kafka.topic(topic).await?);
     let mut replicas = BTreeMap::new();
-    for one in kafka.topic(topic).await?.partitions {
-        let mut nodes = one.replicas;
+    for partition in kafka.topic(topic).await?.partitions {
+        let mut nodes = partition.replicas;
         // The next in-sync replica comes first and becomes the preferred leader.
-        let next = nodes.iter().position(|id| Some(*id) != one.leader && one.in_sync.contains(id));
+        let next = nodes
+            .iter()
+            .position(|id| Some(*id) != partition.leader && partition.in_sync.contains(id));
         if let Some(next) = next {
             nodes.rotate_left(next);
-            replicas.insert(one.index, nodes);
+            replicas.insert(partition.index, nodes);
         }
     }
     if replicas.is_empty() {

@@ -88,13 +88,13 @@ pub fn search(
             let result = results.recv_timeout(Duration::from_millis(500));
             progress.took = began.elapsed();
             match result {
-                Ok(one) => {
-                    progress.count(&one.result);
+                Ok(trial) => {
+                    progress.count(&trial.result);
                     let is_lower = found
                         .as_ref()
-                        .is_none_or(|found| one.parameters.seed < found.parameters.seed);
-                    if one.result.broken.is_some() && is_lower {
-                        found = Some(one);
+                        .is_none_or(|found| trial.parameters.seed < found.parameters.seed);
+                    if trial.result.broken.is_some() && is_lower {
+                        found = Some(trial);
                     }
                 }
                 Err(mpsc::RecvTimeoutError::Timeout) => {}

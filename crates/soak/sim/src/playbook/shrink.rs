@@ -73,7 +73,7 @@ pub fn shrink(plan: &Plan, found: &Found, time: Duration) -> Shrunk {
     let before = found.result.happened.len();
     let mut parameters = found.parameters.clone();
     let mut result = found.result.clone();
-    let mut left: Vec<usize> = result.happened.iter().map(|one| one.number).collect();
+    let mut left: Vec<usize> = result.happened.iter().map(|event| event.number).collect();
     // Faults after the failure are not needed.
     let short = Parameters { until: Some(at + MARGIN), ..parameters.clone() };
     if let Some((shorter, again)) = shrinking.fails(&short, &left, parameters.from) {
@@ -104,7 +104,7 @@ pub fn shrink(plan: &Plan, found: &Found, time: Duration) -> Shrunk {
         }
     }
     // Starts shortly before the first fault.
-    let first = result.happened.first().map(|one| Duration::from_millis(one.at_ms));
+    let first = result.happened.first().map(|event| Duration::from_millis(event.at_ms));
     let from = first.unwrap_or(at).saturating_sub(MARGIN);
     if from > parameters.from
         && let Some((later, again)) = shrinking.fails(&parameters, &left, from)

@@ -67,8 +67,8 @@ impl fmt::Display for Broken {
 
 impl fmt::Display for SimulationResult {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for one in &self.happened {
-            writeln!(f, "  {:>16}  {}", span(Duration::from_millis(one.at_ms)), one.what)?;
+        for event in &self.happened {
+            writeln!(f, "  {:>16}  {}", span(Duration::from_millis(event.at_ms)), event.what)?;
         }
         if let Some(broken) = &self.broken {
             let at = span(Duration::from_millis(broken.at_ms));

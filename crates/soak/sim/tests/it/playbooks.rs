@@ -70,7 +70,7 @@ fn every_invariant_holds_under_every_playbook() {
         let result = play(&plan, &parameters, false);
         held(&result, &parameters);
         let first = |what: &str| what.split(' ').next().unwrap().to_owned();
-        kinds.extend(result.happened.iter().map(|one| first(&one.what)));
+        kinds.extend(result.happened.iter().map(|event| first(&event.what)));
         let clients = result.seen;
         seen = (seen.0 + clients.acked, seen.1 + clients.read, seen.2 + clients.commits);
     }
@@ -133,7 +133,7 @@ fn only_the_requested_faults_happen() {
     let parameters = Parameters { only, from: Duration::from_secs(5), ..seed(3) };
     let result = play(&mixed(), &parameters, false);
     held(&result, &parameters);
-    let numbers: Vec<usize> = result.happened.iter().map(|one| one.number).collect();
+    let numbers: Vec<usize> = result.happened.iter().map(|event| event.number).collect();
     assert_eq!(numbers, [2, 5]);
 }
 
