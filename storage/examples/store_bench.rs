@@ -117,13 +117,13 @@ fn many(dir: &Path) {
 fn append_to_each(handles: &[Arc<Segment>], base: Offset) {
     let done = Arc::new(AtomicU64::new(0));
     for segment in handles {
-        let mut one = batch::build(&batch::plain_header(1), &[7; 200]);
-        batch::set_place(&mut one, base, segment.id().epoch);
+        let mut encoded = batch::build(&batch::plain_header(1), &[7; 200]);
+        batch::set_place(&mut encoded, base, segment.id().epoch);
         let done = Arc::clone(&done);
         let count = Box::new(move |_| {
             done.fetch_add(1, Ordering::Relaxed);
         });
-        segment.append(one.into(), count).expect("there is room");
+        segment.append(encoded.into(), count).expect("there is room");
     }
     while done.load(Ordering::Relaxed) < handles.len() as u64 {
         std::thread::sleep(Duration::from_micros(100));
@@ -143,15 +143,15 @@ fn write(store: &Store, segments: i32, seconds: u64, rate: u64) {
         for (number, segment) in handles.iter().enumerate() {
             wait_for_room(store);
             let offset = segment.end().expect("it is open");
-            let mut one = template.clone();
-            batch::set_place(&mut one, offset, segment.id().epoch);
-            let one = Bytes::from(one);
+            let mut encoded = template.clone();
+            batch::set_place(&mut encoded, offset, segment.id().epoch);
+            let encoded = Bytes::from(encoded);
             loop {
                 let done = Arc::clone(&done);
                 let count = Box::new(move |_| {
                     done.fetch_add(1, Ordering::Relaxed);
                 });
-                match segment.append(one.clone(), count) {
+                match segment.append(encoded.clone(), count) {
                     Ok(_) => break,
                     Err(AppendError::Busy) => {
                         busy += 1;

@@ -122,7 +122,8 @@ impl Selftest {
             let partition = TopicPartition { partition, ..TopicPartition::default() };
             SegmentId::original(partition, Offset(0), self.epoch)
         };
-        self.segments = (0..load.partitions).map(|one| self.store().segment(id(one))).collect();
+        self.segments =
+            (0..load.partitions).map(|partition| self.store().segment(id(partition))).collect();
         let header = batch::BatchHeader { epoch: self.epoch, ..batch::plain_header(1) };
         let batch = batch::build(&header, &noise(load.batch_bytes)[..load.batch_bytes]);
         let (durable, outcomes) = mpsc::channel();
@@ -222,7 +223,9 @@ impl Selftest {
 
     fn delete_segments(&mut self) -> io::Result<()> {
         let segments = std::mem::take(&mut self.segments);
-        segments.iter().try_for_each(|one| self.store().prune(one.id()).map_err(io::Error::other))
+        segments
+            .iter()
+            .try_for_each(|segment| self.store().prune(segment.id()).map_err(io::Error::other))
     }
 }
 

@@ -39,15 +39,16 @@ fn only_the_single_writer_of_a_quick_log_flushes_itself_and_its_hang_is_reported
     let config = WalConfig { file_bytes: 256 << 10, ..WalConfig::small() };
     let (wal, _) = Wal::open(disk, "/wal".as_ref(), config, &mut |_| Ok(())).unwrap();
     let (report, hangs) = mpsc::channel();
-    let one = Caller::new(move || report.send(()).unwrap());
+    let writer = Caller::new(move || report.send(()).unwrap());
     let other = Caller::new(|| {});
     // On a busy machine the log's thread is often first.
-    let until_own = || assert!((0..20_000).any(|_| append(&wal, &one, 10, || {}) == (true, true)));
+    let until_own =
+        || assert!((0..20_000).any(|_| append(&wal, &writer, 10, || {}) == (true, true)));
 
     let cases: [(_, _, _, fn()); 3] = [
         ("a second writer", &other, 10, || {}),
-        ("a large entry", &one, 130 << 10, || {}),
-        ("a leader with followers", &one, 10, Caller::must_not_block),
+        ("a large entry", &writer, 130 << 10, || {}),
+        ("a leader with followers", &writer, 10, Caller::must_not_block),
     ];
     for (what, caller, bytes, then) in cases.repeat(10) {
         until_own();
@@ -58,8 +59,8 @@ fn only_the_single_writer_of_a_quick_log_flushes_itself_and_its_hang_is_reported
         until_own();
         hangs.try_iter().for_each(drop);
         with(DiskFault { flush_delay: Duration::from_millis(100), ..DiskFault::default() });
-        let (is_own, _) = append(&wal, &one, 10, || {});
-        assert_eq!(append(&wal, &one, 10, || {}), (false, true), "after a slow flush");
+        let (is_own, _) = append(&wal, &writer, 10, || {});
+        assert_eq!(append(&wal, &writer, 10, || {}), (false, true), "after a slow flush");
         with(DiskFault::default());
         is_own && hangs.try_recv().is_ok()
     });

@@ -238,7 +238,7 @@ impl Writer {
     ) {
         let elements = elements.into_iter();
         self.varint(elements.len() + 1);
-        elements.for_each(|one| element(self, one));
+        elements.for_each(|value| element(self, value));
     }
 
     /// Ends a struct with its tagged fields, which are in the order of their numbers.

@@ -9,7 +9,7 @@ use crate::TimestampMs;
 
 /// `1000`, `1_000`.
 pub fn whole(given: &str) -> Option<u64> {
-    let digits: String = given.trim().chars().filter(|one| *one != '_').collect();
+    let digits: String = given.trim().chars().filter(|character| *character != '_').collect();
     let is_whole = digits.bytes().all(|byte| byte.is_ascii_digit());
     if is_whole { digits.parse().ok() } else { None }
 }
@@ -82,7 +82,7 @@ impl fmt::Display for MinutesOrMonths {
 
 /// The first number of a duration, its unit, and the text after them.
 fn first_term(text: &str) -> (&str, &str, &str) {
-    let (number, after) = split(text, |one| one.is_ascii_digit() || one == '.');
+    let (number, after) = split(text, |character| character.is_ascii_digit() || character == '.');
     let (unit, after) = split(after.trim_start(), char::is_alphabetic);
     (number, unit, after)
 }
@@ -99,7 +99,8 @@ pub fn millis_or_seconds(given: &str) -> Option<u64> {
 
 /// `500`, `10KiB`, `1 MB`.
 pub fn bytes(given: &str) -> Option<u64> {
-    let (number, unit) = split(given.trim(), |one| one.is_ascii_digit() || one == '_');
+    let (number, unit) =
+        split(given.trim(), |character| character.is_ascii_digit() || character == '_');
     let factor = match unit.trim().to_ascii_lowercase().as_str() {
         "" | "b" | "byte" | "bytes" => 1,
         "kib" => 1 << 10,
@@ -116,7 +117,7 @@ pub fn bytes(given: &str) -> Option<u64> {
 }
 
 fn split(text: &str, is_first: impl Fn(char) -> bool) -> (&str, &str) {
-    text.split_at(text.find(|one: char| !is_first(one)).unwrap_or(text.len()))
+    text.split_at(text.find(|character: char| !is_first(character)).unwrap_or(text.len()))
 }
 
 /// Parses a date, or a date and a time of RFC 3339; UTC unless the time has an offset.

@@ -77,7 +77,9 @@ fn main() {
     median("the same, and its partitions", || {
         let request = walrus_wire::decode(request.clone()).expect("a request");
         let walrus_wire::Body::Produce(body) = &request.body else { return };
-        black_box(produce::partitions(body).map(|one| one.records.len()).sum::<usize>());
+        black_box(
+            produce::partitions(body).map(|partition| partition.records.len()).sum::<usize>(),
+        );
     });
     for (name, batch) in [("1000 x 1 KiB", &large), ("10,000 x 100 B", &small)] {
         median(&format!("batch::check (header, CRC), {name}"), || {

@@ -223,9 +223,9 @@ impl Writer {
             None => self.small.put_i32(-1),
             Some(aborted) => {
                 self.count(aborted.len())?;
-                for one in aborted {
-                    self.small.put_i64(one.producer_id);
-                    self.small.put_i64(one.first_offset);
+                for transaction in aborted {
+                    self.small.put_i64(transaction.producer_id);
+                    self.small.put_i64(transaction.first_offset);
                     if self.flexible {
                         self.small.put_u8(0);
                     }

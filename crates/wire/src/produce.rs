@@ -50,7 +50,9 @@ mod tests {
             topic("a", &[(0, Some(b"two"))]),
         ]);
         let seen: Vec<_> = partitions(&request)
-            .map(|one| (one.topic.as_str().to_owned(), one.index, one.records.to_vec()))
+            .map(|partition| {
+                (partition.topic.as_str().to_owned(), partition.index, partition.records.to_vec())
+            })
             .collect();
         let expected = [("b", 7, &b"one"[..]), ("b", 3, b""), ("a", 0, b"two")];
         let expected = expected.map(|(topic, index, bytes)| (topic.into(), index, bytes.to_vec()));

@@ -349,8 +349,8 @@ mod tests {
         // zstd. OffsetForLeaderEpoch 2: KIP-320. Its feature map requires overlapping version ranges.
         let table = api_versions(0).api_keys;
         let advertised = |key: i16, version: i16| {
-            table.iter().any(|one| {
-                one.api_key == key && (one.min_version..=one.max_version).contains(&version)
+            table.iter().any(|api| {
+                api.api_key == key && (api.min_version..=api.max_version).contains(&version)
             })
         };
         for (key, version) in [(0, 0), (0, 7), (1, 10), (10, 0), (18, 0), (23, 2), (3, 0)] {

@@ -101,7 +101,7 @@ mod tests {
     fn a_buffer_starts_on_a_page_and_is_whole_pages_long() {
         let sizes = [0, 1, 4095, 4096, 4097, 1 << 20, 3 << 20].into_iter();
         let both = |bytes| {
-            [AlignedBuffer::zeroed(bytes), AlignedBuffer::huge(bytes)].map(|one| (bytes, one))
+            [AlignedBuffer::zeroed(bytes), AlignedBuffer::huge(bytes)].map(|buffer| (bytes, buffer))
         };
         for (bytes, buffer) in sizes.flat_map(both) {
             assert_eq!(buffer.as_ptr().align_offset(ALIGN_BYTES), 0, "of {bytes} bytes");

@@ -130,9 +130,9 @@ impl Deletions {
     /// Sets the length of a pruned segment's log.
     pub(super) fn measured(&self, id: SegmentId, bytes: u64) {
         let mut pruned = self.pruned.lock();
-        let own = |one: &&mut Pruned| one.id == id && one.bytes.is_none();
-        for one in pruned.iter_mut().filter(own) {
-            one.bytes = Some(bytes);
+        let own = |entry: &&mut Pruned| entry.id == id && entry.bytes.is_none();
+        for entry in pruned.iter_mut().filter(own) {
+            entry.bytes = Some(bytes);
         }
     }
 
@@ -164,7 +164,7 @@ impl Deletions {
         let now = Instant::now();
         let mut pruned = self.pruned.lock();
         pruned.retain(Pruned::is_held);
-        let held = pruned.iter().map(|one| one.look(now)).collect();
+        let held = pruned.iter().map(|entry| entry.look(now)).collect();
         drop(pruned);
         let leftovers = self.leftovers.lock();
         let leftover = |(what, (since, why)): (&Removal, &(Instant, String))| Leftover {

@@ -62,8 +62,8 @@ impl RetainedLimit {
     fn count(self, kept: &RetainedSegments) -> usize {
         let mut left: u64 = kept.values().sum();
         let mut missing = self.bytes_missing;
-        let goes = |(at, (one, bytes)): &(usize, (&RetainedSegment, &u64))| {
-            let is_old = one.at < self.since || kept.len() - at > RETAINED_MAX;
+        let goes = |(at, (retained, bytes)): &(usize, (&RetainedSegment, &u64))| {
+            let is_old = retained.at < self.since || kept.len() - at > RETAINED_MAX;
             let goes = is_old || left > self.bytes_max || missing > 0;
             left -= **bytes;
             missing = missing.saturating_sub(**bytes);
@@ -99,7 +99,7 @@ impl Retained {
 
     pub(super) fn stats(&self, place: Place<'_>) -> io::Result<RetainedStats> {
         self.with(place, |files| {
-            let oldest = files.first_key_value().map(|(one, _)| one.at);
+            let oldest = files.first_key_value().map(|(retained, _)| retained.at);
             Ok(RetainedStats { segments: files.len(), bytes: files.values().sum(), oldest })
         })
     }
@@ -115,10 +115,12 @@ impl Retained {
         self.with((disk, dir), |files| {
             let count = limit.count(files);
             for _ in 0..count {
-                let Some((one, bytes)) = files.first_key_value().map(|(one, b)| (*one, *b)) else {
+                let Some((retained, bytes)) =
+                    files.first_key_value().map(|(retained, b)| (*retained, *b))
+                else {
                     break;
                 };
-                match disk.remove_file(&file(dir, one)) {
+                match disk.remove_file(&file(dir, retained)) {
                     // An operator has deleted it.
                     Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                     removed => {
@@ -126,7 +128,7 @@ impl Retained {
                         freed(bytes);
                     }
                 }
-                files.remove(&one);
+                files.remove(&retained);
             }
             Ok(count)
         })
@@ -145,10 +147,10 @@ impl Retained {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
                 opened => opened?.len_bytes()?,
             };
-            let one = RetainedSegment { at, id };
+            let retained = RetainedSegment { at, id };
             disk.create_dir_all(&folder(dir))?;
-            disk.rename(&log, &file(dir, one))?;
-            files.insert(one, bytes);
+            disk.rename(&log, &file(dir, retained))?;
+            files.insert(retained, bytes);
             Ok(true)
         })
     }
@@ -166,15 +168,15 @@ fn find(disk: &Arc<dyn Disk>, dir: &Path) -> io::Result<RetainedSegments> {
     };
     let files = entries.iter().filter(|entry| !entry.is_dir);
     let mut found = RetainedSegments::new();
-    for one in files.filter_map(|entry| parse(&entry.name)) {
-        let bytes = disk.open(&file(dir, one), OpenMode::Read)?.len_bytes()?;
-        found.insert(one, bytes);
+    for retained in files.filter_map(|entry| parse(&entry.name)) {
+        let bytes = disk.open(&file(dir, retained), OpenMode::Read)?.len_bytes()?;
+        found.insert(retained, bytes);
     }
     Ok(found)
 }
 
-fn file(dir: &Path, one: RetainedSegment) -> PathBuf {
-    let RetainedSegment { at, id } = one;
+fn file(dir: &Path, retained: RetainedSegment) -> PathBuf {
+    let RetainedSegment { at, id } = retained;
     let TopicPartition { topic, partition } = id.partition;
     let topic = topic.0.hyphenated();
     let base = id.base.0;
@@ -211,12 +213,12 @@ mod tests {
 
     #[test]
     fn a_file_is_named_for_its_segment_and_read_back() {
-        let one = segment(1_797_831_911_000);
-        let file = file(Path::new("d"), one);
+        let retained = segment(1_797_831_911_000);
+        let file = file(Path::new("d"), retained);
         let name = file.file_name().and_then(|name| name.to_str()).unwrap();
         let expected = "1797831911000.00000000-0000-0000-0000-000000000007.3.\
                         00000000000000000042.5.pruned";
-        assert_eq!((name, parse(name)), (expected, Some(one)));
+        assert_eq!((name, parse(name)), (expected, Some(retained)));
         for other in ["", "x.pruned", "1.2.3.4.5.pruned", &name.replace("5.pruned", "5.6.pruned")] {
             assert_eq!(parse(other), None, "{other:?}");
         }

@@ -66,7 +66,9 @@ fn a_pruned_segment_names_its_holders_until_they_drop_it() {
     assert_eq!((held.id, held.bytes), (id(0, 0, 1), Some(bytes)));
     let names = |held: &PrunedHeld| -> Vec<(Purpose, Option<String>)> {
         let holders = held.holders.iter();
-        holders.map(|one| (one.purpose, one.whose.as_ref().map(ToString::to_string))).collect()
+        holders
+            .map(|holder| (holder.purpose, holder.whose.as_ref().map(ToString::to_string)))
+            .collect()
     };
     let client = (Purpose::Read, Some("client c7 at 10.0.0.9:4000".to_owned()));
     assert_eq!(names(held), [client.clone(), (Purpose::Copy, None)]);

@@ -167,12 +167,12 @@ fn the_readme_shows_the_first_example_as_it_is() {
 #[test]
 fn keys_and_long_names_do_not_collide() {
     let dir = tempfile::tempdir().unwrap();
-    let one = builder(dir.path()).key("a/../b").open().unwrap();
+    let keyed = builder(dir.path()).key("a/../b").open().unwrap();
     let other = builder(dir.path()).key("ab").open().unwrap();
     let long = "a topic's name ".repeat(100);
-    one.append_for_topic(&long, b"one").unwrap();
+    keyed.append_for_topic(&long, b"one").unwrap();
     other.append_for_topic(&long, b"other").unwrap();
-    assert_eq!(read(&one, &long), [(0, "one".to_owned())]);
+    assert_eq!(read(&keyed, &long), [(0, "one".to_owned())]);
     assert_eq!(read(&other, &long), [(0, "other".to_owned())]);
 }
 

@@ -30,8 +30,8 @@ fn partition(version: i16, rng: &mut StdRng) -> FetchedPartition {
     let records = records.collect();
     let aborted = rng.random::<bool>().then(|| {
         let count = rng.random_range(0..3);
-        let one = |_| Aborted { producer_id: rng.random(), first_offset: rng.random() };
-        (0..count).map(one).collect()
+        let random_aborted = |_| Aborted { producer_id: rng.random(), first_offset: rng.random() };
+        (0..count).map(random_aborted).collect()
     });
     FetchedPartition {
         index: rng.random(),
@@ -79,12 +79,12 @@ fn fetched(version: i16, rng: &mut StdRng) -> Fetched {
 fn theirs(version: i16, fetched: &Fetched) -> FetchResponse {
     let partition = |ours: &FetchedPartition| {
         let aborted = ours.aborted.as_ref().map(|aborted| {
-            let one = |one: &Aborted| {
+            let to_library = |transaction: &Aborted| {
                 AbortedTransaction::default()
-                    .with_producer_id(ProducerId(one.producer_id))
-                    .with_first_offset(one.first_offset)
+                    .with_producer_id(ProducerId(transaction.producer_id))
+                    .with_first_offset(transaction.first_offset)
             };
-            aborted.iter().map(one).collect()
+            aborted.iter().map(to_library).collect()
         });
         let mut theirs = PartitionData::default()
             .with_partition_index(ours.index)

@@ -48,14 +48,14 @@ fn samples(rng: &mut StdRng) -> Vec<Sample> {
 
 /// A batch of `samples` written by us.
 fn ours(samples: &[Sample]) -> Vec<u8> {
-    let headers: Vec<_> = samples.iter().map(|one| [("h", one.header.as_deref())]).collect();
+    let headers: Vec<_> = samples.iter().map(|sample| [("h", sample.header.as_deref())]).collect();
     let records: Vec<_> = samples
         .iter()
         .zip(&headers)
-        .map(|(one, headers)| NewRecord {
-            timestamp: TimestampMs(one.timestamp),
-            key: one.key.as_deref(),
-            value: one.value.as_deref(),
+        .map(|(sample, headers)| NewRecord {
+            timestamp: TimestampMs(sample.timestamp),
+            key: sample.key.as_deref(),
+            value: sample.value.as_deref(),
             headers,
         })
         .collect();
@@ -231,7 +231,7 @@ fn a_check_shows_each_record_s_time_and_whether_it_has_a_key() {
     let batch = build_batch(&[at(10, None), at(7, Some(&b""[..])), at(30, Some(b"k"))]);
     for codec in 0..=4 {
         let mut seen = Vec::new();
-        let see = |one: Checked| seen.push((one.at, one.timestamp.0, one.has_key));
+        let see = |record: Checked| seen.push((record.at, record.timestamp.0, record.has_key));
         check_records(&compressed(&batch, codec), MIB, see).unwrap();
         assert_eq!(seen, [(0, 10, false), (1, 7, true), (2, 30, true)], "codec {codec}");
     }

@@ -276,12 +276,12 @@ impl DirectWriter {
                 lowest.ancestors().take_while(|above| above.starts_with(dir)).map(PathBuf::from),
             );
         }
-        for one in dirs {
+        for directory in dirs {
             self.uses_disk();
-            match disk.sync_dir(&one) {
+            match disk.sync_dir(&directory) {
                 // The partition was deleted.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-                synced => synced.map_err(|source| failed(&one, "flushed", source))?,
+                synced => synced.map_err(|source| failed(&directory, "flushed", source))?,
             }
         }
         written.new.iter().for_each(|segment| segment.name_made_durable());

@@ -26,23 +26,27 @@ pub(super) fn choose(all: &[Candidate], is_internal: bool) -> usize {
     let staying = || all.iter().filter(|candidate| !candidate.drains);
     let most = staying().map(|candidate| candidate.room_bytes).max().unwrap_or(0);
     let quickest = staying().map(|candidate| candidate.waits).min().unwrap_or_default();
-    let rank = |(at, one): &(usize, &Candidate)| {
+    let rank = |(at, candidate): &(usize, &Candidate)| {
         // An empty disk gets twice the share of the others at most: it is no quicker than they.
-        let weight = one.room_bytes.max(most / 2).max(1);
+        let weight = candidate.room_bytes.max(most / 2).max(1);
         (
-            (one.room_bytes < FULL_BYTES, one.drains, one.room_bytes < most / TIGHT_TIMES),
+            (
+                candidate.room_bytes < FULL_BYTES,
+                candidate.drains,
+                candidate.room_bytes < most / TIGHT_TIMES,
+            ),
             is_internal && *at > 0,
-            one.waits > SLOW.0.max(quickest * SLOW.1),
-            (u128::from(one.in_use + 1) << 64) / u128::from(weight),
+            candidate.waits > SLOW.0.max(quickest * SLOW.1),
+            (u128::from(candidate.in_use + 1) << 64) / u128::from(weight),
         )
     };
     all.iter().enumerate().min_by_key(rank).map_or(0, |(at, _)| at)
 }
 
 /// Whether open segments on `one` should end now.
-pub(super) fn is_left(one: &Candidate, all: &[Candidate]) -> bool {
+pub(super) fn is_left(candidate: &Candidate, all: &[Candidate]) -> bool {
     let has_better = all.iter().any(|other| !other.drains && other.room_bytes >= ROOMY_BYTES);
-    has_better && (one.drains || one.room_bytes < FULL_BYTES)
+    has_better && (candidate.drains || candidate.room_bytes < FULL_BYTES)
 }
 
 #[cfg(test)]

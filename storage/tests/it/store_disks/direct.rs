@@ -67,7 +67,7 @@ fn a_direct_batch_that_its_file_has_lost_is_reported_at_the_start() {
 
     let disk = Arc::new(RealDisk::new(Backend::Auto));
     let (store, opened) = Store::open(disk, dir.path(), config()).unwrap();
-    let damage: Vec<_> = opened.damage.iter().map(|one| (one.from.0, one.to.0)).collect();
+    let damage: Vec<_> = opened.damage.iter().map(|damage| (damage.from.0, damage.to.0)).collect();
     assert_eq!((damage, store.take_damaged()), (vec![(1, 2)], vec![id]));
     assert_eq!(store.segment(id).end().unwrap(), Offset(3));
 }

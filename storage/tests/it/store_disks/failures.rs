@@ -110,7 +110,7 @@ fn run(
     let opened = Store::open_inline(restarted(), dir, config());
     let (store, _driver, opened) = opened.unwrap_or_else(|why| panic!("{case}: {why}"));
     assert!(
-        opened.damage.iter().all(|one| !appended.contains_key(&one.segment)),
+        opened.damage.iter().all(|damage| !appended.contains_key(&damage.segment)),
         "{case}: {opened:?}"
     );
     for (id, (batches, acknowledged)) in appended {
