@@ -57,7 +57,7 @@ fn write(client: &client::Cluster, round: usize) -> Result<Table> {
 
 fn table_of(read: &[Read]) -> Table {
     let newest: BTreeMap<_, _> =
-        read.iter().map(|one| (one.key.clone(), one.value.clone())).collect();
+        read.iter().map(|record| (record.key.clone(), record.value.clone())).collect();
     newest.into_iter().filter_map(|(key, value)| Some((key, value?))).collect()
 }
 
@@ -114,9 +114,11 @@ fn an_open_or_aborted_transaction_replaces_no_value() -> Result<()> {
     let mut node = Node::start(&folder.path().join("data"), NodeSettings::with(SETTINGS))?;
     let client = node.cluster();
     create(&client, 1, 1)?;
-    let mut one = RawProducer::init(node.client_address(), "one", TOPIC, true, 600_000)?;
-    ensure!([one.send("k", "old")?, one.send("k", "kept")?, one.end(true)?] == [0; 3]);
-    ensure!([one.send("k", "aborted")?, one.send("other", "aborted")?] == [0; 2]);
+    let mut producer = RawProducer::init(node.client_address(), "one", TOPIC, true, 600_000)?;
+    ensure!(
+        [producer.send("k", "old")?, producer.send("k", "kept")?, producer.end(true)?] == [0; 3]
+    );
+    ensure!([producer.send("k", "aborted")?, producer.send("other", "aborted")?] == [0; 2]);
     let table = Table::from([("k".to_owned(), "kept".to_owned())]);
     until("the commit", || {
         reading::committed(&client, TOPIC, 1).is_ok_and(|read| !read.is_empty())
@@ -124,7 +126,7 @@ fn an_open_or_aborted_transaction_replaces_no_value() -> Result<()> {
     node.admin().until_contains("/v1/gc", "a transaction is open since offset 3")?;
     read_until(&client, &table, |_| true)?;
 
-    ensure!(one.end(false)? == 0);
+    ensure!(producer.end(false)? == 0);
     let saved = node.metric("walrus_compaction_saved_bytes_total")?;
     until("savings", || {
         node.metric("walrus_compaction_saved_bytes_total").is_ok_and(|now| now > saved)

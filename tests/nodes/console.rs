@@ -111,7 +111,9 @@ fn segment(shows: &str, epoch: &Value) -> String {
     let rows = shows.lines().map(|line| line.replace('│', " "));
     let rows = rows.map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "));
     let begins = [format!("{epoch} open "), format!("{epoch} sealed ")];
-    rows.into_iter().find(|row| begins.iter().any(|one| row.starts_with(one))).unwrap_or_default()
+    rows.into_iter()
+        .find(|row| begins.iter().any(|beginning| row.starts_with(beginning)))
+        .unwrap_or_default()
 }
 
 /// Each segment of a chain: its number, leader, first offset and, where it is sealed, its end.

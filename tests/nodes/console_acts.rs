@@ -43,7 +43,7 @@ fn until_done(terminal: &Terminal, verb: &str, subject: &str) -> Result<()> {
 fn told(cluster: &Cluster, verb: &str) -> Result<(usize, Value)> {
     let mut list = document(cluster, "/v1/operations")?;
     let items = list["items"].as_array_mut().context("a list")?;
-    items.retain(|one| one["verb"] == verb);
+    items.retain(|operation| operation["verb"] == verb);
     Ok((items.len(), items.first().cloned().unwrap_or_default()))
 }
 
@@ -66,16 +66,19 @@ fn roll_over(terminal: &mut Terminal, cluster: &Cluster) -> Result<()> {
     terminal.types(&format!(":rollover {TOPIC}/0\r"))?;
     terminal.until("the plan again", |shows| shows.contains("[ cancel ]"))?;
     terminal.types(&format!("{RIGHT}\r"))?;
-    let one = eventually("the operation", || {
+    let operation = eventually("the operation", || {
         let (count, newest) = told(cluster, "rollover")?;
         ensure!(count > 0, "there is no rollover");
         Ok(newest)
     })?;
-    let subject = one["subject"].as_str().context("a subject")?.to_owned();
+    let subject = operation["subject"].as_str().context("a subject")?.to_owned();
     terminal.until("the rollover on its screen", |shows| {
         shows.lines().any(|line| line.contains(" rollover ") && line.contains("done"))
     })?;
-    ensure!(one["actor"].as_str().is_some_and(|actor| actor.contains('@')), "{subject}: {one}");
+    ensure!(
+        operation["actor"].as_str().is_some_and(|actor| actor.contains('@')),
+        "{subject}: {operation}"
+    );
     let after = newest()?;
     ensure!(after["epoch"].as_i64() > before["epoch"].as_i64(), "{before} {after}");
     Ok(())

@@ -106,14 +106,17 @@ fn records_of_aborted_and_open_transactions_are_marked() -> Result<()> {
     let folder = folder()?;
     let node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
     node.ctl(&["topic", "create", "paid", "--partitions", "1"])?.text()?;
-    let mut one = RawProducer::init(node.client_address(), "one", "paid", true, 600_000)?;
-    ensure!([one.send("k", "pay-1")?, one.end(false)?, one.send("k", "pay-2")?] == [0; 3]);
-    ensure!([one.end(true)?, one.send("k", "pay-3")?] == [0; 2]);
+    let mut producer = RawProducer::init(node.client_address(), "one", "paid", true, 600_000)?;
+    ensure!(
+        [producer.send("k", "pay-1")?, producer.end(false)?, producer.send("k", "pay-2")?]
+            == [0; 3]
+    );
+    ensure!([producer.end(true)?, producer.send("k", "pay-3")?] == [0; 2]);
     let mut terminal = console(&node, &[])?;
     terminal.types(":paid/0\r")?;
     terminal.until("a chain", |shows| shows.contains("write quorum"))?;
     terminal.types("R")?;
     let marked = ["[aborted] pay-1", "  pay-2", "[open] pay-3", "offset 4  open transaction"];
-    terminal.until("the marks", |shows| marked.iter().all(|one| shows.contains(one)))?;
+    terminal.until("the marks", |shows| marked.iter().all(|mark| shows.contains(mark)))?;
     Ok(())
 }

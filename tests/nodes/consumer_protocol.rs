@@ -39,7 +39,10 @@ fn settle(members: &[&BaseConsumer], shares: &[usize]) -> Result<()> {
         }
         let of = |member: &&BaseConsumer| {
             let list = member.assignment().unwrap_or_default();
-            list.elements().iter().map(|one| (one.topic().to_owned(), one.partition())).collect()
+            list.elements()
+                .iter()
+                .map(|element| (element.topic().to_owned(), element.partition()))
+                .collect()
         };
         let owned: Vec<Vec<(String, i32)>> = members.iter().map(of).collect();
         let is_settled = owned.iter().map(Vec::len).eq(shares.iter().copied());

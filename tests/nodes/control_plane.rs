@@ -179,8 +179,8 @@ fn metadata_tells_topics_in_every_version_and_makes_those_that_are_missing() -> 
     let mut broker = Broker::start()?;
     for version in versions(Api::Metadata) {
         let name = format!("m{version}");
-        let one = MetadataRequestTopic::default().with_name(Some(topic(&name)));
-        let request = MetadataRequest::default().with_topics(Some(vec![one]));
+        let asked = MetadataRequestTopic::default().with_name(Some(topic(&name)));
+        let request = MetadataRequest::default().with_topics(Some(vec![asked]));
         if version >= 4 {
             let request = request.clone().with_allow_auto_topic_creation(false);
             let code = broker.client.ask(version, &request)?.topics[0].error_code;
@@ -268,10 +268,10 @@ fn offsets_are_listed_deleted_and_told_by_epoch_in_every_version() -> Result<()>
             let partition = OffsetForLeaderPartition::default()
                 .with_leader_epoch(epoch)
                 .with_current_leader_epoch(known);
-            let one = OffsetForLeaderTopic::default()
+            let asked = OffsetForLeaderTopic::default()
                 .with_topic(topic("t"))
                 .with_partitions(vec![partition]);
-            let request = OffsetForLeaderEpochRequest::default().with_topics(vec![one]);
+            let request = OffsetForLeaderEpochRequest::default().with_topics(vec![asked]);
             let answer = broker.client.ask(version, &request)?;
             let told = &answer.topics[0].partitions[0];
             Ok((told.error_code, told.end_offset))
@@ -286,9 +286,9 @@ fn offsets_are_listed_deleted_and_told_by_epoch_in_every_version() -> Result<()>
     for (version, to) in [(0, 3), (1, 5), (2, -1)] {
         let mut delete = |to| -> Result<(i16, i64)> {
             let partition = DeleteRecordsPartition::default().with_offset(to);
-            let one = DeleteRecordsTopic::default().with_name(topic("t"));
-            let one = one.with_partitions(vec![partition]);
-            let request = DeleteRecordsRequest::default().with_topics(vec![one]);
+            let asked = DeleteRecordsTopic::default().with_name(topic("t"));
+            let asked = asked.with_partitions(vec![partition]);
+            let request = DeleteRecordsRequest::default().with_topics(vec![asked]);
             let answer = broker.client.ask(version, &request)?;
             let told = &answer.topics[0].partitions[0];
             Ok((told.error_code, told.low_watermark))
@@ -349,7 +349,10 @@ fn the_cluster_is_described_and_a_coordinator_is_found() -> Result<()> {
             request.with_coordinator_keys(vec![text("g")])
         };
         let answer = broker.client.ask(version, &request)?;
-        let many = answer.coordinators.first().map(|one| (one.error_code, one.node_id));
+        let many = answer
+            .coordinators
+            .first()
+            .map(|coordinator| (coordinator.error_code, coordinator.node_id));
         let found = many.unwrap_or((answer.error_code, answer.node_id));
         ensure!(found == (0, BrokerId(1)), "version {version}: {found:?}");
     }

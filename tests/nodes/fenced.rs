@@ -41,7 +41,7 @@ fn describe_cluster_lists_a_fenced_node_only_on_request() -> Result<()> {
     let listed = |with_fenced| -> Result<Vec<(i32, bool)>> {
         let request = DescribeClusterRequest::default().with_include_fenced_brokers(with_fenced);
         let brokers = RawClient::connect(address)?.ask(2, &request)?.brokers;
-        Ok(brokers.iter().map(|one| (one.broker_id.0, one.is_fenced)).collect())
+        Ok(brokers.iter().map(|broker| (broker.broker_id.0, broker.is_fenced)).collect())
     };
     let with_fenced: &[_] = &[(1, false), (2, false), (3, true)];
     for (asks_for_fenced, expected) in [(true, with_fenced), (false, &with_fenced[..2])] {

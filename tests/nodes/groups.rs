@@ -140,7 +140,7 @@ fn committed(member: &Member) -> Result<Vec<i64>> {
     // While a partition changes hands nobody coordinates its groups.
     let found =
         eventually("the offsets", || Ok(member.committed_offsets(wanted.clone(), PATIENCE)?))?;
-    let offset = |index| match found.find_partition(TOPIC, index).map(|one| one.offset()) {
+    let offset = |index| match found.find_partition(TOPIC, index).map(|element| element.offset()) {
         Some(Offset::Offset(offset)) => offset,
         _ => -1,
     };
@@ -151,8 +151,8 @@ fn committed(member: &Member) -> Result<Vec<i64>> {
 fn commit(member: &Member, offset: i64) -> Result<Duration> {
     let began = Instant::now();
     let mut places = TopicPartitionList::new();
-    for one in member.assignment()?.elements() {
-        places.add_partition_offset(TOPIC, one.partition(), Offset::Offset(offset))?;
+    for element in member.assignment()?.elements() {
+        places.add_partition_offset(TOPIC, element.partition(), Offset::Offset(offset))?;
     }
     eventually("a commit", || Ok(member.commit(&places, CommitMode::Sync)?))?;
     Ok(began.elapsed())

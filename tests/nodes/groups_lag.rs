@@ -106,13 +106,14 @@ fn what_retention_took_unread_is_lost_and_said_to_be() -> Result<()> {
     topic::create(&cluster.client(), &Topics::one(TOPIC, 1), 3, &keeps)?;
     produce(&cluster, 0, 20, now_ms()?)?;
     commit(&cluster, &[(0, 5)])?;
-    let one = format!("/v1/groups/{ESCAPED}");
+    let path = format!("/v1/groups/{ESCAPED}");
     let told = Instant::now();
     let at_risk =
-        cluster.node(2).admin().until_document(&one, |group| group["risk"]["in_ms"].is_u64())?;
+        cluster.node(2).admin().until_document(&path, |group| group["risk"]["in_ms"].is_u64())?;
     let in_ms = at_risk["risk"]["in_ms"].as_u64().context("a forecast")?;
     ensure!(at_risk["risk"]["from"] == 5, "{at_risk}");
-    let lost = cluster.node(3).admin().until_document(&one, |group| group["lost_records"] == 15)?;
+    let lost =
+        cluster.node(3).admin().until_document(&path, |group| group["lost_records"] == 15)?;
     let took = told.elapsed();
     println!("said {in_ms} ms ahead, lost after {took:?}: {lost}");
     let early = Duration::from_millis(in_ms).saturating_sub(took);
@@ -166,10 +167,10 @@ mod timing {
         // One of them read half, one all, one never.
         commit(&cluster, &[(0, 10), (1, 20)])?;
 
-        let one = format!("/v1/groups/{ESCAPED}");
+        let path = format!("/v1/groups/{ESCAPED}");
         for id in cluster.ids() {
             let group =
-                cluster.node(id).admin().until_document(&one, |group| group["unknown"] == 0)?;
+                cluster.node(id).admin().until_document(&path, |group| group["unknown"] == 0)?;
             let behind = place(&group, 0)?;
             for (name, expected) in
                 [("committed", 10), ("end", 20), ("log_start", 0), ("lag_records", 10)]

@@ -133,7 +133,7 @@ fn kafka_keys(client: &mut RawClient, released: &Value) -> Result<Vec<String>> {
     let served = client.ask(0, &ApiVersionsRequest::default())?.api_keys;
     let mut lost = Vec::new();
     for (key, versions) in released.as_object().context("keys")? {
-        let now = served.iter().find(|one| one.api_key.to_string() == *key);
+        let now = served.iter().find(|api| api.api_key.to_string() == *key);
         let first = versions[0].as_i64();
         let last = versions[1].as_i64();
         let is_there = now.is_some_and(|now| {
@@ -189,8 +189,8 @@ fn of_schema(
         of_schema(&schema[each], all, &format!("{path}[]."), seen, out);
     }
     for some in ["allOf", "oneOf", "anyOf"] {
-        for one in schema[some].as_array().into_iter().flatten() {
-            of_schema(one, all, path, seen, out);
+        for alternative in schema[some].as_array().into_iter().flatten() {
+            of_schema(alternative, all, path, seen, out);
         }
     }
 }

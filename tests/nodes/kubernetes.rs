@@ -37,7 +37,7 @@ impl Manifest {
         let all: Vec<Value> =
             text.split("\n---\n").map(serde_yaml::from_str).collect::<Result<_, _>>()?;
         let of_kind = |kind: &str| {
-            let found = all.iter().find(|one| one["kind"].as_str() == Some(kind));
+            let found = all.iter().find(|manifest| manifest["kind"].as_str() == Some(kind));
             found.cloned().with_context(|| format!("the manifest has no {kind}"))
         };
         let settings = of_kind("ConfigMap")?["data"]["walrusd.yaml"].clone();
@@ -64,7 +64,7 @@ impl Manifest {
         let container = self.container();
         let arguments = container["args"].as_sequence().context("arguments")?;
         let mut arguments: Vec<String> =
-            arguments.iter().filter_map(|one| one.as_str().map(str::to_owned)).collect();
+            arguments.iter().filter_map(|argument| argument.as_str().map(str::to_owned)).collect();
         for variable in container["env"].as_sequence().context("variables")? {
             let name = variable["name"].as_str().context("a name")?;
             let field = variable["valueFrom"]["fieldRef"]["fieldPath"].as_str();
@@ -81,7 +81,7 @@ impl Manifest {
                 *argument = argument.replace(&format!("$({name})"), &value);
             }
         }
-        ensure!(arguments.iter().all(|one| !one.contains("$(")), "{arguments:?}");
+        ensure!(arguments.iter().all(|argument| !argument.contains("$(")), "{arguments:?}");
         Ok(arguments)
     }
 

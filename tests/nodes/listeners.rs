@@ -73,8 +73,10 @@ fn led_elsewhere(net: &Net) -> Result<(String, i32, i32)> {
         let asked = MetadataRequestTopic::default().with_name(Some(name(&topic)));
         let request = MetadataRequest::default().with_topics(Some(vec![asked]));
         let answer = RawClient::connect(net.client(1))?.ask(12, &request)?;
-        let led =
-            answer.topics[0].partitions.iter().find(|one| ![-1, 1].contains(&one.leader_id.0));
+        let led = answer.topics[0]
+            .partitions
+            .iter()
+            .find(|partition| ![-1, 1].contains(&partition.leader_id.0));
         if let Some(partition) = led {
             return Ok((topic, partition.partition_index, partition.leader_id.0));
         }
@@ -105,8 +107,8 @@ fn a_client_finds_every_node_by_the_listener_through_which_it_came() -> Result<(
         .with_coordinator_keys(vec![StrBytes::from_static_str("readers")]);
     until("a coordinator", || {
         client.ask(4, &group).is_ok_and(|found| {
-            let one = &found.coordinators[0];
-            one.error_code == 0 && one.host.starts_with("inside")
+            let coordinator = &found.coordinators[0];
+            coordinator.error_code == 0 && coordinator.host.starts_with("inside")
         })
     })?;
 

@@ -60,7 +60,9 @@ fn a_slow_disk_slows_producers_and_refuses_nothing() -> Result<()> {
         thread::scope(|scope| {
             // Together they send more than the queue of the write-ahead log holds.
             let producers = [(); 3].map(|()| scope.spawn(|| burst(&node, topic)));
-            producers.into_iter().try_for_each(|one| one.join().expect("it does not panic"))
+            producers
+                .into_iter()
+                .try_for_each(|producer| producer.join().expect("it does not panic"))
         })?;
     }
     Ok(())

@@ -48,7 +48,7 @@ fn after_two_transactions(folder: &Path, nodes: usize) -> Result<Cluster> {
 
 fn has_only_the_committed_record(cluster: &Cluster) -> Result<()> {
     let read = reading::committed(&cluster.client(), TOPIC, 1)?;
-    ensure!(read.iter().map(|one| &one.key).eq(["committed"]), "{read:?}");
+    ensure!(read.iter().map(|record| &record.key).eq(["committed"]), "{read:?}");
     Ok(())
 }
 

@@ -33,7 +33,8 @@ fn refused(node: &Node, flags: &[&str], because: &str) -> Result<()> {
 fn check_plan(node: &Node, plan: &Value, topic: &str) -> Result<()> {
     let read = reading::committed(&node.cluster(), topic, PARTITIONS.try_into()?)?;
     for (partition, kept) in (0..).zip(plan["topics"][topic].as_array().context("a topic")?) {
-        let found = read.iter().filter(|one| one.partition == partition).map(|one| one.offset);
+        let found =
+            read.iter().filter(|record| record.partition == partition).map(|record| record.offset);
         let end = kept["end"].as_i64().filter(|end| *end > 0).context("no record is kept")?;
         ensure!(kept["start"] == 0 && found.eq(0..end), "partition {partition}: {kept}");
     }

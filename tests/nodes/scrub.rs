@@ -151,9 +151,10 @@ fn the_tools_show_a_killed_node_as_its_next_start_will() -> Result<()> {
     let report: Value =
         serde_json::from_str(&expect(storage(&["verify", "-o", "JSON"])?, 0, &[])?)?;
     let ends = report["partitions"].as_array().context("partitions")?.iter();
-    let ends = ends.filter(|one| one["topic"] == "orders");
-    let records: u64 =
-        ends.filter_map(|one| one["segments"].as_array()?.last()?["end"].as_u64()).sum();
+    let ends = ends.filter(|partition| partition["topic"] == "orders");
+    let records: u64 = ends
+        .filter_map(|partition| partition["segments"].as_array()?.last()?["end"].as_u64())
+        .sum();
     expect(storage(&["inspect"])?, 0, &["orders/0", "feature level 4"])?;
     expect(storage(&["dump", "orders/0", "--records"])?, 0, &["offsets 0 to ", "\n  0\t"])?;
     expect(storage(&["dump", "metadata"])?, 0, &["CreateTopics"])?;

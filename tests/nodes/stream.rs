@@ -134,8 +134,8 @@ fn deltas_put_together_are_what_a_snapshot_tells() -> Result<()> {
 fn chains(node: &Node, topic: &str) -> Result<BTreeMap<i64, BTreeSet<i64>>> {
     let list = get(node, &format!("/v1/partitions?topic={topic}"))?;
     let mut chains = BTreeMap::new();
-    for one in list["items"].as_array().context("a list")? {
-        let partition = one["partition"].as_i64().context("a number")?;
+    for entry in list["items"].as_array().context("a list")? {
+        let partition = entry["partition"].as_i64().context("a number")?;
         let path = format!("/v1/topics/{topic}/partitions/{partition}/segments");
         let chain = get(node, &path)?;
         let epochs = chain["items"].as_array().context("a list")?.iter();
@@ -399,7 +399,7 @@ mod timing {
         let (_, alone) = rolls(5)?;
         // Each wants something else, so that no two are told by the same bytes.
         let all_silent: Vec<TcpStream> = (1..WATCHERS)
-            .map(|one| silent(at, &format!("every_ms=250&topics=wide,x{one}")))
+            .map(|watcher| silent(at, &format!("every_ms=250&topics=wide,x{watcher}")))
             .collect::<Result<_>>()?;
         // The system takes some for each of them first.
         let (_, stuck) = rolls(9)?;

@@ -15,7 +15,7 @@ fn text(client: &mut TextClient, command: &str) -> Result<()> {
 }
 
 fn find<'a>(list: &'a Value, field: &str, name: &str) -> Option<&'a Value> {
-    list["items"].as_array()?.iter().find(|one| one[field] == name)
+    list["items"].as_array()?.iter().find(|entry| entry[field] == name)
 }
 
 #[test]

@@ -42,7 +42,7 @@ fn committed_at(node: &Node, stable: i64) -> Result<String> {
         Ok(())
     })?;
     let read = reading::committed(&node.cluster(), TOPIC, 1)?;
-    Ok(read.into_iter().filter_map(|one| one.value).collect())
+    Ok(read.into_iter().filter_map(|record| record.value).collect())
 }
 
 #[test]
@@ -119,14 +119,14 @@ fn a_transaction_times_out_after_a_restart_without_any_request_of_its_producer()
 #[test]
 fn an_end_from_a_connection_that_was_given_up_does_not_end_the_next_transaction() -> Result<()> {
     let (_folder, node) = start()?;
-    let mut one = producer(&node, "one", false)?;
-    ensure!([one.add()?, one.send("k", "X")?] == [0; 2]);
-    let delayed = one.ending(true);
+    let mut writer = producer(&node, "one", false)?;
+    ensure!([writer.add()?, writer.send("k", "X")?] == [0; 2]);
+    let delayed = writer.ending(true);
     let mut given_up =
-        std::mem::replace(&mut one.client, RawClient::connect(node.client_address())?);
-    ensure!([one.end(false)?, one.add()?, one.send("k", "Y")?] == [0; 3]);
+        std::mem::replace(&mut writer.client, RawClient::connect(node.client_address())?);
+    ensure!([writer.end(false)?, writer.add()?, writer.send("k", "Y")?] == [0; 3]);
     ensure!(given_up.ask(3, &delayed)?.error_code != 0, "the delayed commit was accepted");
-    ensure!(one.end(false)? == 0);
+    ensure!(writer.end(false)? == 0);
     assert_eq!(committed_at(&node, 4)?, "");
     Ok(())
 }
@@ -150,13 +150,13 @@ fn a_delayed_end_does_not_end_the_next_transaction_after_a_move_of_the_coordinat
         until("the move", || coordinator().is_ok_and(|now| now == node))?;
         others().try_for_each(|other| operate(cluster.node(node), "undrain", other))
     };
-    let mut one = producer(cluster.node(home), "one", false)?;
-    ensure!(one.add()? == 0);
-    let delayed = one.ending(true);
-    let mut at_home = std::mem::replace(&mut one.client, connect(home)?);
+    let mut writer = producer(cluster.node(home), "one", false)?;
+    ensure!(writer.add()? == 0);
+    let delayed = writer.ending(true);
+    let mut at_home = std::mem::replace(&mut writer.client, connect(home)?);
     let mut at_away = connect(away)?;
     ensure!(at_away.ask(3, &find)?.error_code == 0);
-    ensure!([one.end(true)?, one.add()?] == [0; 2]);
+    ensure!([writer.end(true)?, writer.add()?] == [0; 2]);
 
     move_to(away)?;
     // COORDINATOR_LOAD_IN_PROGRESS and NOT_COORDINATOR, until the coordinator closes the connection.
@@ -174,7 +174,7 @@ fn a_delayed_end_does_not_end_the_next_transaction_after_a_move_of_the_coordinat
         at_home.ask(0, &describe).is_ok_and(|answer| answer.transaction_states[0].error_code == 0)
     })?;
     ensure!(at_home.ask(3, &delayed)?.error_code != 0, "the delayed commit was accepted");
-    assert_eq!(one.end(false)?, 0);
+    assert_eq!(writer.end(false)?, 0);
     Ok(())
 }
 
@@ -191,8 +191,9 @@ fn get_hands_out_committed_records_only_and_its_cursor_passes_the_others() -> Re
     let mut text = TextClient::connect(node.client_address())?;
     let mut all = || {
         let answers = std::iter::repeat_with(|| text.ask(b"GET paid").map(String::from_utf8));
-        let answers = answers.take_while(|one| !matches!(one, Ok(Ok(text)) if text == "EMPTY"));
-        answers.take(9).map(|one| Ok(one??.replace("OK ", ""))).collect::<Result<String>>()
+        let answers =
+            answers.take_while(|answer| !matches!(answer, Ok(Ok(text)) if text == "EMPTY"));
+        answers.take(9).map(|answer| Ok(answer??.replace("OK ", ""))).collect::<Result<String>>()
     };
     let mut slow = producer(&node, "slow", true)?;
     let mut quick = producer(&node, "quick", true)?;

@@ -106,7 +106,7 @@ impl Worker<'_> {
 /// Kills each node once, with progress of every worker before and after.
 fn kill_each(cluster: &mut Cluster, done: &[AtomicI64]) -> Result<()> {
     let progress = || {
-        let before: Vec<i64> = done.iter().map(|one| one.load(Relaxed)).collect();
+        let before: Vec<i64> = done.iter().map(|count| count.load(Relaxed)).collect();
         until("transactions", || {
             done.iter().zip(&before).all(|(now, before)| now.load(Relaxed) >= before + 3)
         })
@@ -145,7 +145,7 @@ fn records_and_offsets_of_a_transaction_appear_together_and_once() -> Result<()>
         let killed = kill_each(&mut cluster, &done);
         stop.store(true, Relaxed);
         let ends: Result<Vec<i64>> =
-            workers.into_iter().map(|one| one.join().expect("no panic")).collect();
+            workers.into_iter().map(|worker| worker.join().expect("no panic")).collect();
         killed.and(ends)
     })?;
 

@@ -116,7 +116,7 @@ impl World {
         let mut got = Vec::new();
         until("the last record", || {
             while let Some(polled) = consumer.poll(Duration::from_millis(20)) {
-                got.extend(polled.map(|one| one.offset()));
+                got.extend(polled.map(|message| message.offset()));
             }
             got.last() == Some(&(self.written - 1))
         })?;

@@ -17,8 +17,8 @@ fn segments(cluster: &Cluster) -> Vec<(bool, bool)> {
     let chain = |index| get(cluster, &format!("/v1/topics/zones/partitions/{index}/segments"));
     let items = (0..PARTITIONS).filter_map(|index| chain(index)["items"].as_array().cloned());
     let has_four =
-        |one: &Value| one["members"].as_array().is_some_and(|all| all.contains(&4.into()));
-    items.flatten().map(|one| (one["open"] == true, has_four(&one))).collect()
+        |segment: &Value| segment["members"].as_array().is_some_and(|all| all.contains(&4.into()));
+    items.flatten().map(|segment| (segment["open"] == true, has_four(&segment))).collect()
 }
 
 #[test]
@@ -47,17 +47,19 @@ fn a_zone_that_returns_has_a_replica_of_every_segment_again() -> Result<()> {
     roll(&cluster)?;
     cluster.node_mut(4).kill()?;
     until("open segments in the other zones", || {
-        segments(&cluster).iter().filter(|one| **one == (true, false)).count() == PARTITIONS
+        segments(&cluster).iter().filter(|segment| **segment == (true, false)).count() == PARTITIONS
     })?;
     roll(&cluster)?;
     let during = segments(&cluster);
-    let count = |which| during.iter().filter(|one| **one == which).count();
+    let count = |which| during.iter().filter(|segment| **segment == which).count();
     ensure!(count((false, true)) >= PARTITIONS, "the lost zone was copied: {during:?}");
     ensure!(count((false, false)) >= PARTITIONS, "{during:?}");
 
     cluster.node_mut(4).restart()?;
-    until("replicas in zone c", || is_ok(&cluster) && segments(&cluster).iter().all(|one| one.1))
-        .with_context(|| get(&cluster, "/v1/cluster/health")["findings"].to_string())?;
+    until("replicas in zone c", || {
+        is_ok(&cluster) && segments(&cluster).iter().all(|segment| segment.1)
+    })
+    .with_context(|| get(&cluster, "/v1/cluster/health")["findings"].to_string())?;
     cluster.node_mut(1).kill()?;
     cluster.node_mut(2).kill()?;
     load.goes_on("without zone a")?;

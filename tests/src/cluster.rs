@@ -299,9 +299,9 @@ impl Cluster {
         index: i32,
     ) -> Result<MetadataResponsePartition> {
         let name = TopicName(StrBytes::from_string(topic.to_owned()));
-        let one = MetadataRequestTopic::default().with_name(Some(name));
+        let asked = MetadataRequestTopic::default().with_name(Some(name));
         let request = MetadataRequest::default()
-            .with_topics(Some(vec![one]))
+            .with_topics(Some(vec![asked]))
             .with_allow_auto_topic_creation(false);
         let mut client = RawClient::connect(self.node(id).client_address())?;
         let topic = client.ask(9, &request)?.topics.into_iter().next().context("no topic")?;

@@ -114,8 +114,8 @@ fn every_path_that_a_page_names_is_there() -> Result<()> {
         let path = path.trim_end_matches('/');
         let below = format!("/{path}");
         let file = format!("{path}/");
-        all.iter().any(|one| {
-            one.path == path || one.path.ends_with(&below) || one.path.starts_with(&file)
+        all.iter().any(|source| {
+            source.path == path || source.path.ends_with(&below) || source.path.starts_with(&file)
         })
     };
     let folders =

@@ -26,8 +26,9 @@ const LONG_FUNCTIONS: &[(&str, usize)] = &[
 
 /// What differs between the exceptions that are listed and those that there are.
 fn differences(listed: &[(&str, usize)], found: &BTreeMap<&str, usize>, unit: &str) -> Vec<String> {
-    let is_listed =
-        |path: &str, count| listed.iter().any(|(one, max)| *one == path && count <= *max);
+    let is_listed = |path: &str, count| {
+        listed.iter().any(|(listed_path, max)| *listed_path == path && count <= *max)
+    };
     let more = found.iter().filter(|(path, count)| !is_listed(path, **count));
     let more = more.map(|(path, count)| format!("{path}: {count} {unit}"));
     let less = listed.iter().filter(|(path, _)| !found.contains_key(path));

@@ -146,10 +146,10 @@ fn served() -> Vec<Known> {
     let mut keys =
         vec![key("71", "*", ["absent", "*"], PLUGIN), key("72", "*", ["absent", "*"], PLUGIN)];
     for (some, why) in absent {
-        keys.extend(some.iter().map(|one| key(one, "*", ["*", "absent"], why)));
+        keys.extend(some.iter().map(|name| key(name, "*", ["*", "absent"], why)));
     }
     for (some, why) in newer {
-        keys.extend(some.iter().map(|one| key(one, ".max_version", ["*", "*"], why)));
+        keys.extend(some.iter().map(|name| key(name, ".max_version", ["*", "*"], why)));
     }
     let features = "the features of Kafka's own log of metadata, and of share and Streams groups";
     for path in ["supported_features*", "finalized_features*"] {

@@ -351,5 +351,5 @@ pub(crate) fn served(client: &mut RawClient) -> Result<Vec<(i16, i16, i16)>> {
         .with_client_software_name(text("differential"))
         .with_client_software_version(text("1"));
     let told = client.ask(3, &request).context("ApiVersions")?;
-    Ok(told.api_keys.iter().map(|one| (one.api_key, one.min_version, one.max_version)).collect())
+    Ok(told.api_keys.iter().map(|api| (api.api_key, api.min_version, api.max_version)).collect())
 }

@@ -97,8 +97,8 @@ fn flatten(path: &str, value: Value, shape: &mut Shape) {
                 flatten(&path, value, shape);
             }
         }
-        Value::List(list) if list.iter().all(|one| matches!(one, Value::Leaf(_))) => {
-            let leaves = list.iter().filter_map(|one| match one {
+        Value::List(list) if list.iter().all(|element| matches!(element, Value::Leaf(_))) => {
+            let leaves = list.iter().filter_map(|element| match element {
                 Value::Leaf(text) => Some(text.as_str()),
                 Value::Fields(_) | Value::List(_) => None,
             });
@@ -106,13 +106,13 @@ fn flatten(path: &str, value: Value, shape: &mut Shape) {
             flatten(path, Value::Leaf(text), shape);
         }
         Value::List(list) => {
-            for one in list {
-                let name = called(&one).unwrap_or_default();
+            for element in list {
+                let name = called(&element).unwrap_or_default();
                 let mut at = format!("{path}[{name}]");
                 while shape.keys().any(|path| path.starts_with(&at)) {
                     at.push('\'');
                 }
-                flatten(&at, one, shape);
+                flatten(&at, element, shape);
             }
         }
     }

@@ -98,6 +98,6 @@ pub(super) fn keep_pictures(world: &World, incident: &str) -> Result<()> {
             .map(|screen| scope.spawn(move || keep(screen, "80x24").and(keep(screen, "200x60"))));
         all.collect::<Vec<_>>()
             .into_iter()
-            .try_for_each(|one| one.join().expect("it does not panic"))
+            .try_for_each(|thread| thread.join().expect("it does not panic"))
     })
 }

@@ -50,8 +50,8 @@ fn fetch(world: &World, version: i16) -> OffsetFetchRequest {
     }
     let named = OffsetFetchRequestTopics::default().with_name(topic()).with_topic_id(world.topic.0);
     let named = named.with_partition_indexes(vec![0]);
-    let one = OffsetFetchRequestGroup::default().with_group_id(group());
-    OffsetFetchRequest::default().with_groups(vec![one.with_topics(Some(vec![named]))])
+    let asked = OffsetFetchRequestGroup::default().with_group_id(group());
+    OffsetFetchRequest::default().with_groups(vec![asked.with_topics(Some(vec![named]))])
 }
 
 fn leave(_: &World, version: i16) -> LeaveGroupRequest {
@@ -126,7 +126,7 @@ pub(super) fn of_groups() -> Vec<(Api, Ask)> {
         row(
             Api::DescribeGroups,
             |_, _| DescribeGroupsRequest::default().with_groups(vec![group()]),
-            |r| r.groups.iter().map(|one| one.error_code).collect(),
+            |r| r.groups.iter().map(|group| group.error_code).collect(),
             &[0],
             DescribeGroupsRequest::default(),
         ),
@@ -140,7 +140,7 @@ pub(super) fn of_groups() -> Vec<(Api, Ask)> {
         row(
             Api::DeleteGroups,
             |_, _| DeleteGroupsRequest::default().with_groups_names(vec![absent()]),
-            |r| r.results.iter().map(|one| one.error_code).collect(),
+            |r| r.results.iter().map(|result| result.error_code).collect(),
             NOT_FOUND,
             DeleteGroupsRequest::default(),
         ),

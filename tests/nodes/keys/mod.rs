@@ -111,7 +111,7 @@ fn start() -> Result<(tempfile::TempDir, World)> {
 fn advertised(world: &World) -> Result<Vec<(i16, i16, i16)>> {
     let answer = exchange(world, 3, &software())?;
     let keys = answer.api_keys.iter();
-    Ok(keys.map(|one| (one.api_key, one.min_version, one.max_version)).collect())
+    Ok(keys.map(|api| (api.api_key, api.min_version, api.max_version)).collect())
 }
 
 #[test]

@@ -59,8 +59,8 @@ pub(super) fn offsets(_: &World, _: i16) -> ListOffsetsRequest {
 
 pub(super) fn metadata(_: &World, version: i16) -> MetadataRequest {
     use metadata_request::MetadataRequestTopic;
-    let one = MetadataRequestTopic::default().with_name(Some(topic()));
-    let request = MetadataRequest::default().with_topics(Some(vec![one]));
+    let asked = MetadataRequestTopic::default().with_name(Some(topic()));
+    let request = MetadataRequest::default().with_topics(Some(vec![asked]));
     if version >= 4 { request.with_allow_auto_topic_creation(false) } else { request }
 }
 
@@ -108,52 +108,52 @@ pub(super) fn epochs(_: &World, _: i16) -> OffsetForLeaderEpochRequest {
 
 pub(super) fn describe_configs(_: &World, _: i16) -> DescribeConfigsRequest {
     use describe_configs_request::DescribeConfigsResource;
-    let one = DescribeConfigsResource::default()
+    let resource = DescribeConfigsResource::default()
         .with_resource_type(2)
         .with_resource_name(text(TOPIC))
         .with_configuration_keys(None);
-    DescribeConfigsRequest::default().with_resources(vec![one])
+    DescribeConfigsRequest::default().with_resources(vec![resource])
 }
 
 pub(super) fn alter_configs(_: &World, _: i16) -> AlterConfigsRequest {
     use alter_configs_request::{AlterConfigsResource, AlterableConfig};
     let value =
         AlterableConfig::default().with_name(text("retention.ms")).with_value(Some(text("-1")));
-    let one = AlterConfigsResource::default()
+    let resource = AlterConfigsResource::default()
         .with_resource_type(2)
         .with_resource_name(text(TOPIC))
         .with_configs(vec![value]);
-    AlterConfigsRequest::default().with_resources(vec![one])
+    AlterConfigsRequest::default().with_resources(vec![resource])
 }
 
 pub(super) fn alter_incrementally(_: &World, _: i16) -> IncrementalAlterConfigsRequest {
     use incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
     let value =
         AlterableConfig::default().with_name(text("retention.ms")).with_value(Some(text("-1")));
-    let one = AlterConfigsResource::default()
+    let resource = AlterConfigsResource::default()
         .with_resource_type(2)
         .with_resource_name(text(TOPIC))
         .with_configs(vec![value]);
-    IncrementalAlterConfigsRequest::default().with_resources(vec![one])
+    IncrementalAlterConfigsRequest::default().with_resources(vec![resource])
 }
 
 pub(super) fn partitions(_: &World, _: i16) -> CreatePartitionsRequest {
     use create_partitions_request::CreatePartitionsTopic;
-    let one =
+    let asked =
         CreatePartitionsTopic::default().with_name(topic()).with_count(9).with_assignments(None);
-    CreatePartitionsRequest::default().with_topics(vec![one]).with_validate_only(true)
+    CreatePartitionsRequest::default().with_topics(vec![asked]).with_validate_only(true)
 }
 
 pub(super) fn log_dirs(_: &World, _: i16) -> DescribeLogDirsRequest {
     use describe_log_dirs_request::DescribableLogDirTopic;
-    let one = DescribableLogDirTopic::default().with_topic(topic()).with_partitions(vec![0, 1]);
-    DescribeLogDirsRequest::default().with_topics(Some(vec![one]))
+    let asked = DescribableLogDirTopic::default().with_topic(topic()).with_partitions(vec![0, 1]);
+    DescribeLogDirsRequest::default().with_topics(Some(vec![asked]))
 }
 
 pub(super) fn elect(_: &World, _: i16) -> ElectLeadersRequest {
     use elect_leaders_request::TopicPartitions;
-    let one = TopicPartitions::default().with_topic(topic()).with_partitions(vec![0, 9]);
-    ElectLeadersRequest::default().with_topic_partitions(Some(vec![one]))
+    let asked = TopicPartitions::default().with_topic(topic()).with_partitions(vec![0, 9]);
+    ElectLeadersRequest::default().with_topic_partitions(Some(vec![asked]))
 }
 
 pub(super) fn reassign(_: &World, _: i16) -> AlterPartitionReassignmentsRequest {
@@ -163,62 +163,62 @@ pub(super) fn reassign(_: &World, _: i16) -> AlterPartitionReassignmentsRequest 
         ReassignablePartition::default().with_partition_index(index).with_replicas(nodes)
     };
     let parts = vec![to(0, None), to(1, Some(&[1, 7])), to(9, Some(&[1]))];
-    let one = ReassignableTopic::default().with_name(topic()).with_partitions(parts);
-    AlterPartitionReassignmentsRequest::default().with_topics(vec![one])
+    let asked = ReassignableTopic::default().with_name(topic()).with_partitions(parts);
+    AlterPartitionReassignmentsRequest::default().with_topics(vec![asked])
 }
 
 pub(super) fn reassignments(_: &World, _: i16) -> ListPartitionReassignmentsRequest {
     use list_partition_reassignments_request::ListPartitionReassignmentsTopics;
-    let one = ListPartitionReassignmentsTopics::default().with_name(topic());
-    let one = one.with_partition_indexes(vec![0, 1, 9]);
-    ListPartitionReassignmentsRequest::default().with_topics(Some(vec![one]))
+    let asked = ListPartitionReassignmentsTopics::default().with_name(topic());
+    let asked = asked.with_partition_indexes(vec![0, 1, 9]);
+    ListPartitionReassignmentsRequest::default().with_topics(Some(vec![asked]))
 }
 
 pub(super) fn create_acls(_: &World, _: i16) -> CreateAclsRequest {
-    let one = create_acls_request::AclCreation::default().with_resource_name(text(TOPIC));
-    CreateAclsRequest::default().with_creations(vec![one])
+    let creation = create_acls_request::AclCreation::default().with_resource_name(text(TOPIC));
+    CreateAclsRequest::default().with_creations(vec![creation])
 }
 
 pub(super) fn delete_acls(_: &World, _: i16) -> DeleteAclsRequest {
-    let one = delete_acls_request::DeleteAclsFilter::default();
-    DeleteAclsRequest::default().with_filters(vec![one])
+    let filter = delete_acls_request::DeleteAclsFilter::default();
+    DeleteAclsRequest::default().with_filters(vec![filter])
 }
 
 pub(super) fn describe_users(_: &World, _: i16) -> DescribeUserScramCredentialsRequest {
     use describe_user_scram_credentials_request::UserName;
-    let one = UserName::default().with_name(text("u"));
-    DescribeUserScramCredentialsRequest::default().with_users(Some(vec![one]))
+    let user = UserName::default().with_name(text("u"));
+    DescribeUserScramCredentialsRequest::default().with_users(Some(vec![user]))
 }
 
 pub(super) fn alter_users(_: &World, _: i16) -> AlterUserScramCredentialsRequest {
     use alter_user_scram_credentials_request::ScramCredentialUpsertion;
-    let one = ScramCredentialUpsertion::default()
+    let upsertion = ScramCredentialUpsertion::default()
         .with_name(text("u"))
         .with_mechanism(1)
         .with_iterations(4096)
         .with_salt(vec![7; 16].into())
         .with_salted_password(vec![7; 32].into());
-    AlterUserScramCredentialsRequest::default().with_upsertions(vec![one])
+    AlterUserScramCredentialsRequest::default().with_upsertions(vec![upsertion])
 }
 
 pub(super) fn quorum(_: &World, _: i16) -> DescribeQuorumRequest {
     use describe_quorum_request::{PartitionData, TopicData};
-    let one = TopicData::default()
+    let asked = TopicData::default()
         .with_topic_name(TopicName(text("__cluster_metadata")))
         .with_partitions(vec![PartitionData::default()]);
-    DescribeQuorumRequest::default().with_topics(vec![one])
+    DescribeQuorumRequest::default().with_topics(vec![asked])
 }
 
 pub(super) fn producers(_: &World, _: i16) -> DescribeProducersRequest {
     use describe_producers_request::TopicRequest;
-    let one = TopicRequest::default().with_name(topic()).with_partition_indexes(vec![0, 9]);
-    DescribeProducersRequest::default().with_topics(vec![one])
+    let asked = TopicRequest::default().with_name(topic()).with_partition_indexes(vec![0, 9]);
+    DescribeProducersRequest::default().with_topics(vec![asked])
 }
 
 pub(super) fn topic_partitions(_: &World, _: i16) -> DescribeTopicPartitionsRequest {
     use describe_topic_partitions_request::TopicRequest;
-    let one = TopicRequest::default().with_name(topic());
-    DescribeTopicPartitionsRequest::default().with_topics(vec![one])
+    let asked = TopicRequest::default().with_name(topic());
+    DescribeTopicPartitionsRequest::default().with_topics(vec![asked])
 }
 
 pub(super) fn push(world: &World, _: i16) -> PushTelemetryRequest {
@@ -226,6 +226,6 @@ pub(super) fn push(world: &World, _: i16) -> PushTelemetryRequest {
 }
 
 pub(super) fn transactions(_: &World, _: i16) -> DescribeTransactionsRequest {
-    let one = TransactionalId(text("t"));
-    DescribeTransactionsRequest::default().with_transactional_ids(vec![one])
+    let id = TransactionalId(text("t"));
+    DescribeTransactionsRequest::default().with_transactional_ids(vec![id])
 }

@@ -23,12 +23,12 @@ const PARTITIONS: usize = 90;
 const GAVE_UP: &str = "still recovering";
 
 fn latest(partitions: &[i32]) -> ListOffsetsRequest {
-    let one = |index: &i32| {
+    let asked_partition = |index: &i32| {
         ListOffsetsPartition::default().with_partition_index(*index).with_timestamp(-1)
     };
     let topic = ListOffsetsTopic::default()
         .with_name(TopicName(StrBytes::from_static_str(TOPIC)))
-        .with_partitions(partitions.iter().map(one).collect());
+        .with_partitions(partitions.iter().map(asked_partition).collect());
     ListOffsetsRequest::default().with_topics(vec![topic])
 }
 
@@ -63,8 +63,9 @@ fn a_restarted_leader_answers_its_first_request() -> Result<()> {
     if cluster.node(2).log().contains(GAVE_UP) || cluster.ids().into_iter().any(late) {
         return left_out::not_reached("on this machine a start took more than a lease");
     }
-    let refused = answer.partitions.iter().filter(|one| one.error_code != 0);
-    let refused: Vec<_> = refused.map(|one| (one.partition_index, one.error_code)).collect();
+    let refused = answer.partitions.iter().filter(|partition| partition.error_code != 0);
+    let refused: Vec<_> =
+        refused.map(|partition| (partition.partition_index, partition.error_code)).collect();
     ensure!(refused.is_empty() && answer.partitions.len() == led.len(), "refused: {refused:?}");
     Ok(())
 }

@@ -52,8 +52,8 @@ fn describe(name: &GroupId) -> DescribeGroupsRequest {
 
 fn list(states: &[&str], types: &[&str]) -> ListGroupsRequest {
     ListGroupsRequest::default()
-        .with_states_filter(states.iter().map(|one| text(one)).collect())
-        .with_types_filter(types.iter().map(|one| text(one)).collect())
+        .with_states_filter(states.iter().map(|state| text(state)).collect())
+        .with_types_filter(types.iter().map(|kind| text(kind)).collect())
 }
 
 fn delete(names: &[&GroupId]) -> DeleteGroupsRequest {

@@ -55,8 +55,8 @@ fn fetch(scene: &Scene, group: &str, asked: Option<(&str, &[i32])>) -> OffsetFet
                 .with_topic_id(id_of(scene, topic));
             vec![named.with_partition_indexes(parts.to_vec())]
         });
-        let one = OffsetFetchRequestGroup::default().with_group_id(group).with_topics(topics);
-        return OffsetFetchRequest::default().with_groups(vec![one]);
+        let asked = OffsetFetchRequestGroup::default().with_group_id(group).with_topics(topics);
+        return OffsetFetchRequest::default().with_groups(vec![asked]);
     }
     let topics = asked.map(|(topic, parts)| {
         let named = OffsetFetchRequestTopic::default().with_name(name(topic));

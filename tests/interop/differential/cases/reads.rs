@@ -63,8 +63,8 @@ fn epoch(scene: &Scene, partition: i32, current: i32, asked: i32) -> OffsetForLe
 }
 
 fn metadata(scene: &Scene, name: &str) -> MetadataRequest {
-    let one = MetadataRequestTopic::default().with_name(Some(TopicName(text(name))));
-    let request = MetadataRequest::default().with_topics(Some(vec![one]));
+    let asked = MetadataRequestTopic::default().with_name(Some(TopicName(text(name))));
+    let request = MetadataRequest::default().with_topics(Some(vec![asked]));
     if scene.version >= 4 { request.with_allow_auto_topic_creation(false) } else { request }
 }
 
@@ -230,16 +230,16 @@ fn finding() -> Vec<Case> {
         case("metadata of a name that cannot be", &[4, 9, 12], nothing, |s| metadata(s, "no name")),
         case("metadata of the empty name", &[4, 12], nothing, |s| metadata(s, "")),
         case("metadata of a topic by id", &[12], topic, |s| {
-            let one = MetadataRequestTopic::default().with_topic_id(s.topic_id).with_name(None);
+            let asked = MetadataRequestTopic::default().with_topic_id(s.topic_id).with_name(None);
             MetadataRequest::default()
-                .with_topics(Some(vec![one]))
+                .with_topics(Some(vec![asked]))
                 .with_allow_auto_topic_creation(false)
         }),
         case("metadata of an unknown id", &[12], nothing, |_| {
             let id = Uuid::from_u128(77);
-            let one = MetadataRequestTopic::default().with_topic_id(id).with_name(None);
+            let asked = MetadataRequestTopic::default().with_topic_id(id).with_name(None);
             MetadataRequest::default()
-                .with_topics(Some(vec![one]))
+                .with_topics(Some(vec![asked]))
                 .with_allow_auto_topic_creation(false)
         }),
         case("metadata of no topic", &[1, 4, 9, 12], nothing, |_| {

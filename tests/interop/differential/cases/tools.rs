@@ -15,11 +15,11 @@ const PATIENCE_MS: i32 = 30_000;
 
 fn elect(name: &str, parts: &[i32]) -> ElectLeadersRequest {
     use elect_leaders_request::TopicPartitions;
-    let one = TopicPartitions::default()
+    let asked = TopicPartitions::default()
         .with_topic(TopicName(text(name)))
         .with_partitions(parts.to_vec());
     ElectLeadersRequest::default()
-        .with_topic_partitions(Some(vec![one]))
+        .with_topic_partitions(Some(vec![asked]))
         .with_timeout_ms(PATIENCE_MS)
 }
 
@@ -31,42 +31,42 @@ fn reassign(
     let nodes = nodes.map(|nodes| nodes.iter().map(|node| BrokerId(*node)).collect());
     let part =
         ReassignablePartition::default().with_partition_index(partition).with_replicas(nodes);
-    let one =
+    let asked =
         ReassignableTopic::default().with_name(TopicName(text(name))).with_partitions(vec![part]);
     AlterPartitionReassignmentsRequest::default()
-        .with_topics(vec![one])
+        .with_topics(vec![asked])
         .with_timeout_ms(PATIENCE_MS)
 }
 
 fn reassignments(name: &str, parts: &[i32]) -> ListPartitionReassignmentsRequest {
-    let one = ListPartitionReassignmentsTopics::default()
+    let asked = ListPartitionReassignmentsTopics::default()
         .with_name(TopicName(text(name)))
         .with_partition_indexes(parts.to_vec());
     ListPartitionReassignmentsRequest::default()
-        .with_topics(Some(vec![one]))
+        .with_topics(Some(vec![asked]))
         .with_timeout_ms(PATIENCE_MS)
 }
 
 fn log_dirs(name: &str, parts: &[i32]) -> DescribeLogDirsRequest {
-    let one = DescribableLogDirTopic::default()
+    let asked = DescribableLogDirTopic::default()
         .with_topic(TopicName(text(name)))
         .with_partitions(parts.to_vec());
-    DescribeLogDirsRequest::default().with_topics(Some(vec![one]))
+    DescribeLogDirsRequest::default().with_topics(Some(vec![asked]))
 }
 
 fn quorum(name: &str, partition: i32) -> DescribeQuorumRequest {
     let part = PartitionData::default().with_partition_index(partition);
-    let one =
+    let asked =
         TopicData::default().with_topic_name(TopicName(text(name))).with_partitions(vec![part]);
-    DescribeQuorumRequest::default().with_topics(vec![one])
+    DescribeQuorumRequest::default().with_topics(vec![asked])
 }
 
 fn producers(name: &str, parts: &[i32]) -> DescribeProducersRequest {
     use describe_producers_request::TopicRequest;
-    let one = TopicRequest::default()
+    let asked = TopicRequest::default()
         .with_name(TopicName(text(name)))
         .with_partition_indexes(parts.to_vec());
-    DescribeProducersRequest::default().with_topics(vec![one])
+    DescribeProducersRequest::default().with_topics(vec![asked])
 }
 
 fn pages(names: &[&str], limit: i32) -> DescribeTopicPartitionsRequest {
@@ -219,7 +219,7 @@ fn rights() -> Vec<Case> {
                 .with_permission_type(1)
         }),
         case("give a right", ALL, nothing, |_| {
-            let one = create_acls_request::AclCreation::default()
+            let creation = create_acls_request::AclCreation::default()
                 .with_resource_type(2)
                 .with_resource_name(text("orders"))
                 .with_resource_pattern_type(3)
@@ -227,38 +227,40 @@ fn rights() -> Vec<Case> {
                 .with_host(text("*"))
                 .with_operation(3)
                 .with_permission_type(3);
-            CreateAclsRequest::default().with_creations(vec![one])
+            CreateAclsRequest::default().with_creations(vec![creation])
         }),
         case("take a right away", ALL, nothing, |_| {
-            let one = delete_acls_request::DeleteAclsFilter::default()
+            let filter = delete_acls_request::DeleteAclsFilter::default()
                 .with_resource_type_filter(2)
                 .with_resource_name_filter(Some(text("orders")))
                 .with_pattern_type_filter(3)
                 .with_operation(3)
                 .with_permission_type(3);
-            DeleteAclsRequest::default().with_filters(vec![one])
+            DeleteAclsRequest::default().with_filters(vec![filter])
         }),
         case("describe all users", &[0], nothing, |_| {
             DescribeUserScramCredentialsRequest::default().with_users(None)
         }),
         case("describe an unknown user", &[0], nothing, |_| {
-            let one = UserName::default().with_name(text("u"));
-            DescribeUserScramCredentialsRequest::default().with_users(Some(vec![one]))
+            let user = UserName::default().with_name(text("u"));
+            DescribeUserScramCredentialsRequest::default().with_users(Some(vec![user]))
         }),
         case("describe a user twice", &[0], nothing, |_| {
-            let one = UserName::default().with_name(text("u"));
-            DescribeUserScramCredentialsRequest::default().with_users(Some(vec![one.clone(), one]))
+            let user = UserName::default().with_name(text("u"));
+            DescribeUserScramCredentialsRequest::default()
+                .with_users(Some(vec![user.clone(), user]))
         }),
         case("forget an unknown user's password", &[0], nothing, |_| {
-            let one = ScramCredentialDeletion::default().with_name(text("u")).with_mechanism(1);
-            AlterUserScramCredentialsRequest::default().with_deletions(vec![one])
+            let deletion =
+                ScramCredentialDeletion::default().with_name(text("u")).with_mechanism(1);
+            AlterUserScramCredentialsRequest::default().with_deletions(vec![deletion])
         }),
         case("set a password of an unknown kind", &[0], nothing, |_| {
-            let one = ScramCredentialUpsertion::default()
+            let upsertion = ScramCredentialUpsertion::default()
                 .with_name(text("u"))
                 .with_mechanism(9)
                 .with_iterations(4_096);
-            AlterUserScramCredentialsRequest::default().with_upsertions(vec![one])
+            AlterUserScramCredentialsRequest::default().with_upsertions(vec![upsertion])
         }),
         case("change no password", &[0], nothing, |_| AlterUserScramCredentialsRequest::default()),
         case("describe quotas", ALL, nothing, |_| DescribeClientQuotasRequest::default()),

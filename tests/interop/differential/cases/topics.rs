@@ -67,8 +67,8 @@ fn delete(scene: &Scene, names: &[&str]) -> DeleteTopicsRequest {
 }
 
 fn by_id(name: Option<TopicName>, id: Uuid) -> DeleteTopicsRequest {
-    let one = DeleteTopicState::default().with_name(name).with_topic_id(id);
-    DeleteTopicsRequest::default().with_topics(vec![one]).with_timeout_ms(PATIENCE_MS)
+    let asked = DeleteTopicState::default().with_name(name).with_topic_id(id);
+    DeleteTopicsRequest::default().with_topics(vec![asked]).with_timeout_ms(PATIENCE_MS)
 }
 
 fn grow(scene: &Scene, count: i32, places: Option<&[&[i32]]>) -> CreatePartitionsRequest {
@@ -79,11 +79,11 @@ fn grow(scene: &Scene, count: i32, places: Option<&[&[i32]]>) -> CreatePartition
         };
         places.iter().map(place).collect()
     });
-    let one = CreatePartitionsTopic::default()
+    let asked = CreatePartitionsTopic::default()
         .with_name(scene.topic.clone())
         .with_count(count)
         .with_assignments(places);
-    CreatePartitionsRequest::default().with_topics(vec![one]).with_timeout_ms(PATIENCE_MS)
+    CreatePartitionsRequest::default().with_topics(vec![asked]).with_timeout_ms(PATIENCE_MS)
 }
 
 fn trim(scene: &Scene, partition: i32, offset: i64) -> DeleteRecordsRequest {
@@ -95,11 +95,11 @@ fn trim(scene: &Scene, partition: i32, offset: i64) -> DeleteRecordsRequest {
 }
 
 fn describe(kind: i8, name: &str, keys: Option<&[&str]>) -> DescribeConfigsRequest {
-    let one = DescribeConfigsResource::default()
+    let resource = DescribeConfigsResource::default()
         .with_resource_type(kind)
         .with_resource_name(text(name))
         .with_configuration_keys(keys.map(|keys| keys.iter().map(|key| text(key)).collect()));
-    DescribeConfigsRequest::default().with_resources(vec![one])
+    DescribeConfigsRequest::default().with_resources(vec![resource])
 }
 
 fn change(
@@ -114,11 +114,11 @@ fn change(
             .with_config_operation(*operation)
             .with_value(value.map(text))
     });
-    let one = AlterConfigsResource::default()
+    let resource = AlterConfigsResource::default()
         .with_resource_type(kind)
         .with_resource_name(text(resource))
         .with_configs(changes.collect());
-    IncrementalAlterConfigsRequest::default().with_resources(vec![one])
+    IncrementalAlterConfigsRequest::default().with_resources(vec![resource])
 }
 
 fn replace(kind: i8, resource: &str, configs: &[(&str, Option<&str>)]) -> AlterConfigsRequest {
@@ -126,11 +126,11 @@ fn replace(kind: i8, resource: &str, configs: &[(&str, Option<&str>)]) -> AlterC
     let configs = configs.iter().map(|(name, value)| {
         AlterableConfig::default().with_name(text(name)).with_value(value.map(text))
     });
-    let one = AlterConfigsResource::default()
+    let resource = AlterConfigsResource::default()
         .with_resource_type(kind)
         .with_resource_name(text(resource))
         .with_configs(configs.collect());
-    AlterConfigsRequest::default().with_resources(vec![one])
+    AlterConfigsRequest::default().with_resources(vec![resource])
 }
 
 fn making() -> Vec<Case> {
