@@ -109,7 +109,7 @@ impl Stage {
     fn since(&self, version: Option<u64>) -> (Arc<Snapshot>, Option<Snapshot>) {
         let cluster = self.cluster();
         let now = newest(&cluster);
-        let is_it = |one: &&Arc<Snapshot>| Some(one.metadata_version) == version;
+        let is_it = |snapshot: &&Arc<Snapshot>| Some(snapshot.metadata_version) == version;
         let before = cluster.snapshots.iter().rev().find(is_it).cloned();
         drop(cluster);
         let delta = before.and_then(|before| walrus_recording::between(&before, &now));

@@ -140,8 +140,8 @@ impl App {
             }
             (Some(RowOf::Operation(id)), _) => {
                 let all = told_operations(&self.model).iter();
-                let running = |one: &&walrus_admin_api::operation::Operation| {
-                    one.id == *id && one.state == OperationState::Running
+                let running = |operation: &&walrus_admin_api::operation::Operation| {
+                    operation.id == *id && operation.state == OperationState::Running
                 };
                 all.filter(running).map(MenuItem::cancel).collect()
             }

@@ -8,7 +8,8 @@ use super::lists::passes;
 
 /// The rows that match the filter, sorted.
 pub(super) fn rows(all: &[Client], filter: &str, order: usize) -> Vec<(usize, usize)> {
-    let kept = all.iter().enumerate().filter(|(_, one)| passes(filter, |text| has(one, text)));
+    let kept =
+        all.iter().enumerate().filter(|(_, client)| passes(filter, |text| has(client, text)));
     let mut rows: Vec<(usize, usize)> = kept.map(|(at, _)| (at, 0)).collect();
     let of = |row: &(usize, usize)| &all[row.0];
     match order {
@@ -22,13 +23,13 @@ pub(super) fn rows(all: &[Client], filter: &str, order: usize) -> Vec<(usize, us
     rows
 }
 
-fn has(one: &Client, text: &str) -> bool {
+fn has(client: &Client, text: &str) -> bool {
     let contains = |said: &Option<String>| said.as_ref().is_some_and(|said| said.contains(text));
-    one.node.to_string() == text
-        || one.address.contains(text)
-        || one.mostly.is_some_and(|mostly| mostly.word() == text)
-        || contains(&one.client_id)
-        || contains(&one.software)
-        || contains(&one.software_version)
-        || contains(&one.last)
+    client.node.to_string() == text
+        || client.address.contains(text)
+        || client.mostly.is_some_and(|mostly| mostly.word() == text)
+        || contains(&client.client_id)
+        || contains(&client.software)
+        || contains(&client.software_version)
+        || contains(&client.last)
 }

@@ -48,11 +48,13 @@ impl Entry<'_> {
             format!("{topic}/{partition} epoch {epoch}")
         };
         match self {
-            Self::Held(one) => of(&one.topic, one.partition, one.epoch),
-            Self::Leftover(one) => one.what.clone(),
-            Self::Due(one) => of(&one.topic, one.partition, one.epoch),
-            Self::Next(one) => of(&one.topic, one.partition, one.epoch),
-            Self::Compaction(one) => format!("{}/{}", one.topic, one.partition),
+            Self::Held(segment) => of(&segment.topic, segment.partition, segment.epoch),
+            Self::Leftover(leftover) => leftover.what.clone(),
+            Self::Due(segment) => of(&segment.topic, segment.partition, segment.epoch),
+            Self::Next(segment) => of(&segment.topic, segment.partition, segment.epoch),
+            Self::Compaction(compaction) => {
+                format!("{}/{}", compaction.topic, compaction.partition)
+            }
         }
     }
 
@@ -60,11 +62,11 @@ impl Entry<'_> {
     #[must_use]
     pub fn partition(self) -> Option<PartitionName> {
         let (topic, partition) = match self {
-            Self::Held(one) => (&one.topic, one.partition),
+            Self::Held(segment) => (&segment.topic, segment.partition),
             Self::Leftover(_) => return None,
-            Self::Due(one) => (&one.topic, one.partition),
-            Self::Next(one) => (&one.topic, one.partition),
-            Self::Compaction(one) => (&one.topic, one.partition),
+            Self::Due(segment) => (&segment.topic, segment.partition),
+            Self::Next(segment) => (&segment.topic, segment.partition),
+            Self::Compaction(compaction) => (&compaction.topic, compaction.partition),
         };
         Some(PartitionName { topic: topic.clone(), partition })
     }
@@ -73,10 +75,10 @@ impl Entry<'_> {
     #[must_use]
     pub const fn bytes(self) -> Option<u64> {
         match self {
-            Self::Held(one) => one.bytes,
+            Self::Held(segment) => segment.bytes,
             Self::Leftover(_) | Self::Compaction(_) => None,
-            Self::Due(one) => Some(one.bytes),
-            Self::Next(one) => Some(one.bytes),
+            Self::Due(segment) => Some(segment.bytes),
+            Self::Next(segment) => Some(segment.bytes),
         }
     }
 

@@ -373,12 +373,12 @@ pub fn told_operations(model: &Model) -> &[Operation] {
 }
 
 fn operations(model: &Model, filter: &str) -> Vec<(usize, usize)> {
-    let kept = told_operations(model).iter().enumerate().filter(|(_, one)| {
+    let kept = told_operations(model).iter().enumerate().filter(|(_, operation)| {
         passes(filter, |text| {
-            one.verb.contains(text)
-                || one.subject.contains(text)
-                || one.actor.contains(text)
-                || one.state.name() == text
+            operation.verb.contains(text)
+                || operation.subject.contains(text)
+                || operation.actor.contains(text)
+                || operation.state.name() == text
         })
     });
     kept.map(|(at, _)| (at, 0)).collect()

@@ -67,8 +67,8 @@ pub(crate) fn detail(item: &Item, format: Format, cells: usize, most: usize) -> 
         Some(key) => labelled("key", &one_line(key, format, room), false),
         None => labelled("key", "null", true),
     }
-    for one in &item.headers {
-        labelled("header", &header(one, format, room), false);
+    for entry in &item.headers {
+        labelled("header", &header(entry, format, room), false);
     }
     if item.more_headers > 0 {
         labelled("header", &format!("and {} more", item.more_headers), true);

@@ -93,7 +93,7 @@ impl Figures {
 
 /// Whether two versions of a topic have the same partitions in the same order.
 fn stand_alike(was: &TopicEntry, is: &TopicEntry) -> bool {
-    let index_of = |one: &PartitionEntry| one.partition;
+    let index_of = |entry: &PartitionEntry| entry.partition;
     was.partitions.iter().map(index_of).eq(is.partitions.iter().map(index_of))
 }
 

@@ -350,7 +350,8 @@ pub fn find<'a>(
     let at =
         snapshot.topics.binary_search_by(|topic| topic.topic.as_str().cmp(&name.topic)).ok()?;
     let topic = &snapshot.topics[at];
-    let at = topic.partitions.binary_search_by_key(&name.partition, |one| one.partition).ok()?;
+    let at =
+        topic.partitions.binary_search_by_key(&name.partition, |entry| entry.partition).ok()?;
     Some((topic, &topic.partitions[at]))
 }
 
@@ -359,7 +360,7 @@ pub fn partitions(
     snapshot: &Snapshot,
 ) -> impl Iterator<Item = (&TopicEntry, &PartitionEntry)> + '_ {
     let topics = snapshot.topics.iter().map(|topic| &**topic);
-    topics.flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one)))
+    topics.flat_map(|topic| topic.partitions.iter().map(move |entry| (topic, entry)))
 }
 
 /// When something happened, by the clock of a node.

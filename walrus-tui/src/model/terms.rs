@@ -75,7 +75,7 @@ mod tests {
     }
 
     fn kept(terms: &Terms) -> Vec<(u64, i32, i64)> {
-        terms.iter().map(|one| (one.term, one.leader.0, one.at.0)).collect()
+        terms.iter().map(|entry| (entry.term, entry.leader.0, entry.at.0)).collect()
     }
 
     #[test]

@@ -61,10 +61,10 @@ pub fn verdict(model: &Model, now: UptimeMs) -> Verdict {
     };
     let health =
         snapshot.health.clone().unwrap_or_else(|| Arc::new(judged(snapshot, &model.figures)));
-    let fact = |one: &Finding| Fact {
-        level: level(one.severity),
-        text: one.message.clone(),
-        finding: Some(one.clone()),
+    let fact = |reported: &Finding| Fact {
+        level: level(reported.severity),
+        text: reported.message.clone(),
+        finding: Some(reported.clone()),
     };
     let mut facts: Vec<Fact> = health.findings.iter().map(fact).collect();
     let level = facts.iter().map(|fact| fact.level).max().unwrap_or(Level::Info);
@@ -75,7 +75,9 @@ pub fn verdict(model: &Model, now: UptimeMs) -> Verdict {
             finding: None,
         });
     }
-    facts.extend(health.troubles.iter().map(|one| Fact { level: Level::Warn, ..fact(one) }));
+    facts.extend(
+        health.troubles.iter().map(|reported| Fact { level: Level::Warn, ..fact(reported) }),
+    );
     Verdict { level, word: health.verdict.to_string(), facts, troubles: health.troubles.len() }
 }
 

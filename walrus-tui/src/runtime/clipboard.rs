@@ -101,8 +101,11 @@ mod tests {
             (&["WAYLAND_DISPLAY", "SSH_TTY"], &[]),
         ] {
             let programs = programs(|name| set.contains(&name));
-            let names: Vec<&str> =
-                programs.iter().map(|one| one.name).filter(|name| *name != "pbcopy").collect();
+            let names: Vec<&str> = programs
+                .iter()
+                .map(|program| program.name)
+                .filter(|name| *name != "pbcopy")
+                .collect();
             assert_eq!(names, expected, "{set:?}");
         }
     }

@@ -92,7 +92,7 @@ impl Tape {
     /// Drops the oldest record and all that depend on it.
     fn drop_oldest(&mut self) {
         let mut is_first = true;
-        while self.records.front().is_some_and(|one| is_first || one.kind != Kind::Whole) {
+        while self.records.front().is_some_and(|record| is_first || record.kind != Kind::Whole) {
             is_first = false;
             if let Some(gone) = self.records.pop_front() {
                 self.bytes -= gone.bytes();

@@ -65,12 +65,12 @@ fn happen(snapshot: &mut Snapshot, simulated: &mut Simulated, what: Happens) {
         }
         Happens::Moved(topic, base) if topics > 0 => {
             let partitions = &mut Arc::make_mut(&mut snapshot.topics[at(topic)]).partitions;
-            for (at, one) in (0..).zip(partitions.iter_mut().step_by(2)) {
-                one.base = Offset(base);
-                one.leader_serves = base % 2 == 0;
-                one.segments = base.unsigned_abs() % 9 + at;
-                one.leader = NodeId(i32::try_from(base % 4).unwrap_or(0));
-                one.members.truncate(usize::from(base % 3 == 0));
+            for (at, partition) in (0..).zip(partitions.iter_mut().step_by(2)) {
+                partition.base = Offset(base);
+                partition.leader_serves = base % 2 == 0;
+                partition.segments = base.unsigned_abs() % 9 + at;
+                partition.leader = NodeId(i32::try_from(base % 4).unwrap_or(0));
+                partition.members.truncate(usize::from(base % 3 == 0));
             }
         }
         Happens::Less(topic) if topics > 0 => {
@@ -82,7 +82,7 @@ fn happen(snapshot: &mut Snapshot, simulated: &mut Simulated, what: Happens) {
             Arc::make_mut(&mut snapshot.topics[0])
                 .partitions
                 .iter_mut()
-                .for_each(|one| one.partition = PartitionIndex(1));
+                .for_each(|partition| partition.partition = PartitionIndex(1));
         }
         Happens::OtherCluster(name) => snapshot.cluster = name,
         Happens::Operations(told) => snapshot.operations = told.then(Vec::new),
@@ -141,7 +141,7 @@ proptest! {
             anew.snapshot(Arc::new(apart(seen)), UptimeMs(0));
             prop_assert_eq!(sums(&model.figures, seen), sums(&anew.figures, seen));
             let whole = seen.topics.iter().flat_map(|topic| &topic.partitions);
-            let leaderless = whole.filter(|one| !one.leader_serves).count();
+            let leaderless = whole.filter(|partition| !partition.leader_serves).count();
             prop_assert_eq!(model.figures.leaderless, u64::try_from(leaderless).unwrap());
             // What is listed, in whatever order it stood before.
             let mut anew_lists = Lists::default();
@@ -185,7 +185,11 @@ fn apart(snapshot: &Snapshot) -> Snapshot {
 /// All that is summed up.
 fn sums(figures: &Figures, snapshot: &Snapshot) -> (u64, u64, u64, Vec<(NodeId, u64)>) {
     let Figures { partitions, leaderless, narrow, .. } = *figures;
-    let led = snapshot.topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.leader);
+    let led = snapshot
+        .topics
+        .iter()
+        .flat_map(|topic| &topic.partitions)
+        .map(|partition| partition.leader);
     let leads = led.map(|node| (node, figures.leads(node))).collect();
     (partitions, leaderless, narrow, leads)
 }

@@ -65,7 +65,7 @@ pub(super) fn position(listed: &Listed, model: &Model, name: &PartitionName) -> 
     let topics = &model.seen()?.topics;
     let topic = topics.binary_search_by(|topic| topic.topic.as_str().cmp(&name.topic)).ok()?;
     let partitions = &topics[topic].partitions;
-    let at = partitions.binary_search_by_key(&name.partition, |one| one.partition).ok()?;
+    let at = partitions.binary_search_by_key(&name.partition, |entry| entry.partition).ok()?;
     let chosen = listed.window.chosen;
     if listed.rows.get(chosen) == Some(&(topic, at)) {
         return Some(chosen);

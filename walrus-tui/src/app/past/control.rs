@@ -208,7 +208,8 @@ impl App {
         if past.pending_seek.is_some() {
             return;
         }
-        let Some(end) = self.tape.last().and_then(|last| self.tape.get(last)).map(|one| one.at)
+        let Some(end) =
+            self.tape.last().and_then(|last| self.tape.get(last)).map(|record| record.at)
         else {
             return;
         };

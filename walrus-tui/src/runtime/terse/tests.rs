@@ -90,7 +90,7 @@ fn named(color: Color) -> String {
 fn shown(cell: &vt100::Cell) -> (String, String, String, Modifier) {
     let has = [cell.bold(), cell.dim(), cell.italic(), cell.underline(), cell.inverse()];
     let all = KNOWN.into_iter().zip(has).filter(|(_, has)| *has);
-    let modifier = all.fold(Modifier::empty(), |all, (one, _)| all | one);
+    let modifier = all.fold(Modifier::empty(), |all, (added, _)| all | added);
     let sign = if cell.contents().is_empty() { " " } else { cell.contents() };
     let is_blank = sign == " ";
     let modifier = modifier.difference(if is_blank { UNSEEN } else { Modifier::empty() });

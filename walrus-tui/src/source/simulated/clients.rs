@@ -25,7 +25,7 @@ impl Simulated {
     #[must_use]
     pub fn clients(&self) -> ClientList {
         let up = (0..self.nodes.len()).filter(|at| self.nodes[*at].back_at_ms.is_none());
-        let items = up.flat_map(|at| (0..CLIENTS.len()).map(move |one| self.client(at, one)));
+        let items = up.flat_map(|at| (0..CLIENTS.len()).map(move |index| self.client(at, index)));
         let items: Vec<Client> = items.collect();
         let down = (0..self.nodes.len()).filter(|at| self.nodes[*at].back_at_ms.is_some());
         let missing = down.map(|at| walrus_admin_api::group::Missing {
@@ -42,10 +42,10 @@ impl Simulated {
         }
     }
 
-    fn client(&self, at: usize, one: usize) -> Client {
+    fn client(&self, at: usize, index: usize) -> Client {
         let life = &self.nodes[at];
-        let number = u64::try_from(one).unwrap_or(0);
-        let (name, software, version, mostly, last, share) = CLIENTS[one];
+        let number = u64::try_from(index).unwrap_or(0);
+        let (name, software, version, mostly, last, share) = CLIENTS[index];
         let said = |text: &str| (!text.is_empty()).then(|| text.to_owned());
         let for_ms = (self.now_ms - life.began_ms) * (number + 1) / 9;
         let (bytes_in, bytes_out) = match mostly {
@@ -56,7 +56,7 @@ impl Simulated {
         Client {
             node: node_id(at),
             connection: number * 7 + 3,
-            address: format!("10.0.4.{}:{}", 11 + one, 40_000 + 311 * (one + 1) + at),
+            address: format!("10.0.4.{}:{}", 11 + index, 40_000 + 311 * (index + 1) + at),
             user: Some(if name.is_empty() { "User:ANONYMOUS" } else { "User:orders" }.to_owned()),
             tls: Some(!name.is_empty()),
             client_id: said(name),

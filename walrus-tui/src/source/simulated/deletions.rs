@@ -25,7 +25,11 @@ impl Simulated {
             freed_segments,
             freed_bytes: freed_segments * 61 * MIB,
             freed_bytes_per_s: Some((at as u64 % 3 + 2) * MIB),
-            held_bytes: held.iter().filter(|one| one.on_disk).filter_map(|one| one.bytes).sum(),
+            held_bytes: held
+                .iter()
+                .filter(|segment| segment.on_disk)
+                .filter_map(|segment| segment.bytes)
+                .sum(),
             held,
             held_more: 0,
             leftovers,
@@ -75,7 +79,7 @@ impl Simulated {
     fn look(&self, at: usize) -> RetentionLook {
         let led = || self.logs.iter().filter(|log| log.leader == at);
         let mut next: Vec<NextSegment> = led().filter_map(next_of).collect();
-        next.sort_by_key(|one| (one.at_ms, one.lacking_bytes));
+        next.sort_by_key(|segment| (segment.at_ms, segment.lacking_bytes));
         next.truncate(NEXT_MAX);
         let due: Vec<DueSegment> =
             if at == 0 { led().take(1).map(due_of).collect() } else { vec![] };
@@ -86,7 +90,7 @@ impl Simulated {
             taken_segments: 0,
             taken_bytes: 0,
             due_segments: due.iter().fold(0, |sum, _| sum + 1),
-            due_bytes: due.iter().map(|one| one.bytes).sum(),
+            due_bytes: due.iter().map(|segment| segment.bytes).sum(),
             due,
             next,
         }
@@ -95,7 +99,7 @@ impl Simulated {
 
 fn next_of(log: &Log) -> Option<NextSegment> {
     let first = log.sealed.first()?;
-    let rest = log.sealed.iter().skip(1).filter_map(|one| one.bytes).sum::<u64>();
+    let rest = log.sealed.iter().skip(1).filter_map(|segment| segment.bytes).sum::<u64>();
     Some(NextSegment {
         topic: log.name.topic.clone(),
         partition: log.name.partition,

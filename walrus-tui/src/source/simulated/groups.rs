@@ -48,7 +48,7 @@ impl Simulated {
             client_host: format!("10.0.4.{}", 12 + at),
             partitions: items
                 .iter()
-                .filter(|one| one.partition.0 % 2 == i32::from(at == 1))
+                .filter(|entry| entry.partition.0 % 2 == i32::from(at == 1))
                 .fold(0, |sum, _| sum + 1),
             throttled_by: None,
         };

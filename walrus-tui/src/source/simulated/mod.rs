@@ -364,11 +364,12 @@ impl Simulated {
         for at in std::mem::take(&mut self.changed) {
             let name = &self.logs[at].name;
             let entry = self.partition(&self.logs[at]);
-            let Ok(topic) = self.topics.binary_search_by(|one| one.topic.cmp(&name.topic)) else {
+            let Ok(topic) = self.topics.binary_search_by(|entry| entry.topic.cmp(&name.topic))
+            else {
                 continue;
             };
             let told = &self.topics[topic].partitions;
-            let place = told.binary_search_by_key(&name.partition, |one| one.partition);
+            let place = told.binary_search_by_key(&name.partition, |entry| entry.partition);
             if let Some(place) = place.ok().filter(|place| told[*place] != entry) {
                 Arc::make_mut(&mut self.topics[topic]).partitions[place] = entry;
             }

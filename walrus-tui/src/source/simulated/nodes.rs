@@ -44,7 +44,7 @@ impl Simulated {
         let leads = self.logs.iter().filter(|log| log.leader == at).count() as u64;
         let address = |port: usize| format!("10.0.0.{}:{port}", at + 1);
         let stored: u64 =
-            self.logs.iter().flat_map(|log| &log.sealed).filter_map(|one| one.bytes).sum();
+            self.logs.iter().flat_map(|log| &log.sealed).filter_map(|segment| segment.bytes).sum();
         let is_down = life.back_at_ms.is_some();
         let vitals = NodeStats {
             version: "0.1.0".to_owned(),

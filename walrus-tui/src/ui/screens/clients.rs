@@ -153,14 +153,15 @@ fn single(app: &App, snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
     let window = listed.window.fitted(listed.rows.len(), rows.saturating_sub(1));
     let wide = inside.width();
     let theme = inside.theme;
-    let place = |one: &Client| snapshot.nodes.iter().position(|entry| entry.node.node == one.node);
+    let place =
+        |client: &Client| snapshot.nodes.iter().position(|entry| entry.node.node == client.node);
     table::draw(
         &mut inside.part(0, 0, wide, rows),
         CLIENTS,
         (listed.rows.len(), Some(window)),
         |row| {
-            let one = listed.rows.get(row).and_then(|row| clients.items.get(row.0));
-            one.map_or_else(Vec::new, |one| cells(app, one, place(one)))
+            let client = listed.rows.get(row).and_then(|row| clients.items.get(row.0));
+            client.map_or_else(Vec::new, |client| cells(app, client, place(client)))
         },
     );
     for (row, note) in below.iter().enumerate() {
@@ -175,12 +176,13 @@ fn single(app: &App, snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
 fn notes(clients: &ClientList, failed: Option<&str>) -> Vec<String> {
     let missing = clients.missing.iter();
     let mut notes: Vec<String> = missing
-        .map(|one| format!("! the clients of {} are not listed: {}", one.node, one.why))
+        .map(|absent| format!("! the clients of {} are not listed: {}", absent.node, absent.why))
         .collect();
     notes.extend(failed.map(|why| format!("! the list could not be updated: {why}")));
-    let mut throttled = clients.items.iter().filter_map(|one| Some((one, one.throttled_by()?)));
-    if let Some((one, quota)) = throttled.next() {
-        let who = one.client_id.as_ref().unwrap_or(&one.address);
+    let mut throttled =
+        clients.items.iter().filter_map(|client| Some((client, client.throttled_by()?)));
+    if let Some((client, quota)) = throttled.next() {
+        let who = client.client_id.as_ref().unwrap_or(&client.address);
         let more = Some(throttled.count()).filter(|more| *more > 0);
         let more =
             more.map_or_else(String::new, |more| format!("; so are {more} more connections"));
@@ -192,35 +194,41 @@ fn notes(clients: &ClientList, failed: Option<&str>) -> Vec<String> {
     notes
 }
 
-fn cells(app: &App, one: &Client, node: Option<usize>) -> Vec<Cell> {
+fn cells(app: &App, client: &Client, node: Option<usize>) -> Vec<Cell> {
     let theme = app.theme;
     let unknown = || "-".to_owned();
     let said = |said: &Option<String>| said.clone().unwrap_or_else(unknown);
-    let software: Vec<&str> =
-        [&one.software, &one.software_version].into_iter().flatten().map(String::as_str).collect();
+    let software: Vec<&str> = [&client.software, &client.software_version]
+        .into_iter()
+        .flatten()
+        .map(String::as_str)
+        .collect();
     let software = if software.is_empty() { unknown() } else { software.join(" ") };
     let whole = |number: u64| text::whole(i64::try_from(number).unwrap_or(i64::MAX));
     let node = node.map_or_else(|| theme.text(), |at| theme.node(at));
     vec![
-        Cell::new(one.node.to_string(), node),
-        Cell::new(said(&one.client_id), theme.strong()),
+        Cell::new(client.node.to_string(), node),
+        Cell::new(said(&client.client_id), theme.strong()),
         Cell::from(software),
-        Cell::new(one.address.clone(), theme.dim()),
+        Cell::new(client.address.clone(), theme.dim()),
         Cell::from(
-            one.user
+            client
+                .user
                 .as_deref()
                 .map_or_else(unknown, |user| user.trim_start_matches("User:").to_owned()),
         ),
-        match one.throttled_by() {
+        match client.throttled_by() {
             Some(_) => Cell::new("! quota".to_owned(), theme.level(Level::Warn)),
-            None => Cell::from(one.mostly.map_or_else(unknown, |mostly| mostly.word().to_owned())),
+            None => {
+                Cell::from(client.mostly.map_or_else(unknown, |mostly| mostly.word().to_owned()))
+            }
         },
-        Cell::from(whole(one.requests)),
-        Cell::from(whole(one.under_way)),
-        Cell::from(text::bytes(one.bytes_in as f64)),
-        Cell::from(text::bytes(one.bytes_out as f64)),
-        Cell::from(said(&one.last)),
-        Cell::from(one.idle_ms.map_or_else(unknown, text::span)),
-        Cell::new(text::span(one.for_ms), theme.dim()),
+        Cell::from(whole(client.requests)),
+        Cell::from(whole(client.under_way)),
+        Cell::from(text::bytes(client.bytes_in as f64)),
+        Cell::from(text::bytes(client.bytes_out as f64)),
+        Cell::from(said(&client.last)),
+        Cell::from(client.idle_ms.map_or_else(unknown, text::span)),
+        Cell::new(text::span(client.for_ms), theme.dim()),
     ]
 }

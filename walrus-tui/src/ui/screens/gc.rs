@@ -94,9 +94,13 @@ fn at_risk(snapshot: &Snapshot) -> String {
     } else {
         ""
     };
-    match views().flat_map(|view| &view.exposed).max_by_key(|one| one.age_ms) {
-        Some(one) => {
-            format!(": the bucket lacks {} of {}{fails}", text::span(one.age_ms), one.topic)
+    match views().flat_map(|view| &view.exposed).max_by_key(|exposure| exposure.age_ms) {
+        Some(exposure) => {
+            format!(
+                ": the bucket lacks {} of {}{fails}",
+                text::span(exposure.age_ms),
+                exposure.topic
+            )
         }
         None => format!(": the bucket has all records{fails}"),
     }
@@ -133,16 +137,18 @@ fn cells(
     let theme = app.theme;
     let unknown = || "-".to_owned();
     let (level, time, why) = match entry {
-        Entry::Held(one) => {
-            let level = if one.on_disk { Level::Warn } else { Level::Info };
-            (level, Some(one.since_ms), holders(one))
+        Entry::Held(segment) => {
+            let level = if segment.on_disk { Level::Warn } else { Level::Info };
+            (level, Some(segment.since_ms), holders(segment))
         }
-        Entry::Leftover(one) => (Level::Error, Some(one.since_ms), one.why.clone()),
-        Entry::Due(one) => (Level::Warn, None, format!("for {}; {}", one.waits_for, one.why)),
-        Entry::Next(one) => (Level::Info, None, goes(one, snapshot.at_ms)),
-        Entry::Compaction(one) => {
-            let level = if one.waits_for.is_some() { Level::Warn } else { Level::Info };
-            (level, Some(one.for_ms), one.state())
+        Entry::Leftover(leftover) => (Level::Error, Some(leftover.since_ms), leftover.why.clone()),
+        Entry::Due(segment) => {
+            (Level::Warn, None, format!("for {}; {}", segment.waits_for, segment.why))
+        }
+        Entry::Next(segment) => (Level::Info, None, goes(segment, snapshot.at_ms)),
+        Entry::Compaction(compaction) => {
+            let level = if compaction.waits_for.is_some() { Level::Warn } else { Level::Info };
+            (level, Some(compaction.for_ms), compaction.state())
         }
     };
     let state = match level {
@@ -160,34 +166,34 @@ fn cells(
 }
 
 /// Describes the readers and writers that use a segment.
-fn holders(one: &HeldSegment) -> String {
-    let named = one.holders.iter().map(|holder| {
+fn holders(segment: &HeldSegment) -> String {
+    let named = segment.holders.iter().map(|holder| {
         let whose = holder.whose.as_ref().map_or_else(String::new, |whose| format!(" by {whose}"));
         let time = holder.for_ms.map_or_else(String::new, |ms| format!(" for {}", text::span(ms)));
         format!("{}{whose}{time}", holder.purpose.word())
     });
-    let unnamed = (one.unnamed > 0).then(|| format!("{} unnamed", one.unnamed));
+    let unnamed = (segment.unnamed > 0).then(|| format!("{} unnamed", segment.unnamed));
     let mut who: Vec<String> = named.chain(unnamed).collect();
     if who.is_empty() {
-        who.push(if one.on_disk { "its file is still open" } else { "-" }.to_owned());
+        who.push(if segment.on_disk { "its file is still open" } else { "-" }.to_owned());
     }
-    let on_disk = if one.on_disk { "" } else { " (its disk space is free)" };
+    let on_disk = if segment.on_disk { "" } else { " (its disk space is free)" };
     who.join(", ") + on_disk
 }
 
 /// Describes when a segment will be deleted.
-fn goes(one: &NextSegment, now: TimestampMs) -> String {
+fn goes(segment: &NextSegment, now: TimestampMs) -> String {
     let span = |at: TimestampMs| text::span(u64::try_from(at.0.saturating_sub(now.0)).unwrap_or(0));
     let parts = [
-        one.at_ms.map(|at| format!("in {}", span(at))),
-        one.lacking_bytes.map(|bytes| format!("after {} more", text::bytes(bytes as f64))),
-        one.lacking_segments.map(|more| format!("after {more} more sealed segments")),
+        segment.at_ms.map(|at| format!("in {}", span(at))),
+        segment.lacking_bytes.map(|bytes| format!("after {} more", text::bytes(bytes as f64))),
+        segment.lacking_segments.map(|more| format!("after {more} more sealed segments")),
     ];
     parts.into_iter().flatten().collect::<Vec<_>>().join(", or ")
 }
 
 fn sealed(topic: &TopicEntry) -> u64 {
-    topic.partitions.iter().fold(0, |sum, one| sum.saturating_add(one.sealed_bytes))
+    topic.partitions.iter().fold(0, |sum, partition| sum.saturating_add(partition.sealed_bytes))
 }
 
 fn node(row: &NodeRow<'_>) -> Vec<Cell> {
@@ -231,9 +237,13 @@ fn node(row: &NodeRow<'_>) -> Vec<Cell> {
 
 fn topic(app: &App, snapshot: &Snapshot, topic: &TopicEntry, sealed: u64) -> Vec<Cell> {
     let theme = app.theme;
-    let segments = topic.partitions.iter().fold(0_u64, |sum, one| sum.saturating_add(one.segments));
-    let largest = topic.partitions.iter().map(|one| one.sealed_bytes).max().unwrap_or(0);
-    let oldest = topic.partitions.iter().filter_map(|one| one.oldest_ms).min();
+    let segments = topic
+        .partitions
+        .iter()
+        .fold(0_u64, |sum, partition| sum.saturating_add(partition.segments));
+    let largest =
+        topic.partitions.iter().map(|partition| partition.sealed_bytes).max().unwrap_or(0);
+    let oldest = topic.partitions.iter().filter_map(|partition| partition.oldest_ms).min();
     let age = oldest.map(|at| u64::try_from(snapshot.at_ms.0.saturating_sub(at.0)).unwrap_or(0));
     let limit = topic.keeps.and_then(|keeps| keeps.bytes);
     let is_late = topic.keeps.and_then(|keeps| keeps.ms).zip(age).is_some_and(|(ms, age)| age > ms);

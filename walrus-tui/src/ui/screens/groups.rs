@@ -75,7 +75,7 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
 fn notes(groups: &GroupList, failed: Option<&str>) -> Vec<String> {
     let missing = groups.missing.iter();
     let mut notes: Vec<String> = missing
-        .map(|one| format!("! the groups of {} are not listed: {}", one.node, one.why))
+        .map(|absent| format!("! the groups of {} are not listed: {}", absent.node, absent.why))
         .collect();
     notes.extend(failed.map(|why| format!("! the list could not be updated: {why}")));
     if groups.next.is_some() {

@@ -47,70 +47,82 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     } else {
         let window = listed.window.fitted(listed.rows.len(), inside.height().saturating_sub(1));
         table::draw(&mut inside, COLUMNS, (listed.rows.len(), Some(window)), |row| {
-            operations.get(listed.rows[row].0).map_or_else(Vec::new, |one| cells(theme, one))
+            operations
+                .get(listed.rows[row].0)
+                .map_or_else(Vec::new, |operation| cells(theme, operation))
         });
     }
     let mut lower = canvas.part(0, height - detail, width, detail);
     let chosen = listed.rows.get(listed.window.chosen).and_then(|(at, _)| operations.get(*at));
-    let Some(one) = chosen else {
+    let Some(operation) = chosen else {
         lower.framed("");
         return;
     };
-    let mut inside = lower.framed(&one.what());
-    for (row, (what, told)) in lines(one).into_iter().enumerate() {
+    let mut inside = lower.framed(&operation.what());
+    for (row, (what, told)) in lines(operation).into_iter().enumerate() {
         inside.put(1, row, what, theme.dim());
         inside.put(12, row, &told, theme.text());
     }
 }
 
-fn cells(theme: Theme, one: &Operation) -> Vec<Cell> {
-    let style = match one.state {
-        OperationState::Running if one.blockers.is_empty() => theme.level(Level::Info),
+fn cells(theme: Theme, operation: &Operation) -> Vec<Cell> {
+    let style = match operation.state {
+        OperationState::Running if operation.blockers.is_empty() => theme.level(Level::Info),
         OperationState::Running => theme.level(Level::Warn),
         OperationState::Failed => theme.level(Level::Error),
         OperationState::Done | OperationState::Cancelled | OperationState::Other => theme.dim(),
     };
     let plain = |told: String| Cell::new(told, theme.text());
     vec![
-        plain(one.id.to_string()),
-        plain(one.verb.clone()),
-        plain(one.subject.clone()),
-        Cell::new(one.state.name().to_owned(), style),
-        Cell::new(format!("{} {}/{}", bar(theme, one), one.done, one.total), style),
-        plain(one.left_ms.map_or_else(String::new, text::span)),
-        plain(one.actor.clone()),
-        plain(first_of(one)),
+        plain(operation.id.to_string()),
+        plain(operation.verb.clone()),
+        plain(operation.subject.clone()),
+        Cell::new(operation.state.name().to_owned(), style),
+        Cell::new(
+            format!("{} {}/{}", bar(theme, operation), operation.done, operation.total),
+            style,
+        ),
+        plain(operation.left_ms.map_or_else(String::new, text::span)),
+        plain(operation.actor.clone()),
+        plain(first_of(operation)),
     ]
 }
 
 /// The first blocker, or the current step.
-fn first_of(one: &Operation) -> String {
-    one.blockers.first().map_or_else(|| one.now.clone(), |blocker| blocker.message.clone())
+fn first_of(operation: &Operation) -> String {
+    operation
+        .blockers
+        .first()
+        .map_or_else(|| operation.now.clone(), |blocker| blocker.message.clone())
 }
 
-fn bar(theme: Theme, one: &Operation) -> String {
-    let total = u128::from(one.total.max(1));
-    let full = u128::from(one.done.min(one.total)) * BAR as u128 / total;
+fn bar(theme: Theme, operation: &Operation) -> String {
+    let total = u128::from(operation.total.max(1));
+    let full = u128::from(operation.done.min(operation.total)) * BAR as u128 / total;
     let full = usize::try_from(full).unwrap_or(BAR).min(BAR);
     theme.glyph("█", "#").repeat(full) + &theme.glyph("░", ".").repeat(BAR - full)
 }
 
-fn lines(one: &Operation) -> Vec<(&'static str, String)> {
+fn lines(operation: &Operation) -> Vec<(&'static str, String)> {
     let mut told = vec![
-        ("operation", format!("{} of plan {}", one.id, one.plan)),
-        ("started by", format!("{}, at {}", one.actor, text::clock(one.began_at_ms))),
+        ("operation", format!("{} of plan {}", operation.id, operation.plan)),
+        ("started by", format!("{}, at {}", operation.actor, text::clock(operation.began_at_ms))),
         (
             "reason",
-            if one.reason.is_empty() { "none given".to_owned() } else { one.reason.clone() },
+            if operation.reason.is_empty() {
+                "none given".to_owned()
+            } else {
+                operation.reason.clone()
+            },
         ),
-        ("status", one.now.clone()),
+        ("status", operation.now.clone()),
     ];
-    for blocker in &one.blockers {
+    for blocker in &operation.blockers {
         told.push(("blocked", blocker.message.clone()));
         told.extend(blocker.hint.iter().map(|hint| ("next", hint.clone())));
     }
-    if one.state == OperationState::Running {
-        told.push(("to wait", format!("walrusctl op wait {}", one.id)));
+    if operation.state == OperationState::Running {
+        told.push(("to wait", format!("walrusctl op wait {}", operation.id)));
     }
     told
 }

@@ -87,7 +87,7 @@ fn node(snapshot: &Snapshot, row: &NodeRow<'_>, last: u64) -> Vec<Cell> {
     let raft = entry.vitals.as_ref().map(|vitals| &vitals.raft);
     let said = raft.map(|raft| raft.state.clone()).filter(|state| !state.is_empty());
     let leader =
-        raft.map(|raft| raft.leader.map_or_else(|| "none".to_owned(), |one| one.to_string()));
+        raft.map(|raft| raft.leader.map_or_else(|| "none".to_owned(), |leader| leader.to_string()));
     let lag = entry.node.raft.as_ref().and_then(|raft| raft.lag_entries);
     let view = match raft {
         _ if entry.silent.is_some() => (Level::Warn, "no response"),

@@ -157,7 +157,7 @@ fn cells(item: &Item, format: Format, theme: Theme) -> Vec<Cell> {
     };
     let (date, time) = moment(item.timestamp).unwrap_or_default();
     let length = item.value.as_ref().map_or(0, |value| value.raw().length);
-    let headers = item.headers.iter().map(|one| header(one, format, HEADERS_CELLS));
+    let headers = item.headers.iter().map(|entry| header(entry, format, HEADERS_CELLS));
     let mut value = payload(&item.value, 1_000);
     if let Some(state) = item.uncommitted {
         value = Cell::new(format!("[{}] {}", state.name(), value.text), theme.level(Level::Warn));
