@@ -277,7 +277,7 @@ mod tests {
         }
     }
 
-    /// Who adds a route here has checked that it loses no record and gives no right.
+    /// Who adds a route here has checked that it loses no record and gives no permission.
     #[test]
     fn only_harmless_changes_need_no_administrator() {
         let changes =
