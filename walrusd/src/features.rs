@@ -88,7 +88,8 @@ async fn look_without(operator: &Arc<Operator>, without: &[NodeId]) -> ClusterFe
         (stats.map(|(stats, _)| stats.version.clone()), operator.broker.peers.level_of(id, node))
     };
     let members = operator.broker.raft.quorum().members();
-    let members: Vec<_> = members.iter().map(|one| (one.peer.node, one.id.into())).collect();
+    let members: Vec<_> =
+        members.iter().map(|member| (member.peer.node, member.id.into())).collect();
     judge(&metadata, me, &members, without, known)
 }
 
@@ -115,12 +116,12 @@ fn judge(
         })
         .collect();
     let finalized = metadata.features().level().0;
-    let newest = nodes.iter().filter_map(|one| one.level).fold(finalized, u16::max);
+    let newest = nodes.iter().filter_map(|node| node.level).fold(finalized, u16::max);
     let joins = members.iter().filter(|(_, storage)| {
         metadata.node_of(*storage).is_none() && metadata.spent(*storage).is_none()
     });
     let joins = joins.map(|(id, _)| format!("{id} is joining the cluster"));
-    let missing = nodes.iter().filter_map(|one| lacks(one, newest)).chain(joins);
+    let missing = nodes.iter().filter_map(|node| lacks(node, newest)).chain(joins);
     let missing = if newest > finalized { missing.collect() } else { Vec::new() };
     let metadata_version = metadata.applied();
     ClusterFeatures { answered_by: me, metadata_version, finalized, newest, missing, nodes }

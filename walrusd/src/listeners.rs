@@ -76,13 +76,14 @@ impl Listeners {
             let host = if at.host.is_wildcard() { host.clone() } else { at.host.as_str().into() };
             Address { host, port }
         };
-        let listeners = config.client_listeners().into_iter().enumerate().map(|(at, one)| {
-            let address = match one.advertise {
-                Some(at) => named(at.clone(), at.port),
-                None => named(one.bind, self.clients.address(ListenerId(at)).port()),
-            };
-            (one.name, address)
-        });
+        let listeners =
+            config.client_listeners().into_iter().enumerate().map(|(at, configured)| {
+                let address = match configured.advertise {
+                    Some(at) => named(at.clone(), at.port),
+                    None => named(configured.bind, self.clients.address(ListenerId(at)).port()),
+                };
+                (configured.name, address)
+            });
         let mut listeners: Vec<_> = listeners.collect();
         let (_, client) = listeners.remove(0);
         let admin = named(config.admin.listen(), admin.port());
@@ -119,12 +120,12 @@ impl ClientListeners {
     async fn take(config: &Config) -> io::Result<Self> {
         let mut ports = Vec::new();
         let is_default = *config.source("client.host") == Source::Default;
-        for (at, one) in config.client_listeners().into_iter().enumerate() {
+        for (at, configured) in config.client_listeners().into_iter().enumerate() {
             let id = ListenerId(at);
-            let name = one.name;
-            let first = listener::bind(&name, resolve(&one.bind).await?)?;
+            let name = configured.name;
+            let first = listener::bind(&name, resolve(&configured.bind).await?)?;
             let address = first.local_addr()?;
-            let is_localhost = one.bind.host.is_localhost() || name == CLIENT && is_default;
+            let is_localhost = configured.bind.host.is_localhost() || name == CLIENT && is_default;
             let other = is_localhost.then(|| listener::bind_other_loopback(address)).flatten();
             for listener in [first].into_iter().chain(other) {
                 let address = listener.local_addr()?;

@@ -173,9 +173,9 @@ fn show(
 ) {
     let metadata = operator.broker.metadata();
     let listeners = operator.broker.config.client_listeners();
-    let bound = listeners.iter().enumerate().filter_map(|(at, one)| {
+    let bound = listeners.iter().enumerate().filter_map(|(at, listener)| {
         let (_, port) = clients.iter().find(|(id, _)| *id == ListenerId(at))?;
-        Some((one, port.local_addr().ok()?))
+        Some((listener, port.local_addr().ok()?))
     });
     let mut bound: Vec<_> = bound.collect();
     let client = (!bound.is_empty()).then(|| bound.remove(0).1);

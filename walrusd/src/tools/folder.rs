@@ -75,7 +75,7 @@ impl Folder {
     pub(super) fn disks(&self) -> Result<Vec<Result<(PathBuf, PathBuf), String>>> {
         let node = self.identity.node_id;
         let folders =
-            |one: &Entry| one.check(&self.dir, node).map(|()| one.folders(&self.dir, node));
+            |entry: &Entry| entry.check(&self.dir, node).map(|()| entry.folders(&self.dir, node));
         Ok(List::read(&self.dir, self.identity.storage_id)?.disks.iter().map(folders).collect())
     }
 
@@ -98,8 +98,9 @@ impl Folder {
         let mut disks = self.disks()?.into_iter();
         let (own, first) = open(disks.next().context("the node has no disk")?)?;
         let store = Stores::new(own, first);
-        let failed = disks
-            .filter_map(|one| open(one).and_then(|(own, disk)| Ok(store.add(own, disk)?)).err());
+        let failed = disks.filter_map(|entry| {
+            open(entry).and_then(|(own, disk)| Ok(store.add(own, disk)?)).err()
+        });
         let missing = failed.map(|why| why.to_string()).collect();
         Ok(Opened { store, logs, missing, _drivers: drivers })
     }

@@ -123,7 +123,11 @@ pub(super) fn of(folder: &Folder, verified: bool) -> Result<Report> {
 
 impl Report {
     pub(super) fn verdict(&self) -> Verdict {
-        if self.findings.iter().any(|one| one.damage) { Verdict::Damaged } else { Verdict::Intact }
+        if self.findings.iter().any(|finding| finding.damage) {
+            Verdict::Damaged
+        } else {
+            Verdict::Intact
+        }
     }
 
     fn damage(&mut self, what: String, next: &'static str) {
@@ -166,7 +170,7 @@ impl Report {
             let name = Name(&topic, *id).to_string();
             let has_others = metadata.partition(id.partition).is_some_and(|chain| {
                 let replicas = sealed.map_or(&chain.open().replicas, |sealed| &sealed.replicas);
-                replicas.iter().any(|one| one.storage != self.storage)
+                replicas.iter().any(|replica| replica.storage != self.storage)
             });
             let mut step = |bytes| {
                 read += bytes;
@@ -198,7 +202,7 @@ impl Report {
     }
 
     fn has(&self, sealed: &Sealed) -> bool {
-        sealed.replicas.iter().any(|one| one.storage == self.storage)
+        sealed.replicas.iter().any(|replica| replica.storage == self.storage)
     }
 
     /// The extent of a segment, and its damage in words.
@@ -307,23 +311,28 @@ impl fmt::Display for Report {
         let bytes = size(all().map(|segment| segment.bytes).sum());
         writeln!(f, "segments         {count} in {} partitions, {bytes}", self.partitions.len())?;
         if !self.verified && count > 0 {
-            let name = |one: &Partition| format!("{}/{}", printable(&one.topic), one.partition);
-            let width = self.partitions.iter().map(|one| name(one).len()).fold(9, usize::max);
+            let name = |partition: &Partition| {
+                format!("{}/{}", printable(&partition.topic), partition.partition)
+            };
+            let width =
+                self.partitions.iter().map(|partition| name(partition).len()).fold(9, usize::max);
             writeln!(
                 f,
                 "\n{:width$}  SEGMENTS  {:>12}  {:>12}  {:>10}",
                 "PARTITION", "FROM", "END", "SIZE"
             )?;
-            for one in &self.partitions {
-                let (Some(first), Some(last)) = (one.segments.first(), one.segments.last()) else {
+            for partition in &self.partitions {
+                let (Some(first), Some(last)) =
+                    (partition.segments.first(), partition.segments.last())
+                else {
                     continue;
                 };
-                let count = one.segments.len();
-                let bytes = size(one.segments.iter().map(|s| s.bytes).sum());
+                let count = partition.segments.len();
+                let bytes = size(partition.segments.iter().map(|s| s.bytes).sum());
                 writeln!(
                     f,
                     "{:width$}  {count:>8}  {:>12}  {:>12}  {bytes:>10}",
-                    name(one),
+                    name(partition),
                     first.base.0,
                     last.end.0
                 )?;

@@ -183,14 +183,14 @@ impl fmt::Display for Report {
                 "{what:22}{per_second:>10.0}{rate:>9.0}{median:>11}{slow:>11}{written:>18}"
             )?;
         }
-        let [one, _, large] = &self.appends[..] else { return Ok(()) };
+        let [lone, _, large] = &self.appends[..] else { return Ok(()) };
         let share =
             100.0 * large.megabytes_per_second / self.bare_loop.megabytes_per_second.max(0.1);
         writeln!(f, "\nWhat to expect of a node on this disk:")?;
         writeln!(
             f,
             "  A flush adds {} to an acknowledgement.",
-            milliseconds(one.p50_us.unwrap_or(0))
+            milliseconds(lone.p50_us.unwrap_or(0))
         )?;
         write!(
             f,

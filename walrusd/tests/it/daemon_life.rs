@@ -156,7 +156,7 @@ fn a_node_tells_how_it_stands() {
     assert_eq!(status, 200);
     assert!(head.contains("content-type: text/plain; version=0.0.4"), "{head}");
     for line in ["walrus_state{state=\"ready\"} 1", "walrus_connections 0"] {
-        assert!(body.lines().any(|one| one == line), "no {line} in {body}");
+        assert!(body.lines().any(|printed| printed == line), "no {line} in {body}");
     }
     let openmetrics = "application/openmetrics-text; version=1.0.0";
     let accept = format!("Accept: {openmetrics}");

@@ -114,8 +114,8 @@ impl Route {
             let (first, rest) = part.split_at(1);
             first.to_uppercase() + rest
         });
-        let one = if self.path.ends_with('}') { "One" } else { "" };
-        format!("{}{}{one}", self.method, big.collect::<String>())
+        let suffix = if self.path.ends_with('}') { "One" } else { "" };
+        format!("{}{}{suffix}", self.method, big.collect::<String>())
     }
 
     /// The path parameters with their schemas.

@@ -65,8 +65,9 @@ impl Subscription {
         let text = |name: &str| given.get(name).cloned();
         let names = |name: &str| given.get(name).map(|value| list(name, value)).transpose();
         let kinds = names("kinds")?;
-        let wants =
-            |kind: &str| kinds.as_ref().is_none_or(|kinds| kinds.iter().any(|one| one == kind));
+        let wants = |kind: &str| {
+            kinds.as_ref().is_none_or(|kinds| kinds.iter().any(|wanted| wanted == kind))
+        };
         for kind in kinds.iter().flatten() {
             if !KINDS.contains(&kind.as_str()) {
                 let why = format!("kinds: {kind:?} is not one of {}", KINDS.join(", "));
@@ -79,8 +80,9 @@ impl Subscription {
             let why = format!("every_ms: {every_ms} is not between {least} and {most}");
             return Err(ApiError::new(Code::BadRequest, why));
         }
-        let partitions = names("partitions")?.map(|all| all.iter().map(|one| place(one)).collect());
-        let nodes = names("nodes")?.map(|all| all.iter().map(|one| node_id(one)).collect());
+        let partitions =
+            names("partitions")?.map(|all| all.iter().map(|name| place(name)).collect());
+        let nodes = names("nodes")?.map(|all| all.iter().map(|name| node_id(name)).collect());
         // A client that reconnects uses the same URL and sends its last id in the header.
         let last = headers.get(LAST_EVENT_ID).map(|value| {
             let value = value.to_str().unwrap_or("?").to_owned();
@@ -108,7 +110,7 @@ impl Subscription {
 
 fn list(name: &str, value: &str) -> Result<Vec<String>, ApiError> {
     let all: Vec<String> =
-        value.split(',').filter(|one| !one.is_empty()).map(str::to_owned).collect();
+        value.split(',').filter(|name| !name.is_empty()).map(str::to_owned).collect();
     let why = match all.len() {
         0 => format!("{name}: the list is empty"),
         1..=NAMES_MAX => return Ok(all),
@@ -174,14 +176,14 @@ impl Only {
         snapshot.gone.retain(|topic| self.has_topic(topic));
         snapshot.topics.retain_mut(|topic| {
             let topic = Arc::make_mut(topic);
-            topic.partitions.retain(|one| self.has_partition(&topic.topic, one.partition));
+            topic.partitions.retain(|entry| self.has_partition(&topic.topic, entry.partition));
             self.has_topic(&topic.topic)
         });
     }
 
     /// Removes nodes that do not pass the filters.
     pub(super) fn of_vitals(&self, list: &mut NodeStatsList) {
-        list.items.retain(|one| self.has_node(one.node));
+        list.items.retain(|entry| self.has_node(entry.node));
     }
 }
 
@@ -273,7 +275,7 @@ mod tests {
         ] {
             let only = only(query);
             let found: String =
-                all.iter().map(|one| if only.wants(one) { 'y' } else { '-' }).collect();
+                all.iter().map(|event| if only.wants(event) { 'y' } else { '-' }).collect();
             assert_eq!(found, expected, "{query}");
         }
     }
