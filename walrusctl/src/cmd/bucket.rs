@@ -320,13 +320,17 @@ pub(super) fn plan_text(plan: &RestorePlan) -> String {
         ("NEWEST UPLOAD", Flush::Left),
     ];
     let row = |RestoredTopic { name, bytes: size, partitions }: &RestoredTopic| {
-        let until = partitions.iter().filter_map(|one| one.until_ms).max();
+        let until = partitions.iter().filter_map(|partition| partition.until_ms).max();
         vec![
             name.clone(),
             partitions.len().to_string(),
-            partitions.iter().map(|one| one.end.since(one.start)).sum::<u64>().to_string(),
+            partitions
+                .iter()
+                .map(|partition| partition.end.since(partition.start))
+                .sum::<u64>()
+                .to_string(),
             bytes(*size),
-            partitions.iter().map(|one| one.missing).sum::<u64>().to_string(),
+            partitions.iter().map(|partition| partition.missing).sum::<u64>().to_string(),
             until.map_or_else(|| "none".into(), |at| Utc::from(at).to_string()),
         ]
     };
@@ -361,10 +365,10 @@ fn status_text(status: &BucketStatus) -> String {
         text,
         "sampled     {sampled} since the nodes started; all: walrusctl bucket verify --all"
     );
-    for one in
+    for object in
         views().flat_map(|view| &view.unreadable).map(ToString::to_string).collect::<BTreeSet<_>>()
     {
-        let _written = writeln!(text, "unreadable  {}", printable(&one));
+        let _written = writeln!(text, "unreadable  {}", printable(&object));
     }
     if let Some(until) = status.retention_held_until_ms {
         let _written = writeln!(text, "retention   deletes nothing before {}", Utc::from(until));
@@ -401,8 +405,9 @@ fn loss_text(status: &BucketStatus) -> String {
         return format!("This cluster is read-only: it serves cluster {}.", printable(source));
     }
     let named = status.exposed.iter().take(NAMED_MAX);
-    let mut parts: Vec<_> =
-        named.map(|one| format!("{} of {}", age(one.age_ms), printable(&one.topic))).collect();
+    let mut parts: Vec<_> = named
+        .map(|exposed| format!("{} of {}", age(exposed.age_ms), printable(&exposed.topic)))
+        .collect();
     if let more @ 1.. = status.exposed.len() - parts.len() {
         parts.push(format!("less of {more} more topics"));
     }

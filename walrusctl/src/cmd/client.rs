@@ -31,7 +31,7 @@ pub(super) async fn list(
         match &mut all {
             Some(all) => {
                 all.items.extend(page.items);
-                let is_new = |one: &_| !all.missing.contains(one);
+                let is_new = |missing: &_| !all.missing.contains(missing);
                 let missing: Vec<_> = page.missing.into_iter().filter(is_new).collect();
                 all.missing.extend(missing);
                 all.next = page.next;
@@ -79,24 +79,25 @@ fn list_text(list: &ClientList) -> String {
     table(&head, &list.items.iter().map(row).collect::<Vec<_>>())
 }
 
-fn row(one: &Connected) -> Vec<String> {
-    let software = one.software.iter().chain(&one.software_version).cloned().collect::<Vec<_>>();
+fn row(client: &Connected) -> Vec<String> {
+    let software =
+        client.software.iter().chain(&client.software_version).cloned().collect::<Vec<_>>();
     vec![
-        one.node.to_string(),
-        one.connection.to_string(),
-        one.client_id.clone().unwrap_or_default(),
+        client.node.to_string(),
+        client.connection.to_string(),
+        client.client_id.clone().unwrap_or_default(),
         software.join(" "),
-        one.address.clone(),
-        one.user.as_deref().map_or("", |user| user.trim_start_matches("User:")).to_owned(),
-        one.tls.map_or("", |tls| if tls { "yes" } else { "no" }).to_owned(),
-        age(one.for_ms),
-        one.mostly.map_or_else(String::new, |mostly| mostly.word().to_owned()),
-        one.requests.to_string(),
-        one.under_way.to_string(),
-        bytes(one.bytes_in),
-        bytes(one.bytes_out),
-        one.last.clone().unwrap_or_default(),
-        one.idle_ms.map_or_else(String::new, age),
-        one.throttled_by().unwrap_or_default().to_owned(),
+        client.address.clone(),
+        client.user.as_deref().map_or("", |user| user.trim_start_matches("User:")).to_owned(),
+        client.tls.map_or("", |tls| if tls { "yes" } else { "no" }).to_owned(),
+        age(client.for_ms),
+        client.mostly.map_or_else(String::new, |mostly| mostly.word().to_owned()),
+        client.requests.to_string(),
+        client.under_way.to_string(),
+        bytes(client.bytes_in),
+        bytes(client.bytes_out),
+        client.last.clone().unwrap_or_default(),
+        client.idle_ms.map_or_else(String::new, age),
+        client.throttled_by().unwrap_or_default().to_owned(),
     ]
 }

@@ -51,12 +51,12 @@ pub(super) async fn resume(
     consent: &Consent,
 ) -> Result<(), Failure> {
     let status: GcStatus = client.get("/v1/gc").await?;
-    let asked = |one: &&NodeGc| node.is_none_or(|node| one.node == node);
+    let asked = |report: &&NodeGc| node.is_none_or(|node| report.node == node);
     let paused: Vec<(NodeId, RetentionPause)> = status
         .items
         .iter()
         .filter(asked)
-        .filter_map(|one| Some((one.node, one.gc.as_ref()?.pause?)))
+        .filter_map(|report| Some((report.node, report.gc.as_ref()?.pause?)))
         .collect();
     if paused.is_empty() {
         return console
@@ -120,7 +120,8 @@ fn status_text(status: &GcStatus) -> String {
     ];
     let nodes: Vec<Vec<String>> = status.items.iter().map(node).collect();
     let mut text = table(&head, &nodes);
-    let pauses = status.items.iter().filter_map(|one| Some((one.node, one.gc.as_ref()?.pause?)));
+    let pauses =
+        status.items.iter().filter_map(|report| Some((report.node, report.gc.as_ref()?.pause?)));
     for (node, pause) in pauses {
         text += &format!("\n{}\n", paused_text(node, &pause));
         text += "next: correct the clock; if its new time is correct: walrusctl gc resume\n";
@@ -138,7 +139,7 @@ fn status_text(status: &GcStatus) -> String {
         text += &table(&head, &waiting);
     }
     let next: Vec<Vec<String>> =
-        status.items.iter().flat_map(|one| next(one, status.at_ms)).collect();
+        status.items.iter().flat_map(|report| next(report, status.at_ms)).collect();
     if !next.is_empty() {
         let head = [
             ("NODE", Flush::Left),
@@ -157,10 +158,10 @@ fn status_text(status: &GcStatus) -> String {
 fn compaction_text(status: &GcStatus) -> String {
     let mut totals = Vec::new();
     let mut pending = Vec::new();
-    for one in &status.items {
-        let view = one.gc.as_ref().and_then(|gc| gc.compaction.as_ref());
+    for report in &status.items {
+        let view = report.gc.as_ref().and_then(|gc| gc.compaction.as_ref());
         let Some(view) = view.filter(|view| view.runs + view.due > 0) else { continue };
-        let node = one.node.to_string();
+        let node = report.node.to_string();
         let counts = [view.runs, view.failures, view.due];
         let [runs, failures, due] = counts.map(|count| count.to_string());
         totals.push(vec![
@@ -171,12 +172,12 @@ fn compaction_text(status: &GcStatus) -> String {
             failures,
             due,
         ]);
-        pending.extend(view.pending.iter().map(|one| {
+        pending.extend(view.pending.iter().map(|partition| {
             vec![
                 node.clone(),
-                format!("{}/{}", one.topic, one.partition),
-                age(one.for_ms),
-                one.state(),
+                format!("{}/{}", partition.topic, partition.partition),
+                age(partition.for_ms),
+                partition.state(),
             ]
         }));
     }
@@ -196,18 +197,18 @@ fn compaction_text(status: &GcStatus) -> String {
     filled.map(|(head, rows)| "\n".to_owned() + &table(head, rows)).collect()
 }
 
-fn node(one: &NodeGc) -> Vec<String> {
-    let disk = one.disk.filter(|disk| disk.total_bytes > 0);
+fn node(report: &NodeGc) -> Vec<String> {
+    let disk = report.disk.filter(|disk| disk.total_bytes > 0);
     let percent =
         disk.map(|disk| u128::from(disk.used_bytes()) * 100 / u128::from(disk.total_bytes));
-    let full = if one.disk_full { " FULL" } else { "" };
-    let gc = one.gc.as_ref();
+    let full = if report.disk_full { " FULL" } else { "" };
+    let gc = report.gc.as_ref();
     let look = gc.and_then(|gc| gc.look.as_ref());
     let number = |number: Option<u64>| number.map_or_else(String::new, |number| number.to_string());
     let size = |number: Option<u64>| number.map_or_else(String::new, bytes);
     let count = |named: usize, more: u64| u64::try_from(named).unwrap_or(u64::MAX) + more;
     vec![
-        one.node.to_string(),
+        report.node.to_string(),
         size(disk.map(|disk| disk.free_bytes)),
         percent.map_or_else(String::new, |percent| format!("{percent} %{full}")),
         number(gc.map(|gc| gc.freed_segments)),
@@ -224,9 +225,9 @@ fn node(one: &NodeGc) -> Vec<String> {
 }
 
 /// Segments that are deleted or due, and whose disk space is not free yet.
-fn waiting(one: &NodeGc) -> Vec<Vec<String>> {
-    let Some(gc) = &one.gc else { return Vec::new() };
-    let node = || one.node.to_string();
+fn waiting(report: &NodeGc) -> Vec<Vec<String>> {
+    let Some(gc) = &report.gc else { return Vec::new() };
+    let node = || report.node.to_string();
     let held = gc.held.iter().map(|segment| {
         let HeldSegment { topic, partition, epoch, bytes: size, since_ms, on_disk, .. } = segment;
         let state = if *on_disk { "deleted, file still open" } else { "deleted, still in use" };
@@ -264,15 +265,15 @@ fn holders(segment: &HeldSegment) -> String {
     holders.join(", ")
 }
 
-fn next(one: &NodeGc, now: TimestampMs) -> Vec<Vec<String>> {
-    let next = one.gc.iter().filter_map(|gc| gc.look.as_ref()).flat_map(|look| &look.next);
+fn next(report: &NodeGc, now: TimestampMs) -> Vec<Vec<String>> {
+    let next = report.gc.iter().filter_map(|gc| gc.look.as_ref()).flat_map(|look| &look.next);
     let row = |segment: &NextSegment| {
         let NextSegment { topic, partition, epoch, bytes: size, at_ms, .. } = segment;
         let goes_in = at_ms.map(|at| age(u64::try_from(at.0.saturating_sub(now.0)).unwrap_or(0)));
         let more = segment.lacking_bytes.map(|lacking| format!("{} more", bytes(lacking)));
         let seals = segment.lacking_segments.map(|lacking| format!("{lacking} more sealed"));
         vec![
-            one.node.to_string(),
+            report.node.to_string(),
             format!("{topic}/{partition} epoch {epoch}"),
             bytes(*size),
             goes_in.unwrap_or_default(),
@@ -385,7 +386,7 @@ mod tests {
              is old",
             "n1    orders/5 epoch 2  1.0 KiB   1 min  1.0 MiB more",
         ] {
-            assert!(text.lines().any(|one| one == line), "{line}\n{text}");
+            assert!(text.lines().any(|shown| shown == line), "{line}\n{text}");
         }
     }
 }

@@ -150,7 +150,7 @@ async fn drain(client: &Client, console: &Console, change: cli::Change) -> Resul
     }
     // A drained node may still have the only replica of sealed segments.
     let list: NodeList = client.get("/v1/nodes").await?;
-    let holding = list.items.iter().find(|one| one.node == node).map(|one| one.holding);
+    let holding = list.items.iter().find(|listed| listed.node == node).map(|listed| listed.holding);
     console.show(&told, |_| drained_text(node, holding.unwrap_or_default()))
 }
 

@@ -284,7 +284,7 @@ pub(super) async fn op(verb: cli::Op, client: &Client, console: &Console) -> Res
     match verb {
         cli::Op::List { all } => {
             let mut list: OperationList = client.get("/v1/operations").await?;
-            list.items.retain(|one| all || one.state == OperationState::Running);
+            list.items.retain(|operation| all || operation.state == OperationState::Running);
             console.show(&list, |list| table_of(&list.items))
         }
         cli::Op::Get { id } => {

@@ -123,7 +123,7 @@ pub(super) fn run(
 
 impl SimulatedFailure {
     fn new(shrunk: &Shrunk, again: String) -> Self {
-        let happened = shrunk.result.happened.iter().map(|one| one.what.clone());
+        let happened = shrunk.result.happened.iter().map(|event| event.what.clone());
         let broken = shrunk.result.broken.as_ref().map(ToString::to_string).unwrap_or_default();
         Self {
             seed: shrunk.parameters.seed,

@@ -290,9 +290,9 @@ async fn note_unknown(client: &Client, console: &Console, user: &str) {
         return;
     }
     let name = user.strip_prefix("User:").unwrap_or(user);
-    // Without the right to see users there is no note.
+    // Without the permission to see users there is no note.
     let Ok(all) = client.get::<UserList>("/v1/users").await else { return };
-    if !all.items.iter().any(|one| one.user == name) {
+    if !all.items.iter().any(|known| known.user == name) {
         console.note(format_args!(
             "there is no user {name} with a password yet: walrusctl user create {name}"
         ));
@@ -358,8 +358,9 @@ fn listed(rules: &[Rule]) -> String {
 
 /// Whether somebody may read a topic now, but no group was named.
 fn needs_group(who: &Who) -> bool {
-    let reads = who.operations.split(',').any(|one| one.trim().eq_ignore_ascii_case("read"));
-    reads && !who.resources.iter().any(|one| one.to_lowercase().starts_with("group:"))
+    let reads =
+        who.operations.split(',').any(|operation| operation.trim().eq_ignore_ascii_case("read"));
+    reads && !who.resources.iter().any(|resource| resource.to_lowercase().starts_with("group:"))
 }
 
 /// `walrusctl tls revoke`.
@@ -386,9 +387,9 @@ pub(super) async fn revoke(
 }
 
 pub(super) fn revocations(all: &RevocationList) -> String {
-    let serials = all.serials.iter().map(|one| vec![one.clone(), "every port".into()]);
+    let serials = all.serials.iter().map(|serial| vec![serial.clone(), "every port".into()]);
     let subjects =
-        all.subjects.iter().map(|one| vec![one.clone(), "the role in its subject".into()]);
+        all.subjects.iter().map(|subject| vec![subject.clone(), "the role in its subject".into()]);
     table(
         &[("CERTIFICATE", Flush::Left), ("HAS LOST", Flush::Left)],
         &serials.chain(subjects).collect::<Vec<_>>(),
@@ -407,7 +408,9 @@ pub(super) async fn token(
     match verb {
         cli::Token::List => console.show(&client.get::<TokenList>("/v1/tokens").await?, |all| {
             let head = [("TOKEN", Flush::Left), ("ROLE", Flush::Left), ("EXPIRES", Flush::Left)];
-            let row = |one: &Token| vec![one.name.clone(), one.role.clone(), clock(one.expires_ms)];
+            let row = |token: &Token| {
+                vec![token.name.clone(), token.role.clone(), clock(token.expires_ms)]
+            };
             table(&head, &all.items.iter().map(row).collect::<Vec<_>>())
         }),
         cli::Token::Create { name, role, days, consent } => {

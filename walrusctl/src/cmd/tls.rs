@@ -81,7 +81,7 @@ pub(crate) fn run(verb: &Tls, dir: Option<&Path>, console: &Console) -> Result<(
             let dir = named()?;
             let own = [folder::server(dir), folder::peer(dir), folder::admin(dir)];
             let mut files: Vec<PathBuf> =
-                own.into_iter().map(|one| one.or_key_store().certificate).collect();
+                own.into_iter().map(|files| files.or_key_store().certificate).collect();
             files.extend([dir.join(folder::CA), dir.join(folder::NODE_CA)]);
             files.retain(|file| file.try_exists().unwrap_or(true));
             show(&files, console)
@@ -282,12 +282,12 @@ fn show(files: &[PathBuf], console: &Console) -> Result<(), Failure> {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or(Duration::ZERO);
     let mut items = Vec::new();
     for file in files {
-        items.extend(read(file)?.into_iter().map(|one| Shown {
+        items.extend(read(file)?.into_iter().map(|certificate| Shown {
             file: file.display().to_string(),
-            days_left: one.days_left(now),
-            subject: one.subject,
-            names: one.names,
-            serial: one.serial,
+            days_left: certificate.days_left(now),
+            subject: certificate.subject,
+            names: certificate.names,
+            serial: certificate.serial,
         }));
     }
     console.show(&CertificateList { items }, |all| {
@@ -298,9 +298,15 @@ fn show(files: &[PathBuf], console: &Console) -> Result<(), Failure> {
             ("NAMES", Flush::Left),
             ("SERIAL", Flush::Left),
         ];
-        let row = |one: &Shown| {
-            let days = one.days_left.to_string();
-            vec![one.file.clone(), one.subject.clone(), days, list(&one.names), one.serial.clone()]
+        let row = |shown: &Shown| {
+            let days = shown.days_left.to_string();
+            vec![
+                shown.file.clone(),
+                shown.subject.clone(),
+                days,
+                list(&shown.names),
+                shown.serial.clone(),
+            ]
         };
         table(&head, &all.items.iter().map(row).collect::<Vec<_>>())
     })

@@ -43,7 +43,7 @@ async fn list(client: &Client, console: &Console, all: bool) -> Result<Transacti
         let page: TransactionList = client.get(&format!("{path}&after={}", escape(&next))).await?;
         list.items.extend(page.items);
         list.next = page.next;
-        let new = page.missing.into_iter().filter(|one| !list.missing.contains(one));
+        let new = page.missing.into_iter().filter(|missing| !list.missing.contains(missing));
         list.missing.extend(new.collect::<Vec<_>>());
     }
     for missing in &list.missing {
@@ -92,8 +92,9 @@ async fn abort_hanging(
     consent: &Consent,
 ) -> Result<(), Failure> {
     let mut list = TransactionList { items: Vec::new(), ..list(client, console, false).await? };
-    list.hanging.retain(|one| {
-        one.topic == place.topic && place.partition.is_none_or(|index| index == one.partition.0)
+    list.hanging.retain(|hanging| {
+        hanging.topic == place.topic
+            && place.partition.is_none_or(|index| index == hanging.partition.0)
     });
     if list.hanging.is_empty() {
         let why = "no transaction hangs there; one that has an id is aborted by that id";
@@ -122,8 +123,11 @@ async fn abort_hanging(
         return Ok(());
     }
     console.show(&list, |list| {
-        let lines = list.hanging.iter().map(|one| {
-            format!("the hanging transaction in {}/{} is aborted\n", one.topic, one.partition)
+        let lines = list.hanging.iter().map(|hanging| {
+            format!(
+                "the hanging transaction in {}/{} is aborted\n",
+                hanging.topic, hanging.partition
+            )
         });
         lines.collect::<Vec<_>>().concat()
     })
@@ -140,16 +144,16 @@ fn list_text(list: &TransactionList) -> String {
         ("TIMEOUT", Flush::Right),
         ("PARTITIONS", Flush::Left),
     ];
-    let row = |one: &TransactionStatus| {
+    let row = |status: &TransactionStatus| {
         vec![
-            one.id.clone(),
-            one.state.clone(),
-            one.coordinator.to_string(),
-            one.producer_id.to_string(),
-            one.producer_epoch.to_string(),
-            one.open_ms.map_or_else(String::new, age),
-            age(one.timeout_ms.into()),
-            partitions(one),
+            status.id.clone(),
+            status.state.clone(),
+            status.coordinator.to_string(),
+            status.producer_id.to_string(),
+            status.producer_epoch.to_string(),
+            status.open_ms.map_or_else(String::new, age),
+            age(status.timeout_ms.into()),
+            partitions(status),
         ]
     };
     let text = table(&head, &list.items.iter().map(row).collect::<Vec<_>>());
@@ -169,8 +173,9 @@ fn hanging_text(hanging: &[HangingTransaction]) -> String {
         ("FROM OFFSET", Flush::Right),
         ("SEEN FOR", Flush::Right),
     ];
-    let row = |one: &HangingTransaction| {
-        let HangingTransaction { topic, partition, producer_id, first_offset, for_ms } = one;
+    let row = |transaction: &HangingTransaction| {
+        let HangingTransaction { topic, partition, producer_id, first_offset, for_ms } =
+            transaction;
         vec![
             format!("{topic}/{partition}"),
             producer_id.to_string(),

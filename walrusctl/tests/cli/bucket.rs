@@ -151,9 +151,10 @@ impl World {
 /// The ends of a topic's partitions in a plan.
 fn ends(task: &Value, topic: &str) -> Vec<i64> {
     let topics = task["plan"]["topics"].as_array().into_iter().flatten();
-    let partitions =
-        topics.filter(|one| one["name"] == topic).flat_map(|one| one["partitions"].as_array());
-    partitions.flatten().filter_map(|one| one["end"].as_i64()).collect()
+    let partitions = topics
+        .filter(|listed| listed["name"] == topic)
+        .flat_map(|listed| listed["partitions"].as_array());
+    partitions.flatten().filter_map(|partition| partition["end"].as_i64()).collect()
 }
 
 fn flip(path: &Path) -> Result<()> {
@@ -186,7 +187,7 @@ fn a_lost_cluster_comes_back_as_its_plan_says_and_its_clients_go_on() -> Result<
     until("all records in the bucket", || {
         let status = world.status();
         let mut exposed = status["exposed"].as_array().into_iter().flatten();
-        status["url"].is_string() && exposed.all(|one| one["topic"] == "running")
+        status["url"].is_string() && exposed.all(|entry| entry["topic"] == "running")
     })?;
 
     drop(world.lose_all("tail-ms: 200")?);
@@ -288,7 +289,7 @@ fn at_a_cut_groups_skip_nothing_and_open_transactions_are_aborted() -> Result<()
     })?;
     world.feed("produce t", "new")?.text()?;
     let read = reading::committed(&world.cluster.client(), "t", 1)?;
-    assert_eq!(read.into_iter().filter_map(|one| one.value).collect::<String>(), "abnew");
+    assert_eq!(read.into_iter().filter_map(|record| record.value).collect::<String>(), "abnew");
     assert_eq!(world.ctl("consume t --group g")?.text()?, "new\n");
 
     // The state of producers is found again although no node has the segment before the open one.
@@ -540,7 +541,7 @@ fn members_from_before_a_restore_cannot_commit_what_they_read_beyond_its_cut() -
     until("the uploads", || {
         let status = world.status();
         let mut exposed = status["exposed"].as_array().into_iter().flatten();
-        status["waiting"]["segments"] == 0 && exposed.all(|one| one["topic"] == "t")
+        status["waiting"]["segments"] == 0 && exposed.all(|entry| entry["topic"] == "t")
     })?;
 
     world.lose_all(NO_TAILS)?;

@@ -46,10 +46,10 @@ fn who_is_connected_is_listed_by_any_node_and_gone_when_it_went() -> Result<()> 
     let all = list(cluster.node(1), &[])?;
     let of = |node: i64| -> Result<Value> {
         let items = all["items"].as_array().context("a list")?;
-        let mut found = items.iter().filter(|one| one["node"] == node);
-        let one = found.next().with_context(|| format!("nobody on node {node}: {all}"))?;
-        ensure!(found.next().is_none(), "one too many on node {node}: {all}");
-        Ok(one.clone())
+        let mut found = items.iter().filter(|connection| connection["node"] == node);
+        let connection = found.next().with_context(|| format!("nobody on node {node}: {all}"))?;
+        ensure!(found.next().is_none(), "connection too many on node {node}: {all}");
+        Ok(connection.clone())
     };
     let two = of(2)?;
     let three = of(3)?;
@@ -84,6 +84,6 @@ fn who_is_connected_is_listed_by_any_node_and_gone_when_it_went() -> Result<()> 
     cluster.node(2).thaw()?;
     assert_eq!(told["missing"][0]["node"], 2, "{told}");
     let items = told["items"].as_array().context("a list")?;
-    assert!(items.iter().any(|one| one["node"] == 3), "{told}");
+    assert!(items.iter().any(|connection| connection["node"] == 3), "{told}");
     Ok(())
 }

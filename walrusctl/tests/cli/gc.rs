@@ -92,7 +92,8 @@ mod timing {
     fn a_reader_that_holds_a_pruned_segment_is_named_until_it_lets_go() -> Result<()> {
         let (node, _folder) = node()?;
         let mut client = TextClient::connect(node.client_address())?;
-        let mut put = |commands: &[&str]| commands.iter().try_for_each(|one| say(&mut client, one));
+        let mut put =
+            |commands: &[&str]| commands.iter().try_for_each(|command| say(&mut client, command));
         put(&["REGISTER t", "PUT t one", "PUT t two"])?;
         let held = node.admin().send("POST", "/test/hold/t/0/1/4000", &[], "")?;
         ensure!(held.status == 202, "{held:?}");

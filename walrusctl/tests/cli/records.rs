@@ -280,8 +280,8 @@ fn records_of_aborted_and_open_transactions_are_marked_or_left_out() -> Result<(
         wait_for(11)?;
 
         let all = world.ctl(&["consume", topic, "--format", "json"])?.text()?;
-        let marked = |one: &Value| {
-            format!("{}{}", one["value"], one.get("transaction").unwrap_or(&json!("")))
+        let marked = |record: &Value| {
+            format!("{}{}", record["value"], record.get("transaction").unwrap_or(&json!("")))
         };
         let marked = documents(&all)?.iter().map(marked).collect::<Vec<_>>().join(" ");
         assert_eq!(marked.replace('"', ""), "Xaborted Xaborted a Oopen Yaborted Yaborted b");

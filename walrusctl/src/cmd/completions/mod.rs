@@ -87,10 +87,12 @@ fn candidates(words: &[String]) -> Vec<CompletionCandidate> {
     let here = std::env::current_dir().ok();
     let found = engine::complete(&mut command, given, before.len(), here.as_deref());
     let mut found = found.unwrap_or_default();
-    let is_flag = |one: &CompletionCandidate| one.get_value().as_encoded_bytes().starts_with(b"-");
+    let is_flag = |candidate: &CompletionCandidate| {
+        candidate.get_value().as_encoded_bytes().starts_with(b"-")
+    };
     // Global flags fit everywhere, so they are offered only after a dash or if nothing else fits.
     if last.is_empty() && !found.iter().all(is_flag) {
-        found.retain(|one| !is_flag(one));
+        found.retain(|candidate| !is_flag(candidate));
     }
     // A DNS lookup that hangs must not delay the exit.
     drop(command);
@@ -142,7 +144,8 @@ impl Cluster {
         let environment = Environment::read();
         let chosen = config.choose(environment.asked(&endpoints, flag(words, "--context").last()));
         let dir = flag(words, "--tls-dir").last().map(Path::new);
-        let client = chosen.ok().and_then(|one| environment.client(one, dir, NAMES_MAX).ok());
+        let client =
+            chosen.ok().and_then(|context| environment.client(context, dir, NAMES_MAX).ok());
         Some(Self { runtime, client, contexts: config.contexts.keys().cloned().collect() })
     }
 
@@ -194,7 +197,8 @@ mod tests {
             ("walrusctl ", "node", "__complete"),
         ] {
             let found = candidates(&words(line));
-            let names: Vec<_> = found.iter().map(|one| one.get_value().to_string_lossy()).collect();
+            let names: Vec<_> =
+                found.iter().map(|candidate| candidate.get_value().to_string_lossy()).collect();
             assert!(names.iter().any(|name| name == has), "{line:?}: {names:?}");
             assert!(names.iter().all(|name| name != lacks), "{line:?}: {names:?}");
         }

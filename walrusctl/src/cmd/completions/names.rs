@@ -120,7 +120,12 @@ async fn partitions(client: &Client, topic: &str, until: Instant) -> Names {
     let page = ask(until, client.get::<PartitionList>(&path)).await;
     let items = page.into_iter().flat_map(|page| page.items);
     items
-        .map(|one| (format!("{}/{}", one.topic, one.partition), format!("led by {}", one.leader)))
+        .map(|partition| {
+            (
+                format!("{}/{}", partition.topic, partition.partition),
+                format!("led by {}", partition.leader),
+            )
+        })
         .collect()
 }
 
@@ -156,5 +161,9 @@ async fn groups(client: &Client, typed: &str, until: Instant) -> Names {
 async fn operations(client: &Client, until: Instant) -> Names {
     let list = ask(until, client.get::<OperationList>("/v1/operations")).await;
     let operations = list.into_iter().flat_map(|list| list.items);
-    operations.map(|one| (one.id.to_string(), format!("{} {}", one.verb, one.subject))).collect()
+    operations
+        .map(|operation| {
+            (operation.id.to_string(), format!("{} {}", operation.verb, operation.subject))
+        })
+        .collect()
 }

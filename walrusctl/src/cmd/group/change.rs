@@ -82,8 +82,8 @@ pub(in crate::cmd) async fn copy(
         );
     }
     let mut plan = Reset { group: to.to_owned(), done: false, items: Vec::new() };
-    for offsets in wanted.chunk_by(|one, other| one.topic == other.topic) {
-        let partitions: Vec<i32> = offsets.iter().map(|one| one.partition).collect();
+    for offsets in wanted.chunk_by(|offset, other| offset.topic == other.topic) {
+        let partitions: Vec<i32> = offsets.iter().map(|offset| offset.partition).collect();
         let bounds =
             kafka.bounds(&offsets[0].topic, &partitions, &committed, Position::Latest).await?;
         for copied in offsets {
@@ -105,13 +105,13 @@ fn moves_text(plan: &Reset) -> String {
         ("SKIPPED", Flush::Right),
     ];
     let count = |records: u64| if records == 0 { String::new() } else { records.to_string() };
-    let row = |one: &Move| {
+    let row = |moved: &Move| {
         vec![
-            format!("{}/{}", one.topic, one.partition),
-            one.now.map_or_else(String::new, |offset| offset.to_string()),
-            one.then.to_string(),
-            count(one.again),
-            count(one.skipped),
+            format!("{}/{}", moved.topic, moved.partition),
+            moved.now.map_or_else(String::new, |offset| offset.to_string()),
+            moved.then.to_string(),
+            count(moved.again),
+            count(moved.skipped),
         ]
     };
     table(&head, &plan.items.iter().map(row).collect::<Vec<_>>())
@@ -157,7 +157,8 @@ pub(in crate::cmd) async fn chosen(
         }
     }
     for Place { topic, partition } in places {
-        let known = kafka.topic(topic).await?.partitions.into_iter().map(|one| one.index);
+        let known =
+            kafka.topic(topic).await?.partitions.into_iter().map(|partition| partition.index);
         let mut known: BTreeSet<i32> = known.collect();
         if let Some(partition) = partition {
             if !known.contains(partition) {
@@ -223,8 +224,11 @@ impl Kind for Deletion {
 impl Deletion {
     fn text(&self) -> String {
         let head = [("TOPIC/P", Flush::Left), ("COMMITTED OFFSET", Flush::Right)];
-        let row = |one: &Forgotten| {
-            vec![format!("{}/{}", one.topic, one.partition), one.offset.to_string()]
+        let row = |forgotten: &Forgotten| {
+            vec![
+                format!("{}/{}", forgotten.topic, forgotten.partition),
+                forgotten.offset.to_string(),
+            ]
         };
         table(&head, &self.items.iter().map(row).collect::<Vec<_>>())
     }

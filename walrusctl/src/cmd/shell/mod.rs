@@ -71,7 +71,8 @@ pub(crate) fn run(
 /// The client ports that the admin API names. If no cluster was chosen and the admin port does not
 /// respond, the default port on this machine.
 async fn client_ports(client: &Client) -> Result<Vec<Endpoint>, Failure> {
-    let is_named = client.endpoints().iter().any(|one| one.to_string() != DEFAULT_ENDPOINT);
+    let is_named =
+        client.endpoints().iter().any(|endpoint| endpoint.to_string() != DEFAULT_ENDPOINT);
     match client.kafka_addresses().await {
         Ok(ports) if !ports.is_empty() => Ok(ports),
         _ if !is_named => Ok(CLIENT_PORT.parse().into_iter().collect()),

@@ -37,8 +37,9 @@ pub(super) struct Listed {
 
 impl Listed {
     pub(super) fn of(topic: &Topic, status: Option<TopicStatus>) -> Self {
-        let count =
-            |is: fn(&Partition) -> bool| topic.partitions.iter().filter(|one| is(one)).count();
+        let count = |is: fn(&Partition) -> bool| {
+            topic.partitions.iter().filter(|partition| is(partition)).count()
+        };
         let copies = topic.partitions.iter().map(|partition| partition.replicas.len());
         Self {
             topic: topic.name.clone(),
@@ -60,14 +61,18 @@ pub(super) fn list(list: &TopicList) -> String {
         ("LEADERLESS", Flush::Right),
         ("UNDER-REPLICATED", Flush::Right),
     ];
-    let row = |one: &Listed| -> Vec<String> {
-        let numbers =
-            [one.partitions, one.replication_factor, one.leaderless, one.under_replicated];
+    let row = |listed: &Listed| -> Vec<String> {
+        let numbers = [
+            listed.partitions,
+            listed.replication_factor,
+            listed.leaderless,
+            listed.under_replicated,
+        ];
         let numbers = numbers.iter().map(ToString::to_string);
-        [one.topic.clone()]
+        [listed.topic.clone()]
             .into_iter()
             .chain(numbers)
-            .chain(one.status.iter().flat_map(figures))
+            .chain(listed.status.iter().flat_map(figures))
             .collect()
     };
     let mut head = head.to_vec();
@@ -144,18 +149,18 @@ impl Described {
         begins: &BTreeMap<i32, i64>,
         ends: &BTreeMap<i32, i64>,
     ) -> Self {
-        let partition = |one: &Partition| DescribedPartition {
-            partition: one.index,
-            leader: one.leader,
-            replicas: one.replicas.clone(),
-            in_sync: one.in_sync.clone(),
-            begin: begins.get(&one.index).copied(),
-            end: ends.get(&one.index).copied(),
+        let partition = |partition: &Partition| DescribedPartition {
+            partition: partition.index,
+            leader: partition.leader,
+            replicas: partition.replicas.clone(),
+            in_sync: partition.in_sync.clone(),
+            begin: begins.get(&partition.index).copied(),
+            end: ends.get(&partition.index).copied(),
         };
-        let config = |one: &Config| DescribedConfig {
-            name: one.name.clone(),
-            value: one.value.clone(),
-            default: !one.is_set,
+        let config = |config: &Config| DescribedConfig {
+            name: config.name.clone(),
+            value: config.value.clone(),
+            default: !config.is_set,
         };
         Self {
             topic: topic.name.clone(),
@@ -168,9 +173,9 @@ impl Described {
 
     /// Formats the number of partitions and records.
     pub(super) fn size_text(&self) -> String {
-        let records = |one: &DescribedPartition| Some(one.end? - one.begin?);
+        let records = |partition: &DescribedPartition| Some(partition.end? - partition.begin?);
         let records: i64 = self.partitions.iter().filter_map(records).sum();
-        let unknown = self.partitions.iter().filter(|one| one.end.is_none()).count();
+        let unknown = self.partitions.iter().filter(|partition| partition.end.is_none()).count();
         let unknown = match unknown {
             0 => String::new(),
             count => format!(", not counting {count} partitions without a leader"),
@@ -190,18 +195,18 @@ pub(super) fn described(topic: &Described, all_configs: bool) -> String {
         ("RECORDS", Flush::Right),
     ];
     let number = |number: Option<i64>| number.map_or_else(String::new, |number| number.to_string());
-    let row = |one: &DescribedPartition| {
+    let row = |partition: &DescribedPartition| {
         let mut row = vec![
-            one.partition.to_string(),
-            number(one.leader.map(i64::from)),
-            joined(&one.replicas),
-            joined(&one.in_sync),
-            number(one.begin),
-            number(one.end),
-            number(one.end.zip(one.begin).map(|(end, begin)| end - begin)),
+            partition.partition.to_string(),
+            number(partition.leader.map(i64::from)),
+            joined(&partition.replicas),
+            joined(&partition.in_sync),
+            number(partition.begin),
+            number(partition.end),
+            number(partition.end.zip(partition.begin).map(|(end, begin)| end - begin)),
         ];
         if let Some(status) = &topic.status
-            && let Some(led) = status.partition(PartitionIndex(one.partition))
+            && let Some(led) = status.partition(PartitionIndex(partition.partition))
         {
             let skew = status.skew(led).map_or_else(|| "-".to_owned(), |skew| format!("{skew:.1}"));
             let [size, taken, sent] =
