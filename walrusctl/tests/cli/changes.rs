@@ -119,6 +119,19 @@ fn a_dry_run_changes_nothing_and_a_change_leaves_its_reason_in_the_journal() -> 
 }
 
 #[test]
+fn the_removal_of_a_drained_disk_leaves_its_drain_completed() -> Result<()> {
+    let world = World::new()?;
+    let node = &world.node;
+    let folder = folder()?;
+    let disk = format!("1 {} --yes", folder.path().display());
+    done(node, &format!("disk add {disk}"))?;
+    let begun = say(node, &format!("disk drain {disk} -o json"), "")?.json()?;
+    until_said(node, "disk list", "drained")?;
+    done(node, &format!("disk remove {disk}"))?;
+    done(node, &format!("op wait {}", begun["operation"])).map(drop)
+}
+
+#[test]
 fn a_command_that_has_never_asked_needs_no_yes_and_yes_is_no_confirm() -> Result<()> {
     let world = World::new()?;
     let node = &world.node;

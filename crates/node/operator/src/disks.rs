@@ -1,11 +1,11 @@
 //! The disks of all nodes: lists them, and passes a change to the node that has the disk.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, path::Path, sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
-use tokio::task::spawn_blocking;
-use tracing::info;
+use tokio::{task::spawn_blocking, time::timeout};
+use tracing::{info, warn};
 use walrus_admin_api::{
     ApiError, Code,
     disk::{DiskChange, DiskChanged, DiskList, DiskRequest, DiskState, NodeDisks},
@@ -19,8 +19,8 @@ use walrus_broker::{
     node_events,
 };
 use walrus_diagnosis::health::reported;
-use walrus_metadata::{Feature, Metadata, NodeState, Steer, Work};
-use walrus_types::NodeId;
+use walrus_metadata::{Command, EndOperation, Feature, Metadata, NodeState, Outcome, Steer, Work};
+use walrus_types::{NodeId, OperationId};
 
 use crate::{
     Operator, cuts,
@@ -29,6 +29,10 @@ use crate::{
 };
 
 const CHANGE_MAX: Duration = Duration::from_secs(20);
+/// The time limit of a report on which the end of a drain depends. A draining node may be busy.
+pub(crate) const REPORT_MAX: Duration = Duration::from_secs(5);
+/// How long the removal of a disk waits for the metadata quorum, which it does not need.
+const END_MAX: Duration = Duration::from_secs(3);
 
 /// Asks a node to change one of its disks.
 #[derive(Debug, Serialize, Deserialize)]
@@ -49,16 +53,18 @@ pub async fn list(operator: &Arc<Operator>) -> DiskList {
     let metadata = operator.broker.metadata();
     let nodes = metadata.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed);
     let nodes: Vec<_> = nodes.map(|(id, _)| *id).collect();
-    DiskList { items: join_all(nodes.into_iter().map(|node| of_node(operator, node))).await }
+    DiskList {
+        items: join_all(nodes.into_iter().map(|node| of_node(operator, node, PATIENCE))).await,
+    }
 }
 
 /// Asks one node for its disks.
-pub(crate) async fn of_node(operator: &Operator, node: NodeId) -> NodeDisks {
+pub(crate) async fn of_node(operator: &Operator, node: NodeId, limit: Duration) -> NodeDisks {
     let broker = Arc::clone(&operator.broker);
     let disks = if node == broker.identity.node {
         spawn_blocking(move || broker.disks.view()).await.map_err(|why| why.to_string())
     } else {
-        let stats = ask::node(&broker, node, GetStats, PATIENCE);
+        let stats = ask::node(&broker, node, GetStats, limit);
         stats.await.map(|stats| stats.disks).map_err(|why| why.to_string())
     };
     match disks {
@@ -137,6 +143,9 @@ async fn change_here(
     let broker = &operator.broker;
     let gives_up = request.change == DiskChange::Remove && request.accept_data_loss;
     let cuts = if gives_up { cuts::disks::planned(operator).await } else { Vec::new() };
+    if request.change == DiskChange::Remove && !request.dry_run {
+        complete_drain(operator, Path::new(&request.path)).await;
+    }
     let owner = Arc::clone(broker);
     let dry_run = request.dry_run;
     let changed =
@@ -147,6 +156,39 @@ async fn change_here(
         node_events::add_own(broker, Severity::Info, effect.clone());
     }
     Ok(DiskChanged { effect, dry_run, cuts })
+}
+
+/// Ends the operation that drains a disk of this node, if the disk is drained. After the removal of
+/// the disk, the controller cannot tell whether it was.
+async fn complete_drain(operator: &Operator, path: &Path) {
+    let broker = &operator.broker;
+    let node = broker.identity.node;
+    let Some(id) = running_drain(&broker.metadata(), node, path) else { return };
+    let report = of_node(operator, node, REPORT_MAX).await;
+    let disk = report.disks.iter().find(|disk| Path::new(&disk.path) == path);
+    if disk.is_none_or(|disk| disk.state != DiskState::Drained) {
+        return;
+    }
+    let end = EndOperation { id, outcome: Outcome::Done, at: broker.clock.now() };
+    let command = Command::EndOperation(end);
+    let proposed = timeout(END_MAX, Box::pin(broker.raft.propose(&command))).await;
+    if !matches!(proposed, Ok(Ok(_))) {
+        warn!(operation = %id, "the disk is drained, but its operation may end as failed");
+    }
+}
+
+/// The running operation that drains a disk.
+fn running_drain(metadata: &Metadata, node: NodeId, path: &Path) -> Option<OperationId> {
+    for (id, operation) in metadata.operations() {
+        if operation.is_running()
+            && let Work::Steer(Steer::DrainDisk { node: owner, path: drained }) = &operation.work
+            && *owner == node
+            && Path::new(drained) == path
+        {
+            return Some(*id);
+        }
+    }
+    None
 }
 
 /// What health says of this node's disks.

@@ -24,7 +24,7 @@ pub(super) type Inquiry<'a> = BoxFuture<'a, Result<Vec<Sketch>, ApiError>>;
 /// The result of [`Runner::step`]: an outcome if the operation has to end.
 pub(super) type Step<'a> = BoxFuture<'a, Result<Option<Outcome>, ApiError>>;
 
-/// The result of [`Planner::begin`] and [`Runner::after_cancel`].
+/// The result of [`Planner::begin`] and [`Runner::stop`].
 pub(super) type Action<'a> = BoxFuture<'a, Result<(), ApiError>>;
 
 /// A request for a change, which can be planned.
@@ -75,8 +75,9 @@ pub(super) trait Runner: Send + Sync {
         Ok(Role::Operator)
     }
 
-    /// Stops what [`Planner::begin`] has started.
-    fn after_cancel<'a>(&'a self, _operator: &'a Arc<Operator>) -> Action<'a> {
+    /// Stops what [`Planner::begin`] has started, before the operation is cancelled. A repeated
+    /// request calls this again, and that must do no harm.
+    fn stop<'a>(&'a self, _operator: &'a Arc<Operator>) -> Action<'a> {
         Box::pin(async { Ok(()) })
     }
 }

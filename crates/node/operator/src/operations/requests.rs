@@ -331,16 +331,31 @@ pub async fn cancel(
     id: OperationId,
     actor: String,
 ) -> Result<(), ApiError> {
+    let known = operator.broker.metadata().operations().get(&id).cloned();
+    let running = known.filter(|operation| operation.is_running());
+    // The work stops first, because only a running operation can be cancelled again after a failure.
+    if let Some(operation) = &running {
+        let kind = kinds::runner(&operation.work);
+        kind.stop(operator).await?;
+    }
     let outcome = Outcome::Cancelled { by: actor.clone() };
     let end = EndOperation { id, outcome, at: operator.broker.clock.now() };
     let reply = operator.broker.raft.propose(&Command::EndOperation(end)).await;
-    operation_of(reply.map_err(|why| not_proposed(&why))?)?;
+    if let Err(why) = operation_of(reply.map_err(|why| not_proposed(&why))?) {
+        // The controller may have seen that the work has stopped, and ended the operation first.
+        let has_just_ended = running.is_some() && why.code == Code::Ended;
+        if !has_just_ended || !is_cancelled(operator, id).await? {
+            return Err(why);
+        }
+    }
     info!(operation = %id, actor, "operation cancelled");
-    let Some(operation) = operator.broker.metadata().operations().get(&id).cloned() else {
-        return Ok(());
-    };
-    let kind = kinds::runner(&operation.work);
-    kind.after_cancel(operator).await
+    Ok(())
+}
+
+async fn is_cancelled(operator: &Operator, id: OperationId) -> Result<bool, ApiError> {
+    let metadata = operator.current_metadata().await?;
+    let end = metadata.operations().get(&id).and_then(|operation| operation.end.as_ref());
+    Ok(end.is_some_and(|end| matches!(end.outcome, Outcome::Cancelled { .. })))
 }
 
 #[cfg(test)]

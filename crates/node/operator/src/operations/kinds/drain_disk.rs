@@ -16,13 +16,14 @@ use walrus_metadata::{Metadata, NodeState, Operation, Outcome, Steer, security::
 use walrus_types::{NodeId, TimestampMs};
 
 use crate::{
-    Operator, disks,
+    Operator,
+    disks::{self, REPORT_MAX},
     operations::{
         Look,
         kind::{Action, Inquiry, Planner, Runner, Step},
         node_change::Facts,
         plan::{Judged, Known, planned},
-        progress::{Next, Progress, counted, moving, over},
+        progress::{Next, Progress, counted, failed, moving},
     },
 };
 
@@ -50,7 +51,7 @@ impl Planner for Request {
             let drain = request(self.node, &self.path, DiskChange::Drain);
             let dry_run = disks::change(operator, DiskRequest { dry_run: true, ..drain }).await;
             self.effect = Some(dry_run.map(|changed| changed.effect));
-            let report = disks::of_node(operator, self.node).await;
+            let report = disks::of_node(operator, self.node, REPORT_MAX).await;
             self.segments = find(&report, &self.path).and_then(|disk| disk.segments).unwrap_or(0);
             Ok(Vec::new())
         })
@@ -96,13 +97,14 @@ impl Runner for Running<'_> {
         let Self { node, path } = *self;
         let total = operation.segments;
         if facts.metadata.node(node).is_none_or(|known| known.state == NodeState::Removed) {
-            return over(total, format!("{node} was removed"), Outcome::Done);
+            return failed(total, format!("{node} was removed during the drain"));
         }
         let report = facts.disks.iter().find(|report| report.node == node);
         let disk = report.and_then(|report| find(report, path));
         let left = disk.and_then(|disk| disk.segments).unwrap_or(total);
         let mut blockers = Vec::new();
-        if let Some(why) = report.and_then(|report| report.silent.as_ref()) {
+        let silent = report.and_then(|report| report.silent.as_ref());
+        if let Some(why) = silent {
             let error = ApiError::new(Code::Unavailable, format!("{node} does not respond: {why}"));
             blockers.push(error.hint("the drain continues when the node runs"));
         } else if let Some(why) = disk.and_then(|disk| disk.problem.as_ref()) {
@@ -110,12 +112,16 @@ impl Runner for Running<'_> {
         }
         // A report may be older than the operation, so only the step ends it, with a new report.
         let is_draining = disk.is_some_and(|disk| disk.state == DiskState::Draining);
-        let next = if is_draining { Next::Wait } else { Next::OwnStep };
+        // A step that waits for a silent node would delay all other operations.
+        let next = if is_draining || silent.is_some() { Next::Wait } else { Next::OwnStep };
         moving(total, left, format!("{path} has {}", counted(left, "segment")), blockers, next)
     }
 
     fn step<'a>(&'a self, operator: &'a Operator, _look: &'a Look) -> Step<'a> {
-        Box::pin(async move { Ok(outcome(&disks::of_node(operator, self.node).await, self.path)) })
+        Box::pin(async move {
+            let report = disks::of_node(operator, self.node, REPORT_MAX).await;
+            Ok(outcome(&report, self.path))
+        })
     }
 
     /// Only an administrator may end a drain with `disk add`.
@@ -123,13 +129,12 @@ impl Runner for Running<'_> {
         Ok(Role::Admin)
     }
 
-    fn after_cancel<'a>(&'a self, operator: &'a Arc<Operator>) -> Action<'a> {
+    fn stop<'a>(&'a self, operator: &'a Arc<Operator>) -> Action<'a> {
         Box::pin(async move {
             end_drain(operator, self.node, self.path).await.map_err(|why| {
                 let what =
-                    format!("the operation is cancelled, but the disk may still drain: {why}");
-                let next = format!("walrusctl disk add {} PATH ends the drain", self.node.0);
-                ApiError::new(Code::Refused, what).hint(next)
+                    format!("the operation is not cancelled, and the disk may still drain: {why}");
+                ApiError::new(why.code, what).hint("see walrusctl disk list, then try again")
             })
         })
     }
@@ -140,8 +145,11 @@ fn outcome(report: &NodeDisks, path: &str) -> Option<Outcome> {
     if report.silent.is_some() {
         return None;
     }
-    // An operator has removed the disk, which leaves nothing to move.
-    let Some(disk) = find(report, path) else { return Some(Outcome::Done) };
+    // The removal of a drained disk ends the operation first, so this disk may have had segments.
+    let Some(disk) = find(report, path) else {
+        let why = "the node does not have the disk any more, and has not reported it as drained";
+        return Some(Outcome::Failed { why: why.to_owned() });
+    };
     match disk.state {
         DiskState::Draining => None,
         DiskState::Drained => Some(Outcome::Done),
@@ -156,7 +164,7 @@ fn outcome(report: &NodeDisks, path: &str) -> Option<Outcome> {
 
 /// Lets the disk take segments again.
 async fn end_drain(operator: &Arc<Operator>, node: NodeId, path: &str) -> Result<(), ApiError> {
-    let report = disks::of_node(operator, node).await;
+    let report = disks::of_node(operator, node, REPORT_MAX).await;
     if let Some(why) = &report.silent {
         return Err(ApiError::new(Code::Unavailable, why));
     }
@@ -194,6 +202,7 @@ mod tests {
             Some(Outcome::Cancelled { .. })
         ));
         assert!(matches!(outcome(&report(DiskState::Failed), "/a"), Some(Outcome::Failed { .. })));
+        assert!(matches!(outcome(&report(DiskState::Drained), "/b"), Some(Outcome::Failed { .. })));
 
         let silent = Some("it is down".to_owned());
         assert_eq!(outcome(&NodeDisks { node: NodeId(1), disks: Vec::new(), silent }, "/a"), None);

@@ -1,6 +1,6 @@
 use walrus_admin_api::Code;
 use walrus_metadata::{
-    BeginOperation, Command, Fence, NodeChange, Outcome, Reply, Rollover, Target, Work,
+    BeginOperation, Command, Fence, NodeChange, Outcome, Reply, Rollover, Steer, Target, Work,
 };
 use walrus_raft::RaftId;
 use walrus_types::{
@@ -45,6 +45,24 @@ fn look(world: &World, now_ms: i64) -> Progress {
 
 fn removal(node: i32) -> Work {
     Work::Remove { node: NodeId(node), storage: storage(node) }
+}
+
+#[test]
+fn the_drain_of_a_disk_fails_when_its_node_has_left_the_cluster() {
+    let world = begun(World::of(4), Work::Drain(NodeId(2)), 1);
+    let (_, operation) = world.metadata.operations().last().expect("one was begun");
+    let mut drain = walrus_metadata::Operation::clone(operation);
+    drain.work = Work::Steer(Steer::DrainDisk { node: NodeId(9), path: "/a".to_owned() });
+    let census = census::take(&world.metadata, |_| 1);
+    let facts = Facts {
+        metadata: &world.metadata,
+        census: &census,
+        members: &world.members,
+        leader: world.leader,
+        disks: &[],
+    };
+    let next = progress(&drain, facts, TimestampMs(1_000)).next;
+    assert!(matches!(next, Next::End(Outcome::Failed { .. })), "{next:?}");
 }
 
 #[test]
