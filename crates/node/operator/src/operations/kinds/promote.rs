@@ -10,7 +10,7 @@ use walrus_admin_api::{
     ApiError, Code,
     link::{LinkAction, LinkPlan, LinkRequest},
 };
-use walrus_metadata::{Metadata, Operation, Steer, Work, link::Stage, security::Role};
+use walrus_metadata::{Metadata, Operation, Steer, Topic, Work, link::Stage, security::Role};
 use walrus_types::{TimestampMs, TopicId};
 
 use crate::{
@@ -20,7 +20,7 @@ use crate::{
         Look,
         kind::{Action, Inquiry, Planner, Runner},
         node_change::Facts,
-        plan::{Judged, Known, whole},
+        plan::{Judged, Known, refused, whole},
         progress::{Next, Progress, counted, failed, steered},
     },
 };
@@ -67,6 +67,11 @@ impl Planner for Request {
         let mut mirrors = 0;
         for name in &self.topics {
             let Some(topic) = known.facts.metadata.topic_named(name) else { continue };
+            // The operation could not tell this failover from one that interrupts it.
+            if stage_of(topic) == Some(Stage::FailedOver) {
+                let what = format!("{name} has failed over already");
+                return Ok(refused(Code::Refused, what, "walrusctl link status"));
+            }
             topics.push(topic.id);
             mirrors += topic.partitions().iter().filter(|(_, chain)| chain.is_mirror()).count();
         }
@@ -98,6 +103,10 @@ fn check_ready(plan: &LinkPlan) -> Result<(), ApiError> {
     Err(error.hint("try again later; walrusctl link promote waits by itself"))
 }
 
+fn stage_of(topic: &Topic) -> Option<Stage> {
+    topic.linked().map(|linked| linked.stage)
+}
+
 /// The operation, as the metadata records it.
 pub(super) struct Running<'a> {
     pub link: &'a str,
@@ -119,8 +128,12 @@ impl Runner for Running<'_> {
             // A topic that was deleted meanwhile has no partition to wait for.
             let Some(topic) = facts.metadata.topic(*id) else { continue };
             let name = &topic.name;
-            if topic.linked().is_some_and(|linked| linked.stage == Stage::Mirror) {
+            if stage_of(topic) == Some(Stage::Mirror) {
                 return failed(operation.segments, format!("{name} was demoted meanwhile"));
+            }
+            if stage_of(topic) == Some(Stage::FailedOver) {
+                let why = format!("{name} has failed over, and may lack records of the source");
+                return failed(operation.segments, why);
             }
             for (index, chain) in topic.partitions() {
                 if !chain.is_mirror() {
