@@ -17,7 +17,8 @@ const WAIT_MAX: Duration = Duration::from_secs(5);
 /// How a change gets into the journal.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Journal<'a> {
-    /// The change is an operation, which records its author and its reason.
+    /// The change is an operation, which records its author and its reason. A command that takes
+    /// a route instead of its operation records the change itself.
     Operation,
     /// The cluster records the change. Only a reason needs a note.
     Automatic(&'a Client),

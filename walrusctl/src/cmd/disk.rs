@@ -5,6 +5,7 @@ use std::{path::Path, time::Duration};
 use tokio::time::sleep;
 use walrus_admin_api::{
     disk::{DiskChange, DiskChanged, DiskList, DiskRequest, DiskState, NodeDisk},
+    event::JournalNote,
     plan::Wanted,
     preview::Preview,
     printable,
@@ -91,16 +92,20 @@ async fn drain(
     let request = request(disk, DiskChange::Drain);
     let plan = plan(client, &request).await?;
     let wanted = Wanted::DrainDisk { node: disk.node, path: disk.path.clone() };
-    let is_operation = !consent.dry_run && operation::is_possible(client, &wanted).await;
+    let preview = Preview::of_disk(&plan);
+    let note = JournalNote { change: preview.summary(), reason: consent.reason.clone() };
 
     let begin = async || -> Result<WithOperation<DiskChanged>, Failure> {
-        if !is_operation {
-            return Ok(WithOperation { document: send(client, &request).await?, operation: None });
-        }
         let until = Deadline::after(follow.timeout);
-        let begun = operation::start(client, console, &wanted, consent, until).await?;
-        let document = DiskChanged { dry_run: false, ..plan.clone() };
-        Ok(WithOperation { document, operation: Some(begun.id) })
+        if operation::is_possible(client, &wanted).await
+            && let Some(begun) = operation::start(client, console, &wanted, consent, until).await?
+        {
+            let document = DiskChanged { dry_run: false, ..plan.clone() };
+            return Ok(WithOperation { document, operation: Some(begun.id) });
+        }
+        let document = send(client, &request).await?;
+        Journal::Note(client).record(console, note).await;
+        Ok(WithOperation { document, operation: None })
     };
     let to_end = async |mut begun: WithOperation<DiskChanged>| -> Result<_, Failure> {
         if !follow.wait {
@@ -115,8 +120,7 @@ async fn drain(
         begun.document.effect = format!("{} of {} is drained", request.path, request.node);
         Ok(begun)
     };
-    let journal = if is_operation { Journal::Operation } else { Journal::Note(client) };
-    let proposal = Proposal::new(consent, journal, Preview::of_disk(&plan)).document(&plan);
+    let proposal = Proposal::new(consent, Journal::Operation, preview).document(&plan);
     let drained = proposal.carry_out_and_follow(console, begin, to_end).await?;
     let Some(done) = drained else { return Ok(()) };
     console.show(&done, |done| format!("{}\n", printable(&done.document.effect)))

@@ -24,6 +24,8 @@ use crate::{
 };
 
 const PLANS: &str = "/v1/plans";
+/// What a timeout says after an attempt of [`start`].
+pub(super) const MAY_HAVE_BEGUN: &str = "the change may have begun";
 
 /// How the user confirms a change.
 #[derive(Debug, Clone)]
@@ -118,16 +120,41 @@ pub(super) async fn is_possible(client: &Client, wanted: &Wanted) -> bool {
     plan.refusals.iter().all(|refusal| refusal.code == Code::Lags)
 }
 
-/// Starts the operation for a change that the user has confirmed.
+/// Starts the operation for a change that the user has confirmed, and that can be repeated. Returns
+/// `None` if other operations keep it out, so that the change has to take its own route.
+///
+/// The controller begins the work before it records the operation. An error therefore does not
+/// prove that nothing was changed.
 pub(super) async fn start(
     client: &Client,
     console: &Console,
     wanted: &Wanted,
     consent: &Consent,
     until: Deadline,
-) -> Result<Operation, Failure> {
-    let plan: Plan = client.send(PLANS, wanted).await?;
-    run(client, console, &plan, consent, until).await
+) -> Result<Option<Operation>, Failure> {
+    loop {
+        let started = match client.send::<Plan>(PLANS, wanted).await {
+            Ok(plan) => run(client, console, &plan, consent, until).await,
+            Err(why) => Err(Failure::from(why)),
+        };
+        let why = match started {
+            Ok(operation) => return Ok(Some(operation)),
+            Err(why) => why,
+        };
+        if why.code == Code::Busy.name() {
+            return Ok(None);
+        }
+        // A new controller does not know the plans of the old one.
+        let may_pass = why.code == Code::Expired.name() || why.exit == Exit::Unreachable;
+        if !may_pass {
+            return Err(why);
+        }
+        if until.is_past() {
+            let failure = Failure::new(Exit::Unreachable, MAY_HAVE_BEGUN, why.message);
+            return Err(failure.next("repeat the command, which does no harm"));
+        }
+        tokio::time::sleep(POLL_EVERY).await;
+    }
 }
 
 /// Returns the plan of `--plan`, if it is for the same change, or a new plan.
@@ -238,7 +265,10 @@ pub(super) async fn wait(
     // The endpoint may be the node that this operation removes, so all nodes are candidates.
     let client = client.with_registered().await;
     let mut progress = None;
+    let mut next = format!("it continues in the cluster: walrusctl op wait {id}");
+    let mut can_cancel = false;
     let ends = |told: &Operation| {
+        can_cancel = told.verb != "promote";
         if told.state != OperationState::Running {
             return Some(told.clone());
         }
@@ -251,10 +281,11 @@ pub(super) async fn wait(
     };
     let path = format!("/v1/operations/{id}");
     let told = follow(until, || client.get(&path), ends, left).await;
+    if can_cancel {
+        next += &format!(", or walrusctl op cancel {id}");
+    }
     let told = told.map_err(|failure| match failure.exit {
-        Exit::Running => failure.next(format!(
-            "it continues in the cluster: walrusctl op wait {id}, or walrusctl op cancel {id}"
-        )),
+        Exit::Running => failure.next(next),
         _ => failure,
     })?;
     if told.state == OperationState::Done {

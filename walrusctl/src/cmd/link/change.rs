@@ -5,6 +5,7 @@ use std::{cell::LazyCell, time::Duration};
 use tokio::time::sleep;
 use walrus_admin_api::{
     Code,
+    event::JournalNote,
     link::{LinkAction, LinkPartition, LinkPlan, LinkRequest, LinkState},
     plan::Wanted,
     preview::Preview,
@@ -16,7 +17,7 @@ use walrus_admin_client::Client;
 use super::find::{self, ROUTE, Selection};
 use crate::{
     cli::{Consent, LinkTopics},
-    cmd::operation::{self, WithOperation},
+    cmd::operation::{self, MAY_HAVE_BEGUN, WithOperation},
     consent::{Prompt, Proposal},
     failure::{Exit, Failure},
     follow::Deadline,
@@ -64,15 +65,21 @@ pub(super) async fn of_topics(
     let consent = &which.consent;
     let plan = plan(client, &request).await?;
     let wanted = if consent.dry_run { None } else { as_operation(client, &request).await };
+    let preview = Preview::of_link(&plan, &request.action);
+    let note = JournalNote { change: preview.summary(), reason: consent.reason.clone() };
 
     // The time that the user takes for the answer does not count.
     let deadline = LazyCell::new(|| Deadline::after(which.timeout));
-    let begin = async || {
+    let begin = async || -> Result<WithOperation<LinkPlan>, Failure> {
         let mut wait = Wait::new(console, *deadline);
-        match &wanted {
-            Some(wanted) => wait.until_started(client, &request, wanted, consent).await,
-            None => wait.until_accepted(client, &request).await,
+        if let Some(wanted) = &wanted
+            && let Some(begun) = wait.until_started(client, &request, wanted, consent).await?
+        {
+            return Ok(begun);
         }
+        let accepted = wait.until_accepted(client, &request).await?;
+        Journal::Automatic(client).record(console, note).await;
+        Ok(accepted)
     };
     let to_end = async |begun: WithOperation<LinkPlan>| -> Result<_, Failure> {
         if let Some(id) = begun.operation {
@@ -83,9 +90,7 @@ pub(super) async fn of_topics(
         }
         Ok(begun)
     };
-    let journal = if wanted.is_some() { Journal::Operation } else { Journal::Automatic(client) };
-    let preview = Preview::of_link(&plan, &request.action);
-    let proposal = Proposal::new(consent, journal, preview).document(&plan);
+    let proposal = Proposal::new(consent, Journal::Operation, preview).document(&plan);
     let changed = proposal.carry_out_and_follow(console, begin, to_end).await?;
     let Some(done) = changed else { return Ok(()) };
     console.show(&done, |_| DONE.to_owned())
@@ -136,17 +141,24 @@ struct Wait<'a> {
     console: &'a Console,
     deadline: Deadline,
     partitions: Countdown<'a>,
+    /// What a timeout says about the change.
+    outcome: &'static str,
 }
 
 impl<'a> Wait<'a> {
     fn new(console: &'a Console, deadline: Deadline) -> Self {
-        Self { console, deadline, partitions: Countdown::new(console, "partitions") }
+        Self {
+            console,
+            deadline,
+            partitions: Countdown::new(console, "partitions"),
+            outcome: UNCHANGED,
+        }
     }
 
     /// Repeats `request` until the cluster carries it out. A promotion, for example, changes
     /// nothing while producers still write to the source.
     async fn until_accepted(
-        &mut self,
+        mut self,
         client: &Client,
         request: &LinkRequest,
     ) -> Result<WithOperation<LinkPlan>, Failure> {
@@ -155,32 +167,39 @@ impl<'a> Wait<'a> {
             if plan.waits_for.is_empty() {
                 return Ok(WithOperation { document: plan, operation: None });
             }
-            self.pause(&plan.waits_for, UNCHANGED).await?;
+            self.pause(&plan.waits_for).await?;
         }
     }
 
     /// Waits until nothing holds `request` back, and then starts it as the operation `wanted`.
+    /// Returns `None` if other operations keep that out.
     async fn until_started(
         &mut self,
         client: &Client,
         request: &LinkRequest,
         wanted: &Wanted,
         consent: &Consent,
-    ) -> Result<WithOperation<LinkPlan>, Failure> {
+    ) -> Result<Option<WithOperation<LinkPlan>>, Failure> {
         loop {
             // The controller keeps few plans of operations, so the wait uses those of the link.
             let mut plan = plan(client, request).await?;
             if plan.waits_for.is_empty() {
+                // A rejection may answer the repetition of a request that has had its effect.
+                self.outcome = MAY_HAVE_BEGUN;
                 match operation::start(client, self.console, wanted, consent, self.deadline).await {
-                    Ok(begun) => {
+                    Ok(None) => return Ok(None),
+                    Ok(Some(begun)) => {
                         plan.is_done = true;
-                        return Ok(WithOperation { document: plan, operation: Some(begun.id) });
+                        return Ok(Some(WithOperation {
+                            document: plan,
+                            operation: Some(begun.id),
+                        }));
                     }
                     Err(why) if why.code == Code::Lags.name() => plan.waits_for.push(why.message),
                     Err(why) => return Err(why),
                 }
             }
-            self.pause(&plan.waits_for, UNCHANGED).await?;
+            self.pause(&plan.waits_for).await?;
         }
     }
 
@@ -190,25 +209,28 @@ impl<'a> Wait<'a> {
         client: &Client,
         request: &LinkRequest,
     ) -> Result<(), Failure> {
+        self.outcome = "the change goes on";
         loop {
             let unfinished = unfinished(client, request).await?;
             if unfinished.is_empty() {
                 return Ok(());
             }
-            self.pause(&unfinished, "the change goes on").await?;
+            self.pause(&unfinished).await?;
         }
     }
 
     /// Shows the first of `reasons`, which must not be empty, and sleeps until the next request.
     ///
     /// # Errors
-    /// The timeout has passed. The message begins with `outcome`.
-    async fn pause(&mut self, reasons: &[String], outcome: &str) -> Result<(), Failure> {
+    /// The timeout has passed.
+    async fn pause(&mut self, reasons: &[String]) -> Result<(), Failure> {
         let first = &reasons[0];
         self.partitions.at(reasons.len() as u64, &printable(first));
         sleep(POLL_EVERY).await;
         if self.deadline.is_past() {
-            return Err(Failure::new(Exit::Running, outcome, first).next("walrusctl link status"));
+            return Err(
+                Failure::new(Exit::Running, self.outcome, first).next("walrusctl link status")
+            );
         }
         Ok(())
     }
