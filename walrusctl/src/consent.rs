@@ -7,7 +7,7 @@
 use std::io;
 
 use serde::Serialize;
-use walrus_admin_api::{Kind, event::JournalNote, preview::Preview};
+use walrus_admin_api::{Kind, event::JournalNote, plan::Danger, preview::Preview};
 
 use crate::{
     cli::Consent,
@@ -126,6 +126,9 @@ impl<D: Kind + Serialize> Proposal<'_, D> {
         let only_plans = self.consent.dry_run || has_nothing_to_do;
         if only_plans {
             console.show(&PlanDocument { document: self.document, preview }, |_| self.text())?;
+        } else if self.will_ask(console) {
+            // The plan is part of the question, so `--quiet` does not suppress it.
+            console.ask(format_args!("{}\n", self.text().trim_end()));
         } else if !matches!(self.prompt, Prompt::Nothing) {
             console.note(self.text().trim_end());
         }
@@ -148,6 +151,16 @@ impl<D: Kind + Serialize> Proposal<'_, D> {
         out::plan(&self.preview) + &self.details
     }
 
+    /// Whether the user gets a question at the terminal.
+    fn will_ask(&self, console: &Console) -> bool {
+        let needs_answer = match &self.prompt {
+            Prompt::Nothing | Prompt::PlanOnly => false,
+            Prompt::Question(_) | Prompt::QuestionAtTerminal(_) => !self.consent.yes,
+            Prompt::Name { given, .. } => given.is_none(),
+        };
+        needs_answer && self.preview.refusals.is_empty() && console.can_ask()
+    }
+
     fn ask(&self, console: &Console) -> Result<(), Failure> {
         let yes = self.consent.yes;
         match &self.prompt {
@@ -161,6 +174,20 @@ impl<D: Kind + Serialize> Proposal<'_, D> {
             }
         }
     }
+}
+
+/// Shows the result of a command that finds nothing to change: `text`, or in JSON the `document`
+/// with an empty preview.
+///
+/// # Errors
+/// Standard output is closed or fails.
+pub(crate) fn show_unchanged<D: Kind + Serialize>(
+    console: &Console,
+    document: &D,
+    text: &str,
+) -> Result<(), Failure> {
+    let preview = Preview::empty(Danger::Low);
+    console.show(&PlanDocument { document, preview: &preview }, |_| text.to_owned())
 }
 
 /// Asks for confirmation, unless `yes` is set. The default answer is no.

@@ -10,7 +10,7 @@ use walrus_types::NodeId;
 
 use crate::{
     cli::Consent,
-    consent::Proposal,
+    consent::{Proposal, show_unchanged},
     failure::Failure,
     journal::Journal,
     out::{Console, Flush, table},
@@ -40,9 +40,8 @@ pub(super) async fn finish(
     let found: ClusterFeatures = client.send(path, &request(true)).await?;
     let ClusterFeatures { finalized, newest, .. } = found;
     if finalized == newest {
-        return console.show(&found, |_| {
-            format!("nothing to do: the cluster already uses feature level {finalized}\n")
-        });
+        let text = format!("nothing to do: the cluster already uses feature level {finalized}\n");
+        return show_unchanged(console, &found, &text);
     }
     let change = format!("the cluster will use feature level {newest} instead of {finalized}");
     let preview = Preview::new(Danger::Severe, change)

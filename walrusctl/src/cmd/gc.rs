@@ -17,7 +17,7 @@ use walrus_types::{
 use super::addresses::addresses;
 use crate::{
     cli::Consent,
-    consent::Proposal,
+    consent::{Proposal, show_unchanged},
     failure::{Exit, Failure},
     journal::Journal,
     out::{Console, Flush, age, bytes, list, table},
@@ -59,8 +59,7 @@ pub(super) async fn resume(
         .filter_map(|report| Some((report.node, report.gc.as_ref()?.pause?)))
         .collect();
     if paused.is_empty() {
-        return console
-            .show(&status, |_| "nothing to do: deletion by age is not paused\n".to_owned());
+        return show_unchanged(console, &status, "nothing to do: deletion by age is not paused\n");
     }
     let nodes: Vec<NodeId> = paused.iter().map(|(node, _)| *node).collect();
     let names = nodes.iter().map(NodeId::to_string).collect::<Vec<_>>().join(", ");

@@ -75,7 +75,8 @@ struct Restarter<'a> {
 }
 
 impl Restarter<'_> {
-    /// Adds the command for each node to `preview`, and returns the nodes in their order.
+    /// Shows the command for each node, adds the change to `preview`, and returns the nodes in
+    /// their order.
     ///
     /// # Errors
     /// Something would stop the restart half way.
@@ -98,10 +99,10 @@ impl Restarter<'_> {
                             replica stop";
                 return Err(not_safe(format!("without {id}, {}", reasons(&impact))).next(next));
             }
-            preview.effects.push(format!("{id}: {}", self.command_for(node)?));
+            // The command may contain secrets, so it stays out of the result and the journal.
+            self.console.note(format_args!("  {id}: {}", self.command_for(node)?));
             order.push(id);
         }
-        // The commands may contain secrets, and the journal gets only the changes.
         preview.changes.push(format!("restart {}, one after the other", list(&order)));
         Ok(order)
     }

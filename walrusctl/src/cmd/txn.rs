@@ -13,7 +13,7 @@ use walrus_admin_client::Client;
 
 use crate::{
     cli::{Consent, Place, Txn},
-    consent::Proposal,
+    consent::{Proposal, show_unchanged},
     failure::{Exit, Failure},
     journal::Journal,
     out::{Console, Flush, age, table},
@@ -68,8 +68,8 @@ async fn abort(
     let status = describe(client, id).await?;
     let name = printable(id);
     let Some(started_ms) = status.started_ms else {
-        return console
-            .show(&status, |_| format!("nothing to do: {name} has no open transaction\n"));
+        let text = format!("nothing to do: {name} has no open transaction\n");
+        return show_unchanged(console, &status, &text);
     };
     let preview = Preview::new(Danger::Severe, format!("abort the transaction of {id}"))
         .effect("its records are lost to read_committed consumers");

@@ -132,6 +132,16 @@ fn the_removal_of_a_drained_disk_leaves_its_drain_completed() -> Result<()> {
 }
 
 #[test]
+fn a_dry_run_with_nothing_to_change_has_an_empty_preview() -> Result<()> {
+    let world = World::new()?;
+    for line in ["cluster upgrade finish", "gc resume"] {
+        let plan = say(&world.node, &format!("{line} --dry-run -o json"), "")?.json()?;
+        ensure!(plan["preview"]["changes"].as_array().is_some_and(Vec::is_empty), "{line}: {plan}");
+    }
+    Ok(())
+}
+
+#[test]
 fn a_command_that_has_never_asked_needs_no_yes_and_yes_is_no_confirm() -> Result<()> {
     let world = World::new()?;
     let node = &world.node;

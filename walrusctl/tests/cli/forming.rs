@@ -30,14 +30,20 @@ fn a_node_that_waits_founds_or_joins_as_it_is_told() -> Result<()> {
     assert_eq!((status, &told["state"]), (7, &"starting".into()), "{told}");
     let (status, error) = shown(&first, &["cluster", "bootstrap"])?;
     assert_eq!(status, 2, "nobody agreed: {error}");
+    // After a dry run that had sent its request, the node would not accept the next one.
+    let (status, plan) = shown(&first, &["cluster", "bootstrap", "--yes", "--dry-run"])?;
+    assert_eq!(status, 0, "{plan}");
     let (status, told) = shown(&first, &["cluster", "bootstrap", "--yes", "--wait"])?;
     assert_eq!((status, &told["told"]), (0, &true.into()), "{told}");
     let (status, again) = shown(&first, &["cluster", "bootstrap", "--yes"])?;
     assert_eq!((status, &again["told"], &again["cluster"]), (0, &false.into(), &told["cluster"]));
 
     let peer = first.peer_address().to_string();
+    let (status, plan) = shown(&second, &["cluster", "join", &peer, "--yes", "--dry-run"])?;
+    assert_eq!(status, 0, "{plan}");
     let (status, joined) = shown(&second, &["cluster", "join", &peer, "--yes", "--wait"])?;
     assert_eq!((status, &joined["cluster"]), (0, &told["cluster"]), "{joined}");
+    assert_eq!(joined["told"], true, "the dry run has sent its request: {joined}");
     let (_, list) = shown(&first, &["node", "list"])?;
     assert_eq!(list["items"].as_array().map(Vec::len), Some(2), "{list}");
 

@@ -78,6 +78,9 @@ fn a_reset_commits_what_its_plan_shows() -> Result<()> {
         assert_eq!(told, (&then.into(), &again.into(), &skipped.into()), "{to}");
         assert_eq!(world.committed()?, then, "{to}");
     }
+    let unchanged = "reset readers --to latest --dry-run";
+    assert!(world.group(unchanged)?.text()?.contains("orders/0"));
+    assert_eq!(world.json(unchanged)?["preview"]["changes"], Value::Array(Vec::new()));
     let Outcome { status, err, .. } = world.group("reset readers --to earliest")?;
     assert_eq!(status, 2, "{err}");
     assert!(err.contains("orders/0") && err.contains("--yes"), "{err}");

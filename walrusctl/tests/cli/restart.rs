@@ -37,6 +37,8 @@ fn nodes_restart_one_by_one_and_none_while_another_is_down() -> Result<()> {
     ensure!(order.len() == 3 && order[2] == controller, "{order:?}");
     load.verify(&cluster.client())?;
 
+    let planned = run(admin, &["cluster", "restart", "-n", "--exec", "secret {node}"], b"")?;
+    ensure!(planned.err.contains("secret") && !planned.out.contains("secret"), "{planned:?}");
     let failed = run(admin, &line("false {node}"), b"")?;
     ensure!(failed.status == 1 && failed.err.matches("restarting").count() == 1, "{failed:?}");
     until_said(cluster.node(1), "impact --rack 2", "SAFE to stop n2")?;

@@ -19,7 +19,7 @@ use walrus_kafka_client::{
 use crate::{
     cli::{Bootstrap, Consent, Place, Position},
     cmd::kafka,
-    consent::Proposal,
+    consent::{Proposal, show_unchanged},
     failure::{Exit, Failure},
     journal::Journal,
     out::{Console, Flush, table},
@@ -127,8 +127,11 @@ async fn carry_out(
     journal: Journal<'_>,
 ) -> Result<(), Failure> {
     if !plan.items.iter().any(Move::changes) {
-        return console
-            .show(&plan, |_| "nothing to do: the group has these offsets already\n".to_owned());
+        if consent.dry_run {
+            return show_unchanged(console, &plan, &moves_text(&plan));
+        }
+        let text = "nothing to do: the group has these offsets already\n";
+        return show_unchanged(console, &plan, text);
     }
     let change = format!("reset the offsets of group {}", plan.group);
     let preview = Preview::new(Danger::Severe, change).effect(plan.summary());
