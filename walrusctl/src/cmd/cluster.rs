@@ -14,7 +14,7 @@ use walrus_admin_client::Client;
 use super::{features, node};
 use crate::{
     cli::{Cluster, Consent, Follow, Found, Join, Upgrade},
-    consent::{Prompt, Proposal},
+    consent::{Prompt, Proposal, show_unchanged},
     failure::{Exit, Failure},
     follow::{Deadline, POLL_EVERY, follow},
     journal::Journal,
@@ -66,9 +66,8 @@ async fn form(
     let myself: SelfStatus = client.get_at(at, "/v1/self").await?;
     if let (Some(who), None) = (&myself.identity, &peer) {
         let answer = FormAnswer { told: false, cluster: Some(who.cluster.clone()) };
-        return console.show(&answer, |_| {
-            format!("nothing to do: {} is already in cluster {}\n", who.node, who.cluster)
-        });
+        let text = format!("nothing to do: {} is already in cluster {}\n", who.node, who.cluster);
+        return show_unchanged(console, &answer, &text);
     }
     // One that still looks for its cluster takes another address.
     let may_accept =

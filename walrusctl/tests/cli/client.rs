@@ -48,7 +48,7 @@ fn who_is_connected_is_listed_by_any_node_and_gone_when_it_went() -> Result<()> 
         let items = all["items"].as_array().context("a list")?;
         let mut found = items.iter().filter(|connection| connection["node"] == node);
         let connection = found.next().with_context(|| format!("nobody on node {node}: {all}"))?;
-        ensure!(found.next().is_none(), "connection too many on node {node}: {all}");
+        ensure!(found.next().is_none(), "one too many on node {node}: {all}");
         Ok(connection.clone())
     };
     let two = of(2)?;

@@ -333,7 +333,7 @@ pub async fn cancel(
 ) -> Result<(), ApiError> {
     let known = operator.broker.metadata().operations().get(&id).cloned();
     let running = known.filter(|operation| operation.is_running());
-    // The work stops first, because only a running operation can be cancelled again after a failure.
+    // The work stops first, so that the request can be repeated if that fails.
     if let Some(operation) = &running {
         let kind = kinds::runner(&operation.work);
         kind.stop(operator).await?;
