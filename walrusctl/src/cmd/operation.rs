@@ -371,6 +371,14 @@ pub(super) fn begun(told: &Operation) -> String {
     format!("operation {} is running; to wait for it: walrusctl op wait {}\n", told.id, told.id)
 }
 
+/// The metadata does not store how far an operation had come when it was cancelled or failed.
+fn steps_done(told: &Operation) -> Option<u64> {
+    match told.state {
+        OperationState::Cancelled | OperationState::Failed => None,
+        _ => Some(told.done),
+    }
+}
+
 fn table_of(operations: &[Operation]) -> String {
     let head = [
         ("ID", Flush::Right),
@@ -391,7 +399,7 @@ fn table_of(operations: &[Operation]) -> String {
                 told.verb.clone(),
                 told.subject.clone(),
                 told.state.name().to_owned(),
-                format!("{}/{}", told.done, told.total),
+                steps_done(told).map_or_else(String::new, |done| format!("{done}/{}", told.total)),
                 left.map_or_else(String::new, |left| format!("{} s", left.as_secs())),
                 told.actor.clone(),
                 what_now(told),
@@ -404,10 +412,12 @@ fn table_of(operations: &[Operation]) -> String {
 fn text(told: &Operation) -> String {
     let reason = if told.reason.is_empty() { "none given" } else { &told.reason };
     let reason = printable(reason);
+    let steps =
+        steps_done(told).map_or_else(String::new, |done| format!(", {done} of {}", told.total));
     format!(
         "operation   {} of plan {}\n\
          change      {}\n\
-         state       {}{}, {} of {}\n\
+         state       {}{}{steps}\n\
          started by  {}\n\
          reason      {reason}\n\
          status      {}\n",
@@ -416,8 +426,6 @@ fn text(told: &Operation) -> String {
         told.what(),
         told.state.name(),
         took(told),
-        told.done,
-        told.total,
         printable(&told.actor),
         printable(&what_now(told)),
     )
