@@ -12,7 +12,7 @@ use walrus_admin_api::{Kind, event::JournalNote, plan::Danger, preview::Preview}
 use crate::{
     cli::Consent,
     failure::{Exit, Failure},
-    journal::Journal,
+    journal::{Journal, warn_of_long_reason},
     out::{self, Console},
 };
 
@@ -135,6 +135,9 @@ impl<D: Kind + Serialize> Proposal<'_, D> {
         if let Some(refusal) = preview.refusals.first() {
             return Err(refusal.clone().into());
         }
+        if let Some(reason) = self.consent.reason() {
+            warn_of_long_reason(console, &reason);
+        }
         if only_plans {
             return Ok(None);
         }
@@ -142,7 +145,7 @@ impl<D: Kind + Serialize> Proposal<'_, D> {
 
         // The boxes keep the futures of all commands small.
         let sent = Box::pin(send()).await?;
-        let note = JournalNote { change: preview.summary(), reason: self.consent.reason.clone() };
+        let note = JournalNote { change: preview.summary(), reason: self.consent.reason() };
         Box::pin(self.journal.record(console, note)).await;
         Box::pin(follow(sent)).await.map(Some)
     }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use walrus_metadata::limits::OPERATION_REASON_BYTES_MAX;
 use walrus_types::PlanId;
 
 use crate::pace::duration;
@@ -16,8 +17,23 @@ pub struct Consent {
     #[arg(short = 'n', long)]
     pub dry_run: bool,
     /// Why you make the change; walrusctl event list shows it
-    #[arg(long, value_name = "TEXT")]
-    pub reason: Option<String>,
+    #[arg(long, value_name = "TEXT", value_parser = short_reason)]
+    reason: Option<String>,
+}
+
+impl Consent {
+    /// The text of `--reason`. An empty one counts as absent.
+    pub(crate) fn reason(&self) -> Option<String> {
+        self.reason.clone().filter(|reason| !reason.is_empty())
+    }
+}
+
+fn short_reason(text: &str) -> Result<String, String> {
+    if text.len() > OPERATION_REASON_BYTES_MAX {
+        let bytes = text.len();
+        return Err(format!("it has {bytes} bytes, and the limit is {OPERATION_REASON_BYTES_MAX}"));
+    }
+    Ok(text.to_owned())
 }
 
 /// Flags of changes that the controller plans and carries out as an operation.

@@ -82,7 +82,7 @@ async fn form(
     // A node that does not wait for this returns an error with the reason.
     let prompt = if may_accept { Prompt::default() } else { Prompt::PlanOnly };
     // The journal that takes a reason exists only when the node is in its cluster.
-    let waits = wait.wait || consent.reason.is_some();
+    let waits = wait.wait || consent.reason().is_some();
     let send = async || -> Result<(), Failure> {
         let answer: FormAnswer = match peer.clone() {
             Some(peer) => client.send_at(at, "/v1/cluster/join", &JoinRequest { peer }).await?,

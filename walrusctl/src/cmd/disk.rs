@@ -93,7 +93,7 @@ async fn drain(
     let plan = plan(client, &request).await?;
     let wanted = Wanted::DrainDisk { node: disk.node, path: disk.path.clone() };
     let preview = Preview::of_disk(&plan);
-    let note = JournalNote { change: preview.summary(), reason: consent.reason.clone() };
+    let note = JournalNote { change: preview.summary(), reason: consent.reason() };
 
     let begin = async || -> Result<WithOperation<DiskChanged>, Failure> {
         let until = Deadline::after(follow.timeout);

@@ -223,7 +223,7 @@ async fn run(
 ) -> Result<Operation, Failure> {
     let path = format!("{PLANS}/{}/run", plan.id);
     let confirm = (plan.danger >= Danger::Severe).then(|| plan.subject.clone());
-    let reason = consent.reason.clone().unwrap_or_default();
+    let reason = consent.reason().unwrap_or_default();
     let request = RunRequest { actor: actor(), reason, confirm };
     console.goes_on(format!("plan {} may have been started: walrusctl op list", plan.id));
     loop {

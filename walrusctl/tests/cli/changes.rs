@@ -170,3 +170,12 @@ fn a_reason_that_reaches_no_journal_gets_a_warning_and_the_change_is_made() -> R
     expect(node, &line, 0, "the reason is not in the journal")?;
     done(node, "topic describe t").map(drop)
 }
+
+#[test]
+fn a_long_reason_gets_a_warning_and_one_above_the_limit_is_rejected() -> Result<()> {
+    let world = World::new()?;
+    let node = &world.node;
+    let line = |bytes: usize| format!("topic create t --dry-run --reason {}", "x".repeat(bytes));
+    expect(node, &line(1_024), 0, "a journal entry keeps the first 255")?;
+    expect(node, &line(1_025), 2, "the limit is 1024")
+}

@@ -66,7 +66,7 @@ pub(super) async fn of_topics(
     let plan = plan(client, &request).await?;
     let wanted = if consent.dry_run { None } else { as_operation(client, &request).await };
     let preview = Preview::of_link(&plan, &request.action);
-    let note = JournalNote { change: preview.summary(), reason: consent.reason.clone() };
+    let note = JournalNote { change: preview.summary(), reason: consent.reason() };
 
     // The time that the user takes for the answer does not count.
     let deadline = LazyCell::new(|| Deadline::after(which.timeout));

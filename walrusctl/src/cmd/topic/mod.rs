@@ -111,7 +111,7 @@ async fn create(
         Err(why) => Err(Failure::from(why)),
     };
     // The journal must not get a reason for a topic that is there already.
-    let validates = consent.dry_run || consent.reason.is_some();
+    let validates = consent.dry_run || consent.reason().is_some();
     let mut is_new = !validates || request(true).await?;
     if is_new {
         let plan = Change::new(name, "can be created", true);
