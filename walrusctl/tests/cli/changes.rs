@@ -134,7 +134,8 @@ fn the_removal_of_a_drained_disk_leaves_its_drain_completed() -> Result<()> {
 #[test]
 fn a_dry_run_with_nothing_to_change_has_an_empty_preview() -> Result<()> {
     let world = World::new()?;
-    for line in ["cluster upgrade finish", "gc resume"] {
+    done(&world.node, "topic create t --set retention.ms=30d")?;
+    for line in ["cluster upgrade finish", "gc resume", "topic alter t --set retention.ms=30d"] {
         let plan = say(&world.node, &format!("{line} --dry-run -o json"), "")?.json()?;
         ensure!(plan["preview"]["changes"].as_array().is_some_and(Vec::is_empty), "{line}: {plan}");
     }

@@ -17,7 +17,7 @@ use self::show::{Change, Described, Listed};
 use super::{bucket, edit, kafka::connect};
 use crate::{
     cli::{Bootstrap, ConfigChanges, Consent, Topic},
-    consent::{Prompt, Proposal},
+    consent::{Prompt, Proposal, show_unchanged},
     failure::{Exit, Failure},
     journal::Journal,
     out::Console,
@@ -143,7 +143,8 @@ async fn alter(
     consent: &Consent,
 ) -> Result<(), Failure> {
     let kafka = &connect(client, bootstrap).await?;
-    let changes_text = changes_text(&kafka.topic_configs(topic).await?, changes)?;
+    let configs = kafka.topic_configs(topic).await?;
+    let changes_text = changes_text(&configs, changes)?;
     // The cluster validates the values before the user is asked.
     kafka.alter_topic(topic, changes, true).await?;
     let mut preview = Preview::empty(Danger::Moderate);
@@ -155,6 +156,14 @@ async fn alter(
     let mut change = Change::new(topic, "can be altered", consent.dry_run);
     change.detail = Some(changes_text.join(", "));
     change.plan = edit::advise(client, bootstrap, vec![edit], &mut preview).await;
+    // The described configs may be stale, so only the cluster's plan can spare the request.
+    if change.plan.as_ref().is_some_and(|plan| plan.edits.is_empty()) {
+        if !consent.dry_run {
+            "altered".clone_into(&mut change.change);
+        }
+        let text = format!("nothing to do: topic {topic} has these configs already\n");
+        return show_unchanged(console, &change, &text);
+    }
     let proposal = Proposal::new(consent, Journal::of_client_port(client, bootstrap), preview)
         .document(&change)
         .question(format!("Alter topic {topic}?"));
@@ -166,7 +175,15 @@ async fn alter(
     console.show(&change, show::change)
 }
 
-/// Formats each change, like `retention.ms: 604800000 (default) -> 1000`.
+/// Whether the topic's own configs are the same after `change`. A value that equals the default is
+/// a change, because it stays when the default changes.
+fn is_repeat(configs: &[Config], change: &ConfigChange) -> bool {
+    let own = configs.iter().find(|config| config.name == change.name && config.is_set);
+    own.and_then(|config| config.value.as_deref()) == change.value.as_deref()
+}
+
+/// Formats each change, like `retention.ms: 604800000 (default) -> 1000`. Repeats are left out,
+/// unless all changes are repeats.
 fn changes_text(configs: &[Config], changes: &[ConfigChange]) -> Result<Vec<String>, Failure> {
     let known: BTreeMap<&str, &Config> =
         configs.iter().map(|config| (config.name.as_str(), config)).collect();
@@ -183,7 +200,15 @@ fn changes_text(configs: &[Config], changes: &[ConfigChange]) -> Result<Vec<Stri
         let new = change.value.as_deref().unwrap_or("the default");
         Ok(format!("{}: {value}{default} -> {new}", change.name))
     };
-    changes.iter().map(text).collect()
+    let has_only_repeats = changes.iter().all(|change| is_repeat(configs, change));
+    let mut lines = Vec::new();
+    for change in changes {
+        let line = text(change)?;
+        if has_only_repeats || !is_repeat(configs, change) {
+            lines.push(line);
+        }
+    }
+    Ok(lines)
 }
 
 async fn add_partitions(
@@ -344,6 +369,9 @@ mod tests {
         let expected =
             ["retention.ms: 7 -> the default", "cleanup.policy: delete (default) -> compact"];
         assert_eq!(changes_text(&configs, &changes).unwrap(), expected);
+        let equal = [change("retention.ms", Some("7")), change("cleanup.policy", Some("delete"))];
+        let expected = ["cleanup.policy: delete (default) -> delete"];
+        assert_eq!(changes_text(&configs, &equal).unwrap(), expected);
         let unknown = changes_text(&configs, &[change("retention", Some("1"))]).unwrap_err();
         assert!(unknown.message.contains("no config \"retention\""), "{unknown}");
     }
