@@ -10,7 +10,7 @@ use walrus_admin_api::{
     preview::Preview,
     printable,
 };
-use walrus_admin_client::{Client, actor};
+use walrus_admin_client::{Client, ClientError, actor};
 use walrus_types::{OperationId, PlanId};
 
 use crate::{
@@ -159,7 +159,7 @@ pub(super) async fn start(
 
 /// Returns the plan of `--plan`, if it is for the same change, or a new plan.
 async fn planned(client: &Client, wanted: &Wanted, id: Option<PlanId>) -> Result<Plan, Failure> {
-    let Some(id) = id else { return Ok(client.send(PLANS, wanted).await?) };
+    let Some(id) = id else { return client.send(PLANS, wanted).await.map_err(not_planned) };
     let plan: Plan = client.get(&format!("{PLANS}/{id}")).await?;
     if plan.wanted == *wanted {
         return Ok(plan);
@@ -167,6 +167,16 @@ async fn planned(client: &Client, wanted: &Wanted, id: Option<PlanId>) -> Result
     let why = format!("it is a plan to {}", plan.wanted.title());
     let failure = Failure::new(Exit::Usage, format_args!("plan {id} is for another change"), why);
     Err(failure.next(plan.command))
+}
+
+/// A node that lacks a kind of operation reports only that it cannot parse the request.
+fn not_planned(why: ClientError) -> Failure {
+    if why.refusal().is_some_and(|refusal| refusal.message.contains("unknown variant")) {
+        let error = ApiError::new(Code::OlderNodes, "the node is too old for this command");
+        let hint = "upgrade all nodes, then run walrusctl cluster upgrade finish";
+        return error.hint(hint).into();
+    }
+    why.into()
 }
 
 /// What follows the plan in a dry run.
