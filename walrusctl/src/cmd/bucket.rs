@@ -125,7 +125,10 @@ async fn add(
     };
     let question = "Upload all topics to this bucket from now on?";
     let change = TaskChange {
-        preview: Preview::new(Danger::Moderate, "add a bucket, and upload all topics to it"),
+        preview: Preview::new(Danger::Moderate, "add a bucket, and upload all topics to it")
+            .effect(
+                "the check writes and deletes probe objects of about 17 MiB, also in a dry run",
+            ),
         // A script that names the bucket has no reason to be asked.
         prompt: Prompt::QuestionAtTerminal(question.to_owned()),
         journal: Journal::Note(client),
