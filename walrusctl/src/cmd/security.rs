@@ -416,8 +416,10 @@ pub(super) async fn token(
         cli::Token::Create { name, role, days, consent } => {
             let role = role_word(role);
             let change = format!("create token {name} with the role {role}, for {days} days");
-            let preview = Preview::new(Danger::Moderate, change)
-                .warning("an earlier token of this name stops working");
+            let mut preview = Preview::new(Danger::Moderate, change);
+            if consent.dry_run && has_token(client, &name).await? {
+                preview = preview.warning("the earlier token of this name stops working");
+            }
             let path = format!("/v1/tokens/{}", escape(&name));
             let request = TokenRequest { role: role.to_owned(), days };
             let send = async || put::<Token>(client, &path, &request).await;
@@ -430,8 +432,11 @@ pub(super) async fn token(
             console.show(&made, |made| format!("{}\n", made.token.as_deref().unwrap_or("")))
         }
         cli::Token::Delete { name, consent } => {
-            let preview = Preview::new(Danger::Moderate, format!("delete token {name}"))
-                .unknown("whether the token exists");
+            if consent.dry_run && !has_token(client, &name).await? {
+                let failure = Failure::new(Exit::NotFound, "there is no such token", name);
+                return Err(failure.next("walrusctl token list"));
+            }
+            let preview = Preview::new(Danger::Moderate, format!("delete token {name}"));
             let path = format!("/v1/tokens/{}/delete", escape(&name));
             let send = async || {
                 client.send::<Token>(&path, &DeleteRequest {}).await.map_err(Failure::from)
@@ -441,6 +446,11 @@ pub(super) async fn token(
             console.show(&gone, |gone| format!("{} is deleted\n", gone.name))
         }
     }
+}
+
+async fn has_token(client: &Client, name: &str) -> Result<bool, Failure> {
+    let all: TokenList = client.get("/v1/tokens").await?;
+    Ok(all.items.iter().any(|token| token.name == name))
 }
 
 fn rules(who: &Who, permission: &str) -> Result<Vec<Rule>, Failure> {

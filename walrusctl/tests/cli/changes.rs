@@ -180,3 +180,14 @@ fn a_long_reason_gets_a_warning_and_one_above_the_limit_is_rejected() -> Result<
     expect(node, &line(1_024), 0, "a journal entry keeps the first 255")?;
     expect(node, &line(1_025), 2, "the limit is 1024")
 }
+
+#[test]
+fn a_dry_run_knows_whether_a_token_exists() -> Result<()> {
+    let world = World::new()?;
+    let node = &world.node;
+    expect(node, "token delete ci --dry-run", 3, "no such token")?;
+    let plan = done(node, "token create ci --dry-run")?;
+    ensure!(!plan.contains("stops working"), "{plan}");
+    done(node, "token create ci")?;
+    expect(node, "token create ci --dry-run", 0, "stops working")
+}
