@@ -123,7 +123,13 @@ async fn drain(
     let proposal = Proposal::new(consent, Journal::Operation, preview).document(&plan);
     let drained = proposal.carry_out_and_follow(console, begin, to_end).await?;
     let Some(done) = drained else { return Ok(()) };
-    console.show(&done, |done| format!("{}\n", printable(&done.document.effect)))
+    console.show(&done, |done| {
+        if follow.wait {
+            format!("{}\n", printable(&done.document.effect))
+        } else {
+            "the drain has begun; to follow it: walrusctl disk list\n".to_owned()
+        }
+    })
 }
 
 /// Follows a drain that is no operation.

@@ -57,7 +57,7 @@ pub(in crate::cmd) async fn reset(
         return Err(nothing_to_reset(group, !places.is_empty()));
     }
     let journal = Journal::of_client_port(client, bootstrap);
-    carry_out(&kafka, console, plan, false, consent, journal).await
+    carry_out(&kafka, console, plan, None, false, consent, journal).await
 }
 
 /// Commits the offsets of one group for another one.
@@ -92,7 +92,7 @@ pub(in crate::cmd) async fn copy(
         }
     }
     let journal = Journal::of_client_port(client, bootstrap);
-    carry_out(&kafka, console, plan, wanted[0].is_of_queue, consent, journal).await
+    carry_out(&kafka, console, plan, Some(from), wanted[0].is_of_queue, consent, journal).await
 }
 
 /// The plan as a table.
@@ -122,6 +122,7 @@ async fn carry_out(
     kafka: &walrus_kafka_client::Client,
     console: &Console,
     mut plan: Reset,
+    copied_from: Option<&str>,
     is_of_queue: bool,
     consent: &Consent,
     journal: Journal<'_>,
@@ -133,12 +134,15 @@ async fn carry_out(
         let text = "nothing to do: the group has these offsets already\n";
         return show_unchanged(console, &plan, text);
     }
-    let change = format!("reset the offsets of group {}", plan.group);
+    let change = match copied_from {
+        Some(from) => format!("copy the offsets of group {from} to group {}", plan.group),
+        None => format!("reset the offsets of group {}", plan.group),
+    };
     let preview = Preview::new(Danger::Severe, change).effect(plan.summary());
     let proposal = Proposal::new(consent, journal, preview)
         .document(&plan)
         .details(moves_text(&plan))
-        .question("Reset it?");
+        .question(if copied_from.is_some() { "Copy them?" } else { "Reset it?" });
     let send = async || commit(kafka, &plan, is_of_queue).await;
     if proposal.carry_out(console, send).await?.is_none() {
         return Ok(());

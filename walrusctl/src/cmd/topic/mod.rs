@@ -115,7 +115,7 @@ async fn create(
     let mut is_new = !validates || request(true).await?;
     if is_new {
         let plan = Change::new(name, "can be created", true);
-        let preview = Preview::new(Danger::Low, format!("create topic {name}"));
+        let preview = Preview::new(Danger::Low, creation_text(new));
         let proposal = Proposal::new(consent, Journal::of_client_port(client, bootstrap), preview)
             .document(&plan)
             .prompt(Prompt::Nothing);
@@ -133,6 +133,19 @@ async fn create(
         change.detail = Some(format!("partitions {partitions}, replication factor {copies}"));
     }
     console.show(&change, show::change)
+}
+
+/// The change in the plan of `topic create`, with the values that the user has given.
+fn creation_text(new: &NewTopic) -> String {
+    let partitions = new.partitions.map_or_else(|| "default".to_owned(), |count| count.to_string());
+    let factor =
+        new.replication_factor.map_or_else(|| "default".to_owned(), |count| count.to_string());
+    let mut text =
+        format!("create topic {}: partitions {partitions}, replication factor {factor}", new.name);
+    for (name, value) in &new.configs {
+        text += &format!(", {name}={value}");
+    }
+    text
 }
 
 async fn alter(
@@ -222,13 +235,17 @@ async fn add_partitions(
     let has = kafka.topic(topic).await?.partitions.len();
     kafka.add_partitions(topic, to, true).await?;
     let what = format!("increase topic {topic} from {has} to {to} partitions");
-    let mut preview = Preview::new(Danger::Moderate, what).warning(
-        "this cannot be undone, and new records of most keys will go to other partitions than before",
-    );
+    let mut preview = Preview::new(Danger::Moderate, what);
     let edit = Edit::Partitions { topic: topic.into(), to };
     let mut change = Change::new(topic, "can have more partitions", consent.dry_run);
     change.detail = Some(format!("{has} -> {to}"));
     change.plan = edit::advise(client, bootstrap, vec![edit], &mut preview).await;
+    // The effects in the cluster's plan say the same, with the share of the keys.
+    if preview.effects.is_empty() {
+        preview = preview.warning(
+            "this cannot be undone, and new records of most keys will go to other partitions than before",
+        );
+    }
     let proposal = Proposal::new(consent, Journal::of_client_port(client, bootstrap), preview)
         .document(&change);
     let send = async || kafka.add_partitions(topic, to, false).await.map_err(Failure::from);
