@@ -8,13 +8,12 @@ use walrus_admin_api::{
     event::{JournalNote, Noted},
 };
 use walrus_admin_client::Client;
+use walrus_metadata::journal::TEXT_BYTES_MAX;
 
 use crate::{cli::Bootstrap, out::Console};
 
 /// The change is made, so its result must not wait long for the journal.
 const WAIT_MAX: Duration = Duration::from_secs(5);
-/// The metadata cuts each text of a journal entry to this length.
-const ENTRY_TEXT_BYTES_MAX: usize = 255;
 
 /// How a change gets into the journal.
 #[derive(Debug, Clone, Copy)]
@@ -59,10 +58,10 @@ impl<'a> Journal<'a> {
 
 /// Warns if a journal entry cannot keep the whole reason.
 pub(crate) fn warn_of_long_reason(console: &Console, reason: &str) {
-    if reason.len() > ENTRY_TEXT_BYTES_MAX {
+    if reason.len() > TEXT_BYTES_MAX {
         console.note(format_args!(
             "warning: the reason has {} bytes; a journal entry keeps the first \
-             {ENTRY_TEXT_BYTES_MAX}, and only an operation keeps all",
+             {TEXT_BYTES_MAX}, and only an operation keeps all",
             reason.len()
         ));
     }

@@ -16,7 +16,7 @@ pub const ENTRIES_MAX: usize = 5_000;
 /// The key of a [`Value`] of a topic.
 pub const REPLICATION_FACTOR: &str = "replication factor";
 /// Longer names and values are cut.
-const TEXT_BYTES_MAX: usize = 255;
+pub const TEXT_BYTES_MAX: usize = 255;
 
 /// Who has asked for a command, and when.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
