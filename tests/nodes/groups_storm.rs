@@ -198,6 +198,7 @@ fn a_storm_of_joins_and_a_flood_of_commits_cost_a_producer_nothing() -> Result<(
     let (_, mut client) = to_coordinator(&cluster, "storm")?;
     let joined = eventually("room in the group", || {
         let given = join(&cluster, &mut client, "storm", &StrBytes::default())?;
+        ensure!(given.error_code != full, "it is still full");
         let joined = join(&cluster, &mut client, "storm", &given.member_id)?;
         ensure!(joined.error_code != full, "it is still full");
         Ok(joined)
