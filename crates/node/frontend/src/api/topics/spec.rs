@@ -1,7 +1,7 @@
 //! What a client or an operator asks for when it creates a topic or adds partitions.
 //!
-//! The rules take these types, so that the Kafka port and the admin port share them. Their values
-//! are not checked yet.
+//! The rules take these types, so that the Kafka port and the admin port share them.
+//! The values in them are not checked yet.
 
 use walrus_types::NodeId;
 use walrus_wire::kafka_protocol::messages::{
