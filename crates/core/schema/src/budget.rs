@@ -50,16 +50,17 @@ impl Budget {
         Self::run(STEPS_MAX, walk)
     }
 
-    /// Runs a walk with a budget that grows with the size of `payload`.
+    /// Runs a walk with a budget that grows with the sizes of `payload` and of its schema.
     pub(crate) fn for_payload<T>(
         payload: &[u8],
+        schema_bytes: usize,
         walk: impl FnOnce(&Self) -> Result<T, Fault>,
     ) -> Result<T, Fault> {
         require!(
             payload.len() <= PAYLOAD_BYTES_MAX,
             "it exceeds the limit of {PAYLOAD_BYTES_MAX} bytes"
         );
-        let steps = PAYLOAD_STEPS_MIN + payload.len() * STEPS_PER_BYTE;
+        let steps = PAYLOAD_STEPS_MIN + schema_bytes + payload.len() * STEPS_PER_BYTE;
         Self::run(steps.min(STEPS_MAX), walk)
     }
 

@@ -100,10 +100,16 @@ pub struct Parsed {
     /// Why the schema cannot be registered, although its records can be read. Old registries have
     /// such schemas, and they can be imported.
     pub flaw: Option<Fault>,
+    /// The rules of the schema that validation cannot check, as one sentence each.
+    pub unchecked: Vec<String>,
     /// The size of the text and of its imports.
     pub bytes: usize,
     model: Model,
 }
+
+/// Why a decoded record may not be what its producer meant, as a sentence for people.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Doubt(pub String);
 
 #[derive(Debug)]
 enum Model {
@@ -157,19 +163,19 @@ impl Parsed {
     }
 
     /// Appends the whole payload to `out`, as one line of JSON.
-    pub fn decode(&self, body: wire::Body<'_>, out: &mut Vec<u8>) -> Result<(), Fault> {
-        Budget::for_payload(body.payload, |budget| match &self.model {
-            Model::Avro(schema) => avro::decode(schema, body.payload, budget, out),
-            Model::Json(_) => json::decode(body.payload, out),
+    pub fn decode(&self, body: wire::Body<'_>, out: &mut Vec<u8>) -> Result<Option<Doubt>, Fault> {
+        Budget::for_payload(body.payload, self.bytes, |budget| match &self.model {
+            Model::Avro(schema) => avro::decode(schema, body.payload, budget, out).map(|()| None),
+            Model::Json(_) => json::decode(body.payload, out).map(|()| None),
             Model::Protobuf(schema) => protobuf::decode(schema, body, budget, out),
         })
     }
 
     /// Checks that the whole payload is a value of this schema.
     pub fn check(&self, body: wire::Body<'_>) -> Result<(), Fault> {
-        Budget::for_payload(body.payload, |budget| match &self.model {
+        Budget::for_payload(body.payload, self.bytes, |budget| match &self.model {
             Model::Avro(schema) => avro::decode(schema, body.payload, budget, &mut Vec::new()),
-            Model::Json(schema) => json::validate(schema, &json::read(body.payload)?, budget),
+            Model::Json(schema) => json::validate(schema, body.payload, budget),
             Model::Protobuf(schema) => protobuf::check(schema, body, budget),
         })
     }
@@ -177,19 +183,18 @@ impl Parsed {
     /// Encodes the JSON in `text` as a key or value, with the prefix that names the schema `id`.
     /// Without a `message`, Protobuf takes the first one of the file.
     pub fn encode(&self, id: i32, message: Option<&str>, text: &[u8]) -> Result<Vec<u8>, Fault> {
-        let value = json::read(text)?;
         let is_protobuf = matches!(self.model, Model::Protobuf(_));
         require!(is_protobuf || message.is_none(), "only Protobuf schemas have messages");
         let mut out = wire::prefix(id);
         // The budget of a payload would be too small: defaults take steps, but no bytes of `text`.
         Budget::for_schema(|budget| match &self.model {
-            Model::Avro(schema) => avro::encode(schema, &value, budget, &mut out),
+            Model::Avro(schema) => avro::encode(schema, text, budget, &mut out),
             Model::Json(schema) => {
-                json::validate(schema, &value, budget)?;
+                json::validate(schema, text, budget)?;
                 out.extend(text);
                 Ok(())
             }
-            Model::Protobuf(schema) => protobuf::encode(schema, message, &value, &mut out),
+            Model::Protobuf(schema) => protobuf::encode(schema, message, text, &mut out),
         })?;
         Ok(out)
     }

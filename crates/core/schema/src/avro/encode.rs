@@ -13,13 +13,14 @@ use crate::{
     wire::{write_count, write_zigzag},
 };
 
-/// Appends the encoding of `value` to `out`.
+/// Appends the encoding of the JSON in `text` to `out`.
 pub(crate) fn encode(
     schema: &Schema,
-    value: &Value,
+    text: &[u8],
     budget: &Budget,
     out: &mut Vec<u8>,
 ) -> Result<(), Fault> {
+    let value = &crate::json::read(text)?;
     let encoder = Encoder { schema, budget, notation: Notation::Payload };
     if !schema.is_bare_bytes() {
         return encoder.value(schema.root, value, out);

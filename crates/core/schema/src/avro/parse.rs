@@ -31,7 +31,14 @@ pub(crate) fn parse(text: &str, imports: &[Import], budget: &Budget) -> Result<P
     let normal = Parser::new(Order::Sorted, budget).file_with_imports(text, imports)?;
     let Parser { schema, flaw, first_of_file, .. } = parser;
     let flaw = flaw.or_else(|| check_defaults(&schema, first_of_file, budget).err());
-    Ok(Parsed { print, normal, flaw, bytes: text_bytes(text, imports), model: Model::Avro(schema) })
+    Ok(Parsed {
+        print,
+        normal,
+        flaw,
+        unchecked: Vec::new(),
+        bytes: text_bytes(text, imports),
+        model: Model::Avro(schema),
+    })
 }
 
 struct Parser<'a> {

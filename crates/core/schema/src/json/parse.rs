@@ -49,7 +49,14 @@ pub(crate) fn parse(text: &str, imports: &[Import], budget: &Budget) -> Result<P
 
     let Parser { patterns, flaw, .. } = parser;
     let schema = Schema { files, patterns, ignores_ref_siblings: !is_after_draft_7 };
-    Ok(Parsed { print, normal, flaw, bytes: text_bytes(text, imports), model: Model::Json(schema) })
+    Ok(Parsed {
+        print,
+        normal,
+        flaw,
+        unchecked: Vec::new(),
+        bytes: text_bytes(text, imports),
+        model: Model::Json(schema),
+    })
 }
 
 /// The list of the schema and then its imports.

@@ -16,8 +16,8 @@ use crate::{
 /// `unevaluatedProperties` apply to all others.
 type Evaluated = BTreeSet<usize>;
 
-pub(crate) fn validate(schema: &Schema, value: &Value, budget: &Budget) -> Result<(), Fault> {
-    Validator { schema, budget }.check(schema.root(), value)?;
+pub(crate) fn validate(schema: &Schema, text: &[u8], budget: &Budget) -> Result<(), Fault> {
+    Validator { schema, budget }.check(schema.root(), &super::read(text)?)?;
     Ok(())
 }
 

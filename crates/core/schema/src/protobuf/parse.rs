@@ -44,7 +44,14 @@ pub(crate) fn parse(text: &str, imports: &[Import], budget: &Budget) -> Result<P
         require!(from_print.print == print, "the descriptor cannot be written as text");
     }
     let model = Model::Protobuf(Schema { file, is_from_text });
-    Ok(Parsed { print, normal, flaw: None, bytes: text_bytes(text, imports), model })
+    Ok(Parsed {
+        print,
+        normal,
+        flaw: None,
+        unchecked: Vec::new(),
+        bytes: text_bytes(text, imports),
+        model,
+    })
 }
 
 fn compile(text: &str, imports: &[Import], budget: &Budget) -> Result<FileDescriptor, Fault> {

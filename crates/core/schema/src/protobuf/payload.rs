@@ -11,6 +11,7 @@ use serde_json::Value;
 
 use super::{model::Schema, validate::validate};
 use crate::{
+    Doubt,
     budget::{Budget, DepthGuard},
     fault::Fault,
     wire::{Body, read_zigzag, write_count},
@@ -39,26 +40,27 @@ pub(crate) fn decode(
     body: Body<'_>,
     budget: &Budget,
     out: &mut Vec<u8>,
-) -> Result<(), Fault> {
+) -> Result<Option<Doubt>, Fault> {
     let Payload { message, bytes } = read_indexes(schema, body)?;
     // The library has no budget, so it only gets a payload that has fitted into ours.
     validate(&message, bytes, budget)?;
     let value = DynamicMessage::decode(message, bytes).map_err(Fault::new)?;
     let formatter = BudgetedFormatter { budget, open_objects: Vec::new() };
     let mut serializer = serde_json::Serializer::with_formatter(out, formatter);
-    value.serialize_with_options(&mut serializer, &JSON_OPTIONS).map_err(Fault::new)
+    value.serialize_with_options(&mut serializer, &JSON_OPTIONS).map_err(Fault::new)?;
+    Ok(None)
 }
 
-/// Appends the indexes of the message `name` and the encoding of `value` to `out`.
+/// Appends the indexes of the message `name` and the encoding of the JSON in `text` to `out`.
 pub(crate) fn encode(
     schema: &Schema,
     name: Option<&str>,
-    value: &Value,
+    text: &[u8],
     out: &mut Vec<u8>,
 ) -> Result<(), Fault> {
     let message = find_message(schema, name)?;
     write_indexes(&message, out);
-    let bytes = from_json(message.clone(), value)?.encode_to_vec();
+    let bytes = from_json(message.clone(), &crate::json::read(text)?)?.encode_to_vec();
     out.extend(&bytes);
     // The library does not notice that a required field is missing.
     Budget::for_schema(|budget| validate(&message, &bytes, budget))

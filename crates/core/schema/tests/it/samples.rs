@@ -52,5 +52,5 @@ pub(crate) fn decoded(schema: &Parsed, bytes: &[u8]) -> String {
     let mut out = Vec::new();
     schema
         .decode(body(bytes), &mut out)
-        .map_or_else(|why| why.to_string(), |()| String::from_utf8_lossy(&out).into())
+        .map_or_else(|why| why.to_string(), |_| String::from_utf8_lossy(&out).into())
 }
