@@ -361,13 +361,32 @@ fn what_is_wrong_is_refused_by_its_name() -> Result<()> {
     Ok(())
 }
 
+#[test]
+fn a_node_rejects_more_than_64_streams_until_one_ends() -> Result<()> {
+    let folder = folder()?;
+    let node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
+    let at = node.admin_address();
+    let mut streams = Vec::new();
+    for _ in 0..64 {
+        streams.push(Stream::open(at, "", None)?);
+    }
+    // A stream that is accepted by mistake has no end.
+    let mut rejection = String::new();
+    Stream::ask(at, "", None)?.take(2_048).read_to_string(&mut rejection)?;
+    for part in [" 503 ", "64 streams", "hint"] {
+        ensure!(rejection.contains(part), "no {part:?} in {rejection}");
+    }
+    streams.pop();
+    eventually("a free place", || Stream::open(at, "", None)).map(drop)
+}
+
 /// The test limits the time of a stop, and keeps a processor busy.
 mod timing {
     use super::*;
 
     #[test]
     #[ignore = "takes seconds: .ci/run runs it"]
-    fn who_does_not_read_costs_a_node_nothing_and_too_many_are_refused() -> Result<()> {
+    fn who_does_not_read_costs_a_node_nothing() -> Result<()> {
         const WATCHERS: usize = 64;
         let folder = folder()?;
         let mut node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
@@ -409,15 +428,7 @@ mod timing {
         ensure!(all > 96 << 20, "{told} bytes show nothing");
         ensure!(stuck < alone.max(0) + (128 << 20), "those who are stuck take {stuck} bytes");
         ensure!(more < alone.max(0) + all / 2, "it grows by {more} bytes, {all} were not read");
-
-        let mut refused = String::new();
-        Stream::ask(at, "", None)?.read_to_string(&mut refused)?;
-        for part in [" 503 ", "64 streams", "hint"] {
-            ensure!(refused.contains(part), "no {part:?} in {refused}");
-        }
         drop(all_silent);
-        // Their places are given back.
-        eventually("a free place", || Stream::open(at, "", None))?;
         // Nor do they keep a node that is to end.
         let stuck = silent(at, "every_ms=250")?;
         rolls(9)?;
