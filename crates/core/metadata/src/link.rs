@@ -23,6 +23,11 @@ pub const PRODUCER_ID_MIN: ProducerId = ProducerId(1 << 40);
 pub const KEEP: &str = "keep";
 /// The setting with the URL of the schema registry of the source.
 pub const REGISTRY: &str = "registry";
+/// The topic config by which the links of other clusters learn who writes a topic here. Its value
+/// is [`CLIENTS`], or for a mirror the cluster id of its source.
+pub const WRITER_CONFIG: &str = "walrus.writer";
+/// The value of [`WRITER_CONFIG`] for a topic that is not a mirror.
+pub const CLIENTS: &str = "clients";
 
 /// All links of a cluster.
 ///

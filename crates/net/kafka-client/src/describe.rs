@@ -46,6 +46,32 @@ impl Client {
         Ok(configs)
     }
 
+    /// The value of one config for each of these topics. A topic is left out if it lacks the
+    /// config, was deleted meanwhile, or may not be described.
+    ///
+    /// # Errors
+    /// [`Error`], if a request fails as a whole.
+    pub async fn config_of_topics(
+        &self,
+        config: &str,
+        topics: &[&str],
+    ) -> Result<BTreeMap<String, String>, Error> {
+        let mut values = BTreeMap::new();
+        for names in topics.chunks(TOPICS_MAX) {
+            let mut request = Resource::Topic.request(names);
+            for resource in &mut request.resources {
+                resource.configuration_keys = Some(vec![text(config)]);
+            }
+            for result in self.ask_any(&request).await?.results {
+                let entry = result.configs.iter().find(|entry| entry.name.as_str() == config);
+                if let Some(value) = entry.and_then(|entry| entry.value.as_ref()) {
+                    values.insert(result.resource_name.to_string(), value.to_string());
+                }
+            }
+        }
+        Ok(values)
+    }
+
     /// The configs of a broker, without those that have Kafka's built-in default.
     ///
     /// # Errors

@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, mem::take, sync::Arc};
 
 use walrus_config::{dynamic::Overrides, topic::CLEANUP_POLICY};
+use walrus_metadata::link::WRITER_CONFIG;
 use walrus_wire::kafka_protocol::{
     messages::{
         DescribeConfigsRequest, DescribeConfigsResponse,
@@ -44,18 +45,28 @@ pub(crate) fn begin(
         }
         let shown = resource.and_then(|resource| {
             permit(&head.access, &resource)?;
-            shown(frontend, &resource)
+            shown(frontend, &resource, asked)
         });
         results.push(result(asked, shown, &request));
     }
     head.ready(&DescribeConfigsResponse::default().with_results(results))
 }
 
-fn shown(frontend: &Frontend, resource: &Resource<'_>) -> Result<Vec<ConfigView>, Refusal> {
+fn shown(
+    frontend: &Frontend,
+    resource: &Resource<'_>,
+    asked: &DescribeConfigsResource,
+) -> Result<Vec<ConfigView>, Refusal> {
     let metadata = frontend.broker.metadata();
     match resource {
         Resource::Topic(name) => {
-            let mut set = topic(&metadata, name)?.configs().clone();
+            let topic = topic(&metadata, name)?;
+            // The writer is a state and no setting, so tools that list all configs do not get it.
+            if matches!(asked.configuration_keys.as_deref(), Some([key]) if key.as_str() == WRITER_CONFIG)
+            {
+                return Ok(vec![show::writer(&metadata, topic)]);
+            }
+            let mut set = topic.configs().clone();
             if topics::is_internal(name) {
                 // Group coordinators rewrite its partitions, which has the effect of compaction.
                 set.entry(CLEANUP_POLICY.into()).or_insert_with(|| "compact".into());

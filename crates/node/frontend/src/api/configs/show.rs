@@ -7,6 +7,10 @@ use walrus_config::{
     topic::{ENTRIES, TopicConfig},
 };
 use walrus_groups::GroupLimits;
+use walrus_metadata::{
+    Metadata, Topic,
+    link::{CLIENTS, WRITER_CONFIG},
+};
 
 use super::node_configs;
 use crate::Frontend;
@@ -257,6 +261,20 @@ fn node_entry(of: node_configs::OtherNodeConfig, synonyms: Vec<Synonym>) -> Conf
         kind: of.kind.code(),
         doc: of.doc,
         synonyms,
+    }
+}
+
+/// Who writes a topic. It has no value for a mirror whose link has not reached its source yet.
+pub(super) fn writer(metadata: &Metadata, topic: &Topic) -> ConfigView {
+    let value = match topic.mirrored_by() {
+        Some(link) => metadata.link(link).and_then(|link| link.cluster.clone()),
+        None => Some(CLIENTS.to_owned()),
+    };
+    let doc = "Who writes the topic: clients, or a link from the cluster with this id";
+    ConfigView {
+        value,
+        synonyms: Vec::new(),
+        ..fixed_entry(WRITER_CONFIG, KafkaKind::String, String::new(), doc)
     }
 }
 
