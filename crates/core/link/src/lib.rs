@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!  settings ─ what an operator has asked for
+//!  topics ─── which topics of the source are mirrored, and where the clusters do not match
 //!  copy ───── the batches that a response of the source adds to a mirror
 //!  bounds ─── what the offsets and epochs of the source mean for a mirror
 //!  forward ── whether a forwarded batch may be acknowledged
@@ -20,5 +21,6 @@ pub mod forward;
 pub mod groups;
 mod records;
 pub mod settings;
+pub mod topics;
 
 pub use records::whole_batches;

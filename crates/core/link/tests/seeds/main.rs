@@ -5,6 +5,7 @@ mod mirror;
 mod offsets;
 mod rules;
 mod source;
+mod topics;
 
 use std::time::Duration;
 
