@@ -6,8 +6,9 @@
 //!                      watch ────── looks at the source after a promotion
 //!                      back ─────── sends the records of clients to the source
 //!                      forward ──── passes the batches of producers to the source
-//!  for a link          rounds ───── runs the next three at intervals
-//!   on the controller  topics ───── copies new topics, partitions and configs
+//!  for a link          rounds ───── runs the next four at intervals
+//!   on the controller  survey ───── compares the topics of both clusters
+//!                      topics ───── copies new topics, partitions and configs
 //!                      schemas ──── copies the schema registry
 //!   on coordinators    groups ───── copies committed offsets, and decides who may join
 //! ```
@@ -27,6 +28,7 @@ mod run;
 pub mod schemas;
 pub mod source;
 pub mod state;
+pub mod survey;
 pub mod topics;
 mod watch;
 mod worker;

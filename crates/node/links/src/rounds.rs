@@ -2,6 +2,7 @@
 //! the controller, and committed offsets on their coordinators.
 
 use std::{
+    mem::take,
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
@@ -16,6 +17,7 @@ use crate::{
     groups, schemas,
     source::{Halt, Source},
     state::{Links, Round},
+    survey::{Mismatched, survey},
     topics::{self, Scope},
 };
 
@@ -30,12 +32,15 @@ struct Rounds<'a> {
     source: &'a Source,
     configs_due: Instant,
     schemas_due: Instant,
+    /// What the last round has found, in the order of the names.
+    mismatched: Vec<Mismatched>,
 }
 
 /// Runs until the task is aborted.
 pub(crate) async fn run(links: &Links, source: &Source) {
     let now = Instant::now();
-    let mut rounds = Rounds { links, source, configs_due: now, schemas_due: now };
+    let mut rounds =
+        Rounds { links, source, configs_due: now, schemas_due: now, mismatched: Vec::new() };
     loop {
         check_disk(links).await;
         let mut round = links.rounds.lock().get(&source.name).cloned().unwrap_or_default();
@@ -59,6 +64,8 @@ async fn check_disk(links: &Links) {
 impl Rounds<'_> {
     /// Runs one round. A step that fails does not hold up the others; the first error is returned.
     async fn copy(&mut self, round: &mut Round) -> Result<(), Halt> {
+        // What an earlier round has found may be over, also if this round cannot reach the source.
+        round.mismatched.clear();
         if self.source.settings.is_paused {
             round.left_out.clear();
             return Ok(());
@@ -76,12 +83,20 @@ impl Rounds<'_> {
     }
 
     async fn copy_topics(&mut self, round: &mut Round) -> Result<(), Halt> {
+        let Self { links, source, .. } = *self;
+        let before = take(&mut self.mismatched);
+        let contact = source.contact(&links.broker).await?;
+        let found = survey(&links.broker, source, &contact).await?;
+        round.mismatched = lasting(&found.mismatched, &before);
+        self.mismatched = found.mismatched;
+
         if Instant::now() < self.configs_due {
-            // The list of what is left out stays, because this one would lack the configs.
-            topics::copy(self.links, self.source, Scope::NewPartitions).await?;
+            // The list of the configs that are left out stays, because this copy reads none.
+            topics::copy(links, source, &contact, &found.mirrored, Scope::NewPartitions).await?;
             return Ok(());
         }
-        round.left_out = topics::copy(self.links, self.source, Scope::WithConfigs).await?;
+        round.left_out =
+            topics::copy(links, source, &contact, &found.mirrored, Scope::WithConfigs).await?;
         self.configs_due = Instant::now() + CONFIGS_EVERY;
         Ok(())
     }
@@ -94,4 +109,17 @@ impl Rounds<'_> {
         }
         Ok(())
     }
+}
+
+/// Leaves out what a planned switch passes through, unless the round `before` has found it too.
+fn lasting(found: &[Mismatched], before: &[Mismatched]) -> Vec<Mismatched> {
+    let mut lasting = Vec::new();
+    for current in found {
+        let earlier = before.binary_search_by_key(&&current.topic, |earlier| &earlier.topic);
+        let has_lasted = earlier.is_ok_and(|index| before[index] == *current);
+        if has_lasted || !current.mismatch.is_part_of_switch() {
+            lasting.push(current.clone());
+        }
+    }
+    lasting
 }

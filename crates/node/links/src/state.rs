@@ -16,7 +16,10 @@ use walrus_link::settings::Settings;
 use walrus_metadata::Metadata;
 use walrus_types::{Offset, TimestampMs, TopicPartition};
 
-use crate::source::{Halt, Source};
+use crate::{
+    source::{Halt, Source},
+    survey::Mismatched,
+};
 
 /// The name under which released versions log these lines, and `log.filter` selects them.
 const LOG_TARGET: &str = "walrus_operator::links::state";
@@ -48,8 +51,10 @@ pub struct Links {
 pub struct Round {
     /// The groups that this node coordinates.
     pub groups: Vec<LinkGroup>,
-    /// A sentence for each topic or config that is not copied. Only the controller has any.
+    /// A sentence for each config that is not copied. Only the controller has any.
     pub left_out: Vec<String>,
+    /// The topics whose records may not reach both clusters. Only the controller has any.
+    pub mismatched: Vec<Mismatched>,
     pub problem: Problem,
 }
 

@@ -11,7 +11,7 @@ use walrus_broker::{
 use walrus_config::topic::copied::{Copied, is_copied};
 use walrus_kafka_client::{At, Config};
 use walrus_link::settings::Settings;
-use walrus_metadata::{LinkChange, Metadata, NewMirror, NewTopic, Topic};
+use walrus_metadata::{LinkChange, NewMirror, NewTopic, Topic};
 use walrus_types::{Epoch, Offset, TopicId, limits::TOPIC_PARTITIONS_MAX};
 
 use crate::{
@@ -19,7 +19,7 @@ use crate::{
     state::Links,
 };
 
-/// The greatest number of sentences about what a link leaves out.
+/// The greatest number of sentences about configs that a link leaves out.
 const LEFT_OUT_MAX: usize = 20;
 
 /// Asks a node whether it has no files of a topic, and has applied this version of the metadata.
@@ -35,78 +35,23 @@ pub enum Scope {
     WithConfigs,
 }
 
-/// What a link does with the topics of its source.
-#[derive(Debug)]
-pub struct Selection<'a> {
-    /// The topics that are or become mirrors.
-    pub mirrored: Vec<&'a walrus_kafka_client::Topic>,
-    /// A sentence for each topic that the link names, and that does not become a mirror.
-    pub left_out: Vec<String>,
-}
-
-/// Decides for each topic of the source whether the link mirrors it.
-pub fn select<'a>(metadata: &Metadata, source: &Source, contact: &'a Contact) -> Selection<'a> {
-    let mut mirrored = Vec::new();
-    let mut left_out = Vec::new();
-    for (name, theirs) in &contact.topics {
-        let ours = metadata.topic_named(name);
-        // A topic of the link stays with it, whatever the setting `topics` says.
-        if let Some(ours) = ours
-            && ours.linked().is_some_and(|linked| linked.link == source.name)
-        {
-            if ours.mirrored_by().is_some() && contact.topic(ours).is_ok() {
-                mirrored.push(theirs);
-            }
-            continue;
-        }
-        if !source.settings.topics.matches(name) {
-            continue;
-        }
-        match obstacle(metadata, &source.name, theirs) {
-            Some(sentence) => left_out.push(sentence),
-            None => mirrored.push(theirs),
-        }
-    }
-    Selection { mirrored, left_out }
-}
-
-/// Why a topic of the source cannot become a new mirror of `link`.
-fn obstacle(
-    metadata: &Metadata,
-    link: &str,
-    theirs: &walrus_kafka_client::Topic,
-) -> Option<String> {
-    let name = &theirs.name;
-    let was_deleted = metadata.link(link).is_some_and(|link| link.deleted.contains(name));
-    match metadata.topic_named(name) {
-        Some(ours) if ours.id.0 == theirs.id => {
-            Some(format!("{name}, which clients write here, until: walrusctl link demote {name}"))
-        }
-        Some(_) => Some(format!("{name}, because another topic here has this name")),
-        None if was_deleted => {
-            Some(format!("{name}, which was deleted here, until: walrusctl link retry {name}"))
-        }
-        None => None,
-    }
-}
-
-/// Copies all topics of a link, and returns what is left out. A topic that fails does not hold up
-/// the others.
+/// Copies these topics, and returns a sentence for each config that was rejected. A topic that
+/// fails does not hold up the others.
 pub(crate) async fn copy(
     links: &Links,
     source: &Source,
+    contact: &Contact,
+    mirrored: &[&walrus_kafka_client::Topic],
     scope: Scope,
 ) -> Result<Vec<String>, Halt> {
-    let contact = source.contact(&links.broker).await?;
-    let metadata = links.broker.metadata();
-    if metadata.link(&source.name).is_some_and(|link| link.cluster.is_none()) {
+    if links.broker.metadata().link(&source.name).is_some_and(|link| link.cluster.is_none()) {
         source.propose(&links.broker, LinkChange::Pin(contact.cluster.clone())).await?;
     }
-    let Selection { mirrored, mut left_out } = select(&metadata, source, &contact);
+    let mut left_out = Vec::new();
     let mut failure = None;
     for theirs in mirrored {
         let name = &theirs.name;
-        match copy_one(links, source, &contact, theirs, scope).await {
+        match copy_one(links, source, contact, theirs, scope).await {
             Ok(rejected) => {
                 left_out.extend(rejected.iter().map(|why| format!("a config of {name}: {why}")));
             }

@@ -155,6 +155,16 @@ codes! {
         LinkSourceGone = "link_source_gone", "warning",
             means "the source has deleted the topic, or created it again",
             remedy "delete the mirror, or `walrusctl link failover`";
+        LinkTopicStranded = "link_topic_stranded", "warning",
+            means "a topic or partition is outside the link: its name is taken here, or it \
+                appeared after the cut",
+            remedy "see [topics that do not match](links.md#topics-that-do-not-match)";
+        LinkNoWriter = "link_no_writer", "warning",
+            means "a topic is a mirror at both sites, so neither accepts its records",
+            remedy "`walrusctl link promote` at one site";
+        LinkTwoWriters = "link_two_writers", "warning",
+            means "both sites accept the records of a topic",
+            remedy "`walrusctl link demote` at one site";
         LinkStale = "link_stale", "warning",
             means "the source may have removed tombstones before they were copied",
             remedy "`walrusctl link verify`";

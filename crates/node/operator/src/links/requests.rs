@@ -13,15 +13,17 @@ use walrus_kafka_client::{At, Client, Limits};
 use walrus_link::settings::{self, Settings};
 use walrus_links::{
     schemas,
-    source::{Halt, Source},
-    topics::{self, Scope, Selection},
+    source::{Contact, Halt, Source},
+    survey::{Survey, survey},
+    topics::{self, Scope},
 };
 use walrus_metadata::{
-    Chain, Command, Feature, LinkChange, Metadata, PartitionStep, Topic, TopicStep, link::REGISTRY,
+    Chain, Command, Feature, LinkChange, Metadata, PartitionStep, Topic, TopicStep,
+    link::{REGISTRY, WRITER_CONFIG},
 };
 use walrus_types::{Offset, PartitionIndex, TopicPartition, limits::CHANGES_PER_COMMAND_MAX};
 
-use super::{plans, status};
+use super::{mismatches, plans, status};
 use crate::{
     Operator,
     refusals::{refusal, refused},
@@ -225,14 +227,13 @@ impl<'a> Planner<'a> {
     /// Says in the plan which topics of the source become mirrors, and which do not.
     async fn describe_selection(&mut self, source: &Source) -> Result<(), ApiError> {
         let contact = source.contact(&self.operator.broker).await?;
-        let Selection { mirrored, left_out } = topics::select(self.metadata, source, &contact);
+        let Survey { mirrored, mismatched } =
+            survey(&self.operator.broker, source, &contact).await?;
         let number = count(mirrored.len(), "topic");
         let names = mirrored.iter().map(|topic| topic.name.clone());
         let names = listed(names, "none has a matching name yet");
         self.add_effect(format!("it mirrors {number} of cluster {}: {names}", contact.cluster));
-        for what in left_out {
-            self.add_effect(format!("it leaves out {what}"));
-        }
+        self.plan.effects.extend(mismatches::effects(&source.name, &mismatched));
         Ok(())
     }
 
@@ -258,6 +259,27 @@ impl<'a> Planner<'a> {
                 let hint = "walrusctl link status; walrusctl link failover takes a mirror as it is";
                 return Err(refusal(why).hint(hint));
             }
+        }
+        if let Err(why) = self.describe_strays(source).await {
+            self.plan.waits_for.push(format!("the list of the topics of the source: {why}"));
+        }
+        Ok(())
+    }
+
+    /// Names the topics of the source that a pattern may seem to promote, but that are no mirrors.
+    async fn describe_strays(&mut self, source: &Source) -> Result<(), Halt> {
+        let contact = source.contact(&self.operator.broker).await?;
+        let Survey { mirrored, mut mismatched } =
+            survey(&self.operator.broker, source, &contact).await?;
+        mismatched.retain(|found| !found.mismatch.is_part_of_switch());
+        self.plan.effects.extend(mismatches::effects(&source.name, &mismatched));
+
+        let names = mirrored.iter().map(|theirs| theirs.name.clone());
+        let new = listed(names.filter(|name| self.metadata.topic_named(name).is_none()), "");
+        if !new.is_empty() {
+            self.add_effect(format!(
+                "not promoted, because the link has not created them here yet: {new}"
+            ));
         }
         Ok(())
     }
@@ -330,12 +352,41 @@ impl<'a> Planner<'a> {
                 return Err(refusal(format!("the source does not get the records of {name}"))
                     .hint(format!("walrusctl link reverse {name}")));
             }
+            let partitions = ours.partitions().len();
+            // Such a mirror could neither follow its source nor be rewound.
+            if theirs.partitions.len() < partitions {
+                let what = format!(
+                    "{name} has {partitions} partitions here, and only {} at the source",
+                    theirs.partitions.len()
+                );
+                let hint = format!(
+                    "at the source: walrusctl topic add-partitions {name} --to {partitions}"
+                );
+                return Err(refusal(what).hint(hint));
+            }
         }
+        self.describe_mirrors_at_source(&contact).await?;
         self.add_effect(
             "open transactions end first; the configs and log start offsets of the source apply \
              afterwards",
         );
         Ok(is_of_walrus)
+    }
+
+    /// Names the topics of a demotion that the source does not write either.
+    async fn describe_mirrors_at_source(&mut self, contact: &Contact) -> Result<(), Halt> {
+        let names: Vec<&str> = self.request.topics.iter().map(String::as_str).collect();
+        let mut writers = contact.client.config_of_topics(WRITER_CONFIG, &names).await?;
+        let cluster = self.operator.broker.identity.cluster.to_string();
+        writers.retain(|_, writer| *writer == cluster);
+        if !writers.is_empty() {
+            self.add_effect(format!(
+                "the source mirrors {} from here, so no site accepts such records until you run \
+                 walrusctl link promote there",
+                listed(writers.into_keys(), "")
+            ));
+        }
+        Ok(())
     }
 
     /// Plans to remove the `diverged` offsets, which reach to the end of the mirror.

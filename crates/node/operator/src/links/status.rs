@@ -5,7 +5,7 @@ use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 use serde::{Deserialize, Serialize};
 use walrus_admin_api::{
     ApiError,
-    finding::Finding,
+    finding::{Finding, FindingCode},
     link::{
         LinkGroup, LinkList, LinkPartition, LinkState, LinkStatus, LinkSum, LinkTopic, WorksAt,
     },
@@ -20,7 +20,7 @@ use walrus_metadata::{
 };
 use walrus_types::TopicPartition;
 
-use super::partition::LedPartition;
+use super::{mismatches, partition::LedPartition};
 use crate::Operator;
 
 /// The greatest number of topics in the stats of a node, and of findings in its part of a link.
@@ -71,6 +71,7 @@ fn part_here(operator: &Operator, metadata: &Metadata, link: &str, settings: &Se
     if needs_source && let Some(finding) = lasting_failure(link, &round) {
         findings.push(finding);
     }
+    findings.extend(round.mismatched.iter().map(|found| mismatches::finding(link, found)));
     findings.extend(round.left_out.iter().map(|what| links::left_out(link, what)));
     for group in &round.groups {
         if group.works_at == WorksAt::Both {
@@ -215,6 +216,14 @@ fn joined_topic(topic: &Topic, linked: &LinkedTopic, parts: &[&Part]) -> LinkTop
         });
     }
     let (verified_at_ms, is_equal) = linked.verified.unzip();
-    let sum = sum(&linked.link, &topic.name, &partitions);
+    let mut sum = sum(&linked.link, &topic.name, &partitions);
+    // No partition here watches a topic or a partition that the source has got after the cut.
+    let is_about_late_records = |finding: &Finding| {
+        finding.subject == *topic.name
+            && finding.known_code() == Some(FindingCode::SourceWrittenAfterCut)
+    };
+    if parts.iter().flat_map(|part| &part.findings).any(is_about_late_records) {
+        sum.state = LinkState::SourceWrittenAfterCut;
+    }
     LinkTopic { sum, verified_at_ms, is_equal, partitions }
 }

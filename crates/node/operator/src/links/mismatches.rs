@@ -1,0 +1,86 @@
+//! The words for topics whose records may not reach both clusters of a link.
+
+use walrus_admin_api::{
+    finding::{Finding, FindingCode, count, critical, warning},
+    in_shell,
+};
+use walrus_diagnosis::health::links::left_out;
+use walrus_link::topics::Mismatch;
+use walrus_links::survey::Mismatched;
+
+/// The greatest number of such topics that a plan names.
+const IN_PLAN_MAX: usize = 20;
+
+pub(super) fn finding(link: &str, found: &Mismatched) -> Finding {
+    let name = &found.topic;
+    let topic = in_shell(name);
+    match found.mismatch {
+        Mismatch::NameTaken => {
+            let what =
+                format!("link {link} leaves out {name}, because another topic here has this name");
+            warning(FindingCode::LinkTopicStranded, name, what).next(format!(
+                "if the source has the right records: walrusctl topic delete {topic}; to keep \
+                 both apart, add !{name} to the topics of the link"
+            ))
+        }
+        Mismatch::MirrorDeleted => left_out(link, &format!("{name}, which was deleted here"))
+            .next(format!("to copy it again: walrusctl link retry {topic}")),
+        Mismatch::OriginalDeleted => left_out(
+            link,
+            &format!("{name}, which was deleted here and is a mirror there"),
+        )
+        .next(format!(
+            "delete it there too; to get it back, run there: walrusctl link failover {topic}"
+        )),
+        Mismatch::WrittenHere => left_out(link, &format!("{name}, which clients write here"))
+            .next(format!("to follow the source: walrusctl link demote {topic}")),
+        Mismatch::NoWriter => {
+            let what = format!(
+                "no site accepts records for {name}: it is a mirror here and at the source of \
+                 link {link}"
+            );
+            warning(FindingCode::LinkNoWriter, name, what)
+                .next(format!("at the site that is to write it: walrusctl link promote {topic}"))
+        }
+        Mismatch::TwoWriters => {
+            let what = format!(
+                "two sites accept records for {name}: this one, and the source of link {link}"
+            );
+            warning(FindingCode::LinkTwoWriters, name, what).next(format!(
+                "at the site that is to follow: walrusctl link demote {topic}, and then \
+                 walrusctl link rewind {topic}"
+            ))
+        }
+        Mismatch::Recreated => after_cut(link, found, &format!("has created {name} again")),
+        Mismatch::AddedAtSource(first) => after_cut(
+            link,
+            found,
+            &format!("has added partitions to {name} from number {first} on"),
+        ),
+    }
+}
+
+/// The finding for partitions that have appeared at the source after the cut, by a `change`.
+fn after_cut(link: &str, found: &Mismatched, change: &str) -> Finding {
+    let what = format!("after the cut, the source of link {link} {change}");
+    if found.has_late_records {
+        let what = format!("{what}, and has records there that are not here");
+        let next = "stop the producers at the source, and produce those records here; then delete \
+                    the topic at the source";
+        return critical(FindingCode::SourceWrittenAfterCut, &found.topic, what).next(next);
+    }
+    let what = format!("{what}; records that are written there do not come here");
+    warning(FindingCode::LinkTopicStranded, &found.topic, what)
+        .next("stop the clients that still use the source, and delete the topic there")
+}
+
+/// The sentences of a plan about these topics.
+pub(super) fn effects(link: &str, mismatched: &[Mismatched]) -> Vec<String> {
+    let listed = mismatched.iter().take(IN_PLAN_MAX);
+    let mut effects: Vec<String> = listed.map(|found| finding(link, found).message).collect();
+    if mismatched.len() > IN_PLAN_MAX {
+        let others = count(mismatched.len() - IN_PLAN_MAX, "other topic");
+        effects.push(format!("the clusters do not match for {others} either"));
+    }
+    effects
+}
