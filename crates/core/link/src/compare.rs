@@ -116,11 +116,19 @@ pub struct Comparison {
     pub lacks_keys: bool,
     /// The number of offsets so far at which either log has a committed record.
     pub records: u64,
+    /// How many of them have a timestamp that the source has set itself, on the way back.
+    pub without_timestamp: u64,
 }
 
 impl Comparison {
     pub const fn new(is_compacted: bool) -> Self {
-        Self { is_compacted, newest: BTreeMap::new(), lacks_keys: false, records: 0 }
+        Self {
+            is_compacted,
+            newest: BTreeMap::new(),
+            lacks_keys: false,
+            records: 0,
+            without_timestamp: 0,
+        }
     }
 
     /// Removes and compares the entries with the least offset. A side without entries has ended.
@@ -138,6 +146,9 @@ impl Comparison {
         }
         if has_kind(pair, Kind::Record) {
             self.records += 1;
+            if pair.iter().flatten().any(|entry| entry.timestamp.is_none()) {
+                self.without_timestamp += 1;
+            }
         }
         if self.is_compacted {
             self.note_keys(pair);

@@ -1,23 +1,24 @@
 //! `walrusctl link verify`: reads the partitions of both clusters, and compares their records.
 //!
 //! The result must not depend on the link that it checks. So it takes from the link only the names
-//! of the topics, and which cluster writes them.
+//! of the topics, and which cluster writes them. It lists the topics of the source itself.
 
-use std::{cell::RefCell, ops::Range};
+use std::{cell::RefCell, collections::BTreeSet, ops::Range};
 
 use futures::{StreamExt as _, stream};
 use serde::Serialize;
 use walrus_admin_api::{
     Kind,
     finding::count,
-    link::{LinkAction, LinkPartition, LinkPlan, LinkRequest, LinkState, LinkTopic},
+    link::{LinkAction, LinkPartition, LinkPlan, LinkRequest, LinkState, LinkStatus, LinkTopic},
     printable,
+    topic::listed,
 };
 use walrus_admin_client::Client;
 use walrus_kafka_client::{At, Error, Isolation};
 use walrus_link::{
     compare::{Comparison, Difference, KEYS_MAX},
-    settings::Patterns,
+    settings::{Patterns, Settings},
 };
 use walrus_types::Offset;
 
@@ -44,6 +45,8 @@ const AT_ONCE_MAX: usize = 4;
 struct Verification {
     /// The partitions of a topic are next to each other.
     items: Vec<PartitionResult>,
+    /// The topics of the source that the link and the command name, but that are not copied.
+    not_copied: Vec<String>,
 }
 
 impl Kind for Verification {
@@ -65,7 +68,7 @@ struct PartitionResult {
     difference: Option<String>,
     /// Why it is not known whether the records are equal.
     failure: Option<String>,
-    /// A sentence for each range of offsets that is left out.
+    /// A sentence for each part that is left out, such as a range of offsets.
     not_compared: Vec<String>,
 }
 
@@ -82,24 +85,49 @@ pub(super) async fn run(
 ) -> Result<(), Failure> {
     let mut link = find::link(client, name).await?;
     let patterns = Patterns(topics);
+    let clusters = Clusters::connect(client, &link, login).await?;
+    let not_copied = not_copied(&clusters, &link, &patterns).await?;
     link.topics.retain(|topic| patterns.matches(&topic.sum.topic));
-    if link.topics.is_empty() {
+    if link.topics.is_empty() && not_copied.is_empty() {
         let why = "the link has no such topics";
         let failure = Failure::new(Exit::NotFound, "nothing was compared", why);
         return Err(failure.next("walrusctl link status"));
     }
-    let clusters = Clusters::connect(client, &link, login).await?;
-    let verification = compare_topics(&clusters, console, &link.topics).await;
+    let items = compare_topics(&clusters, console, &link.topics).await;
+    let verification = Verification { items, not_copied };
     console.show(&verification, Verification::text)?;
     record(client, console, name, &verification).await;
     verification.verdict()
+}
+
+/// The topics of the source that match both the link and `patterns`, and have no copy here.
+///
+/// A topic with the same id here is its copy or its original, even if it is not of this link.
+async fn not_copied(
+    clusters: &Clusters,
+    link: &LinkStatus,
+    patterns: &Patterns,
+) -> Result<Vec<String>, Error> {
+    let wanted = Settings::of(&link.settings).topics;
+    let linked: BTreeSet<_> = link.topics.iter().map(|topic| &topic.sum.topic).collect();
+    let ids_here: BTreeSet<_> =
+        clusters.here.topics().await?.iter().map(|topic| topic.id).collect();
+    let mut names = Vec::new();
+    for theirs in clusters.source.topics().await? {
+        let is_named = wanted.matches(&theirs.name) && patterns.matches(&theirs.name);
+        let is_here = linked.contains(&theirs.name) || ids_here.contains(&theirs.id);
+        if is_named && !is_here && !theirs.is_internal {
+            names.push(theirs.name);
+        }
+    }
+    Ok(names)
 }
 
 async fn compare_topics(
     clusters: &Clusters,
     console: &Console,
     topics: &[LinkTopic],
-) -> Verification {
+) -> Vec<PartitionResult> {
     let mut partitions = Vec::new();
     for topic in topics {
         for status in &topic.partitions {
@@ -118,8 +146,7 @@ async fn compare_topics(
         progress.borrow_mut().add_partition();
         result
     });
-    let items = results.buffered(AT_ONCE_MAX).collect().await;
-    Verification { items }
+    results.buffered(AT_ONCE_MAX).collect().await
 }
 
 /// Stores the result of each topic in the cluster, where `link status` shows it.
@@ -162,6 +189,12 @@ impl Verification {
                 return Err(Failure::new(Exit::NotProven, "not all was compared", why));
             }
         }
+        if !self.not_copied.is_empty() {
+            let names = listed(self.not_copied.iter().cloned(), "");
+            let why = format!("the link has not copied {names}");
+            let failure = Failure::new(Exit::NotProven, "not all was compared", why);
+            return Err(failure.next("walrusctl link status says why; --topics leaves topics out"));
+        }
         Ok(())
     }
 
@@ -179,6 +212,9 @@ impl Verification {
             for offsets in &result.not_compared {
                 text += &format!("not compared: {} {offsets}\n", printable(&result.name()));
             }
+        }
+        for topic in &self.not_copied {
+            text += &format!("not compared: {}, which the link has not copied\n", printable(topic));
         }
         text
     }
@@ -207,6 +243,12 @@ impl PartitionResult {
         let of_records =
             record_difference(clusters, partition, offsets, &mut comparison, on_read).await?;
         self.records = comparison.records;
+        if comparison.without_timestamp > 0 {
+            let records = count(comparison.without_timestamp, "record");
+            self.not_compared.push(format!(
+                "the timestamps of {records}: the source has set its own, because of LogAppendTime"
+            ));
+        }
         if let Some(difference) = of_records.or(bounds.end_difference(status)) {
             self.differs_at = Some(difference.offset);
             self.difference = Some(difference.to_string());
