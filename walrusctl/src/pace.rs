@@ -12,10 +12,20 @@ const SECONDS_MAX: u64 = 366 * 24 * 3600;
 /// # Errors
 /// The text has another form, or is zero or longer than a year.
 pub fn duration(given: &str) -> Result<Duration, String> {
+    let duration = duration_or_zero(given)?;
+    if duration.is_zero() {
+        return Err(format!("{given:?} is not a duration that works here: it must be above zero"));
+    }
+    Ok(duration)
+}
+
+/// The same for a wait that can be left out.
+///
+/// # Errors
+/// The text has another form, or is longer than a year.
+pub fn duration_or_zero(given: &str) -> Result<Duration, String> {
     let refuse = || format!("{given:?} is not a duration: use a form like 500ms, 30s, 1h30m or 7d");
-    let ms = units::millis(given)
-        .filter(|ms| *ms > 0 && *ms <= SECONDS_MAX * 1000)
-        .ok_or_else(refuse)?;
+    let ms = units::millis(given).filter(|ms| *ms <= SECONDS_MAX * 1000).ok_or_else(refuse)?;
     Ok(Duration::from_millis(ms))
 }
 

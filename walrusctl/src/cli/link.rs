@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 use walrus_types::{TimestampMs, units::past_flag};
 
 use super::order::Consent;
-use crate::pace::duration;
+use crate::pace::{duration, duration_or_zero};
 
 /// `walrusctl link`.
 #[derive(Debug, Subcommand)]
@@ -89,7 +89,7 @@ Examples:
         #[command(flatten)]
         which: LinkTopics,
         /// For how long nothing may have been written at the source
-        #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = duration)]
+        #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = duration_or_zero)]
         idle: Duration,
     },
     /// Let clients write mirrors at once, without the source

@@ -16,6 +16,10 @@ use crate::{
     },
 };
 
+/// What stands in place of an empty table.
+const NO_TOPICS: &str =
+    "no topics yet; the link looks for matching topics at the source every 5 s\n";
+
 /// What the table of a link has a row for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Rows {
@@ -51,6 +55,7 @@ fn link_text(link: &LinkStatus, rows: Rows) -> String {
         link.settings.iter().map(|(name, value)| format!("{name}={}", printable(value))).collect();
     let mut text = format!("link {}: {}\n\n", link.link, settings.join(" "));
     text += &match rows {
+        _ if link.topics.is_empty() => NO_TOPICS.to_owned(),
         Rows::Topics => topics_table(&link.topics),
         Rows::Partitions => partitions_table(&link.topics),
     };
