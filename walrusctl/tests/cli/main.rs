@@ -30,6 +30,7 @@ mod search;
 mod settings;
 mod shell;
 mod single;
+mod sites;
 mod tool;
 mod topic;
 mod unsafe_seal;

@@ -4,18 +4,18 @@
 //! `TOPIC.diverged`, and only then has the cluster remove them. So an interrupted command loses no
 //! record.
 
-use std::{collections::BTreeMap, ops::Range};
+use std::{cmp::Reverse, collections::BTreeMap, ops::Range};
 
 use walrus_admin_api::{
     finding::count,
-    link::{LinkAction, LinkPlan, LinkRequest, LinkState},
+    link::{LinkAction, LinkPlan, LinkRequest, LinkState, LinkStatus},
     plan::Danger,
     preview::Preview,
 };
 use walrus_admin_client::Client;
 use walrus_kafka_client::{
     At, Client as Kafka, Codec, Error, Isolation, NewRecord, NewTopic, Producer, Reader, Record,
-    ResponseError, Uncommitted, Writing,
+    ResponseError, Topic, Uncommitted, Writing,
 };
 use walrus_link::compare::{Comparison, Difference};
 use walrus_types::{Offset, TimestampMs, limits::BATCH_BYTES_MAX};
@@ -28,7 +28,7 @@ use super::{
 use crate::{
     cli::{LinkTopics, SourceLogin},
     consent::Proposal,
-    failure::Failure,
+    failure::{Exit, Failure},
     journal::Journal,
     out::Console,
     progress::Progress,
@@ -42,6 +42,25 @@ struct Rewind<'a> {
     partition: TopicPartition<'a>,
     /// The offsets that are saved and removed. They reach to the end of the mirror.
     offsets: Range<Offset>,
+    saved_at: Site,
+}
+
+/// The cluster that accepts the records of `TOPIC.diverged`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Site {
+    Here,
+    /// A pattern has made the topic a mirror, so its records come back through the link.
+    Source,
+}
+
+impl Site {
+    fn of(link: &LinkStatus, topic: &str) -> Self {
+        let name = diverged_name(topic);
+        let linked = link.topics.iter().find(|linked| linked.sum.topic == name);
+        let is_mirror = linked
+            .is_some_and(|linked| linked.partitions.iter().any(|partition| partition.is_mirror));
+        if is_mirror { Self::Source } else { Self::Here }
+    }
 }
 
 impl Rewind<'_> {
@@ -61,7 +80,34 @@ impl Rewind<'_> {
     fn effect(&self) -> String {
         let TopicPartition { topic, index } = self.partition;
         let offsets = count(self.offsets.end.since(self.offsets.start), "offset");
-        format!("{topic}.diverged/{index} gets the records of {offsets} first")
+        let name = diverged_name(topic);
+        match self.saved_at {
+            Site::Here => format!("{name}/{index} gets the records of {offsets} first"),
+            Site::Source => format!(
+                "{name}/{index} gets the records of {offsets} first, at the source, which writes that topic"
+            ),
+        }
+    }
+
+    /// Saves the records, or says what to do if `TOPIC.diverged` does not accept them.
+    async fn save(&self, clusters: &Clusters) -> Result<(), Failure> {
+        let target = match self.saved_at {
+            Site::Here => &clusters.here,
+            Site::Source => &clusters.source,
+        };
+        let Err(why) = copy_records(&clusters.here, target, self).await else { return Ok(()) };
+        if self.saved_at == Site::Here {
+            return Err(why.into());
+        }
+        let name = diverged_name(self.partition.topic);
+        let what = format!(
+            "{} was not rewound, because the source has not stored its records in {name}",
+            self.partition
+        );
+        Err(Failure::new(Exit::Failed, what, why.to_string()).next(format!(
+            "use a login that may write there with --source-config, or let this site write the \
+             topic: walrusctl link failover {name}"
+        )))
     }
 }
 
@@ -85,7 +131,7 @@ pub(super) async fn run(
             if offsets.is_empty() && mirror.state != LinkState::Diverged {
                 continue;
             }
-            let rewind = Rewind { partition, offsets };
+            let rewind = Rewind { partition, offsets, saved_at: Site::of(&link, partition.topic) };
             let planned = change::plan(client, &rewind.request(&link.link)).await?;
             plan.changes.extend(planned.changes);
             plan.effects.push(rewind.effect());
@@ -93,11 +139,14 @@ pub(super) async fn run(
         }
     }
 
+    // `TOPIC.diverged` is rewound before `TOPIC` adds records to it.
+    rewinds.sort_by_key(|rewind| Reverse(rewind.partition.topic.len()));
+
     let send = async || -> Result<(), Failure> {
         let mut progress = Progress::new(console, "partitions", rewinds.len() as u64);
         for (done, rewind) in (0..).zip(&rewinds) {
             progress.at(done, "");
-            save(&clusters.here, rewind).await?;
+            rewind.save(&clusters).await?;
             change::send(client, &rewind.request(&link.link)).await?;
         }
         Ok(())
@@ -159,16 +208,16 @@ async fn outcome_difference(
     clusters.compare(partition, decided, Isolation::Committed, &mut comparison, |_| ()).await
 }
 
-/// Writes the records of a rewind, except aborted ones, to the same partition of `TOPIC.diverged`.
-async fn save(here: &Kafka, rewind: &Rewind<'_>) -> Result<(), Error> {
+/// Writes the records of a rewind, except aborted ones, to the same partition of `TOPIC.diverged`
+/// in the cluster `target`.
+async fn copy_records(here: &Kafka, target: &Kafka, rewind: &Rewind<'_>) -> Result<(), Error> {
     if rewind.offsets.is_empty() {
         return Ok(());
     }
     let TopicPartition { topic, index } = rewind.partition;
-    let diverged = create_diverged_topic(here, topic).await?;
+    let diverged = prepare_diverged_topic(target, topic).await?;
     let writing = Writing { partition: Some(index), compression: Codec::None };
-    let mut producer =
-        Producer::new(here, here.topic_or_created(&diverged).await?, writing).await?;
+    let mut producer = Producer::new(target, diverged, writing).await?;
 
     let from = BTreeMap::from([(index, rewind.offsets.start.0)]);
     let until = BTreeMap::from([(index, rewind.offsets.end.0)]);
@@ -188,24 +237,34 @@ async fn save(here: &Kafka, rewind: &Rewind<'_>) -> Result<(), Error> {
     producer.flush().await
 }
 
-/// Creates `TOPIC.diverged` unless it exists, and returns its name.
+fn diverged_name(topic: &str) -> String {
+    format!("{topic}.diverged")
+}
+
+/// Creates `TOPIC.diverged`, or gives it the partitions that `TOPIC` has got since the last rewind.
 ///
 /// It gets the only copy of its records, so it deletes none and accepts batches of any size.
-async fn create_diverged_topic(here: &Kafka, topic: &str) -> Result<String, Error> {
+async fn prepare_diverged_topic(cluster: &Kafka, topic: &str) -> Result<Topic, Error> {
     let configs = BTreeMap::from([
         ("retention.ms".to_owned(), "-1".to_owned()),
         ("retention.bytes".to_owned(), "-1".to_owned()),
         ("max.message.bytes".to_owned(), BATCH_BYTES_MAX.to_string()),
     ]);
-    let partitions = here.topic(topic).await?.partitions.len().try_into().ok();
-    let name = format!("{topic}.diverged");
-    let new = NewTopic { name, partitions, replication_factor: None, configs };
-    if let Err(why) = here.create_topic(&new, false).await
+    let wanted = cluster.topic(topic).await?.partitions.len();
+    let count = i32::try_from(wanted).unwrap_or(i32::MAX);
+    let name = diverged_name(topic);
+    let new = NewTopic { name, partitions: Some(count), replication_factor: None, configs };
+    if let Err(why) = cluster.create_topic(&new, false).await
         && why.code() != Some(ResponseError::TopicAlreadyExists)
     {
         return Err(why);
     }
-    Ok(new.name)
+    let diverged = cluster.topic_or_created(&new.name).await?;
+    if diverged.partitions.len() >= wanted {
+        return Ok(diverged);
+    }
+    cluster.add_partitions(&new.name, count, false).await?;
+    cluster.topic(&new.name).await
 }
 
 /// A record on its way to `TOPIC.diverged`. It owns its bytes, because a page lends them only to a
