@@ -164,6 +164,8 @@ pub enum Feature {
     DiskAndLinkOperations,
     /// The journal has the commands of operators, with their reasons.
     Reasons,
+    /// Compacted segments have transaction markers, and a link can record that its source has them.
+    KeptMarkers,
 }
 
 impl Feature {
@@ -200,7 +202,9 @@ impl Feature {
             | Self::Links
             | Self::Schemas
             | Self::Queues => FeatureLevel(3),
-            Self::Cuts | Self::DiskAndLinkOperations | Self::Reasons => FeatureLevel(4),
+            Self::Cuts | Self::DiskAndLinkOperations | Self::Reasons | Self::KeptMarkers => {
+                FeatureLevel(4)
+            }
         }
     }
 }

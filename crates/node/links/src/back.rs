@@ -110,7 +110,8 @@ impl<'a> StableBatches<'a> {
             }
             length += header.batch_bytes;
             end = header.end();
-            has_transactions |= header.is_transactional();
+            // A compacted segment has markers, but no list of aborted transactions.
+            has_transactions |= header.is_transactional() && !header.is_control();
         }
         Self { bytes: &read[..length], end, has_transactions }
     }

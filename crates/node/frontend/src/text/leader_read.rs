@@ -62,7 +62,10 @@ async fn without_aborted(
     let mut batches = batches.collect::<Result<Vec<_>, _>>().map_err(|why| failed(&why))?;
     batches.retain(|(header, _)| header.base_offset < offsets.end);
     let mut aborted = Vec::new();
-    if let Some((last, _)) = batches.iter().rfind(|(header, _)| header.is_transactional()) {
+    // Markers alone need no list, and a compacted segment has none to give.
+    let last =
+        batches.iter().rfind(|(header, _)| header.is_transactional() && !header.is_control());
+    if let Some((last, _)) = last {
         let id = led.id();
         let found = aborted_in(broker, &Served::Leader(led), offsets.start..last.end()).await;
         broker.note_outcome(id, Attempt::ReadCommitted(offsets.start), &found);
