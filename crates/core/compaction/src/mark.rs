@@ -2,6 +2,8 @@
 //!
 //! Keys are compared by a hash of 128 bits under a random key of this run, so that nobody can craft
 //! two keys of which one would delete the other.
+//!
+//! A marker has no key that could replace it. It stays as long as a tombstone at its offset would.
 
 use std::{
     collections::BTreeMap,
@@ -34,7 +36,7 @@ const EXPIRED: u64 = 3;
 pub struct Counted {
     /// The numbers of its records.
     pub records: Range<u64>,
-    /// Whether it has transactional batches. Then it is rewritten, even if all its records stay.
+    /// Whether it has transactional batches or markers.
     pub has_transactions: bool,
 }
 
@@ -44,7 +46,7 @@ pub struct Marked {
     pub survivors: Survivors,
     /// For each segment that was read.
     pub segments: Vec<Counted>,
-    /// Whether tombstones stay that no earlier run has seen.
+    /// Whether tombstones or markers stay that no earlier run has seen.
     pub has_new_tombstones: bool,
 }
 
@@ -53,6 +55,10 @@ pub struct Marking {
     log_start: Offset,
     cleaned_to: Offset,
     tombstones_expired_to: Offset,
+    keeps_markers: bool,
+    /// The markers that stay. The other survivors are known only when all keys are sorted.
+    survivors: Survivors,
+    has_new_markers: bool,
     hashers: [RandomState; 2],
     sorter: Sorter,
     segments: Vec<Counted>,
@@ -68,6 +74,9 @@ impl Marking {
             log_start: plan.log_start,
             cleaned_to: plan.before.to,
             tombstones_expired_to: plan.tombstones_expired_to,
+            keeps_markers: plan.keeps_markers,
+            survivors: Survivors::none_of(0),
+            has_new_markers: false,
             hashers: [RandomState::new(), RandomState::new()],
             sorter: Sorter::new(memory_bytes, new_scratch),
             segments: Vec::new(),
@@ -104,11 +113,29 @@ impl Marking {
             let first = segment.records.end;
             segment.records.end += u64::try_from(header.record_count).unwrap_or(0);
             segment.has_transactions |= header.is_transactional();
-            if !header.is_control() && !self.is_aborted(&header) && header.end() > self.log_start {
+            if header.end() <= self.log_start {
+                continue;
+            }
+            if header.is_control() {
+                self.read_control(&header, first);
+            } else if !self.is_aborted(&header) {
                 self.read_records(batch, &header, first)?;
             }
         }
         Ok(())
+    }
+
+    /// A mirror also has control batches that Kafka's compaction has emptied. They end no
+    /// transaction, so they are removed.
+    fn read_control(&mut self, header: &BatchHeader, number: u64) {
+        let is_marker = header.marker.is_some() && header.record_count == 1;
+        let is_expired =
+            header.base_offset < self.tombstones_expired_to || planted::is("marker-removed-early");
+        if is_marker && self.keeps_markers && !is_expired {
+            self.survivors.grow_to(number + 1);
+            self.survivors.keep(number);
+            self.has_new_markers |= header.base_offset >= self.cleaned_to;
+        }
     }
 
     fn is_aborted(&self, header: &BatchHeader) -> bool {
@@ -160,8 +187,10 @@ impl Marking {
     /// # Errors
     /// [`CompactionError::Scratch`].
     pub fn finish(self) -> Result<Marked, CompactionError> {
-        let mut survivors = Survivors::none_of(self.records());
-        let mut has_new_tombstones = false;
+        let records = self.records();
+        let mut survivors = self.survivors;
+        survivors.grow_to(records);
+        let mut has_new_tombstones = self.has_new_markers;
         self.sorter.finish(|newest| {
             has_new_tombstones |= newest & 3 == NEW_TOMBSTONE;
             if newest & 3 != EXPIRED {

@@ -52,6 +52,9 @@ pub struct Policy {
     pub lag_ms_max: i64,
     /// `delete.retention.ms`.
     pub tombstone_ms: i64,
+    /// Whether markers stay as long as tombstones. A mirror that has copied a part of a transaction
+    /// needs its marker, but nodes of older versions cannot serve one from a compacted segment.
+    pub keeps_markers: bool,
 }
 
 /// One run over a partition.
@@ -64,6 +67,8 @@ pub struct Plan {
     pub before: Cleaned,
     /// Tombstones below are removed. An earlier run has removed all older records of their keys.
     pub tombstones_expired_to: Offset,
+    /// See [`Policy::keeps_markers`].
+    pub keeps_markers: bool,
 }
 
 impl Plan {
@@ -111,6 +116,7 @@ impl Plan {
             log_start: chain.log_start(),
             before: before.clone(),
             tombstones_expired_to,
+            keeps_markers: policy.keeps_markers,
         })?;
         plan.check(last_stable);
         Some(plan)
@@ -175,7 +181,9 @@ pub fn groups(plan: &Plan, chain: &Chain, marked: &Marked, joining: Joining) -> 
                 *is_changed = true;
             }
             Some(_) | None => {
-                groups.push((at..at + 1, bytes, kept < all || counted.has_transactions));
+                // A compacted segment has only markers, and those alone are no reason to rewrite it.
+                let has_transactions = counted.has_transactions && key.revision == 0;
+                groups.push((at..at + 1, bytes, kept < all || has_transactions));
             }
         }
     }

@@ -8,11 +8,11 @@
 //!
 //! Each batch begins where the one before it ends, so the segment has no gaps and every check of the
 //! store holds. Each ends at its last record, so a fetch from any offset gets a record that it wants:
-//! several clients stop for ever at a batch without one. Only the end of the segment needs a batch
-//! without records, which Fetch passes over.
+//! several clients stop for ever at a batch without one. Only the offsets before a marker and at
+//! the end of the segment need a batch without records, which Fetch passes over.
 //!
-//! The batches have no producer and belong to no transaction. The sequence numbers are in the
-//! segment's state.
+//! Markers are copied as they are. All other batches have no producer and belong to no transaction,
+//! so no reader needs a list of aborted transactions. The sequence numbers are in the segment's state.
 
 use walrus_types::{
     Epoch, Offset,
@@ -76,7 +76,11 @@ impl Rewriting {
             let kept = survivors.among(first..self.number);
             let follows = self.filling.as_ref().map_or(self.end, |filling| filling.header.end())
                 == header.base_offset;
-            if kept == count && follows && batch.len() >= COPIED_BYTES_MIN {
+            if kept > 0 && header.is_control() {
+                self.close_batch();
+                self.cover_to(header.base_offset);
+                self.emit(&BatchHeader { epoch: self.epoch, ..header }, &batch[HEADER_BYTES..]);
+            } else if kept == count && follows && batch.len() >= COPIED_BYTES_MIN {
                 self.close_batch();
                 self.emit(&self.plain(&header), &batch[HEADER_BYTES..]);
             } else if kept > 0 {
@@ -161,7 +165,10 @@ impl Rewriting {
 
     fn emit(&mut self, header: &BatchHeader, records: &[u8]) {
         assert_eq!(header.base_offset, self.end, "a compacted segment has a gap or an overlap");
-        assert!(!header.is_transactional(), "a compacted batch belongs to a transaction");
+        assert!(
+            header.is_control() || !header.is_transactional(),
+            "a compacted batch belongs to a transaction"
+        );
         self.finished.extend_from_slice(&batch::build(header, records));
         self.end = header.end();
     }

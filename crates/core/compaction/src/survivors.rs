@@ -16,6 +16,12 @@ impl Survivors {
         Self(vec![0; place(records).0 + 1])
     }
 
+    /// Makes room for this many records in all. None of the new ones stays yet.
+    pub(crate) fn grow_to(&mut self, records: u64) {
+        let words = place(records).0 + 1;
+        self.0.resize(words.max(self.0.len()), 0);
+    }
+
     pub(crate) fn keep(&mut self, number: u64) {
         let (word, bit) = place(number);
         self.0[word] |= bit;

@@ -29,6 +29,21 @@ pub(crate) struct Log {
     open: BTreeMap<i64, Vec<Offset>>,
     /// Producer, first offset and marker.
     pub(crate) aborted: Vec<(ProducerId, Offset, Offset)>,
+    pub(crate) markers: Markers,
+}
+
+/// The producer of each marker and the outcome of its transaction, by the marker's offset.
+pub(crate) type Markers = BTreeMap<Offset, (ProducerId, Ending)>;
+
+pub(crate) fn markers(bytes: &[u8]) -> Markers {
+    let mut markers = Markers::new();
+    for parsed in batch::batches(bytes) {
+        let header = batch::check_crc(parsed.unwrap().1).unwrap();
+        if let Some(marker) = header.marker {
+            markers.insert(header.base_offset, (header.producer_id, marker.ending));
+        }
+    }
+    markers
 }
 
 /// The records of batches that follow each other from `base` on, and their end.
@@ -97,6 +112,7 @@ impl Log {
     /// Ends the open transaction of a producer, if it has one, and returns the marker.
     pub(crate) fn end(&mut self, producer: i64, ending: Ending) -> Vec<u8> {
         let Some(offsets) = self.open.remove(&producer) else { return Vec::new() };
+        self.markers.insert(self.end, (ProducerId(producer), ending));
         if ending == Ending::Abort {
             self.aborted.push((ProducerId(producer), offsets[0], self.end));
             self.records.retain(|offset, _| !offsets.contains(offset));

@@ -3,7 +3,8 @@
 //!
 //! Checked after each step: a reader from the start ends with the twin's map, so no newest value is
 //! missing and no deleted key is back; records keep offset, time and headers; segments have no gaps.
-//! At the end each key occurs once, and no tombstone is left.
+//! Markers stay unchanged for as long as tombstones. At the end each key occurs once, no tombstone
+//! and no marker is left, and no further run is due.
 //!
 //! `WALRUS_SIM_SECONDS` is how long to try seeds (3), `WALRUS_SIM_SEED` runs only one seed.
 
@@ -30,12 +31,25 @@ fn a_compacted_partition_always_has_the_newest_value_of_every_key() {
     seeds::run(
         200,
         run,
-        &["replaced", "joined", "stopped", "spilled", "tombstone removed", "stale run refused"],
+        &[
+            "replaced",
+            "joined",
+            "stopped",
+            "spilled",
+            "tombstone removed",
+            "marker removed",
+            "stale run refused",
+        ],
     );
 }
 
 // Planted bugs, and the number of seeds within which each must be caught.
 planted_bugs!(
     run,
-    [("aborted-record-kept", 20), ("undecided-compacted", 200), ("tombstone-removed-early", 200)]
+    [
+        ("aborted-record-kept", 20),
+        ("undecided-compacted", 200),
+        ("tombstone-removed-early", 200),
+        ("marker-removed-early", 20)
+    ]
 );

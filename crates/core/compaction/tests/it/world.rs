@@ -20,7 +20,7 @@ use walrus_testing::{
 };
 use walrus_types::{Offset, TimestampMs, chance::Chance, marker::Ending};
 
-use crate::log::{Entry, Log, entries};
+use crate::log::{Entry, Log, Markers, entries, markers};
 
 const TOMBSTONE_MS: i64 = 1_000;
 
@@ -28,10 +28,12 @@ pub(crate) struct World {
     chance: Chance,
     now: TimestampMs,
     keys: u64,
+    /// Whether the cluster has the feature level at which markers stay.
+    keeps_markers: bool,
     metadata: Metadata,
     files: BTreeMap<SegmentKey, Vec<u8>>,
     log: Log,
-    /// When each tombstone was written.
+    /// When each batch was written, by its end.
     written_at: BTreeMap<Offset, TimestampMs>,
     reached: Reached,
 }
@@ -57,6 +59,7 @@ impl World {
             chance,
             now: NOW,
             keys,
+            keeps_markers: !seed.is_multiple_of(4),
             metadata,
             files: BTreeMap::new(),
             log: Log::default(),
@@ -145,6 +148,7 @@ impl World {
             lag_ms_min: 0,
             lag_ms_max: i64::MAX,
             tombstone_ms: TOMBSTONE_MS,
+            keeps_markers: self.keeps_markers,
         };
         let chain = self.chain().clone();
         let Some(plan) = Plan::due(&chain, policy, self.log.last_stable(), self.now) else {
@@ -169,6 +173,9 @@ impl World {
             }
             rewriting.finish(inputs.last().unwrap().1.end);
             let file = rewriting.take();
+            let is_futile = inputs.len() == 1 && first.revision > 0 && file == self.files[&first];
+            assert!(!is_futile, "{first:?} is rewritten although nothing in it goes");
+            assert!(self.keeps_markers || markers(&file).is_empty(), "an old node gets a marker");
             let replace = CompactStep::Replace(Replace {
                 inputs: inputs.iter().map(|(key, _)| *key).collect(),
                 bytes: length(&file),
@@ -207,7 +214,32 @@ impl World {
         all
     }
 
+    fn markers(&self) -> Markers {
+        let keys = self.chain().chain().map(|segment| segment.key());
+        keys.filter_map(|key| self.files.get(&key)).flat_map(|file| markers(file)).collect()
+    }
+
+    /// A mirror may end at any offset, so it may need any marker that was written during its outage.
+    fn check_markers(&mut self) {
+        let left = self.markers();
+        for (offset, marker) in &left {
+            assert_eq!(self.log.markers.get(offset), Some(marker), "the marker at {offset}");
+        }
+        if !self.keeps_markers {
+            return;
+        }
+        for offset in self.log.markers.keys().filter(|offset| !left.contains_key(offset)) {
+            let written_at = self.written_at[&offset.plus(1)];
+            assert!(
+                self.now.0 - written_at.0 >= TOMBSTONE_MS,
+                "the marker at {offset} went too early"
+            );
+            self.reached.count("marker removed");
+        }
+    }
+
     fn check(&mut self) {
+        self.check_markers();
         let read = self.read();
         for (offset, entry) in &read {
             assert_eq!(
@@ -255,6 +287,10 @@ impl World {
             table(self.log.records.values()).len(),
             "more than the table is left"
         );
+        assert_eq!(self.markers(), Markers::new(), "markers are left");
+        let run = self.chain().compaction_run();
+        self.compact(usize::MAX);
+        assert_eq!(self.chain().compaction_run(), run, "the runs do not end");
         self.reached
     }
 }

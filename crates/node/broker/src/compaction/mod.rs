@@ -40,12 +40,13 @@ pub async fn run(broker: Arc<Broker>) {
     }
 }
 
-fn policy(config: &TopicConfig) -> Policy {
+fn policy(config: &TopicConfig, metadata: &Metadata) -> Policy {
     Policy {
         dirty_ppm: config.dirty_ppm,
         lag_ms_min: config.compaction_lag_min_ms,
         lag_ms_max: config.compaction_lag_max_ms,
         tombstone_ms: config.tombstone_ms,
+        keeps_markers: metadata.features().allows(Feature::KeptMarkers),
     }
 }
 
@@ -113,6 +114,7 @@ fn candidates(broker: &Broker) -> Vec<(TopicView, TopicPartition)> {
         if !view.config.cleanup.compact {
             continue;
         }
+        let policy = policy(&view.config, &metadata);
         for (index, chain) in topic.partitions() {
             let id = TopicPartition { topic: topic.id, partition: *index };
             let open = chain.open();
@@ -123,8 +125,7 @@ fn candidates(broker: &Broker) -> Vec<(TopicView, TopicPartition)> {
             let is_running = is_run_elsewhere(broker, &metadata, chain);
             if open.leader.node == broker.identity.node
                 && !is_running
-                && (is_late
-                    || Plan::due(chain, policy(&view.config), Offset(i64::MAX), now).is_some())
+                && (is_late || Plan::due(chain, policy, Offset(i64::MAX), now).is_some())
             {
                 due.push((view.clone(), id));
             }
@@ -157,8 +158,9 @@ async fn compact(
         return Ok(None);
     }
     let limit = limit(broker, &topic, chain).min(broker.unsent_from(&topic, id));
-    let Some(plan) = Plan::due(chain, policy(&topic.config), last_stable.min(limit), now) else {
-        let is_held = Plan::due(chain, policy(&topic.config), limit, now).is_some();
+    let policy = policy(&topic.config, &metadata);
+    let Some(plan) = Plan::due(chain, policy, last_stable.min(limit), now) else {
+        let is_held = Plan::due(chain, policy, limit, now).is_some();
         return if is_held { Err(run::RunError::OpenTransaction(last_stable)) } else { Ok(None) };
     };
     run::Run::begin(broker, &topic, Served::Leader(partition), chain, plan)

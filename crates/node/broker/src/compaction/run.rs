@@ -141,14 +141,17 @@ impl<'a> Run<'a> {
         let memory_bytes =
             usize::try_from(self.broker.settings().config.compaction.memory_mib).unwrap_or(1) << 20;
         let mut marking = Marking::new(&self.plan, memory_bytes, scratch_files(self.broker));
+        let compacted = self.chain.sealed().iter().filter(|(key, _)| key.revision > 0);
+        let compacted_to = compacted.last().map_or(Offset::ZERO, |(_, sealed)| sealed.end);
         for at in 0..self.plan.inputs.len() {
             let key = self.plan.inputs[at].0;
             let end = self.plan.inputs[at].1.end;
             if marking.records() >= RECORDS_PER_RUN_MAX && key.base > self.plan.before.to {
                 break;
             }
-            // A compacted segment has no transactions.
-            let aborted = if key.revision > 0 {
+            // Runs rewrite every segment with transactions, oldest first. So up to the last
+            // compacted segment no record belongs to a transaction, whatever the revision is.
+            let aborted = if end <= compacted_to {
                 Vec::new()
             } else {
                 aborted_in(self.broker, &self.partition, key.base..end).await?

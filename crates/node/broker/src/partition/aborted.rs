@@ -81,7 +81,7 @@ pub async fn sealed_state(
     id: SegmentId,
 ) -> Result<ProducerTable, FetchFailure> {
     let sealed = find(broker, id).await?;
-    // A compacted segment has no transactions.
+    // A compacted segment has no aborted records.
     let aborted_from = if id.revision > 0 { sealed.end } else { id.base };
     let found = broker.replicas.fetch_with_aborted(id.partition, aborted_from..sealed.end).await;
     let table = match found {

@@ -50,7 +50,7 @@ impl Replicas {
         offset: Offset,
         follows_gap: bool,
     ) -> Result<Vec<DividedTransaction>, PeerError> {
-        // Compaction takes only decided transactions, and removes their markers.
+        // Compaction takes only decided transactions, and leaves only committed records.
         if id.revision > 0 {
             return Ok(Vec::new());
         }

@@ -1,9 +1,9 @@
 //! Writes the `.state` file of a sealed segment again if it is damaged or missing.
 //!
 //! It is copied from another replica or the bucket, or else computed from the batches. The batches
-//! of a compacted segment have no producers and no markers, so its state begins empty instead. That
-//! loses the sequence numbers, but no outcome of a transaction: compaction reads only transactions
-//! that have ended, and leaves only committed records.
+//! of a compacted segment have no producers and may lack markers, so its state begins empty instead.
+//! That loses the sequence numbers, but no outcome of a transaction: compaction reads only
+//! transactions that have ended, and leaves only committed records.
 
 use std::sync::Arc;
 

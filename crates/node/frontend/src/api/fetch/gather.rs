@@ -357,7 +357,9 @@ impl Gathering {
         if !first && chunk.total > left {
             return Ok((records, None));
         }
-        if self.committed_only && has_transactions(&chunk.bytes) {
+        // A compacted segment may have markers, but it has no aborted records.
+        let is_compacted = place.segment.id().revision > 0;
+        if self.committed_only && !is_compacted && has_transactions(&chunk.bytes) {
             let found = aborted_in(&self.frontend.broker, partition, from..chunk.next).await?;
             records.aborted = found.iter().map(listed).collect();
         }
