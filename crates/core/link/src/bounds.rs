@@ -5,7 +5,7 @@
 use std::{ops::Range, time::Duration};
 
 use walrus_metadata::link::{EPOCH_LEAD, Stop};
-use walrus_types::{Epoch, Offset, planted};
+use walrus_types::{Epoch, Offset, TimestampMs, planted};
 
 /// A new leader of Kafka may show an older high watermark for `replica.lag.time.max.ms`.
 pub const SHORTER_MAX: Duration = Duration::from_secs(30);
@@ -77,6 +77,19 @@ pub fn check_end(source_end: Offset, mirror_end: Offset, shorter_for: Duration) 
     } else {
         SourceEnd::Shorter
     }
+}
+
+/// Whether the source may have removed tombstones and markers that a mirror has not copied.
+///
+/// Each of `copied_until` is a time up to which the mirror has all that the source has written.
+/// Producers set timestamps, so one in the future proves nothing.
+pub fn is_late(
+    copied_until: impl IntoIterator<Item = TimestampMs>,
+    now: TimestampMs,
+    tombstone_ms: i64,
+) -> bool {
+    let is_recent = |at: TimestampMs| at <= now && now.0.saturating_sub(at.0) <= tombstone_ms;
+    !copied_until.into_iter().any(is_recent)
 }
 
 /// Whether the leader epoch of a mirror is far enough above that of its source to copy without a

@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 use walrus_admin_api::event::Severity;
@@ -17,7 +18,7 @@ use walrus_broker::{
     partition::{AppendFailure, Partition, Prepared},
 };
 use walrus_frontend::Refusal;
-use walrus_kafka_client::{Answer, At, Located};
+use walrus_kafka_client::{Answer, At, Config, Located};
 use walrus_link::{
     bounds::{self, OutOfRange, Remedy, SourceEnd},
     compare, copy, whole_batches,
@@ -42,6 +43,8 @@ struct Copying<'a> {
     partition: Arc<Partition>,
     contact: Arc<Contact>,
     located: Located,
+    /// Since when the runs before this one have found the source shorter than the mirror.
+    shorter_since: Mutex<Option<Instant>>,
 }
 
 /// The last batch of the mirror, while it is compared with the source.
@@ -54,9 +57,12 @@ struct LastBatch {
 
 /// Returns when the partition has changed, or something fails.
 pub(crate) async fn run(worker: &Worker) -> Result<(), Halt> {
+    // Only a run that finds the source shorter again passes this time on. Otherwise an outage would
+    // use up the time that the source's next leader has to catch up.
+    let shorter_since = Mutex::new(worker.state.progress.lock().shorter_since.take());
     let partition = worker.partition().await?;
     let (contact, located) = worker.locate().await?;
-    let copying = Copying { worker, partition, contact, located };
+    let copying = Copying { worker, partition, contact, located, shorter_since };
     match copying.run().await {
         Err(Halt::OutOfRange(_)) => copying.handle_out_of_range().await,
         other => other,
@@ -65,7 +71,7 @@ pub(crate) async fn run(worker: &Worker) -> Result<(), Halt> {
 
 impl Copying<'_> {
     async fn run(&self) -> Result<(), Halt> {
-        let Self { worker, partition, contact, located } = self;
+        let Self { worker, partition, contact, located, .. } = self;
         let session = worker.source.session(contact, located.leader);
         let is_promoting = worker.stage == Stage::Promoted;
         if is_promoting {
@@ -86,7 +92,7 @@ impl Copying<'_> {
             let Answer { log_start: source_start, high_watermark: source_end, .. } = answer;
 
             if let Some(last) = &mut unchecked {
-                self.compare(last, &answer.batches)?;
+                self.compare(last, &answer.batches).await?;
             }
             self.check_end(source_end)?;
             unchecked.take_if(|last| last.unchecked_from >= end_before);
@@ -132,31 +138,38 @@ impl Copying<'_> {
     }
 
     /// Compares as much of the last batch as a response of the source covers.
-    fn compare(&self, last: &mut LastBatch, response: &[u8]) -> Result<(), Halt> {
+    async fn compare(&self, last: &mut LastBatch, response: &[u8]) -> Result<(), Halt> {
         let is_compacted = self.worker.topic()?.config.cleanup.compact;
         let from = last.unchecked_from;
-        let compared_end = compare::overlap([response, &last.bytes], from, is_compacted)?;
-        last.unchecked_from = compared_end.max(from);
+        let mut compared = compare::overlap([response, &last.bytes], from, is_compacted);
+        // The source may have begun to compact during an outage, and its configs arrive later.
+        if compared.is_err() && !is_compacted && self.is_compacted_at_source().await? {
+            compared = compare::overlap([response, &last.bytes], from, true);
+        }
+        last.unchecked_from = compared?.max(from);
         Ok(())
+    }
+
+    async fn is_compacted_at_source(&self) -> Result<bool, Halt> {
+        let configs = self.contact.client.topic_configs(&self.located.topic).await?;
+        let mut configs = configs.iter().filter_map(Config::parts);
+        Ok(configs.any(|(name, value, _)| name == "cleanup.policy" && value.contains("compact")))
     }
 
     /// Fails if the source ends before the mirror.
     fn check_end(&self, theirs: Offset) -> Result<(), Halt> {
         let ours = self.partition.marks().log_end;
-        let mut progress = self.worker.state.progress.lock();
-        let shorter_for = progress.shorter_since.map_or(Duration::ZERO, |since| since.elapsed());
-        match bounds::check_end(theirs, ours, shorter_for) {
-            SourceEnd::CoversMirror => {
-                progress.shorter_since = None;
-                Ok(())
-            }
+        let since = self.shorter_since.lock().take();
+        let shorter_for = since.map_or(Duration::ZERO, |since| since.elapsed());
+        let halt = match bounds::check_end(theirs, ours, shorter_for) {
+            SourceEnd::CoversMirror => return Ok(()),
             SourceEnd::Shorter => {
-                progress.shorter_since.get_or_insert_with(Instant::now);
-                let why = format!("the source ends at offset {theirs}, and the mirror at {ours}");
-                Err(Halt::Other(why))
+                Halt::Other(format!("the source ends at offset {theirs}, and the mirror at {ours}"))
             }
-            SourceEnd::Truncated => Err(Stop::Diverged(theirs).into()),
-        }
+            SourceEnd::Truncated => Stop::Diverged(theirs).into(),
+        };
+        self.worker.state.progress.lock().shorter_since = Some(since.unwrap_or_else(Instant::now));
+        Err(halt)
     }
 
     /// Appends what a response of the source adds to the mirror.
@@ -165,9 +178,8 @@ impl Copying<'_> {
         let topic = worker.topic()?;
         let marks = partition.marks();
         let linked = topic.topic.linked().ok_or(Halt::Gone)?;
-        // After `delete.retention.ms` the source may remove tombstones and markers.
         let is_late =
-            marks.log_end > marks.log_start && self.behind_ms(linked) > topic.config.tombstone_ms;
+            marks.log_end > marks.log_start && self.is_late(linked, topic.config.tombstone_ms);
         let at_risk = if is_late || linked.source_drops_markers {
             self.open_transactions()
         } else {
@@ -189,14 +201,21 @@ impl Copying<'_> {
         Ok(())
     }
 
-    /// The time since the mirror is last known to have had all records of the source.
-    fn behind_ms(&self, linked: &LinkedTopic) -> i64 {
+    /// Whether the mirror may have been behind for longer than `delete.retention.ms`.
+    fn is_late(&self, linked: &LinkedTopic, tombstone_ms: i64) -> bool {
         let now = self.worker.links.broker.clock.now();
         let progress = self.worker.state.progress.lock();
-        // Producers set timestamps, and one in the future proves nothing.
-        let newest = progress.newest.filter(|at| *at <= now);
-        let complete_at = progress.complete_at.max(newest).unwrap_or_default().max(linked.since);
-        now.0.saturating_sub(complete_at.0)
+        let known = [progress.complete_at, progress.newest, Some(linked.since.min(now))];
+        drop(progress);
+        if !bounds::is_late(known.into_iter().flatten(), now, tombstone_ms) {
+            return false;
+        }
+        // After a restart only the log is left. The records of a changelog have the timestamps of
+        // their input, which may be old, but a marker has the time at which the source wrote it.
+        self.partition.with_leader(|leader| {
+            let markers = leader.producers().transactions().last_markers().values();
+            bounds::is_late(markers.map(|marker| marker.timestamp), now, tombstone_ms)
+        })
     }
 
     /// The producers that have an open transaction in the mirror.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use walrus_link::{
-    back,
+    back, bounds,
     compare::{self, Comparison},
     copy,
     forward::ForwardedBatch,
@@ -15,7 +15,7 @@ use walrus_metadata::{
 };
 use walrus_testing::seeds;
 use walrus_types::{
-    Epoch, Offset, ProducerId,
+    Epoch, Offset, ProducerId, TimestampMs,
     batch::{self, BatchHeader, HEADER_BYTES},
     chance::Chance,
     marker::Ending,
@@ -113,6 +113,46 @@ fn an_old_format_stops_a_partition_after_the_batches_before_it() {
         copy::batches(Offset(1), &old, BTreeSet::new()),
         Err(Stop::Unreadable(Offset(1), _))
     ));
+}
+
+#[test]
+fn a_mirror_is_late_unless_a_recent_time_shows_that_it_is_not() {
+    for (copied_until, expected) in [
+        (&[][..], true),
+        (&[899], true),
+        (&[900], false),
+        (&[0, 950], false),
+        (&[0, 1_001], true),
+        (&[i64::MIN], true),
+    ] {
+        let times = copied_until.iter().copied().map(TimestampMs);
+        assert_eq!(bounds::is_late(times, TimestampMs(1_000), 100), expected, "{copied_until:?}");
+    }
+}
+
+#[test]
+fn an_open_transaction_ends_as_at_the_source_if_compaction_has_kept_its_marker() {
+    for ending in [Ending::Commit, Ending::Abort] {
+        let mut chance = Chance::seeded(1);
+        let mut source = Source::default();
+        let mut mirror = Mirror::new();
+        source.write(1, &mut chance);
+        mirror.log = source.fetch(Offset::ZERO, 1);
+        source.write(1, &mut chance);
+        source.end_transaction(1, ending, &mut chance);
+        source.write(1, &mut chance);
+        source.end_transaction(1, Ending::of(ending == Ending::Abort), &mut chance);
+        let copied: Vec<Offset> = source.log[0].records.iter().map(|(at, _)| *at).collect();
+        source.compact_and_keep_markers();
+
+        let response = source.fetch(mirror.end(), 9);
+        let new = copy::batches(mirror.end(), &response, BTreeSet::new()).unwrap();
+        mirror.log.extend(new.batches.concat());
+        assert_eq!(mirror.table().last_stable(), source.end());
+        let seen = mirror.committed();
+        assert!(seen.iter().all(|(offset, record)| source.committed.get(offset) == Some(record)));
+        assert!(copied.iter().all(|at| seen.contains_key(at) == (ending == Ending::Commit)));
+    }
 }
 
 #[test]

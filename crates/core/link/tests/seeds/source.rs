@@ -111,7 +111,8 @@ impl Source {
         self.log.push(Batch { header, records: Vec::new(), ending: Some(ending) });
     }
 
-    /// Cleans what is before the first open transaction: as Walrus does if it `joins`, else as Kafka.
+    /// Cleans what is before the first open transaction: as Walrus does after
+    /// `delete.retention.ms` if it `joins`, else as Kafka.
     pub(crate) fn compact(&mut self, joins: bool) {
         let count = self.log.iter().take_while(|batch| batch.ending.is_some()).count();
         let mut old: Vec<Batch> = self.log.drain(..count).collect();
@@ -141,6 +142,18 @@ impl Source {
             !batch.records.is_empty() || batch.header.marker.is_some() || batch.header.end() == end
         });
         self.log.splice(..0, old);
+    }
+
+    /// Cleans a log without open transactions as the first run of Walrus does.
+    pub(crate) fn compact_and_keep_markers(&mut self) {
+        let newest: BTreeMap<u8, Offset> =
+            self.committed.iter().map(|(at, (key, _))| (*key, *at)).collect();
+        for batch in self.log.iter_mut().filter(|batch| !batch.header.is_control()) {
+            batch.records.retain(|(at, (key, _))| newest.get(key) == Some(at));
+            let BatchHeader { base_offset, last_offset_delta, .. } = batch.header;
+            batch.header = BatchHeader { base_offset, last_offset_delta, ..batch::plain_header(1) };
+        }
+        self.log.retain(|batch| batch.header.is_control() || !batch.records.is_empty());
     }
 
     /// Loses the batches after the last marker, as in an unclean election. Returns the new end.
