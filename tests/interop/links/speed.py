@@ -19,6 +19,7 @@ from moving import Writer
 PARTITIONS, RECORDS, RECORD_BYTES = 4, 400_000, 1_000
 WARM_ROUNDS, ROUNDS = 2, 3
 IDLE_PARTITIONS, IDLE_TOPICS, IDLE_S = 10_000, 2, 30
+IDLE_SHARE_MAX = 0.02
 
 
 def cpu_s(pids):
@@ -113,7 +114,9 @@ def idle(scene):
         time.sleep(5)
         before = cpu_s(scene.walrus.pids)
         time.sleep(IDLE_S)
-        print(f"{IDLE_PARTITIONS} idle partitions, {state}: {(cpu_s(scene.walrus.pids) - before) / IDLE_S:.1%} of a core")
+        share = (cpu_s(scene.walrus.pids) - before) / IDLE_S
+        print(f"{IDLE_PARTITIONS} idle partitions, {state}: {share:.1%} of a core")
+        assert share <= IDLE_SHARE_MAX, f"the limit is {IDLE_SHARE_MAX:.0%}"
         scene.ctl("link pause old")
 
 

@@ -111,12 +111,15 @@ pub async fn probe(broker: Arc<Broker>) {
             _ = ticks.tick() => {}
             () = broker.draining() => return,
         }
-        if broker.lease.since_extended_ms(broker.clock.uptime()) >= SILENT_MS {
+        // A single broker sends no heartbeats, so its controller always seems silent. It has no
+        // followers to probe.
+        let is_single = is_alone(&broker.metadata());
+        if !is_single && broker.lease.since_extended_ms(broker.clock.uptime()) >= SILENT_MS {
             broker.partitions().all().iter().for_each(Partition::probe);
         }
         let now = broker.clock.uptime();
         // A single broker is always in contact with its cluster.
-        if is_alone(&broker.metadata()) || DISK_HANGS.contains(&broker.flush_age()) {
+        if is_single || DISK_HANGS.contains(&broker.flush_age()) {
             broker.lease.contacted(now);
         }
         let cut_off = is_cut_off(&broker);
