@@ -174,7 +174,8 @@ impl Gathering {
             if quiet {
                 tokio::select! {
                     () = news.notified() => {}
-                    () = tokio::time::sleep_until(self.deadline) => {}
+                    // No partition has new records, so reading all of them again would find none.
+                    () = tokio::time::sleep_until(self.deadline) => break,
                     () = self.frontend.broker.draining() => break,
                     () = &mut wait_ended => break,
                 }
