@@ -15,6 +15,7 @@ use crate::{
     bucket::Staged,
     features::{self, FeatureLevel, Features},
     journal::{Author, Change, Entry, Subject, Value},
+    link::PRODUCER_ID_MIN,
     map::Map,
     metadata::Metadata,
     node::{CHOSEN_VOTER, Fences, LEADERS_DRAINED, Leader, NodeState, ReplicaId},
@@ -25,8 +26,9 @@ use crate::{
 /// A recovery or restore raises leader epochs by this much. Clients ignore epochs below one that
 /// they know.
 pub const EPOCH_JUMP: i32 = 1_000_000;
-/// The same for producer ids.
-pub const PRODUCER_JUMP: i64 = 1_000_000_000_000;
+/// The same for producer ids. The ids from [`PRODUCER_ID_MIN`] on show that a cluster has had a link,
+/// so the 255 restores and recoveries that a cluster can have must together stay far below them.
+pub const PRODUCER_JUMP: i64 = PRODUCER_ID_MIN.0 / 512;
 /// The same for the metadata's version, which names the snapshots in the bucket.
 const VERSION_JUMP: u64 = 1_000_000_000;
 /// The same for the broker epochs of lost nodes, against which disks may have fences.

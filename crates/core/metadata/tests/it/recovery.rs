@@ -92,6 +92,17 @@ fn clients_and_groups_that_have_seen_more_learn_of_the_cut() {
 }
 
 #[test]
+fn no_number_of_recoveries_makes_a_cluster_look_as_if_it_had_a_link() {
+    let mut metadata = cluster();
+    for count in 1..=u8::MAX {
+        let before = metadata.next_producer();
+        metadata = recover(&metadata, &[[0; 4]]).metadata;
+        assert!(metadata.next_producer().0 > before.0 + 1_000_000_000);
+        assert!(!metadata.was_linked(), "after {count} recoveries");
+    }
+}
+
+#[test]
 fn only_the_survivors_can_return() {
     let mut metadata = recover(&cluster(), &[[0; 4]; 2]).metadata;
     for (node, returns) in [(1, true), (2, true), (3, false)] {
