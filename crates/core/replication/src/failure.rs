@@ -65,7 +65,11 @@ pub enum AppendFailure {
     /// The disk's reserve is reached. The node accepts records again when there is space.
     #[error("the disk of the leader is full; it accepts records again when there is free space")]
     DiskFull,
-    #[error("the batch has {bytes} bytes, and the limit is {bytes_max}")]
+    #[error(
+        "the batch has {bytes} bytes, and a file of this node's write-ahead log has room for \
+         {bytes_max}. An existing log keeps its size, so replace the node by one with a larger \
+         storage.wal-ring-bytes; the default has room for any batch"
+    )]
     TooLarge { bytes: usize, bytes_max: usize },
     /// A queue is full.
     #[error("the partition has too many unfinished requests; try again")]
