@@ -16,6 +16,7 @@ mod group;
 mod history;
 mod life;
 mod link;
+mod link_outages;
 mod operations;
 mod plans;
 mod playbook;

@@ -265,7 +265,7 @@ impl Command {
             Self::SetQuotas(_) => Feature::Quotas.since(),
             Self::SetGroupConfigs(..) => Feature::Settings.since(),
             Self::Bucket(change) => change.needs().since(),
-            Self::Link(..) => Feature::Links.since(),
+            Self::Link(_, change) => change.needs().since(),
             Self::Note(values) if values.iter().any(|value| value.of == Subject::Command) => {
                 Feature::Reasons.since()
             }

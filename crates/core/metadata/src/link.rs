@@ -78,7 +78,8 @@ pub struct LinkedTopic {
     /// Whether the records and commits of clients here go back to the source. A demotion leaves this
     /// as it is.
     pub is_reversed: bool,
-    /// Whether compaction at the source removes markers at once, as that of Walrus does.
+    /// Whether compaction at the source may have removed markers at once, as that of Walrus does
+    /// before feature level 4.
     pub source_drops_markers: bool,
     /// Whether clients wrote the topic here before it became a mirror.
     pub was_demoted: bool,

@@ -61,6 +61,8 @@ pub enum TopicStep {
     Retry,
     /// Records the result of a comparison with the source.
     Verified { at: TimestampMs, is_equal: bool },
+    /// The source keeps markers, and the mirror has all that it wrote before it began to.
+    TrustMarkers,
 }
 
 /// A change of one partition of a link. Add new variants at the end.
@@ -84,6 +86,15 @@ pub enum PartitionStep {
 }
 
 impl LinkChange {
+    /// The feature that a cluster needs for this change.
+    pub(crate) const fn needs(&self) -> crate::Feature {
+        if matches!(self, Self::Topics(_, TopicStep::TrustMarkers)) {
+            crate::Feature::KeptMarkers
+        } else {
+            crate::Feature::Links
+        }
+    }
+
     /// Whether leaders propose it in their normal work. The journal leaves such changes out.
     pub(crate) const fn is_routine(&self) -> bool {
         matches!(self, Self::Partition(_, _, PartitionStep::Outrank(_) | PartitionStep::Switch(..)))

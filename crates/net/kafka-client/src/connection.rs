@@ -95,6 +95,13 @@ impl Drop for Connection {
     }
 }
 
+/// Kafka rejects an ApiVersions request of version 3 that does not name the client.
+pub(crate) fn versions_request() -> ApiVersionsRequest {
+    ApiVersionsRequest::default()
+        .with_client_software_name(StrBytes::from_static_str(CLIENT_ID))
+        .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")))
+}
+
 impl Connection {
     /// Connects, and requests the versions that the node supports.
     pub(crate) async fn open(
@@ -132,9 +139,7 @@ impl Connection {
     }
 
     async fn negotiate(self: &Arc<Self>, within: Duration) -> Result<Supported, Error> {
-        let request = ApiVersionsRequest::default()
-            .with_client_software_name(StrBytes::from_static_str(CLIENT_ID))
-            .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")));
+        let request = versions_request();
         let mut response = self.begin_in(3, &request, within).await?.response().await?;
         if response.error_code == i16::from(UNSUPPORTED_VERSION) {
             // An older node. Its response has the format of version 0.

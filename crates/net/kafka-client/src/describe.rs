@@ -15,6 +15,7 @@ use walrus_wire::kafka_protocol::messages::{
 
 use crate::{
     client::Client,
+    connection::versions_request,
     error::Error,
     topics::{Config, text},
 };
@@ -83,6 +84,17 @@ impl Client {
         let response = self.ask_node(node, &request, self.limits().answer).await?;
         let configs = Resource::Broker.configs_in(response, &[&name])?;
         Ok(configs.into_values().flatten().collect())
+    }
+
+    /// The level of a feature that the cluster has finalised, if it has this feature.
+    ///
+    /// # Errors
+    /// [`Error`].
+    pub async fn finalized_level(&self, feature: &str) -> Result<Option<u16>, Error> {
+        let response = self.ask_any(&versions_request()).await?;
+        Error::check(response.error_code, None, || "the features of the cluster".into())?;
+        let found = response.finalized_features.iter().find(|key| key.name.as_str() == feature);
+        Ok(found.and_then(|key| u16::try_from(key.max_version_level).ok()))
     }
 
     /// All ACLs. A code that Walrus does not know stays a number.

@@ -6,9 +6,10 @@
 //!                      watch ────── looks at the source after a promotion
 //!                      back ─────── sends the records of clients to the source
 //!                      forward ──── passes the batches of producers to the source
-//!  for a link          rounds ───── runs the next four at intervals
+//!  for a link          rounds ───── runs the next five at intervals
 //!   on the controller  survey ───── compares the topics of both clusters
 //!                      topics ───── copies new topics, partitions and configs
+//!                      markers ──── notices that an upgraded source keeps markers
 //!                      schemas ──── copies the schema registry
 //!   on coordinators    groups ───── copies committed offsets, and decides who may join
 //! ```
@@ -22,6 +23,7 @@ mod back;
 mod copy;
 mod forward;
 mod groups;
+mod markers;
 pub mod questions;
 mod rounds;
 mod run;

@@ -14,7 +14,7 @@ use tokio::{
 use walrus_broker::disk;
 
 use crate::{
-    groups, schemas,
+    groups, markers, schemas,
     source::{Halt, Source},
     state::{Links, Round},
     survey::{Mismatched, survey},
@@ -98,7 +98,7 @@ impl Rounds<'_> {
         round.left_out =
             topics::copy(links, source, &contact, &found.mirrored, Scope::WithConfigs).await?;
         self.configs_due = Instant::now() + CONFIGS_EVERY;
-        Ok(())
+        markers::trust(self.links, self.source).await
     }
 
     async fn copy_schemas(&mut self) -> Result<(), Halt> {

@@ -20,7 +20,9 @@ use walrus_broker::{
 use walrus_frontend::{Refusal, api::manage, groups::Unready};
 use walrus_kafka_client::{Client, Limits, Located, ResponseError, Session};
 use walrus_link::settings::Settings;
-use walrus_metadata::{Command, LinkChange, LinkRefusal, Topic, link::Stop};
+use walrus_metadata::{
+    Command, Feature, FeatureLevel, LinkChange, LinkRefusal, Topic, features, link::Stop,
+};
 
 const LIMITS: Limits = Limits {
     connect: Duration::from_secs(3),
@@ -230,6 +232,12 @@ impl Contact {
     pub fn topic(&self, ours: &Topic) -> Result<&walrus_kafka_client::Topic, Halt> {
         let theirs = self.topics.get(&*ours.name).ok_or(Halt::Gone)?;
         if theirs.id.is_nil() || theirs.id == ours.id.0 { Ok(theirs) } else { Err(Halt::Recreated) }
+    }
+
+    /// Whether the source is a Walrus whose compaction keeps markers for `delete.retention.ms`.
+    pub async fn keeps_markers(&self) -> Result<bool, Halt> {
+        let level = self.client.finalized_level(features::CONFIG).await?;
+        Ok(level.is_some_and(|level| FeatureLevel(level).knows(Feature::KeptMarkers)))
     }
 
     /// Finds the leader of a partition at the source.

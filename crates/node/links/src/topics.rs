@@ -110,7 +110,8 @@ pub async fn copy_one(
         at: broker.clock.now(),
     };
     let has = u32::try_from(existing).expect("few partitions");
-    let mirror = NewMirror { topic, has, starts, source_drops_markers: is_of_walrus };
+    let source_drops_markers = is_of_walrus && !contact.keeps_markers().await?;
+    let mirror = NewMirror { topic, has, starts, source_drops_markers };
     source.propose(broker, LinkChange::Mirror(mirror)).await?;
     Ok(refused)
 }

@@ -10,7 +10,7 @@ use walrus_link::{
     settings::Patterns,
 };
 use walrus_metadata::{
-    LinkChange, LinkRefusal, PartitionStep, TopicStep,
+    Command, FeatureLevel, LinkChange, LinkRefusal, PartitionStep, TopicStep,
     link::{Stage, Stop},
 };
 use walrus_testing::seeds;
@@ -128,6 +128,20 @@ fn a_mirror_is_late_unless_a_recent_time_shows_that_it_is_not() {
         let times = copied_until.iter().copied().map(TimestampMs);
         assert_eq!(bounds::is_late(times, TimestampMs(1_000), 100), expected, "{copied_until:?}");
     }
+}
+
+#[test]
+fn a_mirror_of_an_upgraded_source_can_learn_that_markers_stay() {
+    let drops_markers = |mirror: &Mirror| {
+        let topic = mirror.cluster.metadata.topic_named("t").unwrap();
+        topic.linked().unwrap().source_drops_markers
+    };
+    let mut mirror = Mirror::new();
+    assert!(drops_markers(&mirror));
+    let trust = LinkChange::Topics(vec!["t".into()], TopicStep::TrustMarkers);
+    assert_eq!(Command::Link("l".into(), Box::new(trust.clone())).needs(), FeatureLevel(4));
+    assert_eq!(mirror.change(trust), Ok(()));
+    assert!(!drops_markers(&mirror));
 }
 
 #[test]

@@ -280,6 +280,7 @@ fn after_step(
             }
         }
         TopicStep::Verified { at, is_equal } => linked.verified = Some((at, is_equal)),
+        TopicStep::TrustMarkers => linked.source_drops_markers = false,
         TopicStep::Retry => {}
     }
     Ok(linked)

@@ -9,14 +9,14 @@ use walrus_types::{Offset, TopicPartition};
 use crate::state::Links;
 
 /// For each partition, the offset up to which both clusters have the same records.
-pub(super) type Ends = BTreeMap<TopicPartition, Offset>;
+pub(crate) type Ends = BTreeMap<TopicPartition, Offset>;
 
 /// Asks a node for the ends of the linked partitions that it leads.
 #[derive(Debug, Default)]
 pub struct GetLinkEnds;
 
 /// Asks all nodes. The partitions of a node that does not respond have no end.
-pub(super) async fn all_ends(links: &Links) -> Ends {
+pub(crate) async fn all_ends(links: &Links) -> Ends {
     let others = ask::others(&links.broker, GetLinkEnds, ANSWER_MAX).await;
     others.received.into_iter().flatten().chain(ends_here(links)).collect()
 }

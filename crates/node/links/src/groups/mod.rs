@@ -14,5 +14,5 @@ mod group;
 mod round;
 
 pub(crate) use admission::admit;
-pub(crate) use ends::{GetLinkEnds, ends_here};
+pub(crate) use ends::{GetLinkEnds, all_ends, ends_here};
 pub(crate) use round::copy_all;

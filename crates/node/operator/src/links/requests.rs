@@ -339,7 +339,7 @@ impl<'a> Planner<'a> {
     }
 
     /// Checks that the source gets the records of each topic: a Walrus can mirror them, and a Kafka
-    /// needs the way back. Returns whether the source is a Walrus.
+    /// needs the way back. Returns whether compaction at the source removes markers at once.
     async fn demote(&mut self, source: &Source) -> Result<bool, ApiError> {
         let contact = source.contact(&self.operator.broker).await?;
         let mut is_of_walrus = false;
@@ -370,7 +370,7 @@ impl<'a> Planner<'a> {
             "open transactions end first; the configs and log start offsets of the source apply \
              afterwards",
         );
-        Ok(is_of_walrus)
+        Ok(is_of_walrus && !contact.keeps_markers().await?)
     }
 
     /// Names the topics of a demotion that the source does not write either.
