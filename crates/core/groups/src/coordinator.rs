@@ -12,7 +12,7 @@ mod typed;
 use std::collections::{BTreeMap, BTreeSet};
 
 use walrus_types::{
-    UptimeMs,
+    TimestampMs, UptimeMs,
     marker::{Marker, Producer},
 };
 
@@ -502,6 +502,12 @@ impl Coordinator {
     #[must_use]
     pub fn offset(&self, group: &str, topic: &str, partition: i32) -> Option<&CommittedOffset> {
         self.groups.get(group)?.offsets.get(topic, partition)
+    }
+
+    /// When a client last lowered an offset of the group, as far as this coordinator knows.
+    #[must_use]
+    pub fn lowered_at(&self, group: &str) -> Option<TimestampMs> {
+        self.groups.get(group)?.offsets.lowered_at
     }
 
     /// All committed offsets of a group, by topic and partition.

@@ -25,6 +25,12 @@ pub struct CommittedOffset {
 }
 
 impl CommittedOffset {
+    /// Whether a link has copied it. A copy never expires, which no commit of a client asks for.
+    #[must_use]
+    pub fn is_copy(&self) -> bool {
+        self.expires_at == Some(TimestampMs(i64::MAX))
+    }
+
     /// An epoch that shows which cuts of the partition came after the commit.
     #[must_use]
     pub fn epoch(&self) -> Option<Epoch> {
@@ -67,6 +73,8 @@ pub(crate) struct Offsets {
     count: usize,
     /// The offsets of open transactions, oldest first.
     pending: BTreeMap<NamedPartition, Vec<(Producer, CommittedOffset)>>,
+    /// When a client last committed a lower offset than the one before it. It is not stored.
+    pub(crate) lowered_at: Option<TimestampMs>,
 }
 
 impl Offsets {
@@ -86,7 +94,14 @@ impl Offsets {
         if !self.pending.is_empty() && self.get(&named.0, named.1) != Some(&offset) {
             self.pending.remove(&named);
         }
-        self.put(named, offset);
+        let new = offset.offset;
+        let committed_at = offset.committed_at;
+        let is_copy = offset.is_copy();
+        let Some(old) = self.put(named, offset) else { return };
+        // A cut lowers an offset too, but keeps the time of its commit.
+        if new < old.offset && committed_at != old.committed_at && !is_copy {
+            self.lowered_at = Some(committed_at);
+        }
     }
 
     /// Adds an offset that is committed when the transaction of `producer` is.
@@ -134,11 +149,17 @@ impl Offsets {
             .flat_map(|(named, pending)| pending.iter_mut().map(move |(_, offset)| (named, offset)))
     }
 
-    /// As [`Offsets::set`], but the offsets of open transactions stay.
-    pub(crate) fn put(&mut self, (topic, partition): NamedPartition, offset: CommittedOffset) {
-        if self.topics.entry(topic).or_default().insert(partition, offset).is_none() {
+    /// As [`Offsets::set`], but the offsets of open transactions stay. Returns the replaced offset.
+    pub(crate) fn put(
+        &mut self,
+        (topic, partition): NamedPartition,
+        offset: CommittedOffset,
+    ) -> Option<CommittedOffset> {
+        let replaced = self.topics.entry(topic).or_default().insert(partition, offset);
+        if replaced.is_none() {
             self.count += 1;
         }
+        replaced
     }
 
     pub(crate) fn forget(&mut self, topic: &str, partition: i32) {
@@ -178,6 +199,31 @@ impl Offsets {
 mod tests {
     use super::*;
     use crate::tests::assert_caught;
+
+    #[test]
+    fn only_a_lower_commit_of_a_client_is_remembered_as_a_reset() {
+        let never = Some(TimestampMs(i64::MAX));
+        let mut offsets = Offsets::default();
+        for (offset, at, expires_at, lowered_at) in [
+            (50, 1, None, None),
+            (60, 2, None, None),
+            (40, 2, None, None),
+            (30, 3, never, None),
+            (20, 4, None, Some(4)),
+            (70, 5, None, Some(4)),
+        ] {
+            let commit = CommittedOffset {
+                offset,
+                leader_epoch: NO_LEADER_EPOCH,
+                metadata: String::new(),
+                committed_at: TimestampMs(at),
+                expires_at,
+                committed_in: None,
+            };
+            offsets.set(("t".into(), 0), commit);
+            assert_eq!(offsets.lowered_at, lowered_at.map(TimestampMs), "{offset}");
+        }
+    }
 
     #[test]
     fn the_check_catches_a_wrong_count_and_empty_entries() {
