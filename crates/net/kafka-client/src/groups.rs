@@ -7,17 +7,24 @@ use std::collections::BTreeMap;
 
 use walrus_wire::{
     kafka_protocol::messages::{
-        AlterShareGroupOffsetsRequest, DeleteGroupsRequest, DescribeGroupsRequest, GroupId,
-        ListGroupsRequest, OffsetCommitRequest, OffsetFetchRequest, OffsetFetchResponse, TopicName,
+        AlterShareGroupOffsetsRequest, DeleteGroupsRequest, DescribeConfigsRequest,
+        DescribeGroupsRequest, GroupId, ListGroupsRequest, OffsetCommitRequest, OffsetFetchRequest,
+        OffsetFetchResponse, TopicName,
         alter_share_group_offsets_request::{
             AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
         },
+        describe_configs_request::DescribeConfigsResource,
         offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
     },
     share::{DescribeOffsetsRequest, WantedGroup},
 };
 
-use crate::{ResponseError, client::Client, error::Error, topics::text};
+use crate::{
+    ResponseError,
+    client::Client,
+    error::Error,
+    topics::{Config, text},
+};
 
 /// The first version of OffsetFetch with `require_stable`.
 const OFFSET_FETCH_STABLE: i16 = 7;
@@ -25,6 +32,10 @@ const OFFSET_FETCH_STABLE: i16 = 7;
 const EMPTY: &str = "Empty";
 /// The state of a group that the coordinator does not know.
 const DEAD: &str = "Dead";
+/// Kafka's code for a group as a resource with configs.
+const GROUP_RESOURCE: i8 = 32;
+/// Kafka's code for the source of a config that is set on its group.
+const SET_ON_GROUP: i8 = 8;
 
 /// The committed offset of a group for a partition.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,6 +58,13 @@ pub struct ListedGroup {
     pub kind: String,
     /// Also true if the cluster does not report the state of the group.
     pub has_members: bool,
+}
+
+impl ListedGroup {
+    /// Whether group configs apply to it. Classic groups have none.
+    pub fn has_configs(&self) -> bool {
+        !matches!(self.kind.as_str(), "" | "classic")
+    }
 }
 
 impl Client {
@@ -94,6 +112,31 @@ impl Client {
             }
             _ => Ok(true),
         }
+    }
+
+    /// All group configs that the cluster knows, with their values for one group. Empty if the
+    /// cluster has no group configs, as Kafka before 4.0.
+    ///
+    /// # Errors
+    /// [`Error`].
+    pub async fn group_configs(&self, group: &str) -> Result<Vec<Config>, Error> {
+        let resource = DescribeConfigsResource::default()
+            .with_resource_type(GROUP_RESOURCE)
+            .with_resource_name(text(group))
+            .with_configuration_keys(None);
+        let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
+        let response = self.ask_any(&request).await?;
+        let result = response.results.first().ok_or_else(|| Error::missing(about(group)))?;
+        if result.error_code == ResponseError::InvalidRequest.code() {
+            return Ok(Vec::new());
+        }
+        Error::check(result.error_code, result.error_message.as_deref(), || about(group))?;
+        let configs = result.configs.iter().map(|config| Config {
+            name: config.name.to_string(),
+            value: config.value.as_ref().map(ToString::to_string),
+            is_set: config.config_source == SET_ON_GROUP,
+        });
+        Ok(configs.collect())
     }
 
     /// All committed offsets of a group, by topic and partition. Empty if the group does not exist.
