@@ -129,6 +129,22 @@ Examples:
 Examples:
   walrusctl link retry orders")]
     Retry(LinkTopics),
+    /// Let groups join here that wait for a link
+    ///
+    /// They continue at the offsets that they have here, and may process records twice.
+    #[command(after_help = "\
+Examples:
+  walrusctl link release from-a --dry-run
+  walrusctl link release from-a nightly --yes")]
+    Release {
+        /// The link
+        link: String,
+        /// The groups [default: all that it holds back, except those that work at the source]
+        #[arg(value_name = "GROUP")]
+        groups: Vec<String>,
+        #[command(flatten)]
+        consent: Consent,
+    },
     /// Copy the ACLs and quotas of the source once
     #[command(after_help = "\
 Examples:

@@ -6,7 +6,7 @@
 //!  copy ───── the batches that a response of the source adds to a mirror
 //!  bounds ─── what the offsets and epochs of the source mean for a mirror
 //!  forward ── whether a forwarded batch may be acknowledged
-//!  groups ─── the committed offsets that are copied
+//!  groups ─── the committed offsets that are copied, and how the two clusters differ
 //!  compare ── the first offset at which two logs differ
 //!  back ───── the requests that give records the same offsets at a plain Kafka
 //! ```

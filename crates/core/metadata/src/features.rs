@@ -166,6 +166,8 @@ pub enum Feature {
     Reasons,
     /// Compacted segments have transaction markers, and a link can record that its source has them.
     KeptMarkers,
+    /// Nodes take the request to release groups that wait for a link.
+    ReleasedGroups,
 }
 
 impl Feature {
@@ -202,9 +204,11 @@ impl Feature {
             | Self::Links
             | Self::Schemas
             | Self::Queues => FeatureLevel(3),
-            Self::Cuts | Self::DiskAndLinkOperations | Self::Reasons | Self::KeptMarkers => {
-                FeatureLevel(4)
-            }
+            Self::Cuts
+            | Self::DiskAndLinkOperations
+            | Self::Reasons
+            | Self::KeptMarkers
+            | Self::ReleasedGroups => FeatureLevel(4),
         }
     }
 }

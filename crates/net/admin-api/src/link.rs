@@ -1,12 +1,17 @@
 //! Links, which copy topics of another cluster: `/v1/links`.
 
+mod group;
+
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use walrus_types::{Offset, TimestampMs};
 
-use crate::{finding::Finding, group::Missing, kind, names::names};
+pub use self::group::{
+    Agreement, DifferenceCause, GroupObstacle, LinkGroup, OffsetDifference, WorksAt,
+};
+use crate::{finding::Finding, group::Missing, kind};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LinkList {
@@ -129,28 +134,6 @@ impl LinkSum {
     }
 }
 
-/// A group that has offsets for topics of a link.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct LinkGroup {
-    pub group: String,
-    /// `source`, `here` or `both`, where it has members; else `none`.
-    pub works_at: String,
-    /// Whether the link has nothing left to copy, in either direction.
-    pub is_current: bool,
-    /// The topics that it reads at the source.
-    pub topics: Vec<String>,
-}
-
-names! {
-    /// The clusters in which a group has members: the values of [`LinkGroup::works_at`].
-    pub enum WorksAt {
-        Source = "source",
-        Here = "here",
-        Both = "both",
-        Nowhere = "none",
-    }
-}
-
 /// The body of `POST /v1/links`. Each request can be repeated.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -194,6 +177,12 @@ pub enum LinkAction {
         partition: i32,
         offset: Offset,
         end: Offset,
+    },
+    /// Lets groups join although the link holds them back. Without names it is for all of
+    /// those, except the groups that were last seen working at the source.
+    Release {
+        #[serde(default)]
+        groups: Vec<String>,
     },
 }
 

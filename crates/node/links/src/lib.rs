@@ -11,7 +11,7 @@
 //!                      topics ───── copies new topics, partitions and configs
 //!                      markers ──── notices that an upgraded source keeps markers
 //!                      schemas ──── copies the schema registry
-//!   on coordinators    groups ───── copies committed offsets, and decides who may join
+//!   on coordinators    groups ───── copies offsets and configs of groups, and decides who may join
 //! ```
 //!
 //! The logs and the metadata are the only checkpoints, so each task may end anywhere. The status of
@@ -22,7 +22,8 @@
 mod back;
 mod copy;
 mod forward;
-mod groups;
+pub mod groups;
+pub mod known_groups;
 mod markers;
 pub mod questions;
 mod rounds;

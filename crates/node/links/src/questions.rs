@@ -7,7 +7,7 @@ use walrus_broker::{
 use walrus_types::{Offset, TopicPartition};
 
 use crate::{
-    groups::{self, GetLinkEnds},
+    groups::{self, GetLinkEnds, ReleaseGroups},
     state::Links,
     topics::{self, IsTopicRemoved},
 };
@@ -17,6 +17,7 @@ requests! {
     pub enum LinkQuestion for Service::Vitals {
         LinkEnds(#[serde(skip)] GetLinkEnds) -> Vec<(TopicPartition, Offset)>,
         IsRemoved(IsTopicRemoved) -> bool,
+        ReleaseGroups(ReleaseGroups) -> Vec<String>,
     }
 }
 
@@ -28,6 +29,7 @@ pub async fn answer(links: &Links, question: LinkQuestion) -> Reply {
             let IsTopicRemoved(id, version) = request;
             request.reply(&topics::is_removed(&links.broker, id, version).await)
         }
+        LinkQuestion::ReleaseGroups(request) => request.reply(&groups::release(links, &request)),
     }
 }
 

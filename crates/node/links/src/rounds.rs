@@ -43,7 +43,7 @@ pub(crate) async fn run(links: &Links, source: &Source) {
         Rounds { links, source, configs_due: now, schemas_due: now, mismatched: Vec::new() };
     loop {
         check_disk(links).await;
-        let mut round = links.rounds.lock().get(&source.name).cloned().unwrap_or_default();
+        let mut round = links.rounds.lock().entry(source.name.clone()).or_default().clone();
         let problem = rounds.copy(&mut round).await.err();
         round.problem.set(&source.name, &"topics and groups", problem);
         links.rounds.lock().insert(source.name.clone(), round);
@@ -68,6 +68,7 @@ impl Rounds<'_> {
         round.mismatched.clear();
         if self.source.settings.is_paused {
             round.left_out.clear();
+            round.groups.pause();
             return Ok(());
         }
         let of_controller = if self.links.broker.controller.is_controller() {
@@ -78,7 +79,7 @@ impl Rounds<'_> {
             round.left_out.clear();
             Ok(())
         };
-        let of_groups = groups::copy_all(self.links, self.source, &mut round.groups).await;
+        let of_groups = groups::copy_all(self.links, self.source).await;
         of_controller.and(of_groups)
     }
 

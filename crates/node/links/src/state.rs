@@ -8,7 +8,6 @@ use std::{
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use tracing::{info, warn};
-use walrus_admin_api::link::LinkGroup;
 use walrus_broker::Broker;
 use walrus_frontend::Frontend;
 use walrus_kafka_client::{Client, Located};
@@ -17,6 +16,7 @@ use walrus_metadata::Metadata;
 use walrus_types::{Offset, TimestampMs, TopicPartition};
 
 use crate::{
+    known_groups::KnownGroups,
     source::{Halt, Source},
     survey::Mismatched,
 };
@@ -49,8 +49,8 @@ pub struct Links {
 /// The results of the last round over the topics and groups of a link.
 #[derive(Debug, Clone, Default)]
 pub struct Round {
-    /// The groups that this node coordinates.
-    pub groups: Vec<LinkGroup>,
+    /// The groups that this node coordinates. Requests to join update them between the rounds.
+    pub groups: Arc<KnownGroups>,
     /// A sentence for each config that is not copied. Only the controller has any.
     pub left_out: Vec<String>,
     /// The topics whose records may not reach both clusters. Only the controller has any.
@@ -143,6 +143,11 @@ impl Links {
             sources.insert(name.to_owned(), Arc::new(Source::new(name, settings)));
         }
         sources.get(name).cloned()
+    }
+
+    /// What this node knows about the groups of a link.
+    pub fn groups_of(&self, link: &str) -> Arc<KnownGroups> {
+        Arc::clone(&self.rounds.lock().entry(link.to_owned()).or_default().groups)
     }
 
     /// The sources of all links.

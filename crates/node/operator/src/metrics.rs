@@ -13,7 +13,9 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-pub use facts::{ClusterFacts, Facts, LagFacts, NodeFacts, PartitionFacts, PlaceLag, RaftFacts};
+pub use facts::{
+    ClusterFacts, Facts, LagFacts, LinkGroupFacts, NodeFacts, PartitionFacts, PlaceLag, RaftFacts,
+};
 pub use format::Format;
 
 use walrus_broker::{counters::Counts, process::ProcessFacts};

@@ -56,6 +56,7 @@ fn read(operator: &Operator) -> NodeFacts {
         disk_reserve_bytes: Some(operator.broker.config.storage.disk_reserve_bytes),
         disks: operator.broker.disks.view(),
         links: crate::links::status::sums(operator),
+        link_groups: crate::links::groups::facts(operator),
         disk_full: Some(stats.disk_full),
         retention_paused: Some(operator.broker.time.pause().is_some()),
         certificate_days: operator.certificate_days(),

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use walrus_admin_api::{
     ApiError, Code,
     finding::{FindingCode, Object, ObjectKind},
-    link::WorksAt,
     why::Why,
 };
 use walrus_broker::ask;
@@ -43,11 +42,7 @@ pub async fn explain(operator: &Arc<Operator>, object: &Object) -> Result<Why, A
     }
     let Object { kind, name } = object;
     let found = match kind {
-        ObjectKind::Group => match lag::group(operator, name).await {
-            Ok(status) => Some(why::group(&status, operator.broker.clock.now())),
-            Err(NoStatus::NoSuchGroup) => None,
-            Err(NoStatus::Unavailable(why)) => return Err(unavailable(why.into())),
-        },
+        ObjectKind::Group => group(operator, name).await?,
         ObjectKind::Client => return client(operator, &look, name).await,
         ObjectKind::Topic => topic(operator, &look, name, None).await,
         ObjectKind::Partition => {
@@ -69,30 +64,31 @@ pub async fn explain(operator: &Arc<Operator>, object: &Object) -> Result<Why, A
     with_links(operator, object, found).await
 }
 
-/// Adds what links do with a topic or a group. The most severe finding is the cause.
+/// Explains a group. `None` if there is no such one, here or waiting for a link.
+async fn group(operator: &Arc<Operator>, name: &str) -> Result<Option<Why>, ApiError> {
+    let found = match lag::group(operator, name).await {
+        Ok(status) => Some(why::group(&status, operator.broker.clock.now())),
+        Err(NoStatus::NoSuchGroup) => None,
+        Err(NoStatus::Unavailable(why)) => return Err(unavailable(why.into())),
+    };
+    if operator.broker.metadata().links().by_name.is_empty() {
+        return Ok(found);
+    }
+    Ok(why::linked_group(name, found, &crate::links::status::list(operator).await?.items))
+}
+
+/// Adds what links do with a topic. The most severe finding is the cause.
 async fn with_links(
     operator: &Operator,
     Object { kind, name }: &Object,
     mut why: Why,
 ) -> Result<Why, ApiError> {
-    if *kind == ObjectKind::Node || operator.broker.metadata().links().by_name.is_empty() {
+    let is_of_topic = matches!(kind, ObjectKind::Topic | ObjectKind::Partition);
+    if !is_of_topic || operator.broker.metadata().links().by_name.is_empty() {
         return Ok(why);
     }
     let topic = name.split('/').next();
     for link in crate::links::status::list(operator).await?.items {
-        if *kind == ObjectKind::Group {
-            for group in &link.groups {
-                if group.group == *name && group.works_at == WorksAt::Source {
-                    let evidence = format!(
-                        "{name} has members at the source of link {}: none can join here until \
-                         they have left",
-                        link.link
-                    );
-                    why.evidence.insert(0, evidence);
-                }
-            }
-            continue;
-        }
         for mirror in link.topics.iter().filter(|mirror| topic == Some(&mirror.sum.topic)) {
             let lag = mirror.sum.lag.map_or_else(|| "unknown".to_owned(), |lag| lag.to_string());
             let state = mirror.sum.state.word();

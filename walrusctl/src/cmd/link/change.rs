@@ -45,8 +45,9 @@ pub(super) async fn of_link(
     let request = LinkRequest { link, action, topics: Vec::new(), dry_run: false };
     let plan = plan(client, &request).await?;
     let preview = Preview::of_link(&plan, &request.action);
-    let proposal =
-        Proposal::new(&consent, Journal::Automatic(client), preview).document(&plan).prompt(prompt);
+    let is_in_metadata = !matches!(request.action, LinkAction::Release { .. });
+    let journal = if is_in_metadata { Journal::Automatic(client) } else { Journal::Note(client) };
+    let proposal = Proposal::new(&consent, journal, preview).document(&plan).prompt(prompt);
     let changed = proposal.carry_out(console, async || send(client, &request).await).await?;
     let Some(done) = changed else { return Ok(()) };
     console.show(&done, |_| DONE.to_owned())

@@ -10,6 +10,7 @@ mod assess;
 mod change;
 mod clusters;
 mod find;
+mod groups;
 mod rewind;
 mod source;
 mod status;
@@ -63,6 +64,9 @@ pub(super) async fn run(verb: Link, client: &Client, console: &Console) -> Resul
         }
         Link::Delete { link, consent } => {
             of_link(link, LinkAction::Delete, consent, Prompt::default()).await
+        }
+        Link::Release { link, groups, consent } => {
+            of_link(link, LinkAction::Release { groups }, consent, Prompt::default()).await
         }
         Link::Promote { which, idle } => {
             let quiet_ms = idle.as_millis().try_into().unwrap_or(u64::MAX);

@@ -1,12 +1,12 @@
 //! `walrusctl link status`: the topics, the groups and the problems of links, as text.
 
 use walrus_admin_api::{
-    link::{LinkGroup, LinkList, LinkStatus, LinkTopic},
+    link::{LinkList, LinkStatus, LinkTopic},
     printable,
 };
 use walrus_admin_client::Client;
 
-use super::find;
+use super::{find, groups};
 use crate::{
     failure::Failure,
     out::{
@@ -61,7 +61,7 @@ fn link_text(link: &LinkStatus, rows: Rows) -> String {
     };
     if !link.groups.is_empty() {
         text += "\n";
-        text += &groups_table(&link.groups);
+        text += &groups::tables(&link.groups);
     }
     for finding in &link.findings {
         text += &format!("\n{}: {}\n", finding.severity.name(), printable(&finding.message));
@@ -137,16 +137,6 @@ fn partitions_table(topics: &[LinkTopic]) -> String {
                 cell(partition.problem.as_ref()),
             ]);
         }
-    }
-    table(&head, &rows)
-}
-
-fn groups_table(groups: &[LinkGroup]) -> String {
-    let head = [("GROUP", Left), ("MEMBERS", Left), ("OFFSETS", Left)];
-    let mut rows = Vec::new();
-    for group in groups {
-        let offsets = if group.is_current { "copied" } else { "behind" };
-        rows.push(vec![group.group.clone(), group.works_at.clone(), offsets.to_owned()]);
     }
     table(&head, &rows)
 }

@@ -1,6 +1,7 @@
 //! A link copies a source that compacts, aborts and loses records, until a promotion or a failover.
 //! The numbers are those of the invariants in `docs/internals/links.md`.
 
+mod commits;
 mod mirror;
 mod offsets;
 mod rules;
@@ -13,7 +14,7 @@ use walrus_link::{
     back,
     bounds::{self, SourceEnd},
     compare, copy,
-    groups::{self, LocalCommit},
+    groups::{self, Action, Origin},
 };
 use walrus_metadata::{
     PartitionStep, TopicStep,
@@ -162,13 +163,14 @@ impl World {
         let stable = self.mirror.table().last_stable();
         let theirs = Offset(self.chance.below(99).cast_signed());
         let ours = Offset(self.chance.below(99).cast_signed());
-        let copied = groups::copied(LocalCommit::Copied(ours), theirs, stable);
-        assert!(
-            copied.is_some_and(|offset| offset <= theirs && offset <= stable),
-            "6: a commit is ahead"
-        );
-        let replacement = groups::copied(LocalCommit::Own(ours), theirs, stable);
-        assert_eq!(replacement, None, "6: a commit is replaced");
+        let copy = commits::of_mirror(Origin::Copied, ours, theirs, stable);
+        let copied = match groups::decide(&copy, None).action {
+            Some(Action::Take(offset)) => offset,
+            _ => ours,
+        };
+        assert!(copied == theirs.min(stable) || ours == theirs, "6: a commit is ahead");
+        let own = commits::of_mirror(Origin::Own, ours, theirs, stable);
+        assert_eq!(groups::decide(&own, None).action, None, "6: a commit is replaced");
     }
 
     fn try_copy(&mut self) -> Result<(), Stop> {

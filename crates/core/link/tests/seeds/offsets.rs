@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use walrus_link::{
     bounds::{self, OutOfRange, Remedy, SourceEnd},
-    groups::{self, LocalCommit, WayBack},
+    groups,
 };
 use walrus_metadata::link::Stop;
 use walrus_types::{Epoch, Offset};
@@ -60,34 +60,6 @@ fn a_mirror_skips_deleted_records_unless_it_has_records_that_must_stay() {
 }
 
 #[test]
-fn a_copied_commit_stays_within_the_mirror_and_spares_the_commits_of_clients() {
-    for (local, theirs, expected) in [
-        (LocalCommit::Nothing, 7, Some(7)),
-        (LocalCommit::Nothing, 12, Some(10)),
-        (LocalCommit::Copied(Offset(9)), 7, Some(7)),
-        (LocalCommit::Earlier(Offset(7)), 7, None),
-        (LocalCommit::Earlier(Offset(7)), 8, Some(8)),
-        (LocalCommit::Own(Offset(1)), 7, None),
-    ] {
-        let copied = groups::copied(local, Offset(theirs), Offset(10));
-        assert_eq!(copied, expected.map(Offset), "{local:?} {theirs}");
-    }
-}
-
-#[test]
-fn a_commit_waits_for_its_records_until_the_cut() {
-    for (end, cut, expected) in [
-        (Some(10), None, false),
-        (Some(9), None, true),
-        (None, None, true),
-        (Some(9), Some(9), false),
-    ] {
-        let waits = groups::waits_for_records(Offset(10), end.map(Offset), cut.map(Offset));
-        assert_eq!(waits, expected, "{end:?} {cut:?}");
-    }
-}
-
-#[test]
 fn a_leader_reports_no_end_before_the_cut() {
     for (cut, expected) in [(None, Some(10)), (Some(10), Some(10)), (Some(11), None)] {
         assert_eq!(
@@ -99,21 +71,14 @@ fn a_leader_reports_no_end_before_the_cut() {
 }
 
 #[test]
-fn a_commit_goes_back_as_far_as_its_records_and_never_lowers_that_of_the_source() {
-    for (theirs, end, commit, is_complete) in [
-        (None, Some(20), Some(10), true),
-        (None, Some(0), Some(0), false),
-        (Some(5), Some(8), Some(8), false),
-        (Some(8), Some(8), None, false),
-        (Some(12), Some(20), None, true),
-        (Some(10), None, None, true),
-        (None, None, None, false),
+fn a_source_follows_after_a_failover_when_it_has_our_records_from_after_the_cut() {
+    for (end, cut, expected) in [
+        (Some(11), Some(10), true),
+        (Some(10), Some(10), false),
+        (None, Some(10), false),
+        (Some(11), None, false),
     ] {
-        let found = groups::way_back(Offset(10), theirs.map(Offset), end.map(Offset));
-        assert_eq!(
-            found,
-            WayBack { commit: commit.map(Offset), is_complete },
-            "{theirs:?} {end:?}"
-        );
+        let follows = groups::is_source_following(end.map(Offset), cut.map(Offset));
+        assert_eq!(follows, expected, "{end:?} {cut:?}");
     }
 }

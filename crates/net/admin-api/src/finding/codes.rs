@@ -174,6 +174,14 @@ codes! {
         LinkGroupAtBoth = "link_group_at_both", "warning",
             means "a group has members here and at the source",
             remedy "stop them at one cluster";
+        LinkGroupWaits = "link_group_waits", "warning; a note while it has members at the source",
+            means "a link has kept the members of a group [from joining](links.md#groups-that-wait) \
+                for 10 s",
+            remedy "`walrusctl why group` has the reason; `walrusctl link release` lets them in";
+        LinkOffsetsDiffer = "link_offsets_differ", "warning",
+            means "a group has had [other offsets](links.md#groups) here than at the source for \
+                30 s, and the link leaves them as they are",
+            remedy "reset or delete the group in the cluster whose offsets are wrong";
         InvalidRecords = "invalid_records", "note",
             means "records have failed the [schema \
                 validation](schemas.md#validation-at-the-broker) of a topic in the last 10 s",

@@ -16,6 +16,7 @@
 mod causes;
 mod findings;
 pub mod limits;
+pub mod link_groups;
 pub mod links;
 mod next_steps;
 mod nodes;

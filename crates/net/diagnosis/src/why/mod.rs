@@ -2,10 +2,12 @@
 //! documents.
 
 mod group;
+mod link;
 mod traffic;
 
 pub use self::{
     group::{group, is_too_slow},
+    link::linked_group,
     traffic::{client, node, partition, topic},
 };
 

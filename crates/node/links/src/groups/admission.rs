@@ -3,12 +3,14 @@
 
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
+use walrus_admin_api::link::GroupObstacle;
 use walrus_frontend::Refusal;
 use walrus_kafka_client::ResponseError;
 
 use super::{
-    ends::all_ends,
+    compare::{self, Occasion},
     group::{self, Group},
 };
 use crate::{
@@ -21,6 +23,13 @@ const ADMIT_MAX: Duration = Duration::from_secs(3);
 /// A rejection is delayed by this time, because clients repeat their request at once.
 const REJECTED_AFTER: Duration = Duration::from_millis(250);
 
+/// Asks a node to let these groups join, although the link holds them back.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct ReleaseGroups {
+    pub link: String,
+    pub groups: Vec<String>,
+}
+
 /// Rejects a group with a retriable error while it works at the source of a link.
 pub(crate) async fn admit(links: &Links, name: &str) -> Result<(), Refusal> {
     let metadata = links.broker.metadata();
@@ -29,59 +38,54 @@ pub(crate) async fn admit(links: &Links, name: &str) -> Result<(), Refusal> {
             continue;
         }
         let group = Group::find(links, &source, name).await?;
-        if group.has_moved() || !group::follows_any_topic(&metadata, &source.name) {
+        if group.has_members {
             continue;
         }
-        let mut is_linked = group.has_offsets();
-        let why = match timeout(ADMIT_MAX, take_over(links, &source, name, &mut is_linked)).await {
-            Ok(Ok(())) => continue,
-            Ok(Err(why)) => why.to_string(),
-            Err(_elapsed) => "the source does not respond".to_owned(),
+        let known_groups = links.groups_of(&source.name);
+        // After a failover, no group waits for a source that is down.
+        let needs_source = group::follows_any_topic(&metadata, &source.name);
+        if !needs_source && !known_groups.is_source_reached() {
+            continue;
+        }
+        let obstacle = find_obstacle(links, &source, &group).await;
+        let is_released = known_groups.get(name).is_some_and(|known| known.is_released);
+        let Some(obstacle) = obstacle.filter(|_| !is_released) else {
+            known_groups.update_if_known(name, |known| known.wait = None);
+            continue;
         };
-        // A source that is down must not stop the groups that have nothing to do with it.
-        if !is_linked {
-            continue;
-        }
+        known_groups.update(name, |known| known.reject(obstacle));
         sleep(REJECTED_AFTER).await;
-        let message = format!("the group waits for link {}: {why}", source.name);
+        let message = format!("the group waits for link {}: {}", source.name, obstacle.reason());
         return Err(Refusal::new(ResponseError::CoordinatorLoadInProgress, message));
     }
     Ok(())
 }
 
-/// Copies the last offsets of a group that has left the source.
-///
-/// Sets `is_linked` if the group may read topics of the link there. That is not part of the result,
-/// because the caller needs it after an error or a timeout.
-async fn take_over(
-    links: &Links,
-    source: &Source,
-    name: &str,
-    is_linked: &mut bool,
-) -> Result<(), Halt> {
-    let contact = source.contact(&links.broker).await?;
-    let _exclusive = group::lock(links, name).await;
-    let group = Group::find(links, source, name).await?;
-    let has_members_at_source = contact.client.has_members(name).await?;
-    let at_source = contact.client.group_offsets(name).await?;
-    // Members that have not committed yet may read any topic.
-    let reads_unknown_topics = has_members_at_source && at_source.is_empty();
-    if reads_unknown_topics || !group.of_link(&contact, &at_source).is_empty() {
-        *is_linked = true;
+/// Releases those of the groups that this node coordinates, and returns their names.
+pub fn release(links: &Links, request: &ReleaseGroups) -> Vec<String> {
+    let known_groups = links.groups_of(&request.link);
+    let mut released = Vec::new();
+    for name in &request.groups {
+        if known_groups.update_if_known(name, |known| known.is_released = true) {
+            released.push(name.clone());
+        }
     }
-    if has_members_at_source {
-        return Err(Halt::Other("it has members at the source".into()));
-    }
+    released
+}
 
-    // An open transaction may still move an offset, so the last copy needs stable offsets.
-    let stable = contact.client.offsets_of_group(name, true).await?;
-    let theirs = group.of_link(&contact, &stable);
-    if theirs.is_empty() {
-        return Ok(());
-    }
-    let ends = all_ends(links).await;
-    if !group.copy(&theirs, &ends).await? {
-        return Err(Halt::Other("it has read records that are not copied yet".into()));
-    }
-    Ok(())
+/// Copies the last offsets of a group, and returns why it has to wait all the same.
+async fn find_obstacle(links: &Links, source: &Source, group: &Group<'_>) -> Option<GroupObstacle> {
+    let compared = async {
+        let contact = source.contact(&links.broker).await?;
+        compare::compare(links, source, &contact, group.name, Occasion::Join).await
+    };
+    let why = match timeout(ADMIT_MAX, Box::pin(compared)).await {
+        Ok(Ok(obstacle)) => return obstacle,
+        Ok(Err(Halt::Source(why))) if why.code() == Some(ResponseError::UnstableOffsetCommit) => {
+            return Some(GroupObstacle::OpenTransaction);
+        }
+        Ok(Err(why)) => why,
+        Err(_elapsed) => Halt::Other("the source does not respond".into()),
+    };
+    compare::without_source(links, group, &why)
 }

@@ -10,56 +10,47 @@ use walrus_groups::{
     Answer, At, Commit, CommittedOffset, Coordinator, NO_LEADER_EPOCH, NewOffset, QueueChange,
     State, records::StoredQueue,
 };
-use walrus_kafka_client::GroupOffset;
-use walrus_link::groups::{self, LocalCommit};
+use walrus_kafka_client::{GroupOffset, ResponseError};
+use walrus_link::groups::{self, LocalCommit, Origin};
 use walrus_metadata::{Metadata, Topic};
 use walrus_queues::{Saved, Stored};
 use walrus_types::{Offset, PartitionIndex, TimestampMs, TopicPartition, hash::hash_64};
 
-use super::ends::Ends;
 use crate::{
     source::{Contact, Halt, Source},
     state::Links,
 };
-
-/// The expiry time of a copied offset. No client's commit has it, so it also marks the copies.
-const NEVER: Option<TimestampMs> = Some(TimestampMs(i64::MAX));
 
 /// The commits of a group at the source, for the partitions of the link.
 pub(super) type SourceOffsets<'a> = BTreeMap<TopicPartition, &'a GroupOffset>;
 
 /// A group as this cluster had it at one moment.
 pub(super) struct Group<'a> {
-    name: &'a str,
-    link: &'a str,
-    metadata: Arc<Metadata>,
+    pub name: &'a str,
+    pub link: &'a str,
+    pub metadata: Arc<Metadata>,
     shard: Arc<Shard>,
     pub has_members: bool,
-    is_share_group: bool,
+    pub is_share_group: bool,
+    /// When a client last lowered one of its offsets.
+    pub lowered_at: Option<TimestampMs>,
     /// Its commits for the topics of the link.
-    offsets: BTreeMap<TopicPartition, LocalOffset>,
+    pub offsets: BTreeMap<TopicPartition, LocalOffset>,
 }
 
 /// A commit in this cluster, and who made it.
-struct LocalOffset {
-    origin: LocalCommit,
-    commit: CommittedOffset,
+pub(super) struct LocalOffset {
+    pub origin: Origin,
+    pub commit: CommittedOffset,
 }
 
 /// An offset of the source that is to be stored here.
-struct Update<'a> {
+pub(super) struct Update<'a> {
     id: TopicPartition,
     offset: NewOffset,
     /// The commit that it replaces. A client may commit here while the source is asked, and the
     /// update is void if the coordinator has another commit than this one.
     replaces: Option<&'a CommittedOffset>,
-}
-
-/// The commits that the source of reversed topics gets.
-pub(super) struct ReturnedOffsets {
-    pub offsets: Vec<GroupOffset>,
-    /// Whether the group is then as far at the source as it is here.
-    pub is_complete: bool,
 }
 
 /// Excludes other copies of a group's offsets, so that older offsets never replace newer ones.
@@ -69,24 +60,46 @@ pub(super) async fn lock<'a>(links: &'a Links, group: &str) -> MutexGuard<'a, ()
     locks[hash % locks.len()].lock().await
 }
 
-/// Whether `link` copies committed offsets for any topic.
+/// Whether `link` copies committed offsets for any topic, whatever its source does.
 pub(super) fn follows_any_topic(metadata: &Metadata, link: &str) -> bool {
     metadata.topics().any(|topic| is_followed(topic, link))
 }
 
-fn is_followed(topic: &Topic, link: &str) -> bool {
+pub(super) fn is_followed(topic: &Topic, link: &str) -> bool {
     topic.linked().is_some_and(|linked| groups::is_followed(linked, link))
 }
 
-/// The start of a queue as a commit. It counts as copied until a leader claims the queue.
+/// Whether the topic with this name belongs to `link`.
+pub(super) fn is_of_link(metadata: &Metadata, topic: &str, link: &str) -> bool {
+    let linked = metadata.topic_named(topic).and_then(|topic| topic.linked());
+    linked.is_some_and(|linked| linked.link == link)
+}
+
+/// Whether the user of the link lacks a permission for the group at the source.
+pub(super) fn is_forbidden(why: &Halt) -> bool {
+    matches!(why, Halt::Source(why) if why.code() == Some(ResponseError::GroupAuthorizationFailed))
+}
+
+/// The start of a queue as a commit.
 fn as_commit(StoredQueue { stored, .. }: &StoredQueue) -> CommittedOffset {
     CommittedOffset {
         offset: stored.saved.start().0,
         leader_epoch: NO_LEADER_EPOCH,
         metadata: String::new(),
         committed_at: stored.saved.at,
-        expires_at: if stored.claim_number().is_none() { NEVER } else { None },
+        expires_at: None,
         committed_in: None,
+    }
+}
+
+impl LocalOffset {
+    /// The commit as the rule needs it.
+    pub(super) const fn summary(&self) -> LocalCommit {
+        LocalCommit {
+            offset: Offset(self.commit.offset),
+            at: self.commit.committed_at,
+            origin: self.origin,
+        }
     }
 }
 
@@ -106,6 +119,7 @@ impl<'a> Group<'a> {
             shard: Arc::clone(&shard),
             has_members: false,
             is_share_group: false,
+            lowered_at: None,
             offsets: BTreeMap::new(),
         };
         let read = shard.ask_now(|coordinator, _, _| group.read_from(coordinator)).await;
@@ -115,52 +129,47 @@ impl<'a> Group<'a> {
 
     fn read_from(&mut self, coordinator: &Coordinator) {
         self.has_members = coordinator.state(self.name).is_some_and(|state| state != State::Empty);
+        self.lowered_at = coordinator.lowered_at(self.name);
         for (topic, index, commit) in coordinator.offsets(self.name) {
-            self.add_commit(topic, index, commit);
+            let origin = commit.is_copy().then_some(Origin::Copied);
+            self.add_commit(topic, index, commit.clone(), origin);
         }
         if let Ok(queues) = coordinator.queues(self.name) {
             self.is_share_group = true;
             for (id, queue) in queues {
-                self.add_commit(&queue.topic, id.partition.0, &as_commit(queue));
+                let origin = queue.stored.claim_number().is_none().then_some(Origin::CopiedOrReset);
+                self.add_commit(&queue.topic, id.partition.0, as_commit(queue), origin);
             }
         }
     }
 
-    /// Ignores a commit for a partition that is not of the link.
-    fn add_commit(&mut self, topic: &str, index: i32, commit: &CommittedOffset) {
-        if let Some(id) = self.followed_partition(topic, index)
-            && let Some(origin) = self.origin(id, commit)
-        {
-            self.offsets.insert(id, LocalOffset { origin, commit: commit.clone() });
-        }
+    /// Ignores a commit for a partition that is not of the link. Without an `origin`, a client has
+    /// made the commit.
+    fn add_commit(
+        &mut self,
+        topic: &str,
+        index: i32,
+        commit: CommittedOffset,
+        origin: Option<Origin>,
+    ) {
+        let Some(id) = self.linked_partition(topic, index) else { return };
+        let linked = self.metadata.topic(id.topic).and_then(|topic| topic.linked());
+        let Some((linked, chain)) = linked.zip(self.metadata.partition(id)) else { return };
+        let of_client =
+            Origin::of_client(linked, chain, Offset(commit.offset), commit.committed_at);
+        self.offsets.insert(id, LocalOffset { origin: origin.unwrap_or(of_client), commit });
     }
 
-    fn followed_partition(&self, topic: &str, index: i32) -> Option<TopicPartition> {
-        let topic = self.metadata.topic_named(topic)?;
-        let id = TopicPartition { topic: topic.id, partition: PartitionIndex(index) };
-        is_followed(topic, self.link).then_some(id)
+    /// The partition may not exist here yet.
+    fn linked_partition(&self, topic: &str, index: i32) -> Option<TopicPartition> {
+        let id = self.metadata.topic_named(topic)?.id;
+        let id = TopicPartition { topic: id, partition: PartitionIndex(index) };
+        is_of_link(&self.metadata, topic, self.link).then_some(id)
     }
 
-    /// Who made a commit. `None` if its partition does not exist.
-    fn origin(&self, id: TopicPartition, commit: &CommittedOffset) -> Option<LocalCommit> {
-        let topic = self.metadata.topic(id.topic)?.linked()?;
-        let chain = self.metadata.partition(id)?;
-        let offset = Offset(commit.offset);
-        if commit.expires_at == NEVER {
-            return Some(LocalCommit::Copied(offset));
-        }
-        Some(LocalCommit::of_client(topic, chain, offset, commit.committed_at))
-    }
-
-    /// Whether it has a commit here for a topic of the link.
-    pub(super) fn has_offsets(&self) -> bool {
-        !self.offsets.is_empty()
-    }
-
-    /// Whether the group works in this cluster, so that the link must leave its offsets alone.
-    pub(super) fn has_moved(&self) -> bool {
-        self.has_members
-            || self.offsets.values().any(|local| matches!(local.origin, LocalCommit::Own(_)))
+    /// Whether a client has committed here since this cluster has got the topic.
+    pub(super) fn has_worked_here(&self) -> bool {
+        self.offsets.values().any(|local| local.origin == Origin::Own)
     }
 
     /// Selects the commits for topics of the link. Those for a topic that the source has created
@@ -174,7 +183,7 @@ impl<'a> Group<'a> {
         for theirs in at_source {
             let Some(ours) = self.metadata.topic_named(&theirs.topic) else { continue };
             if contact.topic(ours).is_ok()
-                && let Some(id) = self.followed_partition(&theirs.topic, theirs.partition)
+                && let Some(id) = self.linked_partition(&theirs.topic, theirs.partition)
             {
                 selected.insert(id, theirs);
             }
@@ -182,40 +191,15 @@ impl<'a> Group<'a> {
         selected
     }
 
-    /// Stores offsets of the source. Returns false if some have to be copied again later.
-    pub(super) async fn copy(&self, theirs: &SourceOffsets<'_>, ends: &Ends) -> Result<bool, Halt> {
-        if self.has_moved() {
-            return Ok(true);
-        }
-        let mut updates = Vec::new();
-        let mut has_all_records = true;
-        for (id, commit) in theirs {
-            let cut = self.metadata.partition(*id).and_then(|chain| chain.link_cut());
-            let end = ends.get(id).copied().or(cut);
-            if groups::waits_for_records(Offset(commit.offset), end, cut) {
-                has_all_records = false;
-            }
-            if let Some(update) = end.and_then(|end| self.update(*id, commit, end)) {
-                updates.push(update);
-            }
-        }
-        if updates.is_empty() {
-            return Ok(has_all_records);
-        }
-        let is_stored = if theirs.values().any(|commit| commit.is_of_queue) {
-            self.reset_queues(updates).await?
-        } else {
-            self.commit(updates).await?
-        };
-        Ok(is_stored && has_all_records)
-    }
-
-    /// What a commit of the source changes here, for a partition that is copied up to `end`.
-    fn update(&self, id: TopicPartition, theirs: &GroupOffset, end: Offset) -> Option<Update<'_>> {
-        let local = self.offsets.get(&id);
-        let origin = local.map_or(LocalCommit::Nothing, |local| local.origin);
-        let Offset(offset) = groups::copied(origin, Offset(theirs.offset), end)?;
-        let replaces = local.map(|local| &local.commit);
+    /// The update that gives a partition this offset, with the text of `theirs`. `None` if it has
+    /// both already.
+    pub(super) fn update(
+        &self,
+        id: TopicPartition,
+        Offset(offset): Offset,
+        theirs: &GroupOffset,
+    ) -> Option<Update<'_>> {
+        let replaces = self.offsets.get(&id).map(|local| &local.commit);
         if replaces.is_some_and(|ours| ours.offset == offset && ours.metadata == theirs.metadata) {
             return None;
         }
@@ -230,7 +214,7 @@ impl<'a> Group<'a> {
     }
 
     /// Commits all updates, or none if a client has committed meanwhile. Returns false then.
-    async fn commit(&self, updates: Vec<Update<'_>>) -> Result<bool, Halt> {
+    pub(super) async fn commit(&self, updates: Vec<Update<'_>>) -> Result<bool, Halt> {
         let mut is_unchanged = true;
         let asked = self.shard.ask(|coordinator, waiter, at, out| {
             is_unchanged = !coordinator.is_committing(self.name)
@@ -244,6 +228,7 @@ impl<'a> Group<'a> {
                 member: String::new(),
                 instance: None,
                 generation: -1,
+                // This marks the commits as copies: see `CommittedOffset::is_copy`.
                 retention_ms: Some(u64::MAX),
                 offsets: updates.into_iter().map(|update| update.offset).collect(),
             };
@@ -260,7 +245,7 @@ impl<'a> Group<'a> {
 
     /// Sets the starts of a share group's queues, or none of them if one has changed meanwhile.
     /// Returns false then.
-    async fn reset_queues(&self, updates: Vec<Update<'_>>) -> Result<bool, Halt> {
+    pub(super) async fn reset_queues(&self, updates: Vec<Update<'_>>) -> Result<bool, Halt> {
         let mut is_unchanged = true;
         let asked = self.shard.ask(|coordinator, waiter, at, out| {
             let queues: Option<Vec<_>> =
@@ -293,31 +278,5 @@ impl<'a> Group<'a> {
 
     fn rejected(&self, why: impl fmt::Display) -> Halt {
         Halt::Other(format!("group {}: {why}", self.name))
-    }
-
-    /// The commits of clients for reversed topics that are ahead of those at the source.
-    pub(super) fn to_send_back(&self, theirs: &SourceOffsets<'_>, ends: &Ends) -> ReturnedOffsets {
-        let mut returned = ReturnedOffsets { offsets: Vec::new(), is_complete: true };
-        for (id, LocalOffset { origin, commit }) in &self.offsets {
-            let Some(topic) = self.metadata.topic(id.topic) else { continue };
-            let is_reversed = topic.linked().is_some_and(|linked| linked.is_reversed);
-            if !is_reversed || matches!(origin, LocalCommit::Copied(_)) {
-                continue;
-            }
-            let at_source = theirs.get(id).map(|commit| Offset(commit.offset));
-            let way_back =
-                groups::way_back(Offset(commit.offset), at_source, ends.get(id).copied());
-            returned.is_complete &= way_back.is_complete;
-            if let Some(Offset(offset)) = way_back.commit {
-                returned.offsets.push(GroupOffset {
-                    topic: topic.name.to_string(),
-                    partition: id.partition.0,
-                    offset,
-                    metadata: commit.metadata.clone(),
-                    is_of_queue: self.is_share_group,
-                });
-            }
-        }
-        returned
     }
 }

@@ -1,18 +1,26 @@
-//! Copies the committed offsets of the groups that this node coordinates, and lets a group join
+//! Copies the offsets and configs of the groups that this node coordinates, and lets a group join
 //! when it has left the source.
 //!
 //! ```text
-//!  round ────── copies the offsets of all groups, in both directions
-//!  admission ── copies the last offsets of a group before its first member joins
+//!  round ────── compares all groups at intervals
+//!  admission ── compares a group once more before its first member joins
+//!  compare ──── reads one group in both clusters, and commits what the rule decides
+//!  report ───── turns the decisions into the status of the group
+//!  configs ──── copies group configs
 //!  group ────── one group as its coordinator here has it
 //!  ends ─────── how far both clusters have the same records
 //! ```
 
 mod admission;
+mod compare;
+mod configs;
 mod ends;
 mod group;
+mod report;
 mod round;
 
 pub(crate) use admission::admit;
+pub use admission::{ReleaseGroups, release};
+pub use configs::copy_last_configs;
 pub(crate) use ends::{GetLinkEnds, all_ends, ends_here};
 pub(crate) use round::copy_all;

@@ -1,11 +1,14 @@
-//! Copies the offsets of all groups that this node coordinates, and describes each for the status.
+//! Compares all groups that this node coordinates.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures::{StreamExt as _, stream};
-use walrus_admin_api::link::{LinkGroup, WorksAt};
+use walrus_groups::Coordinator;
+use walrus_kafka_client::ListedGroup;
+use walrus_metadata::Metadata;
 
 use super::{
+    compare::{self, Occasion},
     ends::{Ends, all_ends},
     group::{self, Group},
 };
@@ -14,134 +17,134 @@ use crate::{
     state::Links,
 };
 
-/// The greatest number of groups that are copied at a time.
+/// The greatest number of groups that are compared at a time.
 const AT_ONCE_MAX: usize = 8;
-/// The greatest number of groups that the status lists for one node.
-const LISTED_MAX: usize = 10_000;
 
-/// A group whose offsets may have to be copied.
-struct Candidate {
-    name: String,
-    /// Whether it had members at the source when the groups were listed there.
-    had_members_at_source: bool,
-}
-
-/// Copies the offsets of this node's groups, and replaces `listed` with them. A group that fails
-/// does not hold up the others.
-pub(crate) async fn copy_all(
-    links: &Links,
-    source: &Source,
-    listed: &mut Vec<LinkGroup>,
-) -> Result<(), Halt> {
-    // If the source cannot be reached, the status keeps these groups, but not as current.
-    for group in &mut *listed {
-        group.is_current = false;
+/// Copies the offsets and configs of this node's groups, and updates their status. A group that
+/// fails does not hold up the others.
+pub(crate) async fn copy_all(links: &Links, source: &Source) -> Result<(), Halt> {
+    let known_groups = links.groups_of(&source.name);
+    let has_topics = !links.broker.metadata().topics_of_link(&source.name).is_empty();
+    for name in known_groups.names() {
+        if !has_topics || !is_ours(links, source, &name) {
+            known_groups.remove(&name);
+        }
     }
-    let follows_any_topic = group::follows_any_topic(&links.broker.metadata(), &source.name);
-    if source.settings.groups.0.is_empty() || !follows_any_topic {
-        listed.clear();
+    if source.settings.groups.0.is_empty() || !has_topics {
+        known_groups.set_source_reached(false);
         return Ok(());
     }
-    let contact = source.contact(&links.broker).await?;
-    let candidates = candidates(links, source, &contact).await?;
-    let ends = if candidates.is_empty() { Ends::new() } else { all_ends(links).await };
-    let mut copies = Vec::new();
-    for candidate in &candidates {
-        copies.push(copy_one(links, source, &contact, candidate, &ends));
-    }
-    let results: Vec<_> = stream::iter(copies).buffered(AT_ONCE_MAX).collect().await;
-
-    listed.clear();
-    let mut first_error = None;
-    for result in results {
-        match result {
-            Ok(Some(group)) if listed.len() < LISTED_MAX => listed.push(group),
-            Ok(_) => {}
-            Err(why) => first_error = first_error.or(Some(why)),
+    // A list of the source that lacks a group proves nothing, so the groups here are compared too.
+    let mut names: BTreeSet<String> = known_groups.names().into_iter().collect();
+    let of_coordinators = add_groups_here(links, source, &mut names).await;
+    let result = copy_with_source(links, source, &names).await;
+    known_groups.set_source_reached(result.is_ok());
+    match result {
+        Ok(first_error) => first_error.map_or(of_coordinators, Err),
+        Err(why) => {
+            for name in &names {
+                note_failure(links, source, name, &why).await;
+            }
+            Err(why)
         }
     }
-    first_error.map_or(Ok(()), Err)
 }
 
-/// The groups that the link names and this node coordinates, in the order of their names.
-async fn candidates(
+/// Whether the link names the group, and this node coordinates it.
+fn is_ours(links: &Links, source: &Source, name: &str) -> bool {
+    let broker = &links.broker;
+    source.settings.groups.matches(name)
+        && links.frontend.groups.known_coordinator(broker, name) == Some(broker.identity.node)
+}
+
+/// Adds the groups of this node that have offsets for topics of the link.
+async fn add_groups_here(
     links: &Links,
     source: &Source,
-    contact: &Contact,
-) -> Result<Vec<Candidate>, Halt> {
-    let broker = &links.broker;
-    let coordinators = &links.frontend.groups;
-    let mut has_members_by_name = BTreeMap::new();
-    for group in contact.client.groups().await? {
-        has_members_by_name.insert(group.name, group.has_members);
-    }
-    // The offsets of a group that exists only here also go back to the source.
-    let is_any_reversed =
-        broker.metadata().topics_of_link(&source.name).iter().any(|(_, linked)| linked.is_reversed);
-    if is_any_reversed {
-        for shard in coordinators.all(broker).await? {
-            let added = shard.ask_now(|coordinator, _, _| {
-                for listed in coordinator.list() {
-                    has_members_by_name.entry(listed.group).or_insert(false);
+    names: &mut BTreeSet<String>,
+) -> Result<(), Halt> {
+    let metadata = links.broker.metadata();
+    for shard in links.frontend.groups.all(&links.broker).await? {
+        let added = shard.ask_now(|coordinator, _, _| {
+            for listed in coordinator.list() {
+                if source.settings.groups.matches(&listed.group)
+                    && reads_link(coordinator, &listed.group, &metadata, &source.name)
+                {
+                    names.insert(listed.group);
                 }
-            });
-            added.await?;
-        }
+            }
+        });
+        added.await?;
     }
-    if let Some(first) = has_members_by_name.keys().next() {
-        // No group has a coordinator until this lookup has created the topic for offsets.
-        coordinators.coordinator(broker, first).await?;
-    }
-    let mut candidates = Vec::new();
-    for (name, had_members_at_source) in has_members_by_name {
-        if source.settings.groups.matches(&name)
-            && coordinators.known_coordinator(broker, &name) == Some(broker.identity.node)
-        {
-            candidates.push(Candidate { name, had_members_at_source });
-        }
-    }
-    Ok(candidates)
+    Ok(())
 }
 
-/// Copies the offsets of one group in both directions. `None` if it reads no topic of the link.
+fn reads_link(coordinator: &Coordinator, name: &str, metadata: &Metadata, link: &str) -> bool {
+    let is_of_link = |topic: &str| group::is_of_link(metadata, topic, link);
+    if let Ok(queues) = coordinator.queues(name) {
+        return queues.values().any(|queue| is_of_link(&queue.topic));
+    }
+    coordinator.offsets(name).any(|(topic, ..)| is_of_link(topic))
+}
+
+/// Compares the groups of the source, and those `here`. Returns the first error of a single group.
+///
+/// # Errors
+/// No group could be compared.
+async fn copy_with_source(
+    links: &Links,
+    source: &Source,
+    here: &BTreeSet<String>,
+) -> Result<Option<Halt>, Halt> {
+    let contact = source.contact(&links.broker).await?;
+    let at_source = contact.client.groups().await?;
+    if let Some(first) = at_source.first() {
+        // No group has a coordinator until this lookup has created the topic for offsets.
+        links.frontend.groups.coordinator(&links.broker, &first.name).await?;
+    }
+    let mut candidates: BTreeMap<&str, Option<&ListedGroup>> =
+        here.iter().map(|name| (name.as_str(), None)).collect();
+    for listed in &at_source {
+        if is_ours(links, source, &listed.name) {
+            candidates.insert(&listed.name, Some(listed));
+        }
+    }
+    let ends = if candidates.is_empty() { Ends::new() } else { all_ends(links).await };
+    let mut copies = Vec::new();
+    for (name, listed) in candidates {
+        copies.push(copy_one(links, source, &contact, name, listed, &ends));
+    }
+    let results: Vec<_> = stream::iter(copies).buffered(AT_ONCE_MAX).collect().await;
+    Ok(results.into_iter().find_map(Result::err))
+}
+
+/// `listed` is the group in the list of the source.
 async fn copy_one(
     links: &Links,
     source: &Source,
     contact: &Contact,
-    candidate: &Candidate,
+    name: &str,
+    listed: Option<&ListedGroup>,
     ends: &Ends,
-) -> Result<Option<LinkGroup>, Halt> {
-    let name = &candidate.name;
-    let _exclusive = group::lock(links, name).await;
-    let group = Group::find(links, source, name).await?;
-    // Only the admission asks for stable offsets: a busy group with transactions seldom has any.
-    let at_source = contact.client.group_offsets(name).await?;
-    let theirs = group.of_link(contact, &at_source);
-    if theirs.is_empty() && !group.has_offsets() {
-        return Ok(None);
-    }
-    let is_copied = group.copy(&theirs, ends).await?;
-
-    let returned = group.to_send_back(&theirs, ends);
-    let has_members_at_source =
-        candidate.had_members_at_source && contact.client.has_members(name).await?;
-    // Kafka takes a commit from outside only for a group without members.
-    if !has_members_at_source && !returned.offsets.is_empty() {
-        contact.client.commit(name, &returned.offsets).await?;
-    }
-    let is_held_back = has_members_at_source && !returned.offsets.is_empty();
-
-    let works_at = match (has_members_at_source, group.has_members) {
-        (true, true) => WorksAt::Both,
-        (true, false) => WorksAt::Source,
-        (false, true) => WorksAt::Here,
-        (false, false) => WorksAt::Nowhere,
+) -> Result<(), Halt> {
+    let occasion = Occasion::Round {
+        ends,
+        had_members: listed.is_some_and(|listed| listed.has_members),
+        has_configs: listed.is_some_and(ListedGroup::has_configs),
     };
-    let topics: BTreeSet<_> = at_source.iter().map(|commit| commit.topic.clone()).collect();
-    Ok(Some(LinkGroup {
-        group: name.clone(),
-        works_at: works_at.into(),
-        is_current: is_copied && returned.is_complete && !is_held_back,
-        topics: topics.into_iter().collect(),
-    }))
+    let Err(why) = Box::pin(compare::compare(links, source, contact, name, occasion)).await else {
+        return Ok(());
+    };
+    note_failure(links, source, name, &why).await;
+    // The user of the link needs no permission for a group that exists only here.
+    if listed.is_none() && group::is_forbidden(&why) { Ok(()) } else { Err(why) }
+}
+
+async fn note_failure(links: &Links, source: &Source, name: &str, why: &Halt) {
+    if let Ok(group) = Group::find(links, source, name).await {
+        compare::without_source(links, &group, why);
+    } else {
+        let known_groups = links.groups_of(&source.name);
+        known_groups.update_if_known(name, |known| known.set_unknown(why.to_string()));
+    }
 }

@@ -23,7 +23,7 @@ use walrus_metadata::{
 };
 use walrus_types::{Offset, PartitionIndex, TopicPartition, limits::CHANGES_PER_COMMAND_MAX};
 
-use super::{mismatches, plans, status};
+use super::{groups, mismatches, plans, release, status};
 use crate::{
     Operator,
     refusals::{refusal, refused},
@@ -77,6 +77,9 @@ pub async fn change(operator: &Operator, request: &LinkRequest) -> Result<LinkPl
             "a request can name {CHANGES_PER_COMMAND_MAX} topics at most"
         )));
     }
+    if let LinkAction::Release { groups } = &request.action {
+        return Box::pin(release::run(operator, &metadata, request, groups)).await;
+    }
     let mut planner = Planner { operator, metadata: &metadata, request, plan: LinkPlan::default() };
     let change = Box::pin(planner.change()).await?;
     let command = Command::Link(request.link.clone(), Box::new(change));
@@ -117,6 +120,7 @@ impl<'a> Planner<'a> {
                 source?;
                 let status = self.status().await?;
                 plans::failover(&status.topics, &mut self.plan);
+                self.describe_groups(&status);
                 Ok(self.step(TopicStep::Failover, "clients write it here, without the source"))
             }
             LinkAction::Reverse => {
@@ -126,6 +130,8 @@ impl<'a> Planner<'a> {
             }
             LinkAction::Demote => {
                 let source_drops_markers = self.demote(&*source?).await?;
+                let status = self.status().await?;
+                groups::describe_differences(&status, &request.topics, &mut self.plan);
                 let what = "it becomes a mirror, and producers cannot write it here";
                 Ok(self.step(TopicStep::Demote { at, source_drops_markers }, what))
             }
@@ -138,6 +144,7 @@ impl<'a> Planner<'a> {
                 let step = TopicStep::Verified { at, is_equal: *is_equal };
                 Ok(self.step(step, "it was compared with its source"))
             }
+            LinkAction::Release { .. } => unreachable!("a release changes no metadata"),
         }
     }
 
@@ -146,6 +153,13 @@ impl<'a> Planner<'a> {
         let topics = &self.request.topics;
         self.plan.changes.extend(topics.iter().map(|topic| format!("{topic}: {what}")));
         LinkChange::Topics(topics.clone(), step)
+    }
+
+    /// Says what the groups find when clients write the topics of the request here.
+    fn describe_groups(&mut self, status: &LinkStatus) {
+        let topics = &self.request.topics;
+        groups::describe_differences(status, topics, &mut self.plan);
+        groups::describe_dead_letters(self.metadata, status, topics, &mut self.plan);
     }
 
     fn add_effect(&mut self, sentence: impl Into<String>) {
@@ -262,6 +276,11 @@ impl<'a> Planner<'a> {
         }
         if let Err(why) = self.describe_strays(source).await {
             self.plan.waits_for.push(format!("the list of the topics of the source: {why}"));
+        }
+        self.describe_groups(&status);
+        if !self.request.dry_run && self.plan.waits_for.is_empty() {
+            let names = &self.request.topics;
+            groups::copy_configs(self.operator, source, &status, names, &mut self.plan).await;
         }
         Ok(())
     }

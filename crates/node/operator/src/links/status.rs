@@ -6,12 +6,13 @@ use serde::{Deserialize, Serialize};
 use walrus_admin_api::{
     ApiError,
     finding::{Finding, FindingCode},
-    link::{
-        LinkGroup, LinkList, LinkPartition, LinkState, LinkStatus, LinkSum, LinkTopic, WorksAt,
-    },
+    link::{LinkGroup, LinkList, LinkPartition, LinkState, LinkStatus, LinkSum, LinkTopic},
 };
 use walrus_broker::ask::{self, ANSWER_MAX};
-use walrus_diagnosis::health::links::{self, FAILING_MS_MAX};
+use walrus_diagnosis::health::{
+    link_groups,
+    links::{self, FAILING_MS_MAX},
+};
 use walrus_link::settings::Settings;
 use walrus_links::state::Round;
 use walrus_metadata::{
@@ -73,14 +74,11 @@ fn part_here(operator: &Operator, metadata: &Metadata, link: &str, settings: &Se
     }
     findings.extend(round.mismatched.iter().map(|found| mismatches::finding(link, found)));
     findings.extend(round.left_out.iter().map(|what| links::left_out(link, what)));
-    for group in &round.groups {
-        if group.works_at == WorksAt::Both {
-            findings.push(links::group_at_both(link, &group.group));
-        }
-    }
+    let groups = round.groups.statuses();
+    findings.extend(groups.iter().filter_map(|group| link_groups::of_group(link, group)));
     findings.sort_by_key(|finding| Reverse(finding.severity));
     findings.truncate(LISTED_MAX);
-    Part { link: link.to_owned(), topics, groups: round.groups, findings }
+    Part { link: link.to_owned(), topics, groups, findings }
 }
 
 /// The partitions of a topic for which this node has a task.

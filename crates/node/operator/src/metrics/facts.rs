@@ -37,6 +37,7 @@ pub struct NodeFacts {
     pub unerased_bytes: Option<u64>,
     pub disks: Vec<walrus_admin_api::disk::NodeDisk>,
     pub links: Vec<walrus_admin_api::link::LinkSum>,
+    pub link_groups: Vec<LinkGroupFacts>,
     /// Record batches in memory that are not in their segment files yet.
     pub hot_tail_bytes: Option<u64>,
     /// The limit of `hot_tail_bytes`.
@@ -89,6 +90,16 @@ pub struct NodeFacts {
     pub topic_bytes: Vec<(String, u64)>,
     /// Of Produce and of Fetch, since the start.
     pub times: Vec<(&'static str, Times)>,
+}
+
+/// The groups of a link that this node coordinates.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LinkGroupFacts {
+    pub link: String,
+    /// Groups whose offsets differ from those at the source, and stay so.
+    pub differing: u64,
+    /// Groups whose members the link does not let in.
+    pub waiting: u64,
 }
 
 /// The lag of consumer groups.

@@ -1,4 +1,4 @@
-//! Links, for the 100 topics of this node that need the most attention.
+//! Links, for the 100 topics of this node that need the most attention, and for its groups.
 
 use std::time::Duration;
 
@@ -47,4 +47,24 @@ pub(super) const LINKS: &[Family] = &[
         },
     )
     .by(LABELS),
+    Family::gauge(
+        "walrus_link_groups_differing",
+        "Groups of this node whose offsets differ from the source's, and that the link leaves so",
+        |node, out| {
+            for groups in &node.facts.link_groups {
+                out.of(&[&groups.link], groups.differing);
+            }
+        },
+    )
+    .by(&["link"]),
+    Family::gauge(
+        "walrus_link_groups_waiting",
+        "Groups of this node whose members the link does not let in",
+        |node, out| {
+            for groups in &node.facts.link_groups {
+                out.of(&[&groups.link], groups.waiting);
+            }
+        },
+    )
+    .by(&["link"]),
 ];
