@@ -1,5 +1,7 @@
 //! Links between two nodes. `tests/interop/links` has those from Kafka.
 
+mod groups;
+
 use anyhow::{Result, ensure};
 use walrus_testing::wait::eventually;
 use walrus_tests::{
