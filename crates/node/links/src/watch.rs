@@ -31,9 +31,13 @@ pub(crate) async fn run(worker: &Worker) -> Result<(), Halt> {
             }
             other => other?,
         };
-        let has_foreign = end > cut && !ends_with_our_record(worker, &contact, end).await?;
-        worker.note_success(&contact, &located, end, 0);
+        // Without topic ids, only its records show that a shorter topic was created again.
+        let may_be_recreated = located.id.is_nil() && end > Offset::ZERO && end < cut;
+        let has_foreign =
+            (end > cut || may_be_recreated) && !ends_with_our_record(worker, &contact, end).await?;
+        // This comes first, because offsets of groups are copied up to the end that is noted next.
         worker.state.progress.lock().has_foreign = has_foreign;
+        worker.note_success(&contact, &located, end, 0);
         if end != known_end {
             known_end = end;
             // A source that keeps growing is not followed batch by batch.

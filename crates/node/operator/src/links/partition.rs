@@ -135,6 +135,11 @@ impl LedPartition<'_> {
         }
         let cut = self.chain.link_cut()?;
         let last = self.progress.source_end?.plus(-1);
+        if last < cut {
+            return Some(format!(
+                "the source has other records than this cluster, up to offset {last}"
+            ));
+        }
         Some(format!("the source has records at offsets {cut} to {last} that are not here"))
     }
 }
