@@ -1,5 +1,8 @@
 //! Two sites that follow each other, with the commands of `docs/second-site.md`.
 
+mod group;
+mod random;
+
 use anyhow::{Result, ensure};
 use serde_json::Value;
 use walrus_testing::wait::eventually;
