@@ -4,6 +4,7 @@ use std::{io, path::Path, sync::Arc};
 
 use rustls::{
     ClientConfig, RootCertStore,
+    client::danger::ServerCertVerifier,
     pki_types::ServerName,
     sign::{CertifiedKey, SingleCertAndKey},
 };
@@ -28,6 +29,13 @@ impl Connector {
             Some(own) => config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own))),
             None => config.with_no_client_auth(),
         }))
+    }
+
+    /// This client with another check of the server's certificate.
+    pub(crate) fn verified_by(&self, verifier: Arc<dyn ServerCertVerifier>) -> Self {
+        let mut config = self.config();
+        config.dangerous().set_certificate_verifier(verifier);
+        Self(Arc::new(config))
     }
 
     /// A client without a certificate, which trusts the authorities in this file.

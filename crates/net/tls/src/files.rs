@@ -14,6 +14,10 @@ use rustls::{
 
 use crate::TlsError;
 
+/// The command that turns a JKS store into a PKCS#12 store.
+pub(crate) const CONVERT_JKS: &str =
+    "keytool -importkeystore -srckeystore FILE -destkeystore NAME.p12";
+
 /// The files of one side of a connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Files {
@@ -31,12 +35,35 @@ pub(crate) struct Contents {
     pub(crate) key: Vec<u8>,
     pub(crate) authority: Vec<u8>,
     pub(crate) password: Option<Vec<u8>>,
+    /// The passwords from the properties of a client, which are tried first.
+    pub(crate) given_passwords: Vec<String>,
     pub(crate) revocations: Option<Vec<u8>>,
 }
 
 impl std::fmt::Debug for Contents {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Contents")
+    }
+}
+
+/// How a file holds its certificates.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Form {
+    Pem,
+    Pkcs12,
+    Jks,
+}
+
+impl Form {
+    pub(crate) fn of(bytes: &[u8]) -> Self {
+        match bytes {
+            // A PKCS#12 store is a sequence that begins with the version 3.
+            [0x30, 0x82, _, _, 2, 1, 3, ..]
+            | [0x30, 0x83, _, _, _, 2, 1, 3, ..]
+            | [0x30, 0x80, 2, 1, 3, ..] => Self::Pkcs12,
+            [0xfe, 0xed, 0xfe, 0xed, ..] => Self::Jks,
+            _ => Self::Pem,
+        }
     }
 }
 
@@ -68,6 +95,7 @@ impl Files {
             authority: read(&self.authority)?,
             // Most keys need none, and the others name the file.
             password: read(&self.password()).ok(),
+            given_passwords: Vec::new(),
             revocations: match read(&self.revocations()) {
                 Err(TlsError::Unread { error, .. }) if error.kind() == ErrorKind::NotFound => None,
                 read => Some(read?),
@@ -92,8 +120,15 @@ pub(crate) fn certificates(
 }
 
 pub(crate) fn roots(path: &Path, pem: &[u8]) -> Result<Arc<RootCertStore>, TlsError> {
+    roots_of(path, certificates(path, pem)?)
+}
+
+pub(crate) fn roots_of(
+    path: &Path,
+    certificates: Vec<CertificateDer<'static>>,
+) -> Result<Arc<RootCertStore>, TlsError> {
     let mut roots = RootCertStore::empty();
-    for certificate in certificates(path, pem)? {
+    for certificate in certificates {
         roots.add(certificate).map_err(|_malformed| {
             TlsError::unusable(path, "has a damaged certificate", "copy it again")
         })?;

@@ -10,7 +10,7 @@ use rustls::{
 
 use crate::{
     Certificate, Failure, Files, TlsError,
-    files::{self, Contents},
+    files::{self, CONVERT_JKS, Contents, Form},
     provider::provider,
     words::KEYS,
 };
@@ -19,14 +19,12 @@ type Chain = Vec<CertificateDer<'static>>;
 
 /// The key with its certificate first, and then each issuer, in whatever order the file has them.
 pub(crate) fn read(files: &Files, contents: &Contents) -> Result<CertifiedKey, TlsError> {
-    let (mut rest, key) = match contents.certificate[..] {
-        // A sequence that begins with the version 3.
-        [0x30, 0x82, _, _, 2, 1, 3, ..] | [0x30, 0x80, 2, 1, 3, ..] => key_store(files, contents)?,
-        [0xfe, 0xed, 0xfe, 0xed, ..] => {
-            let next = "keytool -importkeystore -srckeystore FILE -destkeystore NAME.p12";
-            return Err(TlsError::unusable(&files.certificate, "is a JKS key store", next));
+    let (mut rest, key) = match Form::of(&contents.certificate) {
+        Form::Pkcs12 => key_store(files, contents)?,
+        Form::Jks => {
+            return Err(TlsError::unusable(&files.certificate, "is a JKS key store", CONVERT_JKS));
         }
-        _ => {
+        Form::Pem => {
             (files::certificates(&files.certificate, &contents.certificate)?, key(files, contents)?)
         }
     };
@@ -64,15 +62,23 @@ fn mismatch(files: &Files, chain: &Chain) -> TlsError {
     TlsError::unusable(&files.certificate, why, next)
 }
 
-/// The first line of its file, with all spaces.
-fn password(contents: &Contents) -> &str {
+/// The passwords to try. The last is the first line of the password's file, with all spaces.
+fn passwords(contents: &Contents) -> impl Iterator<Item = &str> {
     let text = contents.password.as_deref().and_then(|bytes| str::from_utf8(bytes).ok());
-    text.and_then(|text| text.lines().next()).unwrap_or("")
+    let of_file = text.and_then(|text| text.lines().next()).unwrap_or("");
+    contents.given_passwords.iter().map(String::as_str).chain([of_file])
 }
 
 fn locked(files: &Files, contents: &Contents, what: &str, convert: &str) -> TlsError {
     let at = files.password().display().to_string();
     let (why, next) = match contents.password {
+        _ if !contents.given_passwords.is_empty() => (
+            format!("is {what} that the password in the properties does not open"),
+            format!(
+                "correct ssl.key.password or ssl.keystore.password; if it is right, convert the \
+                 file: {convert}"
+            ),
+        ),
         None => {
             (format!("is {what}"), format!("put its password into {at}, readable for this user"))
         }
@@ -88,12 +94,10 @@ fn key_store(
     files: &Files,
     contents: &Contents,
 ) -> Result<(Chain, PrivateKeyDer<'static>), TlsError> {
-    let store = KeyStore::from_pkcs12(
-        &contents.certificate,
-        password(contents),
-        Pkcs12ImportPolicy::Strict,
-    );
-    let store = store.map_err(|_closed| {
+    let store = passwords(contents).find_map(|password| {
+        KeyStore::from_pkcs12(&contents.certificate, password, Pkcs12ImportPolicy::Strict).ok()
+    });
+    let store = store.ok_or_else(|| {
         locked(files, contents, "a PKCS#12 key store", "openssl pkcs12 -in FILE -nodes")
     })?;
     let (_, entry) = store.private_key_chain().ok_or_else(|| {
@@ -120,10 +124,8 @@ fn key(files: &Files, contents: &Contents) -> Result<PrivateKeyDer<'static>, Tls
     let decrypt = || {
         let (_, document) =
             SecretDocument::from_pem(text[start..].split_inclusive(END).next()?).ok()?;
-        EncryptedPrivateKeyInfoRef::try_from(document.as_bytes())
-            .ok()?
-            .decrypt(password(contents))
-            .ok()
+        let encrypted = EncryptedPrivateKeyInfoRef::try_from(document.as_bytes()).ok()?;
+        passwords(contents).find_map(|password| encrypted.decrypt(password).ok())
     };
     let plain = decrypt().ok_or_else(|| locked(files, contents, "an encrypted key", CONVERT))?;
     Ok(PrivateKeyDer::Pkcs8(plain.as_bytes().to_vec().into()))

@@ -3,7 +3,8 @@
 //! [`Acceptor`] is the side of a server and [`Connector`] that of a client. [`Stream`] is a connection
 //! with or without TLS, so that plaintext costs nothing more. [`Certificate`] has the subject,
 //! names and dates of one. `trust.rs` decides which certificates get in and for how long, `flaws.rs`
-//! checks a node's own, and `words.rs` has the messages.
+//! checks a node's own, and `words.rs` has the messages. [`Foreign`] makes the connector that the
+//! properties of a Kafka client describe.
 //!
 //! [`folder`] names the files of a `--tls-dir`; the crate `walrus-authority` makes them.
 
@@ -16,6 +17,7 @@ mod error;
 mod files;
 mod flaws;
 pub mod folder;
+mod foreign;
 mod identity;
 mod low_watermark;
 mod provider;
@@ -32,6 +34,7 @@ pub use dial::dial;
 pub use error::TlsError;
 pub use files::Files;
 pub use flaws::{Flaw, FlawKind};
+pub use foreign::{Foreign, ServerNames};
 pub use socket::Socket;
 pub use stream::{ReadHalf, Stream, WriteHalf, close};
 pub use words::{Failure, failure_in};
