@@ -80,6 +80,12 @@ impl Client {
         Self { security, connections: Arc::default(), ..self }
     }
 
+    /// What the properties of [`Client::of_source`] ask for and do not get, one sentence each.
+    #[must_use]
+    pub fn warnings(&self) -> &[String] {
+        &self.security.warnings
+    }
+
     #[must_use]
     pub const fn limits(&self) -> Limits {
         self.limits

@@ -18,7 +18,7 @@
 //! [`Reader`] reads partitions from any offset and [`Producer`] writes; both bound their memory.
 //! [`Session`] fetches many partitions for links, and [`Worker`] is a member of a share group.
 //!
-//! `client.rs` finds the right node, `connection.rs` exchanges requests and responses; `topics.rs`,
+//! `client.rs` finds the right node, `connection` exchanges requests and responses; `topics.rs`,
 //! `leaders.rs`, `offsets.rs`, `groups.rs`, `partition.rs` and `describe.rs` have one method for
 //! each request.
 
@@ -30,16 +30,19 @@ mod error;
 mod filter;
 mod groups;
 mod leaders;
+mod login;
 mod offsets;
 mod outcomes;
 mod partition;
 mod partitioner;
 mod producer;
 mod properties;
+mod purpose;
 mod quotas;
 mod reader;
 mod records;
 pub mod reset;
+mod secret_file;
 mod security;
 mod session;
 mod topics;
@@ -55,6 +58,7 @@ pub use outcomes::{Isolation, Uncommitted};
 pub use partition::{Fetched, Located, ProducerState};
 pub use producer::{Producer, Writing, Written};
 pub use properties::registry_login;
+pub use purpose::{Purpose, TooOld};
 pub use reader::Reader;
 pub use records::Page;
 pub use security::Security;

@@ -1,47 +1,44 @@
 //! TLS and login of a client.
 
-use std::{io, time::Duration};
-
-use tokio::net::TcpStream;
-use walrus_login::{Mechanism, Secret, scram::ClientExchange};
-use walrus_tls::{Connector, Stream};
-use walrus_wire::kafka_protocol::{
-    error::ResponseError,
-    messages::{SaslAuthenticateRequest, SaslHandshakeRequest},
-    protocol::StrBytes,
+use std::{
+    io,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
 };
 
-use crate::{connection::Connection, error::Error};
+use tokio::net::TcpStream;
+use walrus_login::{Mechanism, Secret};
+use walrus_tls::{Connector, Stream};
 
-#[derive(Debug, Clone)]
-pub(crate) enum Login {
-    Scram(Mechanism, String, Secret),
-    Plain(String, Secret),
-    /// The file is read for each connection, so that another program can renew the token.
-    Token(std::path::PathBuf),
-}
+use crate::login::Login;
 
 /// How a client connects and who it is. The default uses neither TLS nor a login.
 #[derive(Debug, Clone, Default)]
 pub struct Security {
     pub(crate) tls: Option<Connector>,
-    pub(crate) login: Option<Login>,
+    /// Empty for a client that does not log in. A file whose password can be read in two ways has
+    /// two, and only a node can tell which is right.
+    pub(crate) logins: Arc<[Login]>,
+    /// The index of the login that a node has accepted last.
+    accepted: Arc<AtomicUsize>,
+    /// What the file of properties asks for and does not get, one sentence each.
+    pub(crate) warnings: Arc<[String]>,
 }
 
 impl Security {
     /// With a `login` of user and password, the client logs in by SCRAM.
     #[must_use]
     pub fn new(tls: Option<Connector>, login: Option<(String, Secret)>) -> Self {
-        Self {
-            tls,
-            login: login
-                .map(|(user, password)| Login::Scram(Mechanism::ScramSha256, user, password)),
-        }
+        let scram = |(user, password)| Login::Scram(Mechanism::ScramSha256, user, password);
+        Self { tls, logins: login.into_iter().map(scram).collect(), ..Self::default() }
     }
 
     /// The same with the mechanism PLAIN.
     pub fn plain(tls: Option<Connector>, login: Option<(String, Secret)>) -> Self {
-        Self { tls, login: login.map(|(user, password)| Login::Plain(user, password)) }
+        let plain = |(user, password)| Login::Plain(user, password);
+        Self { tls, logins: login.into_iter().map(plain).collect(), ..Self::default() }
     }
 
     /// Encrypts a connection, if the cluster uses TLS.
@@ -52,63 +49,16 @@ impl Security {
         }
     }
 
-    /// Logs in, if there is a user.
-    pub(crate) async fn log_in(
-        &self,
-        connection: &std::sync::Arc<Connection>,
-        within: Duration,
-    ) -> Result<(), Error> {
-        let Some(login) = &self.login else { return Ok(()) };
-        let (name, user) = match login {
-            Login::Scram(mechanism, user, _) => (mechanism.name(), user.as_str()),
-            Login::Plain(user, _) => ("PLAIN", user.as_str()),
-            Login::Token(_) => ("OAUTHBEARER", "a token"),
-        };
-        let about = || format!("login of {user} at {}", connection.address());
-        let failed = |why: String| Error::Refused {
-            about: about(),
-            code: ResponseError::SaslAuthenticationFailed,
-            message: Some(why),
-        };
-        let mechanism = StrBytes::from_static_str(name);
-        let request = SaslHandshakeRequest::default().with_mechanism(mechanism);
-        let response = connection.ask(&request, within).await?;
-        Error::check(response.error_code, None, about)?;
-        let (mechanism, password) = match login {
-            Login::Scram(mechanism, _, password) => (*mechanism, password),
-            Login::Plain(_, password) => {
-                let both = format!("\0{user}\0{}", password.expose());
-                message(connection, both.into(), within, about).await?;
-                return Ok(());
-            }
-            Login::Token(file) => {
-                let token = crate::properties::read(file).map_err(failed)?;
-                let first = format!("n,,\x01auth=Bearer {}\x01\x01", token.expose().trim());
-                let refusal = message(connection, first.into(), within, about).await?;
-                return if refusal.is_empty() {
-                    Ok(())
-                } else {
-                    Err(failed(String::from_utf8_lossy(&refusal).into()))
-                };
-            }
-        };
-        let nonce = uuid::Uuid::new_v4().simple().to_string();
-        let (first, exchange) = ClientExchange::begin(mechanism, user, password.clone(), &nonce);
-        let challenge = message(connection, first, within, about).await?;
-        let (last, expected) = exchange.prove(&challenge).map_err(|why| failed(why.to_string()))?;
-        let answer = message(connection, last, within, about).await?;
-        expected.check(&answer).map_err(|why| failed(why.to_string()))
+    /// The logins in the order in which to try them, so that a wrong one is rejected only once.
+    pub(crate) fn logins_to_try(&self) -> Vec<&Login> {
+        let mut logins: Vec<&Login> = self.logins.iter().collect();
+        logins.rotate_left(self.accepted.load(Ordering::Relaxed));
+        logins
     }
-}
 
-async fn message(
-    connection: &std::sync::Arc<Connection>,
-    bytes: Vec<u8>,
-    within: Duration,
-    about: impl FnOnce() -> String,
-) -> Result<Vec<u8>, Error> {
-    let request = SaslAuthenticateRequest::default().with_auth_bytes(bytes.into());
-    let response = connection.ask(&request, within).await?;
-    Error::check(response.error_code, response.error_message.as_deref(), about)?;
-    Ok(response.auth_bytes.to_vec())
+    pub(crate) fn note_accepted(&self, accepted: &Login) {
+        if let Some(index) = self.logins.iter().position(|login| login == accepted) {
+            self.accepted.store(index, Ordering::Relaxed);
+        }
+    }
 }

@@ -4,6 +4,8 @@
 //! [`IN_FLIGHT_MAX`], and a caller that stops waiting does not disturb the others. After the first
 //! error the connection is closed, and every waiting request gets the reason.
 
+mod sasl;
+
 use std::{
     fmt,
     marker::PhantomData,
@@ -32,6 +34,7 @@ use walrus_wire::{
     },
 };
 
+use self::sasl::Session;
 use crate::{
     error::Error,
     security::Security,
@@ -67,6 +70,8 @@ enum Closed {
     Unrequested,
     #[error("it sent a response to another request than the oldest one")]
     OutOfOrder,
+    #[error("the login could not be renewed: {0}")]
+    Login(String),
     #[error(transparent)]
     Io(#[from] std::io::Error),
 }
@@ -83,6 +88,8 @@ struct Sent {
 pub(crate) struct Connection {
     address: Endpoint,
     supported: OnceLock<Supported>,
+    /// Only a login that ends has a session.
+    session: OnceLock<Session>,
     correlation_id: AtomicI32,
     requests: mpsc::Sender<Sent>,
     ended: Arc<OnceLock<Closed>>,
@@ -103,8 +110,31 @@ pub(crate) fn versions_request() -> ApiVersionsRequest {
 }
 
 impl Connection {
-    /// Connects, and requests the versions that the node supports.
+    /// Connects, and logs in if the client has a login.
     pub(crate) async fn open(
+        address: &Endpoint,
+        security: &Security,
+        connect_max: Duration,
+        answer_max: Duration,
+    ) -> Result<Arc<Self>, Error> {
+        let mut logins = security.logins_to_try().into_iter().peekable();
+        // A node closes the connection after a wrong password, so each login gets a new one.
+        loop {
+            let connection = Self::connect(address, security, connect_max, answer_max).await?;
+            let Some(login) = logins.next() else { return Ok(connection) };
+            let Err(why) = connection.log_in(login, answer_max).await else {
+                security.note_accepted(login);
+                return Ok(connection);
+            };
+            let is_rejected = why.code() == Some(ResponseError::SaslAuthenticationFailed);
+            if !is_rejected || logins.peek().is_none() {
+                return Err(why);
+            }
+        }
+    }
+
+    /// Connects, and requests the versions that the node supports.
+    async fn connect(
         address: &Endpoint,
         security: &Security,
         connect_max: Duration,
@@ -127,6 +157,7 @@ impl Connection {
         let connection = Arc::new(Self {
             address: address.clone(),
             supported: OnceLock::new(),
+            session: OnceLock::new(),
             correlation_id: AtomicI32::new(0),
             requests,
             ended,
@@ -134,25 +165,19 @@ impl Connection {
         });
         let supported = connection.negotiate(answer_max).await?;
         let _first = connection.supported.set(supported);
-        security.log_in(&connection, answer_max).await?;
         Ok(connection)
     }
 
     async fn negotiate(self: &Arc<Self>, within: Duration) -> Result<Supported, Error> {
         let request = versions_request();
-        let mut response = self.begin_in(3, &request, within).await?.response().await?;
+        let mut response = self.enqueue(3, &request, within).await?.response().await?;
         if response.error_code == i16::from(UNSUPPORTED_VERSION) {
             // An older node. Its response has the format of version 0.
             let request = ApiVersionsRequest::default();
-            response = self.begin_in(0, &request, within).await?.response().await?;
+            response = self.enqueue(0, &request, within).await?.response().await?;
         }
         Error::check(response.error_code, None, || self.address.to_string())?;
         Ok(Supported::of(&response))
-    }
-
-    /// The address of the node.
-    pub(crate) const fn address(&self) -> &Endpoint {
-        &self.address
     }
 
     /// Whether requests can still be sent.
@@ -175,9 +200,12 @@ impl Connection {
         request: &R,
         within: Duration,
     ) -> Result<Pending<R>, Error> {
-        let supported = self.supported.get().cloned().unwrap_or_default();
-        let version = supported.newest::<R>(&self.address)?;
-        self.begin_in(version, request, within).await
+        self.begin_in(self.version::<R>()?, request, within).await
+    }
+
+    /// The newest version of a request that both sides support.
+    pub(crate) fn version<R: Ask>(&self) -> Result<i16, Error> {
+        self.supported.get().unwrap_or(&Supported::default()).newest::<R>(&self.address)
     }
 
     /// Whether the node supports this version of a request.
@@ -187,6 +215,20 @@ impl Connection {
 
     /// Like [`Connection::begin`], with a version that the caller has chosen.
     pub(crate) async fn begin_in<R: Ask>(
+        self: &Arc<Self>,
+        version: i16,
+        request: &R,
+        within: Duration,
+    ) -> Result<Pending<R>, Error> {
+        let _no_login_meanwhile = match self.session.get() {
+            Some(session) => Some(self.keep_session(session, within).await?),
+            None => None,
+        };
+        self.enqueue(version, request, within).await
+    }
+
+    /// Passes a request to the task, whatever the state of the login is.
+    async fn enqueue<R: Ask>(
         self: &Arc<Self>,
         version: i16,
         request: &R,
@@ -211,6 +253,12 @@ impl Connection {
         let _was_open = self.ended.set(Closed::Timeout(api));
         self.task.abort();
         Error::NoAnswer { address: self.address.clone(), api, within }
+    }
+
+    fn close(&self, why: Closed) -> Error {
+        let _was_open = self.ended.set(why);
+        self.task.abort();
+        self.lost()
     }
 
     fn lost(&self) -> Error {
