@@ -8,6 +8,13 @@ use super::{TopicConfig, check, entry, validation::is_about_schemas};
 const LOCAL: [&str; 8] =
     ["min.insync.", "unclean.", "leader.", "follower.", "remote.", "local.", "flush.", "walrus."];
 
+/// How far a timestamp may be in the future.
+pub const TIMESTAMP_AFTER: &str = "message.timestamp.after.max.ms";
+/// How far it may be in the past.
+const TIMESTAMP_BEFORE: &str = "message.timestamp.before.max.ms";
+/// The limit for both directions. Kafka has only this one before 3.6, and has removed it in 4.0.
+pub const TIMESTAMP_DIFFERENCE: &str = "message.timestamp.difference.max.ms";
+
 /// Whether the link decides this config of a mirror.
 pub fn is_copied(name: &str) -> bool {
     !LOCAL.iter().any(|start| name.starts_with(start)) && !is_about_schemas(name)
@@ -28,7 +35,13 @@ impl Copied {
     pub fn of<'a>(theirs: impl Iterator<Item = (&'a str, &'a str, bool)>) -> Self {
         let mut copied = Self::default();
         let defaults = TopicConfig::defaults(&crate::Config::default());
+        let mut timestamp_limits = BTreeMap::new();
         for (name, value, is_set) in theirs {
+            if [TIMESTAMP_AFTER, TIMESTAMP_BEFORE, TIMESTAMP_DIFFERENCE].contains(&name)
+                && let Ok(limit_ms @ 0..) = value.parse::<i64>()
+            {
+                timestamp_limits.insert(name, limit_ms);
+            }
             copied.is_of_walrus |= name.starts_with("walrus.");
             if is_set && is_about_schemas(name) {
                 // Without the schemas, the promoted topic would refuse all records.
@@ -45,7 +58,26 @@ impl Copied {
                 }
             }
         }
+        if !copied.is_of_walrus {
+            copied.add_timestamp_limits(&timestamp_limits, &defaults);
+        }
         copied
+    }
+
+    /// Gives the mirror the limits that are in force at a Kafka. There, the limit for both
+    /// directions applies wherever the one for a direction is missing or unlimited.
+    fn add_timestamp_limits(&mut self, theirs: &BTreeMap<&str, i64>, defaults: &TopicConfig) {
+        for (name, default_ms) in [
+            (TIMESTAMP_AFTER, defaults.timestamp_after_max_ms),
+            (TIMESTAMP_BEFORE, defaults.timestamp_before_max_ms),
+        ] {
+            let own = theirs.get(name).filter(|limit_ms| **limit_ms != i64::MAX);
+            let limit_ms = own.or(theirs.get(TIMESTAMP_DIFFERENCE)).copied().unwrap_or(i64::MAX);
+            // On a topic that sets the limit for both directions, that replaces the default.
+            if limit_ms != default_ms || self.configs.contains_key(TIMESTAMP_DIFFERENCE) {
+                self.configs.insert(name.to_owned(), limit_ms.to_string());
+            }
+        }
     }
 }
 
@@ -57,4 +89,33 @@ fn is_copied_if_inherited(name: &str, value: &str, defaults: &TopicConfig) -> bo
         return false;
     }
     config.setting.is_some() || config.default(defaults) != value
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_mirror_gets_the_timestamp_limits_that_are_in_force_at_its_source() {
+        let never = "9223372036854775807";
+        let hour = "3600000";
+        let after = |value| (TIMESTAMP_AFTER, value, false);
+        let before = |value| (TIMESTAMP_BEFORE, value, false);
+        let both = |value| (TIMESTAMP_DIFFERENCE, value, false);
+        let walrus = ("walrus.rollover.leader", "keep", false);
+        for (source, theirs, expected_after, expected_before) in [
+            ("Kafka 2.8", vec![both(never)], Some(never), None),
+            ("Kafka 2.8 with a limit", vec![both("5")], Some("5"), Some("5")),
+            ("Kafka 3.6", vec![after(never), before(never), both(never)], Some(never), None),
+            ("Kafka 3.6, mixed", vec![after(never), before("7"), both("5")], Some("5"), Some("7")),
+            ("Kafka 3.6, an hour", vec![after(hour), both("5")], Some(hour), Some("5")),
+            ("Kafka 4", vec![after(hour), before(never)], None, None),
+            ("Walrus", vec![walrus, after(never), both("5")], Some(never), None),
+        ] {
+            let configs = Copied::of(theirs.into_iter()).configs;
+            let limit = |name: &str| configs.get(name).map(String::as_str);
+            assert_eq!(limit(TIMESTAMP_AFTER), expected_after, "{source}");
+            assert_eq!(limit(TIMESTAMP_BEFORE), expected_before, "{source}");
+        }
+    }
 }
