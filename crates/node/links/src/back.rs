@@ -6,7 +6,7 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::time::sleep;
 use walrus_broker::partition::{Partition, aborted::aborted_in, served::Served};
-use walrus_kafka_client::{At, Client, Isolation, Located, ProducerState};
+use walrus_kafka_client::{At, Client, Error, Isolation, Located, ProducerState, Purpose};
 use walrus_link::{
     back::{self, PRODUCER_ID, Run},
     compare, whole_batches,
@@ -55,6 +55,17 @@ struct StableBatches<'a> {
 
 /// Returns when the partition has become a mirror again, or something fails.
 pub(crate) async fn run(worker: &Worker) -> Result<(), Halt> {
+    match send_back(worker).await {
+        // `reverse` checks the versions, but an older Walrus may have accepted that command.
+        Err(Halt::Source(why @ Error::Version { .. })) => Err(Halt::Other(format!(
+            "the way back needs Kafka {} or later, so upgrade the source: {why}",
+            Purpose::WayBack.kafka_min()
+        ))),
+        result => result,
+    }
+}
+
+async fn send_back(worker: &Worker) -> Result<(), Halt> {
     sleep(SETTLE).await;
     let partition = worker.partition().await?;
     let (contact, to) = worker.locate().await?;

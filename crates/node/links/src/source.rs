@@ -18,7 +18,7 @@ use walrus_broker::{
     partition::{AppendFailure, read::FetchFailure, registry::Unavailable},
 };
 use walrus_frontend::{Refusal, api::manage, groups::Unready};
-use walrus_kafka_client::{Client, Limits, Located, ResponseError, Session};
+use walrus_kafka_client::{Client, Limits, Located, Purpose, ResponseError, Session};
 use walrus_link::settings::Settings;
 use walrus_metadata::{
     Command, Feature, FeatureLevel, LinkChange, LinkRefusal, Topic, features, link::Stop,
@@ -238,6 +238,15 @@ impl Contact {
     pub async fn keeps_markers(&self) -> Result<bool, Halt> {
         let level = self.client.finalized_level(features::CONFIG).await?;
         Ok(level.is_some_and(|level| FeatureLevel(level).knows(Feature::KeptMarkers)))
+    }
+
+    /// Fails if the source is too old for the way back. Such a source takes plain records, and
+    /// would fail only later: at the first transaction, at a restart, or at `demote`.
+    pub async fn check_way_back(&self) -> Result<(), ApiError> {
+        let too_old = self.client.too_old_for(Purpose::WayBack).await.map_err(Halt::from)?;
+        let Some(why) = too_old else { return Ok(()) };
+        Err(ApiError::new(Code::Refused, why.to_string())
+            .hint("upgrade the brokers of the source, and then run the command again"))
     }
 
     /// Finds the leader of a partition at the source.
