@@ -1,6 +1,7 @@
 //! `walrusctl` against real nodes. One program, because cargo runs programs in turn.
 
 mod api;
+mod assess;
 mod bucket;
 mod changes;
 mod client;

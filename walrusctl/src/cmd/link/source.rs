@@ -25,6 +25,8 @@ pub(super) async fn connect(addresses: &str, properties: Option<&Path>) -> Resul
     let next = "check the address, and TLS and login in the file of --source-config";
     let client = Kafka::of_source(addresses, properties, Limits::default())
         .map_err(|why| Failure::new(Exit::Usage, "cannot connect to the source", why).next(next))?;
+    // A property without effect is a likely reason for a failure.
+    let next = [&[next.to_owned()][..], client.warnings()].concat().join("; ");
     let (cluster_id, topics) =
         client.cluster().await.map_err(|why| Failure::from(why).next(next))?;
     Ok(Source { client, cluster_id, topics })

@@ -1,7 +1,7 @@
 //! `walrusctl link assess`: shows what a move from a Kafka cluster takes.
 //!
 //! This file asks the source, as any client may, and `sample.rs` reads some of its records.
-//! `advice.rs` judges configs, and `report.rs` collects the findings and estimates the copy.
+//! `advice.rs` judges what they find, and `report.rs` collects the findings and estimates the copy.
 //!
 //! A request that the source refuses becomes a finding, so that a user with few permissions still
 //! gets the rest of the report.
@@ -18,14 +18,14 @@ use std::{
 use futures::{StreamExt as _, stream};
 use tokio::time::sleep_until;
 use walrus_admin_api::definition::Definition;
-use walrus_kafka_client::{Client as Kafka, Config, Error, Topic};
+use walrus_kafka_client::{At, Client as Kafka, Config, Error, GroupOffset, Purpose, Topic};
 use walrus_link::settings::{self, Patterns};
 use walrus_types::units;
 
 use self::{
-    advice::Advice,
+    advice::{Advice, Formats},
     report::{Assessment, TopicSize},
-    sample::Sample,
+    sample::{Offsets, Sample},
 };
 use super::source::{self, Source};
 use crate::{
@@ -43,6 +43,10 @@ const AT_ONCE_MAX: usize = 16;
 
 /// The bytes of each partition, by topic and index.
 type PartitionBytes = BTreeMap<(String, i32), u64>;
+/// The committed offsets of each group, by its name.
+type GroupOffsets = BTreeMap<String, Vec<GroupOffset>>;
+/// The sample of each topic whose offsets the source has shown, by its name.
+type Samples<'a> = BTreeMap<&'a str, Sample<'a>>;
 
 /// # Errors
 /// [`Exit::Refused`] if something blocks the move, and [`Exit::NotProven`] if not all was seen.
@@ -58,14 +62,20 @@ pub(super) async fn run(console: &Console, args: &Assess) -> Result<(), Failure>
     topics.retain(|topic| !topic.is_internal && patterns.matches(&topic.name));
 
     let mut report = Assessment::new(cluster_id, rate);
+    for warning in source.warnings() {
+        report.add("--source-config", Advice::changes(warning, "see docs/links.md"));
+    }
+    assess_versions(&source, &mut report).await;
     let sizes = source.sizes().await;
     let (partition_bytes, log_directories) =
         report.seen("the sizes of topics", "Describe on the cluster", sizes).unzip();
     let samples = sample_topics(&source, console, &topics, &mut report).await;
-    for sample in &samples {
-        assess_topic(&source, sample, partition_bytes.as_ref(), &mut report).await?;
+    for topic in &topics {
+        let sample = samples.get(topic.name.as_str());
+        assess_topic(&source, topic, sample, partition_bytes.as_ref(), &mut report).await;
     }
-    assess_groups(&source, &patterns, &mut report).await;
+    let committed = assess_groups(&source, &patterns, &mut report).await;
+    assess_committed_offsets(&source, &samples, &committed, &mut report).await;
     for topics in topics_by_producer(&samples).into_values() {
         report.move_together(topics);
     }
@@ -77,49 +87,79 @@ pub(super) async fn run(console: &Console, args: &Assess) -> Result<(), Failure>
     report.verdict()
 }
 
-/// Returns a sample of each topic that the user may read, and reports what they show.
+/// Reports what the source is too old for.
+async fn assess_versions(source: &Kafka, report: &mut Assessment) {
+    for purpose in [Purpose::Copy, Purpose::WayBack] {
+        let too_old = source.too_old_for(purpose).await;
+        let Some(too_old) = report.seen("versions", "Describe on the cluster", too_old) else {
+            return;
+        };
+        if let Some(why) = too_old {
+            report.add("brokers", advice::on_version(purpose, &why));
+        }
+    }
+}
+
+/// Samples the topics, and reports what their records show.
 async fn sample_topics<'a>(
     source: &Kafka,
     console: &Console,
     topics: &'a [Topic],
     report: &mut Assessment,
-) -> Vec<Sample<'a>> {
+) -> Samples<'a> {
     let mut progress = Progress::new(console, "topics", topics.len() as u64);
     let mut results = stream::iter(topics)
-        .map(async |topic| (topic, Sample::take(source, topic).await))
+        .map(async |topic| (topic, sample_topic(source, topic).await))
         .buffered(AT_ONCE_MAX)
         .enumerate();
-    let mut samples = Vec::new();
+    let mut samples = Samples::new();
     while let Some((done, (topic, result))) = results.next().await {
         progress.at(done as u64, "");
-        let Some(sample) = report.seen(&topic.name, "Read on the topic", result) else { continue };
+        let permission = "Read on the topic";
+        let Some((sample, read)) = report.seen(&topic.name, permission, result) else { continue };
+        report.seen(&topic.name, permission, read);
         for obstacle in &sample.obstacles {
             report.add(&topic.name, obstacle.clone());
         }
-        samples.push(sample);
+        samples.insert(topic.name.as_str(), sample);
     }
     samples
 }
 
-/// Measures how fast a topic has grown since its sample, and reports its size and its configs.
+/// Returns the sample, and whether all its records could be read.
+async fn sample_topic<'a>(
+    source: &Kafka,
+    topic: &'a Topic,
+) -> Result<(Sample<'a>, Result<(), Error>), Error> {
+    let mut sample = Sample::take(source, topic).await?;
+    let read = sample.read_records(source).await;
+    Ok((sample, read))
+}
+
+/// Measures how fast a topic has grown since its sample, and reports its size and its configs. A
+/// topic without a sample counts too, because a link would copy it.
 async fn assess_topic(
     source: &Kafka,
-    sample: &Sample<'_>,
+    topic: &Topic,
+    sample: Option<&Sample<'_>>,
     partition_bytes: Option<&PartitionBytes>,
     report: &mut Assessment,
-) -> Result<(), Error> {
-    let topic = sample.topic;
-    sleep_until(sample.taken_at + MEASURE_FOR).await;
-    let growth = sample.growth(source).await?;
+) {
+    let mut growth = None;
+    let mut formats = Formats::default();
+    if let Some(sample) = sample {
+        sleep_until(sample.taken_at + MEASURE_FOR).await;
+        growth = report.seen(&topic.name, "Describe on the topic", sample.growth(source).await);
+        formats = sample.formats;
+    }
     let bytes = partition_bytes.map(|partition_bytes| bytes_of(&topic.name, partition_bytes));
     let configs = source.topic_configs(&topic.name).await;
     let configs = report.seen(&topic.name, "DescribeConfigs on the topic", configs);
     let configs = configs.unwrap_or_default();
-    for advice in advice::on_topic(topic, &configs) {
+    for advice in advice::on_topic(topic, &configs, formats) {
         report.add(&topic.name, advice);
     }
     report.add_topic(TopicSize::new(topic, bytes, growth, &configs));
-    Ok(())
 }
 
 fn bytes_of(topic: &str, partition_bytes: &PartitionBytes) -> u64 {
@@ -128,14 +168,20 @@ fn bytes_of(topic: &str, partition_bytes: &PartitionBytes) -> u64 {
 }
 
 /// Reports the groups that read a topic of `patterns`, and those whose topics are not known.
-async fn assess_groups(source: &Kafka, patterns: &Patterns, report: &mut Assessment) {
+/// Returns their offsets.
+async fn assess_groups(
+    source: &Kafka,
+    patterns: &Patterns,
+    report: &mut Assessment,
+) -> GroupOffsets {
+    let mut committed = GroupOffsets::new();
     let permission = "Describe on groups";
     let groups = report.seen("groups", permission, source.groups().await);
     for group in groups.unwrap_or_default() {
         let subject = format!("group {}", group.name);
         let offsets = report.seen(&subject, permission, source.group_offsets(&group.name).await);
-        let topics: BTreeSet<String> =
-            offsets.unwrap_or_default().into_iter().map(|offset| offset.topic).collect();
+        let offsets = offsets.unwrap_or_default();
+        let topics: BTreeSet<String> = offsets.iter().map(|offset| offset.topic.clone()).collect();
         if !topics.is_empty() && !topics.iter().any(|topic| patterns.matches(topic)) {
             continue;
         }
@@ -148,15 +194,48 @@ async fn assess_groups(source: &Kafka, patterns: &Patterns, report: &mut Assessm
             );
             report.add(&subject, advice);
         }
+        committed.insert(group.name.clone(), offsets);
         report.add_group(group.name);
         report.move_together(topics);
+    }
+    committed
+}
+
+/// Reports the groups that have an offset beyond the end of a log, as a copy by MirrorMaker or a
+/// topic that was created again leaves them.
+async fn assess_committed_offsets(
+    source: &Kafka,
+    samples: &Samples<'_>,
+    committed: &GroupOffsets,
+    report: &mut Assessment,
+) {
+    // The ends are read after all offsets, so a busy group does not seem to be ahead of its log.
+    let read_topics: BTreeSet<&str> =
+        committed.values().flatten().map(|offset| offset.topic.as_str()).collect();
+    let mut ends = BTreeMap::<&str, Offsets>::new();
+    for name in read_topics {
+        let Some(sample) = samples.get(name) else { continue };
+        let result = sample::offsets(source, sample.topic, At::End).await;
+        if let Some(found) = report.seen(name, "Describe on the topic", result) {
+            ends.insert(name, found);
+        }
+    }
+    for (group, offsets) in committed {
+        let mut beyond = offsets.iter().filter_map(|committed| {
+            let end = *ends.get(committed.topic.as_str())?.get(&committed.partition)?;
+            (committed.offset > end).then_some((committed, end))
+        });
+        if let Some((first, end)) = beyond.next() {
+            let advice = advice::on_offset_beyond_end(first, end, beyond.count());
+            report.add(&format!("group {group}"), advice);
+        }
     }
 }
 
 /// The topics that each transactional producer writes, by its id.
-fn topics_by_producer(samples: &[Sample<'_>]) -> BTreeMap<i64, BTreeSet<String>> {
+fn topics_by_producer(samples: &Samples<'_>) -> BTreeMap<i64, BTreeSet<String>> {
     let mut topics = BTreeMap::<i64, BTreeSet<String>>::new();
-    for sample in samples {
+    for sample in samples.values() {
         for producer in &sample.transactional_producers {
             topics.entry(*producer).or_default().insert(sample.topic.name.clone());
         }

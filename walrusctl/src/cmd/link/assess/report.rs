@@ -7,7 +7,7 @@ use walrus_admin_api::{Kind, definition::Definition, finding::count, printable, 
 use walrus_kafka_client::{Config, Error, Topic};
 use walrus_types::limits::PARTITIONS_MAX;
 
-use super::advice::{Advice, Class};
+use super::advice::{self, Advice, Class};
 use crate::{
     failure::{Exit, Failure},
     out::{age, bytes, sections},
@@ -55,6 +55,9 @@ pub(super) struct TopicSize {
     /// The bytes of one replica of each partition. `None` if the source has not shown them.
     bytes: Option<u64>,
     bytes_per_s: u64,
+    /// Otherwise `bytes_per_s` is 0, and means nothing.
+    #[serde(skip)]
+    is_rate_known: bool,
     /// `None` if the topic does not delete records by their age.
     retention_ms: Option<u64>,
 }
@@ -71,15 +74,18 @@ impl TopicSize {
     pub(super) fn new(
         topic: &Topic,
         bytes: Option<u64>,
-        growth: Growth,
+        growth: Option<Growth>,
         configs: &[Config],
     ) -> Self {
+        // The rate is derived from the size, so it is known only if the size is.
+        let bytes_per_s = growth.zip(bytes).map(|(growth, bytes)| growth.bytes_per_s(bytes));
         Self {
             topic: topic.name.clone(),
             partitions: topic.partitions.len(),
             replicas: topic.partitions.first().map_or(1, |partition| partition.replicas.len()),
             bytes,
-            bytes_per_s: growth.bytes_per_s(bytes.unwrap_or(0)),
+            bytes_per_s: bytes_per_s.unwrap_or(0),
+            is_rate_known: bytes_per_s.is_some(),
             retention_ms: retention_ms(configs),
         }
     }
@@ -88,9 +94,8 @@ impl TopicSize {
         Some(self.bytes?.saturating_mul(self.replicas as u64))
     }
 
-    /// The rate is derived from the size, so it is known only if the size is.
     fn known_bytes_per_s(&self) -> Option<u64> {
-        self.bytes.is_some().then_some(self.bytes_per_s)
+        self.is_rate_known.then_some(self.bytes_per_s)
     }
 }
 
@@ -128,8 +133,8 @@ impl Assessment {
         }
     }
 
-    /// Returns what the source has responded. An error becomes a finding that names the
-    /// `permission` which the request needs.
+    /// Returns what the source has responded. An error becomes a finding, which after a denial
+    /// names the `permission` that the request needs.
     pub(super) fn seen<T>(
         &mut self,
         subject: &str,
@@ -137,8 +142,7 @@ impl Assessment {
         response: Result<T, Error>,
     ) -> Option<T> {
         if let Err(why) = &response {
-            let remedy = format!("this takes {permission}");
-            self.add(subject, Advice::not_seen(why.to_string(), remedy));
+            self.add(subject, advice::on_failure(why, permission));
         }
         response.ok()
     }
