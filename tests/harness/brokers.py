@@ -3,6 +3,7 @@
 
 Each broker is one process on loopback with a data folder of its own, ended by its process id and
 by nothing else. Kafka runs as its own scripts would run it: KRaft, 1 GiB heap, G1.
+`older_kafka.py` has earlier versions, with ZooKeeper.
 """
 
 import base64
@@ -83,17 +84,18 @@ def free_port() -> int:
     raise RuntimeError(f"no port of {PORTS} is free")
 
 
-def kafka_jars() -> pathlib.Path:
+def kafka_jars(version: str = "", pom: str = "pom.xml") -> pathlib.Path:
     """The folder with Kafka's jars; they are fetched once, by coordinates."""
-    folder = CACHE / f"kafka-{kafka_version()}"
+    version = version or kafka_version()
+    folder = CACHE / f"kafka-{version}"
     if (folder / "complete").exists():
         return folder
     if not shutil.which("java") or not shutil.which("mvn"):
         raise RuntimeError("Kafka needs java and mvn on the PATH")
     shutil.rmtree(folder, ignore_errors=True)
-    print(f"fetching Kafka {kafka_version()} from Maven Central ...", flush=True)
+    print(f"fetching Kafka {version} from Maven Central ...", flush=True)
     subprocess.run(
-        ["mvn", "-q", "-B", "-f", str(HERE / "pom.xml"), "dependency:copy-dependencies",
+        ["mvn", "-q", "-B", "-f", str(HERE / pom), "dependency:copy-dependencies", f"-Dkafka.version={version}",
          "-DincludeScope=runtime", f"-DoutputDirectory={folder}"],
         check=True, stdin=subprocess.DEVNULL)
     (folder / "complete").touch()
