@@ -248,6 +248,9 @@ impl<'a> Planner<'a> {
         let names = listed(names, "none has a matching name yet");
         self.add_effect(format!("it mirrors {number} of cluster {}: {names}", contact.cluster));
         self.plan.effects.extend(mismatches::effects(&source.name, &mismatched));
+        for warning in contact.client.warnings() {
+            self.add_effect(format!("in the file of source-config, {warning}"));
+        }
         Ok(())
     }
 
@@ -330,6 +333,7 @@ impl<'a> Planner<'a> {
     /// Checks that each partition can go back to the source with the same offsets.
     async fn reverse(&mut self, source: &Source) -> Result<(), ApiError> {
         let contact = source.contact(&self.operator.broker).await?;
+        contact.check_way_back().await?;
         for ours in self.topics()? {
             // The metadata decides about a topic that is not promoted, or is reversed already.
             if ours.has_mirror() || ours.linked().is_none_or(|linked| linked.is_reversed) {

@@ -189,8 +189,7 @@ async fn assess_groups(
             let advice = Advice::changes(
                 "only its start offsets are copied; records that were finished after them come \
                  again",
-                "let it finish its records, and repeat its configs with walrusctl config set \
-                 --group",
+                "let it finish its records before it moves; the link copies its configs",
             );
             report.add(&subject, advice);
         }
