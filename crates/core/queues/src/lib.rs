@@ -14,23 +14,32 @@
 //!
 //! Where to read next: `run.rs` has the states of records, and `queue.rs` what time and retention
 //! do to them. `acquire.rs` gives records to members, and `acknowledge.rs` applies their verdicts.
-//! `redeliver.rs` makes records available again without a verdict.
+//! `redeliver.rs` makes records available again without a verdict. `resend.rs` does so for the
+//! records of dead letters, which `identity.rs` recognises and `resent.rs` remembers.
 
 #![warn(clippy::float_arithmetic)]
 
 mod acknowledge;
 mod acquire;
+mod identity;
 mod now;
 mod queue;
 mod redeliver;
+mod resend;
+mod resent;
 mod rules;
 mod run;
 mod saved;
 mod verdicts;
 
 pub use acquire::{Delivery, Demand, Read};
+pub use identity::{Evidence, Fingerprint, Found, Identity};
 pub use now::Now;
 pub use queue::Queue;
+pub use resend::{
+    Candidate, Overrides, RESEND_LETTERS_MAX, Resend, ResendPlan, SkipReason, Skipped,
+};
+pub use resent::{LetterId, Resent};
 pub use rules::{DELAY_MS_MAX, Isolation, Reset, Rules, UNFINISHED_MAX};
 pub use run::{Run, State};
 pub use saved::{Cause, Fenced, Saved, Stored, Totals};

@@ -12,10 +12,11 @@
 
 use std::{collections::VecDeque, ops::Range, sync::Arc};
 
-use walrus_types::{Offset, UptimeMs, planted};
+use walrus_types::{Offset, TimestampMs, UptimeMs, planted};
 
 use crate::{
     now::Now,
+    resent::{Resent, timestamp_max},
     rules::UNFINISHED_MAX,
     run::{Run, State, absorb},
     saved::{Cause, Saved, SavedRun, Totals},
@@ -37,6 +38,9 @@ pub struct Queue {
     /// The unfinished records below `end`. All other offsets below it are finished.
     pub(crate) runs: Vec<Run>,
     pub(crate) totals: Totals,
+    pub(crate) resent: Resent,
+    /// No dead letter of the queue has a later timestamp.
+    pub(crate) stamped_at: TimestampMs,
     /// See [`Queue::serial`].
     pub(crate) serial: u64,
     /// The latest acknowledgements that have taken records out of delivery, oldest first.
@@ -60,6 +64,8 @@ impl Queue {
             end: saved.end,
             runs: saved.runs.iter().map(|run| Run::load(run, age_ms, now)).collect(),
             totals: saved.totals,
+            resent: saved.resent,
+            stamped_at: saved.at.min(timestamp_max(now.wall)),
             serial: 0,
             receipts: VecDeque::new(),
         };
@@ -79,7 +85,16 @@ impl Queue {
         }
         // Runs that differ only in their holders are alike without them.
         runs.dedup_by(|next, run| run.is_like(next) && absorb(&mut run.offsets, &next.offsets));
-        Saved { epoch: now.epoch, at: now.wall, end: self.end, runs, totals: self.totals }
+        // The next leader stamps its dead letters after this time, whatever its own clock says.
+        let at = now.wall.max(self.stamped_at);
+        Saved {
+            epoch: now.epoch,
+            at,
+            end: self.end,
+            runs,
+            totals: self.totals,
+            resent: self.resent.clone(),
+        }
     }
 
     /// A number that rises with every change that has to be saved. A client gets its response when
@@ -255,6 +270,8 @@ mod tests {
             end: Offset(9),
             runs: vec![Run::fresh(Offset(0)..Offset(2)), held],
             totals: Totals::default(),
+            resent: Resent::default(),
+            stamped_at: TimestampMs(0),
             serial: 0,
             receipts: VecDeque::new(),
         }

@@ -45,6 +45,11 @@ impl Queue {
                 draft.unlock(offset)?;
             }
         }
+        self.adopt(draft, now)
+    }
+
+    /// Continues with a copy of the queue in which an operator has made records available.
+    pub(crate) fn adopt(&mut self, mut draft: Self, now: &Now<'_>) -> Result<(), Refused> {
         if draft.unfinished() > UNFINISHED_MAX.into() {
             return Err(Refused::Full);
         }
@@ -57,7 +62,7 @@ impl Queue {
     }
 
     /// Lets a finished record start again with no deliveries.
-    fn revive(&mut self, offset: Offset) {
+    pub(crate) fn revive(&mut self, offset: Offset) {
         let record = offset..offset.plus(1);
         let indexes = self.isolate(&record);
         if indexes.is_empty() {

@@ -1,16 +1,18 @@
 //! What outlives a leader. These types are the format of a record of `__consumer_offsets`, so their
 //! fields keep their order and their types.
 
+mod format;
+
 use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 use walrus_types::{Epoch, Offset, TimestampMs, planted};
 
-use crate::rules::UNFINISHED_MAX;
+use crate::{resent::Resent, rules::UNFINISHED_MAX};
 
 /// A whole queue, with its acquisitions undone. Because it is whole, only the last write counts,
-/// and a repeated write does no harm.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// and a repeated write does no harm. `saved/format.rs` encodes it.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Saved {
     /// The epoch of the segment that was open at the time. It shows whether the log was cut since,
     /// so that offsets of the queue belong to other records.
@@ -22,6 +24,8 @@ pub struct Saved {
     /// The unfinished records below `end`.
     pub(crate) runs: Vec<SavedRun>,
     pub totals: Totals,
+    /// Empty before feature level 4.
+    pub resent: Resent,
 }
 
 /// Consecutive unfinished records that are alike.
@@ -95,6 +99,16 @@ impl Saved {
         self.runs.iter().any(|run| run.archiving.is_some())
     }
 
+    /// The number of records that the queue has given up without a dead letter.
+    pub fn dropped(&self) -> u64 {
+        let Totals { rejected, exhausted, letters, .. } = self.totals;
+        let mut dropped = rejected.saturating_add(exhausted).saturating_sub(letters);
+        for run in self.runs.iter().filter(|run| run.archiving.is_some()) {
+            dropped = dropped.saturating_sub(run.offsets.end.since(run.offsets.start));
+        }
+        dropped
+    }
+
     /// The number of its runs, on which the size of its record depends.
     pub const fn ranges(&self) -> usize {
         self.runs.len()
@@ -132,7 +146,14 @@ impl Saved {
                 runs.push(SavedRun { offsets, ..run });
             }
         }
-        Self { epoch: self.epoch, at: self.at, end, runs, totals: self.totals.repaired() }
+        Self {
+            epoch: self.epoch,
+            at: self.at,
+            end,
+            runs,
+            totals: self.totals.repaired(),
+            resent: self.resent.repaired(),
+        }
     }
 }
 

@@ -111,7 +111,11 @@ impl ShareGroup {
         if queues.len() > room {
             return Err(GroupError::TooManyQueues);
         }
-        for (id, queue) in queues {
+        for (id, mut queue) in queues {
+            // The dead letters outlive a reset, so the memory of the resent ones has to.
+            if let Some(previous) = self.queues.get(&id) {
+                queue.stored.saved.resent.clone_from(&previous.stored.saved.resent);
+            }
             self.put_queue(id, queue);
         }
         Ok(())
