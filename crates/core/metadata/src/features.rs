@@ -168,6 +168,8 @@ pub enum Feature {
     KeptMarkers,
     /// Nodes take the request to release groups that wait for a link.
     ReleasedGroups,
+    /// Stored queues say which dead letters were resent.
+    ResentLetters,
 }
 
 impl Feature {
@@ -208,7 +210,8 @@ impl Feature {
             | Self::DiskAndLinkOperations
             | Self::Reasons
             | Self::KeptMarkers
-            | Self::ReleasedGroups => FeatureLevel(4),
+            | Self::ReleasedGroups
+            | Self::ResentLetters => FeatureLevel(4),
         }
     }
 }

@@ -2,16 +2,24 @@
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+pub use walrus_queues::{
+    Candidate, Evidence, Fingerprint, Found, Identity, LetterId, Overrides, Resend, ResendPlan,
+    Resent, SkipReason, Skipped,
+};
 use walrus_types::{Offset, PartitionIndex};
 
 use crate::{finding::lasting, kind};
 
 /// How the headers of a dead letter begin.
 pub const LETTER_HEADER: &str = "__dlq.errors.";
+/// The header with the [`Fingerprint`] of a letter's record, without [`LETTER_HEADER`].
+pub const FINGERPRINT_FIELD: &str = "walrus.fingerprint";
+/// The header that says what a letter lacks of its record, without [`LETTER_HEADER`].
+pub const OMITTED_FIELD: &str = "walrus.omitted";
 /// The most ranges of one queue in a status.
 pub const RANGES_MAX: usize = 50;
 /// The most offsets of one [`Redelivery`].
-pub const OFFSETS_MAX: usize = 1_000;
+pub const OFFSETS_MAX: usize = walrus_queues::RESEND_LETTERS_MAX;
 
 /// A share group in one partition. The totals count records since it began there or was reset.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -29,8 +37,14 @@ pub struct QueueStatus {
     pub dead_letters: u64,
     /// Retention or DeleteRecords took them unfinished.
     pub lost: u64,
+    /// Records that were rejected or exhausted while the group had no dead letter topic.
+    #[serde(default)]
+    pub dropped: u64,
     /// Why dead letters cannot be written.
     pub letters_stalled: Option<String>,
+    /// The dead letters whose records were sent again. Missing until the upgrade is finished.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resent: Option<Resent>,
 }
 
 /// Records that were delivered and are not finished.
@@ -60,7 +74,8 @@ pub struct UnfinishedRange {
     pub is_archiving: bool,
 }
 
-/// `POST /v1/groups/{group}/redeliver`, and its response. It applies to all offsets or to none.
+/// `POST /v1/groups/{group}/redeliver`, and its response. Without `resend` it applies to all
+/// offsets or to none.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Redelivery {
     pub topic: String,
@@ -69,13 +84,49 @@ pub struct Redelivery {
     pub offsets: Vec<Offset>,
     /// True: finished records start again with all attempts. False: locks and delays end.
     pub finished: bool,
+    /// The dead letters of the finished `offsets`, in the same order. With them a record is sent
+    /// only once for each letter, however often the request is repeated.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resend: Option<Resend>,
+    /// In a response: those of `offsets` that were not sent.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub skipped: Vec<Skipped>,
 }
 
 kind!(Redelivery, "Redelivery");
 
+impl Redelivery {
+    /// The request that sends the records of these dead letters again.
+    pub fn of_letters(topic: String, partition: PartitionIndex, resend: Resend) -> Self {
+        let offsets = resend.letters.iter().map(|letter| letter.offset).collect();
+        Self {
+            topic,
+            partition,
+            offsets,
+            finished: true,
+            resend: Some(resend),
+            skipped: Vec::new(),
+        }
+    }
+
+    /// Whether `resend` is missing, or has ascending letters for exactly the finished `offsets`.
+    pub fn is_consistent(&self) -> bool {
+        let Some(Resend { letters, .. }) = &self.resend else { return true };
+        let offsets = letters.iter().map(|letter| &letter.offset);
+        self.finished && letters.is_sorted() && offsets.eq(&self.offsets)
+    }
+
+    /// The offsets of a response that were sent.
+    pub fn sent(&self) -> impl Iterator<Item = Offset> {
+        let is_sent =
+            move |offset: &Offset| self.skipped.iter().all(|record| record.offset != *offset);
+        self.offsets.iter().copied().filter(is_sent)
+    }
+}
+
 impl QueueStatus {
     /// Each total with the name of its field.
-    pub const fn totals(&self) -> [(&'static str, u64); 7] {
+    pub const fn totals(&self) -> [(&'static str, u64); 8] {
         [
             ("accepted", self.accepted),
             ("released", self.released),
@@ -84,6 +135,7 @@ impl QueueStatus {
             ("exhausted", self.exhausted),
             ("dead_letters", self.dead_letters),
             ("lost", self.lost),
+            ("dropped", self.dropped),
         ]
     }
 

@@ -46,6 +46,5 @@ pub(super) async fn redeliver(
     Sent(what): Sent<Redelivery>,
 ) -> Answer<Redelivery> {
     let Reply(status) = one(Live(Arc::clone(&operator)), name, Uri::default()).await?;
-    lag::redeliver(&operator, &status, &what).await?;
-    Ok(Reply(what))
+    Ok(Reply(lag::redeliver(&operator, &status, &what).await?))
 }

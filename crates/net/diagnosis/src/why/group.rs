@@ -14,6 +14,7 @@ use walrus_admin_api::{
 };
 use walrus_types::TimestampMs;
 
+use super::queue;
 use crate::health::troubles::{self, SOON_MS};
 
 /// A group whose next record was younger at its last commit keeps up.
@@ -35,6 +36,9 @@ pub fn group(status: &GroupStatus, now: TimestampMs) -> Why {
     if let Some(loss) = loss(&status.group) {
         cause.severity = Warning;
         cause.message += &format!("; retention {loss}");
+    }
+    if let Some(dropped) = queue::dropped(status) {
+        cause.message += &format!("; {dropped}");
     }
     cause.record = worst.and_then(next_record);
     Why::new(cause, evidence(status, &lagging))

@@ -3,6 +3,7 @@
 
 mod group;
 mod link;
+mod queue;
 mod traffic;
 
 pub use self::{

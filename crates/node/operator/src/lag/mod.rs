@@ -152,12 +152,12 @@ pub async fn group(operator: &Arc<Operator>, name: &str) -> Result<GroupStatus, 
     status.map_err(NoStatus::Unavailable)?.ok_or(NoStatus::NoSuchGroup)
 }
 
-/// Has a share group deliver records again.
+/// Has a share group deliver records again. Returns the response to the request.
 pub async fn redeliver(
     operator: &Operator,
     status: &GroupStatus,
     what: &Redelivery,
-) -> Result<(), ApiError> {
+) -> Result<Redelivery, ApiError> {
     let group = &status.group.group;
     let Redelivery { topic, partition, offsets, .. } = what;
     if offsets.len() > OFFSETS_MAX {
@@ -165,6 +165,10 @@ pub async fn redeliver(
             Code::TooLarge,
             format!("a request has {OFFSETS_MAX} offsets at most"),
         ));
+    }
+    if !what.is_consistent() {
+        let why = "resend needs finished, and ascending letters with the same offsets as offsets";
+        return Err(ApiError::new(Code::BadRequest, why));
     }
     if !status.is_share_group()
         || !status.items.iter().any(|lag| {

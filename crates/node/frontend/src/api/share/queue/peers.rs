@@ -11,7 +11,7 @@ use walrus_broker::{
     ask::{self, Request, Service},
     requests,
 };
-use walrus_queues::Saved;
+use walrus_queues::{Resend, Saved, Skipped};
 use walrus_types::{Epoch, NodeId, Offset, TopicPartition};
 use walrus_wire::kafka_protocol::error::ResponseError;
 
@@ -27,6 +27,7 @@ requests! {
         Letters(AppendLetters) -> Outcome<()>,
         Describe(DescribeQueues) -> Outcome<Vec<Outcome<QueueReport>>>,
         Redeliver(RedeliverRecords) -> Outcome<()>,
+        Resend(ResendLetters) -> Outcome<Vec<Skipped>>,
     }
 }
 
@@ -81,6 +82,14 @@ pub(crate) struct RedeliverRecords {
     pub offsets: Vec<Offset>,
     /// Whether the records are finished ones, rather than ones that members hold.
     pub revives: bool,
+}
+
+/// Asks a leader to deliver the records of dead letters again, from feature level 4 on.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct ResendLetters {
+    pub group: Arc<str>,
+    pub id: TopicPartition,
+    pub resend: Resend,
 }
 
 /// One queue in [`DescribeQueues`].

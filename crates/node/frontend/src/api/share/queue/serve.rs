@@ -9,13 +9,14 @@ use walrus_broker::{
     partition::{Acks, Partition, Prepared},
 };
 use walrus_groups::{Answer, QueueChange};
-use walrus_queues::Saved;
+use walrus_queues::{Now, Queue, Refused, Saved, Skipped};
 use walrus_types::{TopicPartition, batch};
 
 use super::{
     peers::{
         AppendLetters, Claim, ClaimQueue, DescribeQueues, HANDLER_TIME_MAX, Message, Outcome,
-        QueueQuery, QueueReport, RedeliverRecords, WireRefusal, WriteQueue, outcome_unknown,
+        QueueQuery, QueueReport, RedeliverRecords, ResendLetters, WireRefusal, WriteQueue,
+        outcome_unknown,
     },
     task, tools,
 };
@@ -33,6 +34,7 @@ pub fn answer<'a>(frontend: &'a Arc<Frontend>, request: &'a [u8]) -> BoxFuture<'
             Ok(Message::Letters(request)) => serve(frontend, request, append_letters).await,
             Ok(Message::Describe(request)) => serve(frontend, request, describe).await,
             Ok(Message::Redeliver(request)) => serve(frontend, request, redeliver).await,
+            Ok(Message::Resend(request)) => serve(frontend, request, resend).await,
             // An error has the same bytes in the response to every request.
             Err(why) => Reply::of::<WriteQueue>(&Err(Refusal::invalid(why.to_string()).into())),
         }
@@ -92,7 +94,7 @@ async fn append_letters(frontend: &Arc<Frontend>, request: AppendLetters) -> Res
     partition.open_segment().room().await;
     let batch = Prepared { header, bytes: bytes.into(), stamped: false };
     let receipt = partition.append(batch, Acks::All, frontend.broker.clock.uptime());
-    receipt.outcome().await.map_err(outcome_unknown)?;
+    receipt.outcome().await.map_err(|why| Refusal::from(&why))?;
     Ok(())
 }
 
@@ -133,22 +135,37 @@ async fn describe_queue(
     Ok(report)
 }
 
-/// Returns when the coordinator has committed the change.
 async fn redeliver(frontend: &Arc<Frontend>, request: RedeliverRecords) -> Result<(), Refusal> {
     let RedeliverRecords { group, id, offsets, revives } = request;
+    change_and_save(frontend, &group, id, |queue, now| queue.redeliver(&offsets, revives, now))
+        .await
+}
+
+async fn resend(frontend: &Arc<Frontend>, request: ResendLetters) -> Result<Vec<Skipped>, Refusal> {
+    let ResendLetters { group, id, resend } = request;
+    change_and_save(frontend, &group, id, |queue, now| queue.resend(&resend, now)).await
+}
+
+/// Changes a queue for an operator. Returns when the coordinator has committed the change.
+async fn change_and_save<T>(
+    frontend: &Arc<Frontend>,
+    group: &Arc<str>,
+    id: TopicPartition,
+    change: impl FnOnce(&mut Queue, &Now<'_>) -> Result<T, Refused>,
+) -> Result<T, Refusal> {
     let queue_ended = || outcome_unknown("the leader has changed or the group was reset meanwhile");
     let partition = led_partition(frontend, id).await?;
-    let live = task::open(frontend, &group, partition)?;
+    let live = task::open(frontend, group, partition)?;
     // If the queue ends before it is loaded, the next step finds no queue.
     live.wait_until_saved(0).await;
-    let redelivered = live
-        .with_queue(|queue, now| queue.redeliver(&offsets, revives, now).map(|()| queue.serial()))
+    let changed = live
+        .with_queue(|queue, now| change(queue, now).map(|result| (result, queue.serial())))
         .ok_or_else(queue_ended)?;
-    let serial = redelivered?;
+    let (result, serial) = changed?;
     if !live.wait_until_saved(serial).await {
         return Err(queue_ended());
     }
-    Ok(())
+    Ok(result)
 }
 
 /// The partition, if this node leads it and has its lease.

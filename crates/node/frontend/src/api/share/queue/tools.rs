@@ -5,11 +5,16 @@ use std::{collections::BTreeMap, ops::Range, sync::Arc};
 use futures::future::join_all;
 use walrus_admin_api::queue::{QueueStatus, RANGES_MAX, Redelivery, Unfinished, UnfinishedRange};
 use walrus_groups::records::StoredQueue;
-use walrus_metadata::journal::{Subject, Value};
+use walrus_metadata::{
+    Feature,
+    journal::{Subject, Value},
+};
 use walrus_queues::{Now, Queue, Saved, State, Totals};
 use walrus_types::{NodeId, Offset, TopicPartition};
 
-use super::peers::{DescribeQueues, QueueQuery, QueueReport, RedeliverRecords, ask, leader_of};
+use super::peers::{
+    DescribeQueues, QueueQuery, QueueReport, RedeliverRecords, ResendLetters, ask, leader_of,
+};
 use crate::{Frontend, Refusal, api::groups::journal};
 
 /// The most queues in one request to a leader.
@@ -84,8 +89,15 @@ fn status(frontend: &Frontend, group: &str, saved: &Saved, report: QueueReport) 
         exhausted,
         dead_letters: letters,
         lost,
+        dropped: saved.dropped(),
         letters_stalled: report.letters_failure,
+        resent: remembers_letters(frontend).then(|| saved.resent.clone()),
     }
+}
+
+/// Whether queues may store which dead letters they have resent.
+fn remembers_letters(frontend: &Frontend) -> bool {
+    frontend.broker.metadata().features().allows(Feature::ResentLetters)
 }
 
 /// The unfinished records that a leader would have if it loaded the stored queue.
@@ -137,27 +149,36 @@ pub(super) fn unfinished(queue: &Queue, now: &Now<'_>) -> Unfinished {
     unfinished
 }
 
-/// Has records of a queue delivered again, and notes that in the journal. Returns when the change
-/// is committed.
+/// Has records of a queue delivered again, and notes that in the journal. Returns the response
+/// when the change is committed.
 pub async fn redeliver(
     frontend: &Arc<Frontend>,
     group: &str,
     redelivery: &Redelivery,
-) -> Result<(), Refusal> {
-    let Redelivery { topic, partition, offsets, finished } = redelivery;
+) -> Result<Redelivery, Refusal> {
+    let Redelivery { topic, partition, offsets, finished, .. } = redelivery;
     let view = frontend.broker.topic_by_name(topic).ok_or_else(Refusal::unknown_topic)?;
     let id = TopicPartition { topic: view.id(), partition: *partition };
-    let request =
-        RedeliverRecords { group: group.into(), id, offsets: offsets.clone(), revives: *finished };
-    ask(frontend, leader_of(frontend, id)?, request).await?;
+    let leader = leader_of(frontend, id)?;
+    // A response without `resend` shows that the letters are not remembered.
+    let resend = redelivery.resend.clone().filter(|_| remembers_letters(frontend));
+    let skipped = if let Some(resend) = resend.clone() {
+        ask(frontend, leader, ResendLetters { group: group.into(), id, resend }).await?
+    } else {
+        let offsets = offsets.clone();
+        let request = RedeliverRecords { group: group.into(), id, offsets, revives: *finished };
+        ask(frontend, leader, request).await?;
+        Vec::new()
+    };
+    let response = Redelivery { resend, skipped, ..redelivery.clone() };
 
     let action = if *finished { "sent again" } else { "released" };
-    let after: BTreeMap<String, String> = offsets
-        .iter()
+    let after: BTreeMap<String, String> = response
+        .sent()
         .map(|offset| (format!("record {offset} of {topic}/{partition}"), action.to_owned()))
         .collect();
     let author = walrus_raft::author().name;
     let entries = Value::between(Subject::Group, group, &BTreeMap::new(), &after);
     journal::write(frontend, author, entries).await;
-    Ok(())
+    Ok(response)
 }
