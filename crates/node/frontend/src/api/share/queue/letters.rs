@@ -1,24 +1,34 @@
 //! Writes dead letters (KIP-1191), at least once.
 //!
 //! A record that a queue gives up on owes a letter. It is archived when that letter is committed
-//! in the dead letter topic.
+//! in the dead letter topic. Each pass goes through all owed letters, and passes over those that
+//! cannot be written yet, so that no letter blocks another.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, mem, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use walrus_admin_api::queue::LETTER_HEADER;
-use walrus_broker::{TopicView, partition::remote_read::read_committed};
+use tokio::time::{Instant, sleep, timeout};
+use walrus_broker::{
+    TopicView,
+    partition::{read::FetchFailure, remote_read::read_committed},
+};
 use walrus_config::topic::TAKES_LETTERS;
-use walrus_queues::{Cause, Queue, State};
+use walrus_queues::{Queue, State};
 use walrus_storage::segment::HeldFor;
 use walrus_types::{
     Offset, PartitionIndex, TopicPartition,
     batch::{self, BatchHeader},
     limits::INFLATED_BYTES_MAX,
 };
-use walrus_wire::records::{NewRecord, Record, Records, encode_record};
+use walrus_wire::{
+    kafka_protocol::error::ResponseError,
+    records::{Record, Records},
+};
 
-use super::peers::{AppendLetters, ask, leader_of, outcome_unknown};
+use super::{
+    encoder::{Encoder, Letter, Omission},
+    peers::{AppendLetters, ask, leader_of, outcome_unknown},
+};
 use crate::{
     Frontend, Refusal,
     api::topics::{check_letters_name, find_or_create},
@@ -27,48 +37,83 @@ use crate::{
 
 /// The most letters in one batch.
 const LETTERS_MAX: usize = 500;
-/// A batch that has grown beyond this size gets no further letter.
+/// A batch exceeds this size only if it has a single letter.
 const BATCH_BYTES_MAX: usize = 1 << 20;
 const RETRY_AFTER: Duration = Duration::from_millis(500);
-/// A failure is reported when it has happened this often in a row. A change of the leader causes
-/// fewer failures than this.
-const FAILURES_MAX: u32 = 6;
+/// A failure is reported when it has lasted this long. A change of the leader takes less.
+const REPORTED_AFTER: Duration = Duration::from_secs(3);
+/// The time limit of one read of the log.
+const READ_MAX: Duration = Duration::from_secs(5);
+/// When reads have failed for this long, their records get letters without a copy.
+const READ_PATIENCE: Duration = Duration::from_secs(30);
+/// Each batch needs a later timestamp than the one before. This pause keeps those from running
+/// ahead of the clock.
+const BATCH_PAUSE: Duration = Duration::from_millis(1);
 
-/// What a letter says about its record.
-#[derive(Clone, Copy)]
-struct Letter {
-    offset: Offset,
-    delivery_count: u8,
-    cause: Cause,
+/// What the writer of a queue's letters keeps from one pass to the next.
+struct Writer<'a> {
+    frontend: &'a Arc<Frontend>,
+    live: &'a LiveQueue,
+    /// The number of failed appends. Each moves the letters to the next partition of their topic.
+    detours: usize,
+    /// A limit for batches below `max.message.bytes`, after a node has rejected one as too large.
+    batch_bytes_max: usize,
+    /// Since when every pass has left a letter unwritten.
+    failing_since: Option<Instant>,
+    /// When one of those passes first met a record that it could not read.
+    unreadable_since: Option<Instant>,
 }
 
-/// The letters that a queue owes, by the offsets of their records.
-type Owed = BTreeMap<Offset, Letter>;
+/// One pass through the owed letters.
+struct Pass<'a> {
+    encoder: Encoder<'a>,
+    /// The dead letter topic.
+    target: &'a TopicView,
+    batch: LetterBatch,
+    /// Why a letter was passed over.
+    failure: Option<Refusal>,
+}
 
 /// Encoded letters, as the body of one batch.
 #[derive(Default)]
 struct LetterBatch {
     body: Vec<u8>,
-    count: i32,
     /// The offsets of the records that the letters are about.
     offsets: Vec<Offset>,
+    /// The first letter that lacks a part of its record.
+    omission: Option<(Offset, Omission)>,
+}
+
+/// The result of one read, which concerns the letters below `end`.
+struct Stretch {
+    end: Offset,
+    /// The batch with their records, or why there is none.
+    batch: Result<Bytes, Omission>,
 }
 
 /// Writes the letters of a queue for as long as its task runs.
 pub(super) async fn run(frontend: &Arc<Frontend>, live: &LiveQueue) {
     let mut changed = live.changed.subscribe();
-    let mut failures = 0_u32;
+    let mut writer = Writer {
+        frontend,
+        live,
+        detours: 0,
+        batch_bytes_max: usize::MAX,
+        failing_since: None,
+        unreadable_since: None,
+    };
     loop {
         let owed = live.with_queue(|queue, _| owed_letters(queue)).unwrap_or_default();
-        if !owed.is_empty()
-            && let Err(why) = Box::pin(write_batch(frontend, live, &owed)).await
-        {
-            failures = failures.saturating_add(1);
-            report_failure(live, failures, why.message);
-            tokio::time::sleep(RETRY_AFTER).await;
-            continue;
+        if !owed.is_empty() {
+            let began = Instant::now();
+            if let Err(why) = Box::pin(writer.write_all(&owed)).await {
+                writer.report_failure(began, why.message);
+                sleep(RETRY_AFTER).await;
+                continue;
+            }
         }
-        failures = 0;
+        writer.failing_since = None;
+        writer.unreadable_since = None;
         live.set_letters_failure(None);
         if owed.is_empty() && changed.changed().await.is_err() {
             return;
@@ -76,69 +121,239 @@ pub(super) async fn run(frontend: &Arc<Frontend>, live: &LiveQueue) {
     }
 }
 
-/// Logs a lasting failure once, and keeps its latest reason for the status of the queue.
-fn report_failure(live: &LiveQueue, failures: u32, why: String) {
-    if failures == FAILURES_MAX {
-        tracing::warn!(
-            group = &*live.group,
-            why,
-            "dead letters cannot be written; their records wait"
-        );
-    }
-    if failures >= FAILURES_MAX {
-        live.set_letters_failure(Some(why));
-    }
-}
-
-/// The first [`LETTERS_MAX`] letters that the queue owes.
-fn owed_letters(queue: &Queue) -> Owed {
-    let mut owed = Owed::new();
+/// The letters that the queue owes, in the order of their offsets. Its limit of unfinished records
+/// bounds them.
+fn owed_letters(queue: &Queue) -> Vec<Letter> {
+    let mut owed = Vec::new();
     for run in queue.runs() {
         let State::Archiving(cause) = run.state else { continue };
         for offset in (run.offsets.start.0..run.offsets.end.0).map(Offset) {
-            if owed.len() == LETTERS_MAX {
-                return owed;
-            }
-            owed.insert(offset, Letter { offset, delivery_count: run.count, cause });
+            owed.push(Letter { offset, delivery_count: run.count, cause });
         }
     }
     owed
 }
 
-/// Writes one batch with the first of the owed letters, and archives their records.
-async fn write_batch(
-    frontend: &Arc<Frontend>,
-    live: &LiveQueue,
-    owed: &Owed,
-) -> Result<(), Refusal> {
-    let broker = &frontend.broker;
-    let id = live.partition.id();
-    let source = broker.topic_by_id(id.topic).ok_or_else(Refusal::unknown_topic_id)?;
-    let rules = broker.settings.group(&live.group).queues;
-    let Some(target_name) = rules.letters else {
-        return Err(Refusal::invalid("the group has no dead letter topic any more"));
-    };
-    let target = dead_letter_topic(frontend, &target_name, &source).await?;
-
-    let first = owed.keys().next().copied().unwrap_or_default();
-    let held_for = Arc::new("a dead letter") as HeldFor;
-    let read = if rules.letters_have_record {
-        let read = read_committed(broker, &live.partition, first, 1, &held_for).await;
-        read.map_err(outcome_unknown)?
-    } else {
-        None
-    };
-    let pieces = read.as_ref().map(|(_, chunk)| chunk.bytes.as_slice()).unwrap_or_default();
-    let letters = encode_from_first_batch(live, &source, &target, owed, pieces)?;
-    if letters.count == 0 {
-        return Err(Refusal::invalid(format!(
-            "the letter for offset {first} is too large: raise max.message.bytes of {target_name}"
-        )));
+impl Writer<'_> {
+    /// Logs a lasting failure once, and keeps its latest reason for the status of the queue.
+    fn report_failure(&mut self, pass_began: Instant, why: String) {
+        if self.failing_since.get_or_insert(pass_began).elapsed() < REPORTED_AFTER {
+            return;
+        }
+        if self.live.letters_failure().is_none() {
+            let group = &*self.live.group;
+            tracing::warn!(group, why, "dead letters cannot be written; their records wait");
+        }
+        self.live.set_letters_failure(Some(why));
     }
 
-    send(frontend, &target, id.partition, &letters).await?;
-    live.with_queue(|queue, now| queue.archive(&letters.offsets, now));
-    Ok(())
+    /// Writes all letters that can be written, and archives their records. Fails if any is left.
+    async fn write_all(&mut self, mut owed: &[Letter]) -> Result<(), Refusal> {
+        let frontend = self.frontend;
+        let live = self.live;
+        let id = live.partition.id();
+        let source = frontend.broker.topic_by_id(id.topic).ok_or_else(Refusal::unknown_topic_id)?;
+        let rules = frontend.broker.settings.group(&live.group).queues;
+        let Some(target_name) = rules.letters else {
+            return Err(Refusal::invalid("the group has no dead letter topic any more"));
+        };
+        let target = dead_letter_topic(frontend, &target_name, &source).await?;
+        let allowed_bytes = usize::try_from(target.config.batch_bytes_max).unwrap_or(0);
+        let encoder = Encoder {
+            topic: &source.topic.name,
+            partition: id.partition,
+            group: &live.group,
+            copies: rules.letters_have_record,
+            bytes_max: allowed_bytes.min(self.batch_bytes_max).saturating_sub(batch::HEADER_BYTES),
+        };
+        let mut pass =
+            Pass { encoder, target: &target, batch: LetterBatch::default(), failure: None };
+
+        while let Some(first) = owed.first() {
+            let stretch = match read(frontend, live, first.offset).await {
+                Ok(stretch) => stretch,
+                Err(why) => {
+                    // The other records of the segment would each fail after the same wait.
+                    let end = segment_end(frontend, id, first.offset);
+                    if self.unreadable_since.get_or_insert_with(Instant::now).elapsed()
+                        < READ_PATIENCE
+                    {
+                        let why =
+                            format!("offset {} cannot be read: {}", first.offset, why.message);
+                        pass.failure = Some(Refusal::invalid(why));
+                        take_below(&mut owed, end);
+                        continue;
+                    }
+                    Stretch { end, batch: Err(Omission::Unreadable) }
+                }
+            };
+            let letters = take_below(&mut owed, stretch.end);
+            self.add_letters(&mut pass, letters, &stretch).await?;
+        }
+        self.send(&mut pass).await?;
+        pass.failure.map_or(Ok(()), Err)
+    }
+
+    /// Adds the letters of one stretch. So only one batch of the log is decompressed at a time.
+    async fn add_letters(
+        &mut self,
+        pass: &mut Pass<'_>,
+        letters: &[Letter],
+        stretch: &Stretch,
+    ) -> Result<(), Refusal> {
+        let decoded = match &stretch.batch {
+            Ok(bytes) => Records::decode(bytes, INFLATED_BYTES_MAX).or(Err(Omission::Unreadable)),
+            Err(omission) => Err(*omission),
+        };
+        let mut records = BTreeMap::new();
+        let mut why_missing = decoded.as_ref().err().copied().unwrap_or(Omission::Gone);
+        if let Ok(decoded) = &decoded {
+            for record in decoded {
+                let Ok(record) = record else {
+                    why_missing = Omission::Unreadable;
+                    break;
+                };
+                if letters.binary_search_by_key(&record.offset, |letter| letter.offset).is_ok() {
+                    records.insert(record.offset, record);
+                }
+            }
+        }
+        for &letter in letters {
+            let record = records.get(&letter.offset).ok_or(why_missing);
+            // A batch without letters takes any letter, so this ends in its second round.
+            while !pass.try_add(letter, record) {
+                self.send(pass).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Appends the batch of a pass to the dead letter topic, and archives its records.
+    async fn send(&mut self, pass: &mut Pass<'_>) -> Result<(), Refusal> {
+        let letters = mem::take(&mut pass.batch);
+        if letters.offsets.is_empty() {
+            return Ok(());
+        }
+        let stamp = self.live.with_queue(Queue::stamp_letters);
+        let stamp = stamp.ok_or_else(|| outcome_unknown("the queue has ended"))?;
+        let header = BatchHeader {
+            base_timestamp: stamp,
+            max_timestamp: stamp,
+            ..batch::plain_header(letters.count())
+        };
+        let id = self.partition_in(pass.target);
+        let request = AppendLetters { id, batch: batch::build(&header, &letters.body) };
+        if let Err(why) = ask(self.frontend, leader_of(self.frontend, id)?, request).await {
+            if why.code == ResponseError::MessageTooLarge {
+                self.batch_bytes_max = letters.body.len() / 2;
+            } else {
+                self.detours = self.detours.wrapping_add(1);
+            }
+            let name = &pass.target.topic.name;
+            return Err(Refusal::new(
+                why.code,
+                format!("{name}/{}: {}", id.partition, why.message),
+            ));
+        }
+        self.live.with_queue(|queue, now| queue.archive(&letters.offsets, now));
+        if let Some((offset, omission)) = letters.omission {
+            tracing::warn!(
+                group = &*self.live.group,
+                topic = pass.encoder.topic,
+                partition = %pass.encoder.partition,
+                %offset,
+                omitted = omission.text(),
+                "a dead letter lacks a part of its record"
+            );
+        }
+        sleep(BATCH_PAUSE).await;
+        Ok(())
+    }
+
+    /// The partition of the dead letter topic that gets the next batch.
+    fn partition_in(&self, target: &TopicView) -> TopicPartition {
+        let source = usize::try_from(self.live.partition.id().partition.0).unwrap_or(0);
+        let index = source.wrapping_add(self.detours) % target.topic.partitions().len().max(1);
+        let partition = PartitionIndex(i32::try_from(index).unwrap_or(0));
+        TopicPartition { topic: target.id(), partition }
+    }
+}
+
+impl Pass<'_> {
+    /// Adds a letter to the batch, or notes why it cannot be written. Returns false if the batch
+    /// has to be sent first.
+    fn try_add(&mut self, letter: Letter, record: Result<&Record<'_>, Omission>) -> bool {
+        let Some(encoded) = self.encoder.encode(letter, record, self.batch.count()) else {
+            self.failure = Some(Refusal::invalid(format!(
+                "the letter for offset {} is too large even without its record: raise \
+                 max.message.bytes of {}",
+                letter.offset, self.target.topic.name
+            )));
+            return true;
+        };
+        let batch = &mut self.batch;
+        let is_full = batch.offsets.len() == LETTERS_MAX
+            || batch.body.len() + encoded.bytes.len() > self.encoder.bytes_max.min(BATCH_BYTES_MAX);
+        if is_full && !batch.offsets.is_empty() {
+            return false;
+        }
+        batch.body.extend(encoded.bytes);
+        batch.offsets.push(letter.offset);
+        if let Some(omission) = encoded.omission {
+            batch.omission.get_or_insert((letter.offset, omission));
+        }
+        true
+    }
+}
+
+impl LetterBatch {
+    fn count(&self) -> i32 {
+        i32::try_from(self.offsets.len()).unwrap_or(i32::MAX)
+    }
+}
+
+/// Takes the letters below `end` from the front of `owed`. It takes at least one, so that a pass
+/// ends whatever the log returns.
+fn take_below<'a>(owed: &mut &'a [Letter], end: Offset) -> &'a [Letter] {
+    let count = owed.partition_point(|letter| letter.offset < end).max(1);
+    let (taken, rest) = owed.split_at(count.min(owed.len()));
+    *owed = rest;
+    taken
+}
+
+/// Reads the first batch from `offset` on. Fails if a later read may succeed.
+async fn read(frontend: &Frontend, live: &LiveQueue, offset: Offset) -> Result<Stretch, Refusal> {
+    let only_this = |omission| Stretch { end: offset.plus(1), batch: Err(omission) };
+    if offset >= live.partition.marks().high_watermark {
+        return Err(outcome_unknown("the high watermark has not reached it"));
+    }
+    let held_for = Arc::new("a dead letter") as HeldFor;
+    let reading = read_committed(&frontend.broker, &live.partition, offset, 1, &held_for);
+    let chunk = match timeout(READ_MAX, reading).await.map_err(outcome_unknown)? {
+        Ok(Some((_, chunk))) => chunk,
+        Ok(None) => return Ok(only_this(Omission::Gone)),
+        Err(FetchFailure::Damaged(_)) => return Ok(only_this(Omission::Unreadable)),
+        Err(why) => return Err(Refusal::from(&why)),
+    };
+    for piece in &chunk.bytes {
+        match batch::batches(piece).next() {
+            Some(Ok((header, bytes))) => {
+                return Ok(Stretch { end: header.end(), batch: Ok(piece.slice_ref(bytes)) });
+            }
+            Some(Err(_)) => return Ok(only_this(Omission::Unreadable)),
+            None => {}
+        }
+    }
+    Ok(Stretch { end: chunk.next, batch: Err(Omission::Gone) })
+}
+
+/// The end of the segment that has `offset`. An open segment has no end.
+fn segment_end(frontend: &Frontend, id: TopicPartition, offset: Offset) -> Offset {
+    let metadata = frontend.broker.metadata();
+    let Some(segment) = metadata.partition(id).and_then(|chain| chain.segment_at(offset)) else {
+        return offset.plus(1);
+    };
+    segment.end().unwrap_or(Offset(i64::MAX))
 }
 
 /// Finds or creates the dead letter topic, and checks that it may take the letters of `source`.
@@ -174,128 +389,4 @@ async fn dead_letter_topic(
         )));
     }
     Ok(target)
-}
-
-/// Encodes the owed letters up to the end of the first batch in `pieces`, so that only one batch
-/// is decompressed at a time. If `pieces` has no batch, the letters have no copy of their records.
-fn encode_from_first_batch(
-    live: &LiveQueue,
-    source: &TopicView,
-    target: &TopicView,
-    owed: &Owed,
-    pieces: &[Bytes],
-) -> Result<LetterBatch, Refusal> {
-    let encoder = Encoder { live, source, target };
-    let Some(first_batch) = pieces.iter().find_map(|piece| batch::batches(piece).next()) else {
-        return Ok(encoder.batch(owed.values(), &[]));
-    };
-    let (header, bytes) = first_batch.map_err(outcome_unknown)?;
-    let decoded = Records::decode(bytes, INFLATED_BYTES_MAX).map_err(outcome_unknown)?;
-    let mut records = Vec::new();
-    for record in &decoded {
-        let record = record.map_err(outcome_unknown)?;
-        if owed.contains_key(&record.offset) {
-            records.push(record);
-        }
-    }
-    let letters = owed.range(..header.end()).map(|(_, letter)| letter);
-    Ok(encoder.batch(letters, &records))
-}
-
-/// Encodes the letters of one queue.
-struct Encoder<'a> {
-    live: &'a LiveQueue,
-    /// The topic of the queue.
-    source: &'a TopicView,
-    /// The dead letter topic.
-    target: &'a TopicView,
-}
-
-impl Encoder<'_> {
-    /// Encodes as many letters as fit into one batch.
-    fn batch<'a>(
-        &self,
-        letters: impl Iterator<Item = &'a Letter>,
-        records: &[Record<'_>],
-    ) -> LetterBatch {
-        let batch_bytes_max = usize::try_from(self.target.config.batch_bytes_max).unwrap_or(0);
-        let body_bytes_max = batch_bytes_max.saturating_sub(batch::HEADER_BYTES);
-        let mut batch = LetterBatch::default();
-        for letter in letters {
-            // A record that is gone from the log gets a letter without a copy of it.
-            let record = records.iter().find(|record| record.offset == letter.offset);
-            let encoded = self.letter(*letter, record, batch.count);
-            let size = batch.body.len();
-            if size + encoded.len() > body_bytes_max || size > BATCH_BYTES_MAX {
-                break;
-            }
-            batch.body.extend(encoded);
-            batch.offsets.push(letter.offset);
-            batch.count += 1;
-        }
-        batch
-    }
-
-    /// Encodes a letter as the record with this `index` in its batch.
-    fn letter(&self, letter: Letter, record: Option<&Record<'_>>, index: i32) -> Vec<u8> {
-        let own_headers = self.own_headers(letter);
-        let mut headers = Vec::new();
-        for (name, value) in record.into_iter().flat_map(Record::headers).flatten() {
-            // The record may itself be a letter, whose headers would contradict the new ones.
-            if let Ok(name) = str::from_utf8(name)
-                && !name.starts_with(LETTER_HEADER)
-            {
-                headers.push((name, value));
-            }
-        }
-        for (name, value) in &own_headers {
-            headers.push((name.as_str(), Some(value.as_bytes())));
-        }
-        let new_record = NewRecord {
-            key: record.and_then(|record| record.key),
-            value: record.and_then(|record| record.value),
-            headers: &headers,
-            ..NewRecord::default()
-        };
-        let mut encoded = Vec::new();
-        encode_record(&mut encoded, index, 0, &new_record);
-        encoded
-    }
-
-    /// The headers that say where the record is from, and why the queue has given up on it.
-    fn own_headers(&self, letter: Letter) -> [(String, String); 6] {
-        let message = match letter.cause {
-            Cause::Rejected => "a member rejected the record",
-            Cause::Exhausted => "the record reached share.delivery.count.limit",
-        };
-        let headers = [
-            ("topic", self.source.topic.name.to_string()),
-            ("partition", self.live.partition.id().partition.to_string()),
-            ("offset", letter.offset.to_string()),
-            ("group", self.live.group.to_string()),
-            ("delivery.count", letter.delivery_count.to_string()),
-            ("message", message.to_owned()),
-        ];
-        headers.map(|(name, value)| (format!("{LETTER_HEADER}{name}"), value))
-    }
-}
-
-/// Appends letters to the partition of `target` that takes those of the partition `source`.
-async fn send(
-    frontend: &Arc<Frontend>,
-    target: &TopicView,
-    source: PartitionIndex,
-    letters: &LetterBatch,
-) -> Result<(), Refusal> {
-    let now = frontend.broker.clock.now();
-    let header = BatchHeader {
-        base_timestamp: now,
-        max_timestamp: now,
-        ..batch::plain_header(letters.count)
-    };
-    let partitions = i32::try_from(target.topic.partitions().len()).unwrap_or(i32::MAX).max(1);
-    let id =
-        TopicPartition { topic: target.id(), partition: PartitionIndex(source.0 % partitions) };
-    let request = AppendLetters { id, batch: batch::build(&header, &letters.body) };
-    ask(frontend, leader_of(frontend, id)?, request).await
 }
