@@ -1,7 +1,9 @@
 //! What a leader keeps for share groups: their queues and the sessions of their members.
 //!
 //! `walrus-queues` decides. The requests, and the task of each queue, are in `api/share/`.
+//! `codes.rs` decides which error codes members get.
 
+mod codes;
 mod live;
 mod session;
 

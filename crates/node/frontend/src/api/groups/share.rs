@@ -40,7 +40,10 @@ pub(crate) async fn heartbeat(
             .with_member_epoch(member.epoch)
             .with_heartbeat_interval_ms(member.interval_ms.cast_signed())
             .with_assignment(member.assignment.as_ref().map(assignment)),
-        Err(why) => response.with_error_code(why.code.code()).with_error_message(why.words()),
+        Err(why) => {
+            let why = why.for_share_heartbeat();
+            response.with_error_code(why.code.code()).with_error_message(why.words())
+        }
     };
     head.ready(&response)
 }

@@ -281,7 +281,6 @@ fn not_loaded(live: &LiveQueue) -> Refusal {
     let failure = live.save_failure();
     let why =
         failure.as_ref().map_or("its coordinator does not respond", |why| why.message.as_str());
-    // Clients fetch again after this code. Most other codes end a Java application.
     Refusal::new(ResponseError::KafkaStorageError, format!("the queue is not loaded: {why}"))
 }
 

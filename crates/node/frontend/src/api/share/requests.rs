@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use bytes::Bytes;
 use tokio::{
     sync::OwnedSemaphorePermit,
-    time::{Instant, sleep, timeout_at},
+    time::{Instant, sleep, sleep_until, timeout_at},
 };
 use walrus_broker::partition::registry::Unavailable;
 use walrus_groups::GROUP_NAME_BYTES_MAX;
@@ -22,7 +22,7 @@ use walrus_wire::{
 };
 
 use super::{
-    gather::{AcquiredRecords, Gathering},
+    gather::{AcquiredRecords, Gathered, Gathering},
     queue::peers::{leader_of, outcome_unknown},
     response::{self, ResponseBuilder},
 };
@@ -43,6 +43,8 @@ use crate::{
 
 /// How long acknowledgements wait for the coordinator. This is enough for its failover.
 const SAVE_MAX: Duration = Duration::from_secs(10);
+/// How long a fetch that has only errors waits, because clients repeat it at once.
+const FAILED_FETCH_PAUSE: Duration = Duration::from_millis(100);
 /// The acquire mode in which `max_records` also holds within a batch (KIP-1206).
 const RECORD_LIMIT_MODE: i8 = 1;
 
@@ -259,7 +261,11 @@ impl Exchange {
 
         let mut gathering =
             Gathering { frontend, head, session, demand, bytes_left, charges: Vec::new() };
-        for (id, result) in gathering.run(deadline).await {
+        let gathered = gathering.run(deadline).await;
+        if has_only_lasting_errors(&gathered) {
+            sleep_until(deadline.min(Instant::now() + FAILED_FETCH_PAUSE)).await;
+        }
+        for (id, result) in gathered {
             match result {
                 Ok(records) => {
                     self.count_fetched(session, id, &records);
@@ -309,6 +315,12 @@ impl PendingSave {
             "the coordinator has not confirmed the acknowledgement; it may still take effect",
         ))
     }
+}
+
+/// Whether a fetch has failed everywhere, and no other leader would help the client.
+fn has_only_lasting_errors(gathered: &Gathered) -> bool {
+    let is_lasting = |why: &Refusal| why.code != ResponseError::NotLeaderOrFollower;
+    !gathered.is_empty() && gathered.values().all(|result| result.as_ref().is_err_and(is_lasting))
 }
 
 /// Checks the id of a group or a member.

@@ -49,6 +49,7 @@ impl<'a> ResponseBuilder<'a> {
     }
 
     pub(super) fn fetch_failed(&mut self, id: TopicPartition, why: Refusal) {
+        let why = why.for_share_fetch();
         let partition = self.failed_partition(id, &why);
         partition.error_code = why.code.code();
         partition.error_message = Some(why.message);

@@ -46,7 +46,13 @@ pub(crate) fn open(
     group: &Arc<str>,
     partition: Arc<Partition>,
 ) -> Result<Arc<LiveQueue>, Refusal> {
-    match frontend.shares.open(&frontend.broker, group, partition)? {
+    let broker = &frontend.broker;
+    let id = partition.id();
+    // Clients retry in silence, so only the log and the health check show the failure.
+    let opened = frontend.shares.open(broker, group, partition).inspect_err(|why| {
+        broker.note_failure(id, attempt(group), &format_args!("group {group}: {}", why.message));
+    });
+    match opened? {
         Opened::Existing(live) => Ok(live),
         Opened::New(live) => {
             tokio::spawn(Box::pin(run(Arc::clone(frontend), Arc::clone(&live))));
@@ -119,7 +125,7 @@ const fn voids_claim(why: &Refusal) -> bool {
 
 fn report_success(frontend: &Frontend, live: &LiveQueue) {
     live.set_save_failure(None);
-    frontend.broker.note_success(live.partition.id(), attempt(live));
+    frontend.broker.note_success(live.partition.id(), attempt(&live.group));
 }
 
 /// Makes a failure known to clients, the log and the health checks, and waits before the retry.
@@ -129,16 +135,16 @@ async fn report_failure_and_pause(frontend: &Frontend, live: &LiveQueue, why: &R
     if why.code != ResponseError::GroupIdNotFound {
         frontend.broker.note_failure(
             live.partition.id(),
-            attempt(live),
+            attempt(&live.group),
             &format_args!("group {}: {}", live.group, why.message),
         );
     }
     sleep(RETRY_AFTER).await;
 }
 
-/// The key under which the broker counts the failures of this queue.
-fn attempt(live: &LiveQueue) -> Attempt {
-    Attempt::Queue(hash_64(live.group.as_bytes()))
+/// The key under which the broker counts the failures of a group's queue.
+fn attempt(group: &str) -> Attempt {
+    Attempt::Queue(hash_64(group.as_bytes()))
 }
 
 /// Gets the queue from the coordinator and loads it. Returns the number of the claim.
