@@ -90,8 +90,9 @@ Example:
     },
     /// Deliver the records of dead letters again, to their share group alone
     ///
-    /// They keep their offsets and get all attempts again. The letters stay, so a second run for the
-    /// same time delivers the records once more.
+    /// They keep their offsets and get all attempts again. A record is sent only if the log still
+    /// has it, and only once for each failure, so an interrupted run can be repeated. The plan says
+    /// which records are left out, and why.
     #[command(after_help = "\
 Example:
   walrusctl group resend workers --since 2h --dry-run")]
@@ -102,6 +103,12 @@ Example:
         /// The letters since a time like 2026-01-31T08:00:00Z, or 15m for the last 15 minutes
         #[arg(long, value_name = "TIME", value_parser = walrus_types::units::past_flag)]
         since: walrus_types::TimestampMs,
+        /// Also send records that were sent for the same letters before
+        #[arg(long)]
+        again: bool,
+        /// Also send records that cannot be compared with their letters
+        #[arg(long)]
+        unverified: bool,
         /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,

@@ -1,7 +1,9 @@
 //! `walrusctl group`.
 
 mod change;
+mod letters;
 mod queue;
+mod resend;
 
 use walrus_admin_api::{
     escape,
@@ -17,7 +19,8 @@ use crate::{
 
 pub(super) use self::{
     change::{chosen, copy, delete, reset},
-    queue::{release, resend},
+    queue::release,
+    resend::{Selection, resend},
 };
 
 /// Lists the groups of the cluster with their lag.

@@ -144,8 +144,9 @@ async fn of_group(verb: Group, client: &Client, console: &Console) -> Result<(),
         Group::Release { group, place, offsets, consent } => {
             group::release(client, console, &group, place, offsets, &consent).await
         }
-        Group::Resend { group, since, consent, bootstrap } => {
-            group::resend(client, console, &group, &bootstrap, since, &consent).await
+        Group::Resend { group, since, again, unverified, consent, bootstrap } => {
+            let selection = group::Selection { since, again, unverified };
+            group::resend(client, console, &group, &bootstrap, selection, &consent).await
         }
         Group::Copy { from, to, consent, bootstrap } => {
             group::copy(client, console, (&from, &to), &bootstrap, &consent).await
