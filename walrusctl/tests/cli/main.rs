@@ -15,6 +15,7 @@ mod forming;
 mod gc;
 mod group;
 mod history;
+mod letters;
 mod life;
 mod link;
 mod link_outages;
