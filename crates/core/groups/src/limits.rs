@@ -64,6 +64,8 @@ pub struct GroupLimits {
     pub consumer_session_ms: u32,
     /// `group.consumer.heartbeat.interval.ms`.
     pub consumer_heartbeat_ms: u32,
+    /// `consumer.assignment.interval.ms`.
+    pub consumer_assignment_ms: u32,
     pub share: Timing,
     pub streams: Timing,
     /// `streams.num.standby.replicas`.
@@ -76,11 +78,13 @@ pub struct GroupLimits {
 pub struct Timing {
     pub session_ms: u32,
     pub heartbeat_ms: u32,
+    /// The least time between two computations of the targets.
+    pub assignment_ms: u32,
 }
 
 impl Default for GroupLimits {
     fn default() -> Self {
-        let timing = Timing { session_ms: 45_000, heartbeat_ms: 5_000 };
+        let timing = Timing { session_ms: 45_000, heartbeat_ms: 5_000, assignment_ms: 0 };
         Self {
             session_timeout_min_ms: 6_000,
             session_timeout_max_ms: 1_800_000,
@@ -91,6 +95,7 @@ impl Default for GroupLimits {
             commit_timeout_ms: 5_000,
             consumer_session_ms: timing.session_ms,
             consumer_heartbeat_ms: timing.heartbeat_ms,
+            consumer_assignment_ms: timing.assignment_ms,
             share: timing,
             streams: timing,
             standbys: 0,

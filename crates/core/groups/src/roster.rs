@@ -37,6 +37,8 @@ pub(crate) struct Roster<M> {
     pub unsaved: BTreeSet<Part>,
     /// When the group last looked up its topics.
     topics_at: UptimeMs,
+    /// When this coordinator last computed the targets.
+    targets_at: Option<UptimeMs>,
 }
 
 impl<M: Clone + Default + PartialEq> Roster<M> {
@@ -73,9 +75,15 @@ impl<M: Clone + Default + PartialEq> Roster<M> {
         self.target_epoch == self.epoch
     }
 
+    /// Whether the targets are younger than the assignment interval, and so have to stay.
+    pub(crate) fn keeps_targets(&self, interval_ms: u32, now: UptimeMs) -> bool {
+        self.targets_at.is_some_and(|at| now.since(at) < u64::from(interval_ms))
+    }
+
     /// Notes that the group computes new targets. If the epoch has not risen since the last ones, it
     /// rises now, because members learn of new targets by a new epoch.
-    pub(crate) fn begin_new_targets(&mut self) {
+    pub(crate) fn begin_new_targets(&mut self, now: UptimeMs) {
+        self.targets_at = Some(now);
         if self.has_current_targets() {
             self.raise_epoch();
         }

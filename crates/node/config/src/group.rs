@@ -90,13 +90,16 @@ impl GroupConfig {
             .follows("groups.consumer-heartbeat-ms");
         let session = |name, at| entry(name, Int, millis(at, SESSION_MS), "A member is removed after this time without a heartbeat")
             .follows("groups.consumer-session-ms");
+        let assignment = |name, at| entry(name, Int, millis(at, 0..=3_600_000_u32), "The least time between two new assignments");
         vec![
+            assignment("consumer.assignment.interval.ms", &mut limits.consumer_assignment_ms),
             beat("consumer.heartbeat.interval.ms", &mut limits.consumer_heartbeat_ms),
             session("consumer.session.timeout.ms", &mut limits.consumer_session_ms),
             entry("errors.deadletterqueue.copy.record.enable", Boolean, Switch(&mut queues.letters_have_record),
                 "Whether a dead letter has the key, the value and the headers of its record"),
             entry(DEAD_LETTER_TOPIC, KafkaKind::String, maybe(&mut queues.letters, "the name of a topic"),
                 "Gets a dead letter for each record that is rejected or has no attempt left"),
+            assignment("share.assignment.interval.ms", &mut limits.share.assignment_ms),
             entry("share.auto.offset.reset", KafkaKind::String, parsed(&mut queues.reset, "latest, earliest, or like by_duration:PT1H"),
                 "Where the group starts in a topic that it has not read yet"),
             entry("share.delivery.count.limit", Int, whole(&mut queues.deliveries_max, 1..=100),
@@ -111,6 +114,7 @@ impl GroupConfig {
             entry("share.renew.acknowledge.enable", Boolean, Switch(&mut queues.may_renew),
                 "Whether members may renew their locks"),
             session("share.session.timeout.ms", &mut limits.share.session_ms),
+            assignment("streams.assignment.interval.ms", &mut limits.streams.assignment_ms),
             beat("streams.heartbeat.interval.ms", &mut limits.streams.heartbeat_ms),
             entry("streams.initial.rebalance.delay.ms", Int, millis(&mut limits.streams_delay_ms, 0..=3_600_000),
                 "How long a group that was empty waits for more members").follows("groups.initial-delay-ms"),
@@ -172,7 +176,9 @@ mod tests {
             ("share.auto.offset.reset", "By_Duration:pt1h", Some("by_duration:PT1H")),
             ("share.isolation.level", "READ_COMMITTED", Some("read_committed")),
             ("share.delivery.count.limit", "0", None),
-            ("share.assignment.interval.ms", "1", None),
+            ("share.assignment.interval.ms", "1s", Some("1000")),
+            ("consumer.assignment.interval.ms", "-1", None),
+            ("share.assignor.offload.enable", "true", None),
         ] {
             assert_eq!(check(name, given).ok().as_deref(), stored, "{name}");
         }

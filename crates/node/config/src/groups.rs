@@ -70,6 +70,7 @@ impl GroupsConfig {
         let timing = Timing {
             session_ms: self.consumer_session_ms,
             heartbeat_ms: self.consumer_heartbeat_ms,
+            assignment_ms: 0,
         };
         let length = |max: u32| usize::try_from(max).unwrap_or(usize::MAX);
         GroupLimits {
@@ -82,6 +83,7 @@ impl GroupsConfig {
             commit_timeout_ms: self.commit_timeout_ms,
             consumer_session_ms: self.consumer_session_ms,
             consumer_heartbeat_ms: self.consumer_heartbeat_ms,
+            consumer_assignment_ms: timing.assignment_ms,
             share: timing,
             streams: timing,
             standbys: 0,

@@ -158,7 +158,7 @@ impl Consumers {
     ) -> bool {
         let session_ms = context.limits.consumer_session_ms;
         let now = context.at.now;
-        self.refresh(context.topics, matching, now);
+        self.refresh(matching, context);
         // Epoch 0 means "join", so a new member of a new group needs the first target.
         let member = &self.members[id];
         let target_epoch = self.target_epoch.max(1);

@@ -28,10 +28,11 @@ pub use self::views::{DescribedConsumer, DescribedConsumers};
 use self::{assignors::Subscriber, member::Consumer};
 use crate::{
     assignor::Assignor,
+    in_flight::Context,
     limits::TOPICS_EVERY_MS,
     records::{ConsumerRecord, Record},
     requests::{At, Matching},
-    topics::{TopicShape, Topics},
+    topics::TopicShape,
 };
 
 /// Regular expressions are looked up again after this time.
@@ -216,7 +217,8 @@ impl Consumers {
     }
 
     /// Looks up the subscribed topics if that is due, and computes new targets if they are outdated.
-    fn refresh(&mut self, topics: &dyn Topics, matching: Option<Matching<'_>>, now: UptimeMs) {
+    fn refresh(&mut self, matching: Option<Matching<'_>>, context: &Context<'_>) {
+        let now = context.at.now;
         if self.topics_at.is_none_or(|at| now.since(at) >= TOPICS_EVERY_MS) {
             let patterns = self.members.values().filter_map(|member| member.value.pattern.as_ref());
             let patterns: BTreeSet<&String> = patterns.collect();
@@ -238,7 +240,7 @@ impl Consumers {
                 self.members.values().flat_map(|consumer| self.subscription(consumer)).collect();
             let found = names
                 .into_iter()
-                .filter_map(|name| Some((name.clone(), topics.find(name)?)))
+                .filter_map(|name| Some((name.clone(), context.topics.find(name)?)))
                 .collect();
             let is_matched_anew =
                 before.iter().any(|(pattern, (topics, _))| self.matched[pattern].0 != *topics);
@@ -248,8 +250,11 @@ impl Consumers {
             self.topics = found;
             self.topics_at = Some(now);
         }
-        let may = self.members.len() <= SMALL_GROUP
-            || self.target_at.is_none_or(|at| now.since(at) >= TARGET_EVERY_MS);
+        let mut interval_ms = u64::from(context.limits.consumer_assignment_ms);
+        if self.members.len() > SMALL_GROUP {
+            interval_ms = interval_ms.max(TARGET_EVERY_MS);
+        }
+        let may = self.target_at.is_none_or(|at| now.since(at) >= interval_ms);
         if self.target_epoch != self.epoch && may {
             self.compute_targets();
             self.target_epoch = self.epoch;

@@ -79,7 +79,7 @@ impl ShareGroup {
         self.update_targets(room, context);
 
         seat.own.assigned = self.targets.get(id).cloned().unwrap_or_default();
-        seat.advance_to(self.roster.epoch);
+        seat.advance_to(self.roster.target_epoch);
         self.roster.put(id, &seat);
 
         let mut interval_ms = timing.heartbeat_ms;
@@ -94,14 +94,17 @@ impl ShareGroup {
 
     /// Computes new targets if members, subscriptions or topics have changed.
     fn update_targets(&mut self, room: usize, context: &Context<'_>) {
-        if !self.roster.begin_lookup_if_due(context.at.now) {
+        let now = context.at.now;
+        if self.roster.keeps_targets(context.limits.share.assignment_ms, now)
+            || !self.roster.begin_lookup_if_due(now)
+        {
             return;
         }
         let topics = self.subscribed_topics(context.topics);
         if self.roster.has_current_targets() && topics == self.topics {
             return;
         }
-        self.roster.begin_new_targets();
+        self.roster.begin_new_targets(now);
         self.start_added_partitions(&topics, room, context.at.wall);
         self.topics = topics;
         self.targets = self.compute_targets();

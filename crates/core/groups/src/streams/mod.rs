@@ -75,7 +75,17 @@ struct Endpoints {
 impl StreamsGroup {
     /// Computes new targets if members, topics or settings have changed, or the initial delay is over.
     fn update_targets(&mut self, context: &Context<'_>) {
-        let is_delay_over = self.delayed_until.take_if(|until| *until <= context.at.now).is_some();
+        let now = context.at.now;
+        // An application that starts again has no targets to keep.
+        let is_running = !self.targets.is_empty();
+        if is_running && self.roster.keeps_targets(context.limits.streams.assignment_ms, now) {
+            // A new member needs a target, because it gets its first epoch with that.
+            for id in self.roster.seats.keys() {
+                self.targets.entry(id.clone()).or_default();
+            }
+            return;
+        }
+        let is_delay_over = self.delayed_until.take_if(|until| *until <= now).is_some();
         let has_new_standbys = self.standbys != context.limits.standbys;
         self.standbys = context.limits.standbys;
         let has_new_layout = self.update_layout(context);
@@ -83,7 +93,7 @@ impl StreamsGroup {
         if self.roster.has_current_targets() && !is_changed {
             return;
         }
-        self.roster.begin_new_targets();
+        self.roster.begin_new_targets(now);
         self.compute_targets();
         self.revoke_by.retain(|id, _| self.roster.seats.contains_key(id));
         self.endpoints = self.list_endpoints();

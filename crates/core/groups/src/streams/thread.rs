@@ -64,10 +64,10 @@ impl StreamsGroup {
             let is_blocked =
                 self.others(id).any(|other| other.is_in_the_way(task, role, &thread.process));
             if !is_blocked {
-                thread.assigned.insert(task, (role, self.roster.epoch));
+                thread.assigned.insert(task, (role, self.roster.target_epoch));
             }
         }
-        seat.advance_to(self.roster.epoch);
+        seat.advance_to(self.roster.target_epoch);
     }
 
     /// Whether a member has all tasks of its target. With the current epoch it has no others, so

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use walrus_groups::{
-    Answer, GroupError, GroupType, Heartbeat, QueueChange,
+    Answer, GroupError, GroupLimits, GroupType, Heartbeat, QueueChange,
     records::{Record, StoredQueue},
 };
 use walrus_queues::{Saved, Stored};
@@ -170,6 +170,63 @@ fn a_reset_needs_a_group_without_members_and_ends_the_claim() {
         shard.fail_over(false);
         assert_eq!(change(shard, &write), Err(GroupError::ClaimFenced));
     }
+}
+
+/// A coordinator whose groups compute new targets once a second at most.
+fn shard_with_assignment_interval() -> Shard {
+    let mut limits = GroupLimits { streams_delay_ms: 0, ..GroupLimits::default() };
+    limits.share.assignment_ms = 1_000;
+    limits.streams.assignment_ms = 1_000;
+    limits.consumer_assignment_ms = 1_000;
+    let mut shard = Shard::new();
+    shard.coordinator.set_limits(limits);
+    shard
+}
+
+#[test]
+fn a_new_member_of_a_share_group_waits_for_the_assignment_interval() {
+    let shard = &mut shard_with_assignment_interval();
+    assert_eq!(share(shard, 1, 0, "t1").unwrap().len(), 1);
+    shard.at.now.0 = 999;
+    assert_eq!(share(shard, 2, 0, "t1").unwrap().len(), 0);
+    shard.at.now.0 = 1_000;
+    assert_eq!(share(shard, 2, 0, "t1").unwrap().len(), 1);
+}
+
+#[test]
+fn a_new_consumer_has_the_old_epoch_until_the_assignment_interval_is_over() {
+    let shard = &mut shard_with_assignment_interval();
+    let mut epoch_at = |now_ms: u64, member: &str| {
+        let request = Heartbeat {
+            group: "g".into(),
+            member: member.into(),
+            rebalance_timeout_ms: Some(60_000),
+            topics: Some(["t2".into()].into()),
+            has: Some(BTreeSet::new()),
+            ..Heartbeat::default()
+        };
+        shard.at.now.0 = now_ms;
+        let answer = shard.ask(|coordinator, waiter, at, out| {
+            coordinator.consumer_heartbeat(&request, &|_: &str| BTreeSet::new(), waiter, at, out);
+        });
+        match answer {
+            Some(Answer::Heartbeat(Ok(response))) => response.epoch,
+            other => panic!("{other:?}"),
+        }
+    };
+    let first_epoch = epoch_at(0, "p");
+    assert_eq!(epoch_at(999, "q"), first_epoch);
+    assert!(epoch_at(1_000, "q") > first_epoch);
+}
+
+#[test]
+fn a_new_member_of_a_streams_group_has_the_old_epoch_until_the_assignment_interval_is_over() {
+    let shard = &mut shard_with_assignment_interval();
+    let first_epoch = shard.beat(&join("p", "a2")).unwrap().response.epoch;
+    shard.at.now.0 = 999;
+    assert_eq!(shard.beat(&join("q", "a2")).unwrap().response.epoch, first_epoch);
+    shard.at.now.0 = 1_000;
+    assert!(shard.beat(&join("q", "a2")).unwrap().response.epoch > first_epoch);
 }
 
 #[test]
