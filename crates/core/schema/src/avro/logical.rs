@@ -139,9 +139,8 @@ impl Temporal {
 
 impl Decimal {
     fn of(given: &Ordered) -> Option<Self> {
-        let number_at = |key: &str| usize::try_from(given[key].as_u64()?).ok();
-        let precision = number_at("precision")?.min(DECIMAL_LENGTH_MAX);
-        let scale = number_at("scale").unwrap_or(0);
+        let precision = given["precision"].as_usize()?.min(DECIMAL_LENGTH_MAX);
+        let scale = given["scale"].as_usize().unwrap_or(0);
         (scale <= precision).then_some(Self { precision, scale })
     }
 

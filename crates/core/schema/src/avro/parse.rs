@@ -88,7 +88,7 @@ impl<'a> Parser<'a> {
     fn file(&mut self, text: &str) -> Result<String, Fault> {
         self.first_of_file = self.schema.types.len();
         self.flaw = None;
-        let root = self.any_type(&ordered::parse(text)?, "")?;
+        let root = self.any_type(&ordered::parse_leniently(text)?, "")?;
         self.schema.root = root.index;
         ordered::print(&root.print)
     }
@@ -97,7 +97,7 @@ impl<'a> Parser<'a> {
     /// that of the record around it.
     fn any_type(&mut self, given: &Ordered, namespace: &str) -> Result<ParsedType, Fault> {
         let _depth = self.budget.enter()?;
-        if let Some(branches) = given.as_sequence() {
+        if let Some(branches) = given.as_array() {
             return self.union(branches, namespace);
         }
         let word = match given.as_str() {
@@ -105,22 +105,22 @@ impl<'a> Parser<'a> {
             None => string_at(given, "type")?,
         };
         if let Some(kind) = primitive(word) {
-            return self.unnamed_type(kind, word, given, begin_print(word));
+            return Ok(self.unnamed_type(kind, word, given, begin_print(word)));
         }
         // The words below begin a definition only in an object. Alone they are names like any other.
-        if given.is_string() {
+        if given.as_str().is_some() {
             return self.reference(word, namespace);
         }
         match word {
             "array" => {
                 let mut print = begin_print(word);
                 let items = self.element_type(given, "items", namespace, &mut print)?;
-                self.unnamed_type(Kind::Array(items), word, given, print)
+                Ok(self.unnamed_type(Kind::Array(items), word, given, print))
             }
             "map" => {
                 let mut print = begin_print(word);
                 let values = self.element_type(given, "values", namespace, &mut print)?;
-                self.unnamed_type(Kind::Map(values), word, given, print)
+                Ok(self.unnamed_type(Kind::Map(values), word, given, print))
             }
             "record" | "error" | "enum" | "fixed" => self.named_type(word, given, namespace),
             _ => self.reference(word, namespace),
@@ -148,12 +148,12 @@ impl<'a> Parser<'a> {
         word: &str,
         given: &Ordered,
         mut print: Mapping,
-    ) -> Result<ParsedType, Fault> {
-        print.extend(self.custom_properties(given, &TYPE_KEYS)?);
+    ) -> ParsedType {
+        print.extend(self.custom_properties(given, &TYPE_KEYS));
         let index = self.add_type(kind, word, Logical::of(given));
         // `{"type": "int"}` is printed as `"int"`.
         let print = if print.len() == 1 { word.into() } else { print.into() };
-        Ok(ParsedType { index, print })
+        ParsedType { index, print }
     }
 
     /// Finds a type that was defined earlier: in `namespace`, or else without a namespace.
@@ -207,7 +207,7 @@ impl<'a> Parser<'a> {
             "enum" => self.enumeration(given, &mut print)?,
             _ => self.record(given, namespace, &mut print)?,
         };
-        print.extend(self.custom_properties(given, &TYPE_KEYS)?);
+        print.extend(self.custom_properties(given, &TYPE_KEYS));
         let aliases = self.type_aliases(given, namespace, &mut print)?;
 
         let declared = &mut self.schema.types[index];
@@ -276,15 +276,16 @@ impl<'a> Parser<'a> {
         copy_doc(given, &mut print);
         copy_key(given, "default", &mut print);
         // The print leaves out what equals the default.
-        if given["order"] != "ascending" {
+        if given["order"].as_str() != Some("ascending") {
             copy_key(given, "order", &mut print);
         }
         if !aliases.is_empty() {
             copy_key(given, "aliases", &mut print);
         }
-        print.extend(self.custom_properties(given, &FIELD_KEYS)?);
+        print.extend(self.custom_properties(given, &FIELD_KEYS));
 
-        let default = given.get("default").map(ordered::sorted).transpose()?;
+        let default =
+            given.get("default").map(serde_json::to_value).transpose().map_err(Fault::new)?;
         let field = Field { name: name.to_owned(), aliases, type_index: field_type.index, default };
         Ok(ParsedField { field, print: print.into() })
     }
@@ -301,27 +302,25 @@ impl<'a> Parser<'a> {
             aliases.push(self.full_name(&alias, namespace)?);
         }
         if !aliases.is_empty() {
-            let relative = aliases.iter().map(|alias| relative_name(alias, namespace));
-            print.insert("aliases".into(), relative.collect());
+            let relative = aliases.iter().map(|alias| relative_name(alias, namespace).into());
+            print.insert("aliases".into(), Ordered::Array(relative.collect()));
         }
         Ok(aliases)
     }
 
     /// The entries of `given` that Avro does not define, in the order of the print.
-    fn custom_properties(&self, given: &Ordered, avro_keys: &[&str]) -> Result<Mapping, Fault> {
+    fn custom_properties(&self, given: &Ordered, avro_keys: &[&str]) -> Mapping {
         let mut properties = Mapping::new();
-        for (key, value) in given.as_mapping().into_iter().flatten() {
-            if !avro_keys.iter().any(|avro_key| key == avro_key) {
+        for (key, value) in given.as_object().into_iter().flatten() {
+            if !avro_keys.contains(&key.as_str()) {
                 properties.insert(key.clone(), value.clone());
             }
         }
-        match self.order {
-            Order::AsGiven => Ok(properties),
-            Order::Sorted => {
-                let sorted = ordered::sorted(&properties.into())?;
-                serde_json::from_value(sorted).map_err(Fault::new)
-            }
+        if self.order == Order::Sorted {
+            properties.sort_keys();
+            properties.values_mut().for_each(Ordered::sort);
         }
+        properties
     }
 
     fn add_type(&mut self, kind: Kind, name: &str, logical: Option<Logical>) -> TypeIndex {
@@ -373,7 +372,7 @@ fn primitive(word: &str) -> Option<Kind> {
 }
 
 fn fixed(name: &str, given: &Ordered, print: &mut Mapping) -> Result<Kind, Fault> {
-    let Some(size) = given["size"].as_u64().and_then(|size| usize::try_from(size).ok()) else {
+    let Some(size) = given["size"].as_usize() else {
         return Err(Fault::new(format_args!("{name} needs a \"size\"")));
     };
     copy_key(given, "size", print);
@@ -410,7 +409,7 @@ fn copy_key(given: &Ordered, key: &str, print: &mut Mapping) {
 
 /// Some clients write `"doc": null`, which must not make another schema.
 fn copy_doc(given: &Ordered, print: &mut Mapping) {
-    if given["doc"].is_string() {
+    if given["doc"].as_str().is_some() {
         copy_key(given, "doc", print);
     }
 }
@@ -428,8 +427,8 @@ fn string_at<'a>(given: &'a Ordered, key: &str) -> Result<&'a str, Fault> {
     string.ok_or_else(|| Fault::new(format_args!("{key:?} must be a string")))
 }
 
-fn list_at<'a>(given: &'a Ordered, key: &str) -> Result<&'a Vec<Ordered>, Fault> {
-    let list = value_at(given, key)?.as_sequence();
+fn list_at<'a>(given: &'a Ordered, key: &str) -> Result<&'a [Ordered], Fault> {
+    let list = value_at(given, key)?.as_array();
     list.ok_or_else(|| Fault::new(format_args!("{key:?} must be a list")))
 }
 
