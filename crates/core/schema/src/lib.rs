@@ -142,6 +142,16 @@ impl Parsed {
         }
     }
 
+    /// The print of an Avro schema with each type of its imports written in at its first use. It
+    /// equals the print of the same schema sent in one piece.
+    ///
+    /// Returns `None` for the other formats, and for a schema that cannot be written in one piece:
+    /// its files define one name differently, or its types would be nested too deeply.
+    pub fn resolved(&self, normalizes: bool) -> Option<&str> {
+        let Model::Avro(schema) = &self.model else { return None };
+        schema.resolved(if normalizes { &self.normal } else { &self.print }, normalizes)
+    }
+
     /// Protobuf's `FileDescriptorProto` in base64. The other formats have no such form.
     pub fn serialized(&self) -> Option<String> {
         match &self.model {

@@ -3,6 +3,7 @@
 mod compare;
 mod decode;
 mod encode;
+mod inline;
 mod logical;
 mod model;
 mod parse;

@@ -2,6 +2,12 @@
 //! contain itself.
 
 use super::logical::Logical;
+use crate::{
+    budget::Budget,
+    fault::{Fault, require},
+};
+
+pub(super) const NAME_BYTES_MAX: usize = 1024;
 
 /// The position of a type in [`Schema::types`].
 pub(super) type TypeIndex = usize;
@@ -12,6 +18,24 @@ pub(crate) struct Schema {
     pub(super) types: Vec<Type>,
     /// The type of a whole payload.
     pub(super) root: TypeIndex,
+    pub(super) resolved: Resolved,
+}
+
+/// The schema in one piece, with the types of its imports written into it.
+#[derive(Debug, Default)]
+pub(super) enum Resolved {
+    /// The schema has no imports.
+    #[default]
+    Itself,
+    Inlined(Prints),
+    /// Two files define one name differently, or the types would be nested too deeply.
+    Impossible,
+}
+
+#[derive(Debug)]
+pub(super) struct Prints {
+    pub print: String,
+    pub normal: String,
 }
 
 #[derive(Debug)]
@@ -66,10 +90,48 @@ impl Schema {
         &self.types[self.root].name
     }
 
+    /// The print in one piece. `own` is the print with references that `normalizes` selects.
+    pub(crate) fn resolved<'a>(&'a self, own: &'a str, normalizes: bool) -> Option<&'a str> {
+        match &self.resolved {
+            Resolved::Itself => Some(own),
+            Resolved::Inlined(prints) if normalizes => Some(&prints.normal),
+            Resolved::Inlined(prints) => Some(&prints.print),
+            Resolved::Impossible => None,
+        }
+    }
+
     /// Whether the whole payload is plain `bytes`. Serializers write those without their length.
     pub(super) fn is_bare_bytes(&self) -> bool {
         matches!(self.types[self.root], Type { kind: Kind::Bytes, logical: None, .. })
     }
+}
+
+pub(super) fn primitive(word: &str) -> Option<Kind> {
+    match word {
+        "null" => Some(Kind::Null),
+        "boolean" => Some(Kind::Boolean),
+        "int" => Some(Kind::Int),
+        "long" => Some(Kind::Long),
+        "float" => Some(Kind::Float),
+        "double" => Some(Kind::Double),
+        "bytes" => Some(Kind::Bytes),
+        "string" => Some(Kind::String),
+        _ => None,
+    }
+}
+
+/// Puts `name` into `namespace`, unless it has a dot and so names its own.
+pub(super) fn full_name(name: &str, namespace: &str, budget: &Budget) -> Result<String, Fault> {
+    require!(
+        name.len() + namespace.len() <= NAME_BYTES_MAX,
+        "a name exceeds {NAME_BYTES_MAX} bytes"
+    );
+    // The text has a namespace once, but each name in it makes a copy.
+    budget.scan(namespace.len())?;
+    if namespace.is_empty() || name.contains('.') {
+        return Ok(name.trim_start_matches('.').to_owned());
+    }
+    Ok(format!("{namespace}.{name}"))
 }
 
 /// The part of a full name before its last dot. It is empty for a name without a dot.

@@ -7,8 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     encode::check_defaults,
+    inline::inline,
     logical::Logical,
-    model::{Enum, Field, Kind, Schema, Type, TypeIndex, namespace_of, short_name},
+    model::{
+        Enum, Field, Kind, NAME_BYTES_MAX, Prints, Resolved, Schema, Type, TypeIndex, full_name,
+        namespace_of, primitive, short_name,
+    },
 };
 use crate::{
     Import, Model, Parsed,
@@ -18,7 +22,6 @@ use crate::{
     text_bytes,
 };
 
-const NAME_BYTES_MAX: usize = 1024;
 /// The keys that Avro defines for a type. Any other key is a custom property.
 const TYPE_KEYS: [&str; 10] =
     ["type", "name", "namespace", "doc", "aliases", "fields", "items", "values", "symbols", "size"];
@@ -29,8 +32,13 @@ pub(crate) fn parse(text: &str, imports: &[Import], budget: &Budget) -> Result<P
     let mut parser = Parser::new(Order::AsGiven, budget);
     let print = parser.file_with_imports(text, imports)?;
     let normal = Parser::new(Order::Sorted, budget).file_with_imports(text, imports)?;
-    let Parser { schema, flaw, first_of_file, .. } = parser;
+    let Parser { mut schema, flaw, first_of_file, .. } = parser;
     let flaw = flaw.or_else(|| check_defaults(&schema, first_of_file, budget).err());
+    if !imports.is_empty() {
+        // A schema is valid even if it cannot be written in one piece, so this has its own budget.
+        let prints = Budget::for_schema(|budget| prints_in_one_piece(text, imports, budget));
+        schema.resolved = prints.map_or(Resolved::Impossible, Resolved::Inlined);
+    }
     Ok(Parsed {
         print,
         normal,
@@ -38,6 +46,16 @@ pub(crate) fn parse(text: &str, imports: &[Import], budget: &Budget) -> Result<P
         unchecked: Vec::new(),
         bytes: text_bytes(text, imports),
         model: Model::Avro(schema),
+    })
+}
+
+fn prints_in_one_piece(text: &str, imports: &[Import], budget: &Budget) -> Result<Prints, Fault> {
+    let imports: Result<Vec<Ordered>, Fault> =
+        imports.iter().map(|import| ordered::parse_leniently(&import.text)).collect();
+    let whole = inline(ordered::parse_leniently(text)?, imports?, budget)?;
+    Ok(Prints {
+        print: Parser::new(Order::AsGiven, budget).root(&whole)?,
+        normal: Parser::new(Order::Sorted, budget).root(&whole)?,
     })
 }
 
@@ -86,9 +104,14 @@ impl<'a> Parser<'a> {
     }
 
     fn file(&mut self, text: &str) -> Result<String, Fault> {
+        self.root(&ordered::parse_leniently(text)?)
+    }
+
+    /// Parses the JSON of a whole file, and returns its print.
+    fn root(&mut self, given: &Ordered) -> Result<String, Fault> {
         self.first_of_file = self.schema.types.len();
         self.flaw = None;
-        let root = self.any_type(&ordered::parse_leniently(text)?, "")?;
+        let root = self.any_type(given, "")?;
         self.schema.root = root.index;
         ordered::print(&root.print)
     }
@@ -158,7 +181,7 @@ impl<'a> Parser<'a> {
 
     /// Finds a type that was defined earlier: in `namespace`, or else without a namespace.
     fn reference(&self, name: &str, namespace: &str) -> Result<ParsedType, Fault> {
-        let in_namespace = self.named.get_key_value(&self.full_name(name, namespace)?);
+        let in_namespace = self.named.get_key_value(&full_name(name, namespace, self.budget)?);
         let Some((full_name, index)) = in_namespace.or_else(|| self.named.get_key_value(name))
         else {
             return Err(Fault::new(format_args!(
@@ -192,7 +215,7 @@ impl<'a> Parser<'a> {
         outer_namespace: &str,
     ) -> Result<ParsedType, Fault> {
         let given_namespace = given["namespace"].as_str().unwrap_or(outer_namespace);
-        let name = self.full_name(string_at(given, "name")?, given_namespace)?;
+        let name = full_name(string_at(given, "name")?, given_namespace, self.budget)?;
         let namespace = namespace_of(&name);
         let index = self.declare(&name, given)?;
 
@@ -299,7 +322,7 @@ impl<'a> Parser<'a> {
     ) -> Result<Vec<String>, Fault> {
         let mut aliases = Vec::new();
         for alias in given_aliases(given)? {
-            aliases.push(self.full_name(&alias, namespace)?);
+            aliases.push(full_name(&alias, namespace, self.budget)?);
         }
         if !aliases.is_empty() {
             let relative = aliases.iter().map(|alias| relative_name(alias, namespace).into());
@@ -329,20 +352,6 @@ impl<'a> Parser<'a> {
         index
     }
 
-    /// Puts `name` into `namespace`, unless it has a dot and so names its own.
-    fn full_name(&self, name: &str, namespace: &str) -> Result<String, Fault> {
-        require!(
-            name.len() + namespace.len() <= NAME_BYTES_MAX,
-            "a name exceeds {NAME_BYTES_MAX} bytes"
-        );
-        // The text has a namespace once, but each name in it makes a copy.
-        self.budget.scan(namespace.len())?;
-        if namespace.is_empty() || name.contains('.') {
-            return Ok(name.trim_start_matches('.').to_owned());
-        }
-        Ok(format!("{namespace}.{name}"))
-    }
-
     /// Rejects a name that is too long. Wrong characters are only a flaw, because they do not
     /// affect the encoding of records.
     fn check_name(&mut self, name: &str) -> Result<(), Fault> {
@@ -354,20 +363,6 @@ impl<'a> Parser<'a> {
                 Some(Fault::new(format_args!("{name:?} is not a name: use letters, digits and _")));
         }
         Ok(())
-    }
-}
-
-fn primitive(word: &str) -> Option<Kind> {
-    match word {
-        "null" => Some(Kind::Null),
-        "boolean" => Some(Kind::Boolean),
-        "int" => Some(Kind::Int),
-        "long" => Some(Kind::Long),
-        "float" => Some(Kind::Float),
-        "double" => Some(Kind::Double),
-        "bytes" => Some(Kind::Bytes),
-        "string" => Some(Kind::String),
-        _ => None,
     }
 }
 

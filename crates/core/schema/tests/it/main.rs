@@ -1,5 +1,6 @@
 //! The three formats. `tests/interop/schemas` holds them against other implementations.
 
+mod avro_files;
 mod compatibility;
 mod hostile;
 mod identity;
