@@ -1,15 +1,18 @@
 //! From JSON to Avro's binary encoding. A union takes the first branch that fits.
 
+use std::collections::BTreeSet;
+
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use serde_json::{Map, Value};
 
 use super::{
-    logical::Logical,
+    logical::{Logical, is_big_decimal},
     model::{Field, Kind, Schema, Type, TypeIndex},
+    numbers::{Float, keeps_digits, nearest, plain_integer, whole_number},
 };
 use crate::{
     budget::Budget,
     fault::{Fault, first_success},
+    ordered::{self, Mapping, Number, Ordered},
     wire::{write_count, write_zigzag},
 };
 
@@ -20,8 +23,10 @@ pub(crate) fn encode(
     budget: &Budget,
     out: &mut Vec<u8>,
 ) -> Result<(), Fault> {
-    let value = &crate::json::read(text)?;
-    let encoder = Encoder { schema, budget, notation: Notation::Payload };
+    let text =
+        str::from_utf8(text).map_err(|why| Fault::new(format_args!("it is not JSON: {why}")))?;
+    let value = &ordered::parse(text)?;
+    let encoder = Encoder::new(schema, budget, Notation::Payload);
     if !schema.is_bare_bytes() {
         return encoder.value(schema.root, value, out);
     }
@@ -37,7 +42,7 @@ pub(super) fn check_defaults(
     first: TypeIndex,
     budget: &Budget,
 ) -> Result<(), Fault> {
-    let encoder = Encoder { schema, budget, notation: Notation::Default };
+    let encoder = Encoder::new(schema, budget, Notation::Default);
     for Type { kind, name: record, .. } in &schema.types[first..] {
         let Kind::Record(fields) = kind else { continue };
         for Field { name, type_index, default, .. } in fields {
@@ -59,46 +64,68 @@ enum Notation {
     Default,
 }
 
+/// Whether a number may have the form of another type.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Forms {
+    Own,
+    /// A payload may have `3.0` for an int, as many programs write it. A default may have `"1.5"`
+    /// for a float, as Avro's Java library allows.
+    Any,
+}
+
 #[derive(Clone, Copy)]
 struct Encoder<'a> {
     schema: &'a Schema,
     budget: &'a Budget,
     notation: Notation,
+    forms: Forms,
 }
 
-impl Encoder<'_> {
-    fn value(self, index: TypeIndex, value: &Value, out: &mut Vec<u8>) -> Result<(), Fault> {
+impl<'a> Encoder<'a> {
+    fn new(schema: &'a Schema, budget: &'a Budget, notation: Notation) -> Self {
+        Self { schema, budget, notation, forms: Forms::Any }
+    }
+
+    fn value(self, index: TypeIndex, value: &Ordered, out: &mut Vec<u8>) -> Result<(), Fault> {
         let _depth = self.budget.enter()?;
-        self.budget.scan(value.as_str().map_or(0, str::len))?;
+        self.budget.scan(text_of(value).map_or(0, str::len))?;
         let expected = &self.schema.types[index];
         match (&expected.kind, value) {
-            (Kind::Record(fields), Value::Object(given)) => self.record(fields, given, out),
-            (Kind::Array(items), Value::Array(given)) => self.array(*items, given, out),
-            (Kind::Map(values), Value::Object(given)) => self.map(*values, given, out),
-            (Kind::Union(branches), _) => {
-                let start = out.len();
-                let attempts = branches.iter().enumerate().map(|(position, branch)| {
-                    // The branch before this one may have failed halfway.
-                    out.truncate(start);
-                    write_count(position, out);
-                    self.value(*branch, value, out)
-                });
-                first_success(attempts, || self.mismatch(expected, value))
-            }
+            (Kind::Record(fields), Ordered::Object(given)) => self.record(fields, given, out),
+            (Kind::Array(items), Ordered::Array(given)) => self.array(*items, given, out),
+            (Kind::Map(values), Ordered::Object(given)) => self.map(*values, given, out),
+            (Kind::Union(branches), _) => self.union(expected, branches, value, out),
             _ => self.scalar(expected, value, out).ok_or_else(|| self.mismatch(expected, value)),
         }
     }
 
-    fn record(
+    /// `3.0` is a double if the union has one, even if an int stands before it.
+    fn union(
         self,
-        fields: &[Field],
-        given: &Map<String, Value>,
+        union: &Type,
+        branches: &[TypeIndex],
+        value: &Ordered,
         out: &mut Vec<u8>,
     ) -> Result<(), Fault> {
+        let start = out.len();
+        if self.forms == Forms::Any
+            && (Self { forms: Forms::Own, ..self }).union(union, branches, value, out).is_ok()
+        {
+            return Ok(());
+        }
+        let attempts = branches.iter().enumerate().map(|(position, branch)| {
+            // The attempt before this one may have failed halfway.
+            out.truncate(start);
+            write_count(position, out);
+            self.value(*branch, value, out)
+        });
+        first_success(attempts, || self.mismatch(union, value))
+    }
+
+    fn record(self, fields: &[Field], given: &Mapping, out: &mut Vec<u8>) -> Result<(), Fault> {
         // In a payload an unknown key is probably misspelt, and its value would be lost silently.
-        let is_field = |key: &String| fields.iter().any(|field| field.name == *key);
         if self.notation == Notation::Payload
-            && let Some(unknown) = given.keys().find(|key| !is_field(key))
+            && let Some(unknown) = self.unknown_key(fields, given)?
         {
             return Err(Fault::new("the schema has no such field").at(unknown));
         }
@@ -109,7 +136,20 @@ impl Encoder<'_> {
         Ok(())
     }
 
-    fn field(self, field: &Field, given: Option<&Value>, out: &mut Vec<u8>) -> Result<(), Fault> {
+    fn unknown_key<'k>(
+        self,
+        fields: &[Field],
+        given: &'k Mapping,
+    ) -> Result<Option<&'k String>, Fault> {
+        self.budget.scan(fields.len())?;
+        if fields.iter().filter(|field| given.contains_key(&field.name)).count() == given.len() {
+            return Ok(None);
+        }
+        let names: BTreeSet<&String> = fields.iter().map(|field| &field.name).collect();
+        Ok(given.keys().find(|key| !names.contains(key)))
+    }
+
+    fn field(self, field: &Field, given: Option<&Ordered>, out: &mut Vec<u8>) -> Result<(), Fault> {
         if let Some(value) = given {
             return self.value(field.type_index, value, out);
         }
@@ -119,7 +159,7 @@ impl Encoder<'_> {
         Self { notation: Notation::Default, ..self }.value(field.type_index, default, out)
     }
 
-    fn array(self, items: TypeIndex, given: &[Value], out: &mut Vec<u8>) -> Result<(), Fault> {
+    fn array(self, items: TypeIndex, given: &[Ordered], out: &mut Vec<u8>) -> Result<(), Fault> {
         if !given.is_empty() {
             write_count(given.len(), out);
         }
@@ -130,12 +170,7 @@ impl Encoder<'_> {
         Ok(())
     }
 
-    fn map(
-        self,
-        values: TypeIndex,
-        given: &Map<String, Value>,
-        out: &mut Vec<u8>,
-    ) -> Result<(), Fault> {
+    fn map(self, values: TypeIndex, given: &Mapping, out: &mut Vec<u8>) -> Result<(), Fault> {
         if !given.is_empty() {
             write_count(given.len(), out);
         }
@@ -149,17 +184,20 @@ impl Encoder<'_> {
     }
 
     /// Encodes a value that contains no others. Returns `None` if it does not fit the type.
-    fn scalar(self, expected: &Type, value: &Value, out: &mut Vec<u8>) -> Option<()> {
+    fn scalar(self, expected: &Type, value: &Ordered, out: &mut Vec<u8>) -> Option<()> {
         match &expected.kind {
-            Kind::Null => value.as_null()?,
-            Kind::Boolean => out.push(value.as_bool()?.into()),
+            Kind::Null => value.is_null().then_some(())?,
+            Kind::Boolean => {
+                let Ordered::Bool(is_true) = value else { return None };
+                out.push((*is_true).into());
+            }
             Kind::Int => {
                 let number = i32::try_from(self.integer_of(expected, value)?).ok()?;
                 write_zigzag(number.into(), out);
             }
             Kind::Long => write_zigzag(self.integer_of(expected, value)?, out),
-            Kind::Float => out.extend(float_of(value)?.to_le_bytes()),
-            Kind::Double => out.extend(double_of(value)?.to_le_bytes()),
+            Kind::Float => out.extend(self.float_of::<f32>(value)?.to_le_bytes()),
+            Kind::Double => out.extend(self.float_of::<f64>(value)?.to_le_bytes()),
             Kind::String => write_with_length(value.as_str()?.as_bytes(), out),
             Kind::Bytes => write_with_length(&self.bytes_of(expected, value, 0)?, out),
             Kind::Fixed(size) => {
@@ -171,7 +209,8 @@ impl Encoder<'_> {
             }
             Kind::Enum(enumeration) => {
                 self.budget.scan(enumeration.symbols.len()).ok()?;
-                let position = enumeration.symbols.iter().position(|symbol| value == symbol)?;
+                let given = value.as_str()?;
+                let position = enumeration.symbols.iter().position(|symbol| symbol == given)?;
                 write_count(position, out);
             }
             Kind::Array(_) | Kind::Map(_) | Kind::Union(_) | Kind::Record(_) => return None,
@@ -180,33 +219,73 @@ impl Encoder<'_> {
     }
 
     /// A payload may have a date or time as text, or as the number that is encoded.
-    fn integer_of(self, expected: &Type, value: &Value) -> Option<i64> {
+    fn integer_of(self, expected: &Type, value: &Ordered) -> Option<i64> {
         if self.notation == Notation::Payload
             && let Some(Logical::Temporal(temporal)) = expected.logical
             && let Some(text) = value.as_str()
         {
             return temporal.parse(text);
         }
-        value.as_i64()
+        let number = value.as_number()?;
+        if self.notation == Notation::Payload && self.forms == Forms::Any {
+            return whole_number(number);
+        }
+        plain_integer(number)
     }
 
-    /// The bytes that `value` stands for. A decimal is padded to `size_min` bytes.
-    fn bytes_of(self, expected: &Type, value: &Value, size_min: usize) -> Option<Vec<u8>> {
-        if self.notation == Notation::Default {
-            return value.as_str()?.chars().map(|character| u8::try_from(character).ok()).collect();
-        }
-        let Some(Logical::Decimal(decimal)) = expected.logical else {
-            return BASE64_STANDARD.decode(value.as_str()?).ok();
-        };
-        match value {
-            Value::Number(number) => decimal.parse(&number.to_string(), size_min),
-            Value::String(digits) => decimal.parse(digits, size_min),
+    /// Only a default is rounded, because all other readers of the schema round it too.
+    fn float_of<F: Float>(self, value: &Ordered) -> Option<F> {
+        match (value, self.notation) {
+            // JSON has only finite numbers, so the others are written as words.
+            (Ordered::String(word), _) if matches!(&**word, "NaN" | "Infinity" | "-Infinity") => {
+                word.parse().ok()
+            }
+            (Ordered::Number(number), Notation::Payload) => {
+                nearest(number).filter(|float| keeps_digits(*float, number))
+            }
+            (Ordered::Number(number), Notation::Default) => nearest(number),
+            (Ordered::String(text), Notation::Default) if self.forms == Forms::Any => {
+                nearest(&Number::new(text)?)
+            }
             _ => None,
         }
     }
 
-    fn mismatch(self, expected: &Type, value: &Value) -> Fault {
-        Fault::new(format_args!("expected {}, found {value}", self.describe(expected)))
+    /// The bytes that `value` stands for. A decimal is padded to `size_min` bytes.
+    fn bytes_of(self, expected: &Type, value: &Ordered, size_min: usize) -> Option<Vec<u8>> {
+        if self.notation == Notation::Default {
+            return value.as_str()?.chars().map(|character| u8::try_from(character).ok()).collect();
+        }
+        if let Some(Logical::Decimal(decimal)) = expected.logical {
+            return decimal.parse(value, size_min);
+        }
+        let bytes = BASE64_STANDARD.decode(value.as_str()?).ok()?;
+        let needs_scale =
+            matches!((&expected.kind, expected.logical), (Kind::Bytes, Some(Logical::BigDecimal)));
+        if needs_scale && !is_big_decimal(&bytes) { None } else { Some(bytes) }
+    }
+
+    fn mismatch(self, expected: &Type, value: &Ordered) -> Fault {
+        let found = match value {
+            Ordered::Array(_) => "an array".to_owned(),
+            Ordered::Object(_) => "an object".to_owned(),
+            Ordered::Number(number) => number.as_str().to_owned(),
+            _ => ordered::print(value).unwrap_or_default(),
+        };
+        let remedy = self.remedy(expected, value).unwrap_or_default();
+        Fault::new(format_args!("expected {}, found {found}{remedy}", self.describe(expected)))
+    }
+
+    /// What to write instead of `value`, where the description of the type does not say it.
+    fn remedy(self, expected: &Type, value: &Ordered) -> Option<String> {
+        match (&expected.kind, value) {
+            (Kind::Union(branches), _) => {
+                branches.iter().find_map(|branch| self.remedy(&self.schema.types[*branch], value))
+            }
+            (Kind::Float, Ordered::Number(number)) => rounding_remedy::<f32>(number),
+            (Kind::Double, Ordered::Number(number)) => rounding_remedy::<f64>(number),
+            _ => None,
+        }
     }
 
     /// Says how a value of this type is written in JSON.
@@ -233,23 +312,14 @@ impl Encoder<'_> {
     }
 }
 
-/// JSON has only finite numbers, so the others are written as words.
-fn double_of(value: &Value) -> Option<f64> {
-    match value.as_str() {
-        Some(word @ ("NaN" | "Infinity" | "-Infinity")) => word.parse().ok(),
-        _ => value.as_f64(),
-    }
+fn rounding_remedy<F: Float>(number: &Number) -> Option<String> {
+    let rounded = serde_json::to_string(&nearest::<F>(number)?).ok()?;
+    Some(format!("; the type cannot keep all these digits, so round the number to {rounded}"))
 }
 
-#[expect(
-    clippy::cast_possible_truncation,
-    reason = "a float is rounded, and an overflow is rejected"
-)]
-fn float_of(value: &Value) -> Option<f32> {
-    let double = double_of(value)?;
-    let float = double as f32;
-    let has_overflowed = double.is_finite() && !float.is_finite();
-    if has_overflowed { None } else { Some(float) }
+/// The text of a string or a number.
+fn text_of(value: &Ordered) -> Option<&str> {
+    value.as_str().or_else(|| value.as_number().map(Number::as_str))
 }
 
 fn write_with_length(bytes: &[u8], out: &mut Vec<u8>) {

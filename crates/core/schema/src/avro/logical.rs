@@ -1,14 +1,21 @@
-//! Avro's logical types as text: decimals as digits, and dates and times by RFC 3339.
+//! Avro's logical types as text: decimals as digits, and dates and times by RFC 3339. The
+//! others are shown as their underlying types.
 
 use chrono::{DateTime, NaiveDate, NaiveDateTime, NaiveTime, SecondsFormat, Utc};
 use num_bigint::{BigInt, Sign};
 
-use crate::ordered::Ordered;
+use super::numbers::shifted;
+use crate::{
+    ordered::{Exact, Ordered},
+    wire::{read_zigzag, take},
+};
 
 /// The greatest length of a decimal, in digits and in bytes. The time to convert one grows with the
 /// square of its length.
 const DECIMAL_LENGTH_MAX: usize = 2_000;
 const SECOND_NS: i128 = 1_000_000_000;
+/// The places after the point of a second that count nanoseconds.
+const SECOND_PLACES: usize = 9;
 const DAY_NS: i128 = 86_400 * SECOND_NS;
 
 /// What the bytes or the number of a type mean.
@@ -16,6 +23,8 @@ const DAY_NS: i128 = 86_400 * SECOND_NS;
 pub(super) enum Logical {
     Decimal(Decimal),
     Temporal(Temporal),
+    /// A decimal whose bytes contain its scale.
+    BigDecimal,
 }
 
 /// A decimal, which is encoded without its point as a big-endian number in two's complement.
@@ -50,6 +59,7 @@ impl Logical {
     pub(super) fn of(given: &Ordered) -> Option<Self> {
         match given["logicalType"].as_str()? {
             "decimal" => Decimal::of(given).map(Self::Decimal),
+            "big-decimal" => Some(Self::BigDecimal),
             name => Temporal::named(name).map(Self::Temporal),
         }
     }
@@ -64,6 +74,7 @@ impl Logical {
                 let example = temporal.format(0).unwrap_or_default();
                 format!("a number, or a time like {example:?}")
             }
+            Self::BigDecimal => "the bytes of a big-decimal in base64".to_owned(),
         }
     }
 }
@@ -109,9 +120,13 @@ impl Temporal {
     }
 
     /// The number to encode for a text. A text that is more exact than the unit is not rounded: it
-    /// gives `None`, as an invalid one does.
+    /// gives `None`, as an invalid one does. So does a leap second, which Avro cannot encode.
     pub(super) fn parse(self, text: &str) -> Option<i64> {
         let moment = self.parse_moment(text)?;
+        let is_leap_second = i128::from(moment.timestamp_subsec_nanos()) >= SECOND_NS;
+        if is_leap_second || is_finer_than_nanoseconds(text) {
+            return None;
+        }
         let total_ns = i128::from(moment.timestamp()) * SECOND_NS
             + i128::from(moment.timestamp_subsec_nanos());
         if total_ns % self.unit_ns != 0 {
@@ -162,37 +177,38 @@ impl Decimal {
         Some(text)
     }
 
-    /// The bytes to encode for a text like `-12.50`, padded to `size_min`. Returns `None` if the
-    /// text is not a decimal, or has more digits than this type.
-    pub(super) fn parse(self, text: &str, size_min: usize) -> Option<Vec<u8>> {
+    /// The bytes to encode for `value`, padded to `size_min`. Returns `None` if the value is not a
+    /// decimal, or has more digits than this type.
+    pub(super) fn parse(self, value: &Ordered, size_min: usize) -> Option<Vec<u8>> {
         if size_min > DECIMAL_LENGTH_MAX {
             return None;
         }
-        let number = self.parse_without_point(text)?;
+        let exact = match value {
+            Ordered::Number(number) => number.exact(),
+            // A text like `1e3` is more likely a code, and meant for another branch of a union.
+            Ordered::String(text) if !text.contains(['e', 'E']) => {
+                Exact::of(text.strip_suffix('.').unwrap_or(text))?
+            }
+            _ => return None,
+        };
+        let number: BigInt = shifted(&exact, self.scale, self.precision)?.parse().ok()?;
         let bytes = number.to_signed_bytes_be();
         let sign_byte = if number.sign() == Sign::Minus { 0xff } else { 0 };
         let mut padded = vec![sign_byte; size_min.saturating_sub(bytes.len())];
         padded.extend(bytes);
         Some(padded)
     }
-
-    /// The number that `text` is when its point has moved `scale` places to the right.
-    fn parse_without_point(self, text: &str) -> Option<BigInt> {
-        let Self { precision, scale } = self;
-        let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
-        let whole_digits = whole.strip_prefix('-').unwrap_or(whole);
-        let fraction = fraction.trim_end_matches('0');
-        if whole_digits.is_empty() || !is_digits(whole_digits) || !is_digits(fraction) {
-            return None;
-        }
-        let digit_count = whole_digits.trim_start_matches('0').len() + scale;
-        if fraction.len() > scale || digit_count > precision {
-            return None;
-        }
-        format!("{whole}{fraction:0<scale$}").parse().ok()
-    }
 }
 
-fn is_digits(text: &str) -> bool {
-    text.bytes().all(|byte| byte.is_ascii_digit())
+/// Whether `bytes` are a number with its length, and then a scale. Digits like `1234` are valid
+/// base64 too, and must not be written as the bytes that they stand for.
+pub(super) fn is_big_decimal(mut bytes: &[u8]) -> bool {
+    let number = read_zigzag(&mut bytes).and_then(|length| take(&mut bytes, length));
+    number.is_ok() && read_zigzag(&mut bytes).is_ok() && bytes.is_empty()
+}
+
+/// The parser of chrono silently drops the digits after the nanoseconds.
+fn is_finer_than_nanoseconds(time: &str) -> bool {
+    let fraction = time.split_once('.').map_or("", |(_, fraction)| fraction);
+    fraction.bytes().take_while(u8::is_ascii_digit).skip(SECOND_PLACES).any(|digit| digit != b'0')
 }

@@ -6,6 +6,7 @@ mod encode;
 mod inline;
 mod logical;
 mod model;
+mod numbers;
 mod parse;
 
 pub(crate) use self::{

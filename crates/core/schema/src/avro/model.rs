@@ -5,6 +5,7 @@ use super::logical::Logical;
 use crate::{
     budget::Budget,
     fault::{Fault, require},
+    ordered::Ordered,
 };
 
 pub(super) const NAME_BYTES_MAX: usize = 1024;
@@ -82,7 +83,7 @@ pub(super) struct Field {
     /// The names under which a writer may know this field.
     pub aliases: Vec<String>,
     pub type_index: TypeIndex,
-    pub default: Option<serde_json::Value>,
+    pub default: Option<Ordered>,
 }
 
 impl Schema {
@@ -102,7 +103,9 @@ impl Schema {
 
     /// Whether the whole payload is plain `bytes`. Serializers write those without their length.
     pub(super) fn is_bare_bytes(&self) -> bool {
-        matches!(self.types[self.root], Type { kind: Kind::Bytes, logical: None, .. })
+        let Type { kind, logical, .. } = &self.types[self.root];
+        matches!(kind, Kind::Bytes)
+            && !matches!(logical, Some(Logical::Decimal(_) | Logical::Temporal(_)))
     }
 }
 

@@ -307,8 +307,7 @@ impl<'a> Parser<'a> {
         }
         print.extend(self.custom_properties(given, &FIELD_KEYS));
 
-        let default =
-            given.get("default").map(serde_json::to_value).transpose().map_err(Fault::new)?;
+        let default = given.get("default").cloned();
         let field = Field { name: name.to_owned(), aliases, type_index: field_type.index, default };
         Ok(ParsedField { field, print: print.into() })
     }
