@@ -184,7 +184,7 @@ impl Parsed {
     /// Checks that the whole payload is a value of this schema.
     pub fn check(&self, body: wire::Body<'_>) -> Result<(), Fault> {
         Budget::for_payload(body.payload, self.bytes, |budget| match &self.model {
-            Model::Avro(schema) => avro::decode(schema, body.payload, budget, &mut Vec::new()),
+            Model::Avro(schema) => avro::check(schema, body.payload, budget),
             Model::Json(schema) => json::validate(schema, body.payload, budget),
             Model::Protobuf(schema) => protobuf::check(schema, body, budget),
         })

@@ -1,10 +1,11 @@
-//! From Avro's binary encoding to JSON. A union is shown as the value of its branch, without the
-//! branch's name. Bytes are shown as base64.
+//! From Avro's binary encoding to JSON. A union is shown as the value of its branch, with the
+//! branch's name only where `branch.rs` asks for it. Bytes are shown as base64.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde::Serialize;
 
 use super::{
+    branch::Decoded,
     logical::Logical,
     model::{Field, Kind, Schema, Type, TypeIndex},
 };
@@ -15,6 +16,9 @@ use crate::{
     wire::{read_zigzag, take},
 };
 
+/// One step pays for looking at this many branches of a union.
+const BRANCHES_PER_STEP: usize = 64;
+
 /// Appends the whole `payload` to `out` as JSON.
 pub(crate) fn decode(
     schema: &Schema,
@@ -22,13 +26,19 @@ pub(crate) fn decode(
     budget: &Budget,
     out: &mut Vec<u8>,
 ) -> Result<(), Fault> {
-    let mut decoder = Decoder { schema, rest: payload, budget, out };
-    if schema.is_bare_bytes() {
-        return decoder.write_bytes(payload, None);
-    }
-    decoder.value(schema.root)?;
-    require!(decoder.rest.is_empty(), "{} bytes follow the value", decoder.rest.len());
-    Ok(())
+    let mut decoded = None;
+    // A spent budget for trials only adds names, so its fault must not replace the result.
+    let trials_result = Budget::for_schema(|trials| {
+        decoded =
+            Some(Decoder { schema, rest: payload, budget, trials: Some(trials), out }.payload());
+        Ok(())
+    });
+    decoded.unwrap_or(trials_result)
+}
+
+/// Checks that the whole `payload` is a value of `schema`.
+pub(crate) fn check(schema: &Schema, payload: &[u8], budget: &Budget) -> Result<(), Fault> {
+    Decoder { schema, rest: payload, budget, trials: None, out: &mut Vec::new() }.payload()
 }
 
 /// Methods named `read_…` take from the payload, and those named `write_…` add to the JSON. The
@@ -38,10 +48,21 @@ struct Decoder<'a> {
     /// The part of the payload that is still to be read.
     rest: &'a [u8],
     budget: &'a Budget,
+    /// Pays for finding out which branches need their names. It is `None` if nobody reads the JSON.
+    trials: Option<&'a Budget>,
     out: &'a mut Vec<u8>,
 }
 
 impl<'a> Decoder<'a> {
+    fn payload(mut self) -> Result<(), Fault> {
+        if self.schema.is_bare_bytes() {
+            return self.write_bytes(self.rest, None);
+        }
+        self.value(self.schema.root)?;
+        require!(self.rest.is_empty(), "{} bytes follow the value", self.rest.len());
+        Ok(())
+    }
+
     fn value(&mut self, index: TypeIndex) -> Result<(), Fault> {
         let _depth = self.budget.enter()?;
         require!(self.out.len() <= JSON_BYTES_MAX, "it exceeds {JSON_BYTES_MAX} bytes as JSON");
@@ -83,14 +104,30 @@ impl<'a> Decoder<'a> {
                 let symbol = self.read_choice(&enumeration.symbols)?;
                 self.write(symbol)
             }
-            Kind::Union(branches) => {
-                let branch = self.read_choice(branches)?;
-                self.value(*branch)
-            }
+            Kind::Union(branches) => self.union(index, branches),
             Kind::Array(items) => self.array(*items),
             Kind::Map(values) => self.map(*values),
             Kind::Record(fields) => self.record(fields),
         }
+    }
+
+    fn union(&mut self, union: TypeIndex, branches: &'a [TypeIndex]) -> Result<(), Fault> {
+        let branch = *self.read_choice(branches)?;
+        let start = self.out.len();
+        self.value(branch)?;
+        let Some(trials) = self.trials else { return Ok(()) };
+        self.budget.spend(branches.len() / BRANCHES_PER_STEP)?;
+        let schema = self.schema;
+        let decoded = Decoded { schema, union, branches, branch, json: &self.out[start..] };
+        if decoded.needs_name(trials)? {
+            let bare = self.out.split_off(start);
+            self.out.push(b'{');
+            self.write(&schema.types[branch].name)?;
+            self.out.push(b':');
+            self.out.extend(bare);
+            self.out.push(b'}');
+        }
+        Ok(())
     }
 
     fn record(&mut self, fields: &[Field]) -> Result<(), Fault> {

@@ -1,4 +1,5 @@
-//! From JSON to Avro's binary encoding. A union takes the first branch that fits.
+//! From JSON to Avro's binary encoding. A union takes the branch that its value names, as in
+//! `{"long":1}`, or else the first branch that fits.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +14,7 @@ use crate::{
     budget::Budget,
     fault::{Fault, first_success},
     ordered::{self, Mapping, Number, Ordered},
-    wire::{write_count, write_zigzag},
+    wire::{read_zigzag, write_count, write_zigzag},
 };
 
 /// Appends the encoding of the JSON in `text` to `out`.
@@ -34,6 +35,18 @@ pub(crate) fn encode(
     let bytes = encoder.bytes_of(root, value, 0).ok_or_else(|| encoder.mismatch(root, value))?;
     out.extend(bytes);
     Ok(())
+}
+
+/// The position of the branch of `union` as which `value` would be written, if it fits one.
+pub(super) fn chosen_branch(
+    schema: &Schema,
+    union: TypeIndex,
+    value: &Ordered,
+    budget: &Budget,
+) -> Option<usize> {
+    let mut out = Vec::new();
+    Encoder::new(schema, budget, Notation::Payload).value(union, value, &mut out).ok()?;
+    usize::try_from(read_zigzag(&mut out.as_slice()).ok()?).ok()
 }
 
 /// Checks that each default fits the type of its field, in the records from `first` on.
@@ -71,6 +84,14 @@ enum Forms {
     /// A payload may have `3.0` for an int, as many programs write it. A default may have `"1.5"`
     /// for a float, as Avro's Java library allows.
     Any,
+}
+
+/// One way to read the value of a union.
+struct Attempt<'a> {
+    position: usize,
+    /// The key under which `value` stands, if the branch is named.
+    name: Option<&'a str>,
+    value: &'a Ordered,
 }
 
 #[derive(Clone, Copy)]
@@ -113,13 +134,36 @@ impl<'a> Encoder<'a> {
         {
             return Ok(());
         }
-        let attempts = branches.iter().enumerate().map(|(position, branch)| {
+        let named = self.named_branch(branches, value)?;
+        let bare = (0..branches.len()).map(|position| Attempt { position, name: None, value });
+        let attempts = named.into_iter().chain(bare).map(|Attempt { position, name, value }| {
             // The attempt before this one may have failed halfway.
             out.truncate(start);
             write_count(position, out);
-            self.value(*branch, value, out)
+            self.value(branches[position], value, out).map_err(|fault| match name {
+                Some(name) => fault.at(name),
+                None => fault,
+            })
         });
         first_success(attempts, || self.mismatch(union, value))
+    }
+
+    /// Reads an object with one key as the name of a branch and its value. Null has no name, as in
+    /// Avro's own JSON encoding.
+    fn named_branch<'v>(
+        self,
+        branches: &[TypeIndex],
+        value: &'v Ordered,
+    ) -> Result<Option<Attempt<'v>>, Fault> {
+        let only_entry =
+            value.as_object().filter(|given| given.len() == 1).and_then(Mapping::first);
+        let Some((name, value)) = only_entry else { return Ok(None) };
+        if self.notation == Notation::Default || value.is_null() {
+            return Ok(None);
+        }
+        self.budget.scan(branches.len())?;
+        let position = branches.iter().position(|branch| self.schema.types[*branch].name == *name);
+        Ok(position.map(|position| Attempt { position, name: Some(name), value }))
     }
 
     fn record(self, fields: &[Field], given: &Mapping, out: &mut Vec<u8>) -> Result<(), Fault> {
@@ -279,6 +323,10 @@ impl<'a> Encoder<'a> {
     /// What to write instead of `value`, where the description of the type does not say it.
     fn remedy(self, expected: &Type, value: &Ordered) -> Option<String> {
         match (&expected.kind, value) {
+            (Kind::Union(branches), Ordered::Object(_)) if self.notation == Notation::Payload => {
+                let name = &self.schema.types[*branches.last()?].name;
+                Some(format!("; to name a branch, use its full name, as in {{{name:?}: ...}}"))
+            }
             (Kind::Union(branches), _) => {
                 branches.iter().find_map(|branch| self.remedy(&self.schema.types[*branch], value))
             }

@@ -1,5 +1,6 @@
 //! Avro. `parse.rs` makes the types of `model.rs`, and the other files walk over them.
 
+mod branch;
 mod compare;
 mod decode;
 mod encode;
@@ -10,5 +11,9 @@ mod numbers;
 mod parse;
 
 pub(crate) use self::{
-    compare::reads, decode::decode, encode::encode, model::Schema, parse::parse,
+    compare::reads,
+    decode::{check, decode},
+    encode::encode,
+    model::Schema,
+    parse::parse,
 };

@@ -2,7 +2,10 @@
 
 use walrus_schema::Format::Avro;
 
-use crate::samples::{decoded, json, parse};
+use crate::{
+    avro_files::record,
+    samples::{decoded, json, parse},
+};
 
 const MONEY: &str = "{'type':'bytes','logicalType':'decimal','precision':38,'scale':18}";
 
@@ -102,4 +105,64 @@ fn a_map_keeps_the_order_of_its_keys_and_a_repeated_key_is_rejected() {
         ("{'b':1,'a':2}", "{'b':1,'a':2}"),
         ("{'a':1,'a':2}", "!the key 'a' occurs twice"),
     ]);
+}
+
+#[test]
+#[rustfmt::skip]
+fn a_branch_is_shown_with_its_name_only_if_the_bare_value_means_another_branch() {
+    let events = [record("a.Opened", &["'long'"]), record("a.Closed", &["'long'"]), record("a.Named", &["'string'"])];
+    check(&format!("[{}]", events.join(",")), &[
+        ("{'a.Opened':{'f0':7}}", "{'f0':7}"),
+        ("{'a.Closed':{'f0':7}}", "{'a.Closed':{'f0':7}}"),
+        ("{'a.Named':{'f0':'x'}}", "{'f0':'x'}"),
+        ("{'a.Closed':{'f0':'x'}}", "!/a.Closed/f0: expected long"),
+    ]);
+    check("['null','int','long','float','double','string','bytes']", &[
+        ("null", "null"),
+        ("{'string':'x'}", "'x'"),
+        ("{'long':1}", "{'long':1}"),
+        ("{'long':3000000000}", "3000000000"),
+        ("{'double':0.5}", "{'double':0.5}"),
+        ("0.30000000000000004", "0.30000000000000004"),
+        ("{'string':'NaN'}", "{'string':'NaN'}"),
+        ("{'bytes':'AA=='}", "{'bytes':'AA=='}"),
+        ("{'text':'x'}", "!to name a branch, use its full name"),
+    ]);
+}
+
+#[test]
+#[rustfmt::skip]
+fn a_map_or_record_that_resembles_a_named_branch_stays_what_it_is() {
+    check("['null','string',{'type':'map','values':['null','string']}]", &[
+        ("{'string':'x'}", "'x'"),
+        ("{'map':{'string':'x'}}", "{'map':{'string':'x'}}"),
+        ("{'string':'x','more':'y'}", "{'string':'x','more':'y'}"),
+        ("{'map':'x'}", "{'map':'x'}"),
+        ("{'null':null}", "{'null':null}"),
+    ]);
+    check("['int',{'type':'record','name':'R','fields':[{'name':'int','type':'int'}]}]", &[
+        ("{'R':{'int':1}}", "{'R':{'int':1}}"),
+    ]);
+}
+
+#[test]
+fn a_decimal_beyond_its_precision_is_never_copied_as_another_branch() {
+    let digit = "{'type':'bytes','logicalType':'decimal','precision':1}";
+    let twelve = [0, 0, 0, 0, 1, 0, 2, 12];
+    let schema = parse(Avro, &format!("[{digit},'string']"));
+    let shown = decoded(&schema, &twelve);
+    assert_eq!(shown, json("{'bytes':'12'}"));
+    assert!(schema.encode(1, None, shown.as_bytes()).is_err());
+    let schema = parse(Avro, &format!("[{digit},'string',{{'type':'map','values':'string'}}]"));
+    assert!(decoded(&schema, &twelve).starts_with("the value is not a valid bytes"));
+}
+
+#[test]
+fn a_record_that_needs_too_many_trials_is_decoded_with_names() {
+    let event = |index| format!("{{'type':'enum','name':'E{index}','symbols':['S{index}']}}");
+    let events: Vec<String> = (0..500).map(event).collect();
+    let schema = parse(Avro, &format!("{{'type':'array','items':[{}]}}", events.join(",")));
+    let given = json(&format!("[{}]", ["{'E499':'S499'}"; 2_000].join(",")));
+    let shown = decoded(&schema, &schema.encode(1, None, given.as_bytes()).unwrap());
+    assert!(shown.starts_with(&json("['S499',")) && shown.ends_with(&json(",{'E499':'S499'}]")));
 }
