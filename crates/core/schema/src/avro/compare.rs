@@ -13,15 +13,29 @@ use crate::{
 };
 
 pub(crate) fn reads(reader: &Schema, writer: &Schema, budget: &Budget) -> Result<(), Fault> {
-    let mut comparison = Comparison { reader, writer, budget, assumptions: Assumptions::default() };
+    // Types contain no documentation, so a new `doc` is compatible whatever the size of the schema.
+    if reader.root == writer.root && reader.types == writer.types {
+        return Ok(());
+    }
+    let mut comparison = Comparison {
+        reader,
+        writer,
+        budget,
+        assumptions: Assumptions::default(),
+        reader_branches: branches_by_name(reader),
+    };
     comparison.reads(reader.root, writer.root)
 }
+
+/// The branches of each union of a schema, by the index of the union and then by their names.
+type Branches<'a> = BTreeMap<TypeIndex, BTreeMap<&'a str, TypeIndex>>;
 
 struct Comparison<'a> {
     reader: &'a Schema,
     writer: &'a Schema,
     budget: &'a Budget,
     assumptions: Assumptions,
+    reader_branches: Branches<'a>,
 }
 
 impl Comparison<'_> {
@@ -30,19 +44,14 @@ impl Comparison<'_> {
         let _depth = self.budget.enter()?;
         let reader = &self.reader.types[reader_index];
         let writer = &self.writer.types[writer_index];
+        let pair = TypePair { reader: reader_index, writer: writer_index };
         match (&reader.kind, &writer.kind) {
             // The writer may choose any of its branches.
             (_, Kind::Union(branches)) => {
                 branches.iter().try_for_each(|branch| self.reads(reader_index, *branch))
             }
-            (Kind::Union(branches), _) => self.some_branch_reads(branches, writer_index),
-            (Kind::Null, Kind::Null)
-            | (Kind::Boolean, Kind::Boolean)
-            | (Kind::Int, Kind::Int)
-            | (Kind::Long, Kind::Int | Kind::Long)
-            | (Kind::Float, Kind::Int | Kind::Long | Kind::Float)
-            | (Kind::Double, Kind::Int | Kind::Long | Kind::Float | Kind::Double)
-            | (Kind::Bytes | Kind::String, Kind::Bytes | Kind::String) => Ok(()),
+            (Kind::Union(branches), _) => self.some_branch_reads(branches, pair),
+            _ if reads_primitive(reader, writer) => compare_logical_types(reader, writer),
             (Kind::Array(reader_items), Kind::Array(writer_items)) => {
                 self.reads(*reader_items, *writer_items).map_err(|fault| fault.at("items"))
             }
@@ -54,21 +63,18 @@ impl Comparison<'_> {
                     reader_size == writer_size,
                     "the reader has {reader_size} bytes and the writer {writer_size}; keep the size"
                 );
-                self.compare_names(reader, writer)
+                self.compare_names(reader, writer)?;
+                compare_logical_types(reader, writer)
             }
             (Kind::Enum(reader_enum), Kind::Enum(writer_enum)) => {
                 self.compare_names(reader, writer)?;
-                self.compare_symbols(reader_enum, writer_enum)
+                self.once(pair, |comparison| comparison.compare_symbols(reader_enum, writer_enum))
             }
             (Kind::Record(reader_fields), Kind::Record(writer_fields)) => {
                 self.compare_names(reader, writer)?;
-                let pair = TypePair { reader: reader_index, writer: writer_index };
-                let Some(mark) = self.assumptions.assume(pair) else { return Ok(()) };
-                let verdict = self.compare_fields(reader_fields, writer_fields);
-                if verdict.is_err() {
-                    self.assumptions.revoke(mark);
-                }
-                verdict
+                self.once(pair, |comparison| {
+                    comparison.compare_fields(reader_fields, writer_fields)
+                })
             }
             _ => Err(Fault::new(format_args!(
                 "{} cannot read {}; keep the type, and add a field for the new one",
@@ -77,13 +83,39 @@ impl Comparison<'_> {
         }
     }
 
-    fn some_branch_reads(
+    /// Compares two named types, unless that has succeeded before or is in progress.
+    fn once(
         &mut self,
-        branches: &[TypeIndex],
-        writer_index: TypeIndex,
+        pair: TypePair,
+        compare: impl FnOnce(&mut Self) -> Result<(), Fault>,
     ) -> Result<(), Fault> {
-        let name = &self.writer.types[writer_index].name;
-        let attempts = branches.iter().map(|branch| self.reads(*branch, writer_index));
+        let Some(mark) = self.assumptions.assume(pair) else { return Ok(()) };
+        let verdict = compare(self);
+        if verdict.is_err() {
+            self.assumptions.revoke(mark);
+        }
+        verdict
+    }
+
+    /// The reader of `pair` is the union with these `branches`.
+    fn some_branch_reads(&mut self, branches: &[TypeIndex], pair: TypePair) -> Result<(), Fault> {
+        let writer = &self.writer.types[pair.writer];
+        let name = &writer.name;
+        let by_name = self.reader_branches.get(&pair.reader);
+        let namesake = by_name.and_then(|by_name| by_name.get(name.as_str())).copied();
+        // The namesake comes first, or the steps would grow with the square of the union's size.
+        let others = branches.iter().copied().filter(|branch| Some(*branch) != namesake);
+        let candidates = namesake.into_iter().chain(others);
+        // A reader chooses the branch for a primitive type without looking at logical types.
+        if writer.meaning().is_some() {
+            self.budget.scan(branches.len())?;
+            let is_chosen =
+                |branch: &TypeIndex| reads_primitive(&self.reader.types[*branch], writer);
+            if let Some(chosen) = candidates.clone().find(is_chosen) {
+                return self.reads(chosen, pair.writer);
+            }
+        }
+        let attempts = candidates.map(|branch| self.reads(branch, pair.writer));
         first_success(attempts, || {
             Fault::new(format_args!(
                 "no branch of the reader's union reads {name}; keep that type in both"
@@ -149,4 +181,41 @@ impl Comparison<'_> {
         );
         self.reads(field.type_index, *writer_type)
     }
+}
+
+fn branches_by_name(schema: &Schema) -> Branches<'_> {
+    let mut unions = Branches::new();
+    for (index, Type { kind, .. }) in schema.types.iter().enumerate() {
+        if let Kind::Union(branches) = kind {
+            let named =
+                branches.iter().map(|branch| (schema.types[*branch].name.as_str(), *branch));
+            unions.insert(index, named.collect());
+        }
+    }
+    unions
+}
+
+/// Whether both types are primitive, and the writer's is the reader's or can be promoted to it.
+fn reads_primitive(reader: &Type, writer: &Type) -> bool {
+    matches!(
+        (&reader.kind, &writer.kind),
+        (Kind::Null, Kind::Null)
+            | (Kind::Boolean, Kind::Boolean)
+            | (Kind::Int, Kind::Int)
+            | (Kind::Long, Kind::Int | Kind::Long)
+            | (Kind::Float, Kind::Int | Kind::Long | Kind::Float)
+            | (Kind::Double, Kind::Int | Kind::Long | Kind::Float | Kind::Double)
+            | (Kind::Bytes | Kind::String, Kind::Bytes | Kind::String)
+    )
+}
+
+/// A reader converts nothing, so with another logical type it would read another value. A logical
+/// type may be added or removed: the specification lets any reader use the underlying type.
+fn compare_logical_types(reader: &Type, writer: &Type) -> Result<(), Fault> {
+    let (Some(read), Some(written)) = (reader.meaning(), writer.meaning()) else { return Ok(()) };
+    require!(
+        read == written,
+        "the reader has {read} and the writer {written}; keep the logical type, and add a field for the new one"
+    );
+    Ok(())
 }

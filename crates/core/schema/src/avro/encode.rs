@@ -304,8 +304,7 @@ impl<'a> Encoder<'a> {
             return decimal.parse(value, size_min);
         }
         let bytes = BASE64_STANDARD.decode(value.as_str()?).ok()?;
-        let needs_scale =
-            matches!((&expected.kind, expected.logical), (Kind::Bytes, Some(Logical::BigDecimal)));
+        let needs_scale = expected.meaning() == Some(Logical::BigDecimal);
         if needs_scale && !is_big_decimal(&bytes) { None } else { Some(bytes) }
     }
 
@@ -349,8 +348,8 @@ impl<'a> Encoder<'a> {
         if self.notation == Notation::Default {
             return expected.name.clone();
         }
-        if let Some(logical) = expected.logical {
-            return logical.describe();
+        if let Some(description) = expected.meaning().and_then(Logical::describe) {
+            return description;
         }
         match expected.kind {
             Kind::Bytes => "bytes in base64".to_owned(),

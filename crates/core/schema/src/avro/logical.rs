@@ -1,6 +1,8 @@
 //! Avro's logical types as text: decimals as digits, and dates and times by RFC 3339. The
 //! others are shown as their underlying types.
 
+use std::fmt;
+
 use chrono::{DateTime, NaiveDate, NaiveDateTime, NaiveTime, SecondsFormat, Utc};
 use num_bigint::{BigInt, Sign};
 
@@ -19,16 +21,18 @@ const SECOND_PLACES: usize = 9;
 const DAY_NS: i128 = 86_400 * SECOND_NS;
 
 /// What the bytes or the number of a type mean.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Logical {
     Decimal(Decimal),
     Temporal(Temporal),
     /// A decimal whose bytes contain its scale.
     BigDecimal,
+    Uuid,
+    Duration,
 }
 
 /// A decimal, which is encoded without its point as a big-endian number in two's complement.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Decimal {
     /// The greatest number of digits.
     precision: usize,
@@ -37,13 +41,14 @@ pub(super) struct Decimal {
 }
 
 /// A date or time, which is encoded as a number of units since 1970, or since midnight.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Temporal {
+    name: &'static str,
     kind: TemporalKind,
     unit_ns: i128,
 }
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum TemporalKind {
     Date,
     TimeOfDay,
@@ -60,45 +65,61 @@ impl Logical {
         match given["logicalType"].as_str()? {
             "decimal" => Decimal::of(given).map(Self::Decimal),
             "big-decimal" => Some(Self::BigDecimal),
+            "uuid" => Some(Self::Uuid),
+            "duration" => Some(Self::Duration),
             name => Temporal::named(name).map(Self::Temporal),
         }
     }
 
-    /// Says how a value of this type is written in JSON.
-    pub(super) fn describe(self) -> String {
+    /// Says how a value of this type is written in JSON, if the underlying type does not.
+    pub(super) fn describe(self) -> Option<String> {
         match self {
-            Self::Decimal(Decimal { precision, scale }) => format!(
+            Self::Decimal(Decimal { precision, scale }) => Some(format!(
                 "a decimal with at most {precision} digits, {scale} of them after the point"
-            ),
+            )),
             Self::Temporal(temporal) => {
-                let example = temporal.format(0).unwrap_or_default();
-                format!("a number, or a time like {example:?}")
+                Some(format!("a number, or a time like {:?}", temporal.format(0)?))
             }
-            Self::BigDecimal => "the bytes of a big-decimal in base64".to_owned(),
+            Self::BigDecimal => Some("the bytes of a big-decimal in base64".to_owned()),
+            Self::Uuid | Self::Duration => None,
+        }
+    }
+}
+
+impl fmt::Display for Logical {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Decimal(Decimal { precision, scale }) => {
+                write!(f, "a decimal with precision {precision} and scale {scale}")
+            }
+            Self::Temporal(temporal) => f.write_str(temporal.name),
+            Self::BigDecimal => f.write_str("big-decimal"),
+            Self::Uuid => f.write_str("uuid"),
+            Self::Duration => f.write_str("duration"),
         }
     }
 }
 
 impl Temporal {
-    /// The type with a name like `date` or `timestamp-millis`.
+    const ALL: [Self; 10] = [
+        Self::new("date", TemporalKind::Date, DAY_NS),
+        Self::new("time-millis", TemporalKind::TimeOfDay, 1_000_000),
+        Self::new("time-micros", TemporalKind::TimeOfDay, 1_000),
+        Self::new("time-nanos", TemporalKind::TimeOfDay, 1),
+        Self::new("timestamp-millis", TemporalKind::Timestamp, 1_000_000),
+        Self::new("timestamp-micros", TemporalKind::Timestamp, 1_000),
+        Self::new("timestamp-nanos", TemporalKind::Timestamp, 1),
+        Self::new("local-timestamp-millis", TemporalKind::LocalTimestamp, 1_000_000),
+        Self::new("local-timestamp-micros", TemporalKind::LocalTimestamp, 1_000),
+        Self::new("local-timestamp-nanos", TemporalKind::LocalTimestamp, 1),
+    ];
+
+    const fn new(name: &'static str, kind: TemporalKind, unit_ns: i128) -> Self {
+        Self { name, kind, unit_ns }
+    }
+
     fn named(name: &str) -> Option<Self> {
-        if name == "date" {
-            return Some(Self { kind: TemporalKind::Date, unit_ns: DAY_NS });
-        }
-        let (kind, unit) = name.rsplit_once('-')?;
-        let kind = match kind {
-            "time" => TemporalKind::TimeOfDay,
-            "timestamp" => TemporalKind::Timestamp,
-            "local-timestamp" => TemporalKind::LocalTimestamp,
-            _ => return None,
-        };
-        let unit_ns = match unit {
-            "millis" => 1_000_000,
-            "micros" => 1_000,
-            "nanos" => 1,
-            _ => return None,
-        };
-        Some(Self { kind, unit_ns })
+        Self::ALL.into_iter().find(|temporal| temporal.name == name)
     }
 
     /// The text for an encoded number. Returns `None` outside the calendar, or outside the day.

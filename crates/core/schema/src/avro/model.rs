@@ -39,7 +39,7 @@ pub(super) struct Prints {
     pub normal: String,
 }
 
-#[derive(Debug)]
+#[derive(Debug, PartialEq, Eq)]
 pub(super) struct Type {
     pub kind: Kind,
     /// The full name of a record, an enum or a fixed. Other types have a word like `int` or `array`.
@@ -49,7 +49,7 @@ pub(super) struct Type {
     pub logical: Option<Logical>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     Null,
     Boolean,
@@ -70,14 +70,14 @@ pub(super) enum Kind {
     Record(Vec<Field>),
 }
 
-#[derive(Debug)]
+#[derive(Debug, PartialEq, Eq)]
 pub(super) struct Enum {
     pub symbols: Vec<String>,
     /// A reader with a default reads symbols that it does not know.
     pub has_default: bool,
 }
 
-#[derive(Debug)]
+#[derive(Debug, PartialEq, Eq)]
 pub(super) struct Field {
     pub name: String,
     /// The names under which a writer may know this field.
@@ -106,6 +106,21 @@ impl Schema {
         let Type { kind, logical, .. } = &self.types[self.root];
         matches!(kind, Kind::Bytes)
             && !matches!(logical, Some(Logical::Decimal(_) | Logical::Temporal(_)))
+    }
+}
+
+impl Type {
+    /// The logical type, unless it is one for another underlying type.
+    pub(super) fn meaning(&self) -> Option<Logical> {
+        let logical = self.logical?;
+        let applies = match logical {
+            Logical::Decimal(_) => matches!(self.kind, Kind::Bytes | Kind::Fixed(_)),
+            Logical::Temporal(_) => matches!(self.kind, Kind::Int | Kind::Long),
+            Logical::BigDecimal => matches!(self.kind, Kind::Bytes),
+            Logical::Uuid => matches!(self.kind, Kind::String | Kind::Fixed(16)),
+            Logical::Duration => matches!(self.kind, Kind::Fixed(12)),
+        };
+        applies.then_some(logical)
     }
 }
 

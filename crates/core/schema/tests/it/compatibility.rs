@@ -1,9 +1,12 @@
 use walrus_schema::{
     Format::{self, Avro, Json, Protobuf},
-    Policy,
+    Import, Parsed, Policy,
 };
 
-use crate::samples::{SAMPLES, parse};
+use crate::{
+    avro_files::record,
+    samples::{SAMPLES, json, parse},
+};
 
 /// Each case has the writer, the reader, and how the refusal begins. `@` in `frame` is where they stand.
 fn judge(format: Format, frame: &str, cases: &[(&str, &str, &str)]) {
@@ -46,6 +49,54 @@ fn avro_follows_the_resolution_of_its_specification() {
         ("'E','symbols':['A']", "'F','symbols':['A']", "the reader has another name"),
         ("'E','symbols':['A']", "'F','symbols':['A'],'aliases':['E']", ""),
     ]);
+}
+
+#[test]
+#[rustfmt::skip]
+fn an_avro_logical_type_may_be_added_or_removed_but_not_changed() {
+    for frame in ["{'type':'bytes','logicalType':@}", "{'type':'fixed','name':'F','size':16,'logicalType':@}"] {
+        judge(Avro, frame, &[
+            ("'decimal','precision':9,'scale':2", "'decimal','precision':9,'scale':4", "the reader has a decimal with precision 9 and scale 4"),
+            ("'decimal','precision':9", "'decimal','precision':10", "the reader has a decimal with precision 10"),
+            ("'decimal','precision':9", "'decimal','precision':9,'scale':0", ""),
+            ("'decimal','precision':9", "'unknown'", ""),
+            ("'decimal','precision':9", "'date'", ""),
+        ]);
+    }
+    for frame in ["{'type':@}", "['null',{'type':@},'double']"] {
+        judge(Avro, frame, &[
+            ("'long','logicalType':'timestamp-millis'", "'long','logicalType':'timestamp-micros'", "the reader has timestamp-micros"),
+            ("'long','logicalType':'timestamp-millis'", "'long','logicalType':'local-timestamp-millis'", "the reader has local-"),
+            ("'int','logicalType':'time-millis'", "'long','logicalType':'time-micros'", "the reader has time-micros"),
+            ("'bytes','logicalType':'decimal','precision':9", "'bytes','logicalType':'big-decimal'", "the reader has big-decimal"),
+            ("'long'", "'long','logicalType':'timestamp-millis'", ""),
+            ("'string','logicalType':'uuid'", "'string'", ""),
+        ]);
+    }
+}
+
+#[test]
+fn a_new_doc_is_compatible_even_if_the_types_are_too_deep_to_compare() {
+    let link = |index: usize| record(&format!("R{index}"), &[&format!("'R{}'", index + 1)]);
+    let mut chain = vec![record("R200", &[])];
+    chain.extend((0..200).rev().map(link));
+    let import = [Import { name: "R0".into(), text: json(&format!("[{}]", chain.join(","))) }];
+    let with_doc = |doc: &str| {
+        let text = record("Top", &[&format!("'R0','doc':'{doc}'")]);
+        Parsed::new(Avro, &json(&text), &import).unwrap()
+    };
+    assert_eq!(with_doc("new").reads(&with_doc("old"), Policy::Strict), Ok(()));
+}
+
+#[test]
+fn a_large_union_and_a_large_enum_in_many_fields_can_grow() {
+    let events: Vec<String> = (0..3_000).map(|index| record(&format!("R{index}"), &[])).collect();
+    judge(Avro, &format!("[@{}]", events.join(",")), &[("", "'null',", "")]);
+    let symbols: Vec<String> = (0..5_000).map(|index| format!("'S{index}'")).collect();
+    let codes = format!("{{'type':'enum','name':'E','symbols':[@{}]}}", symbols.join(","));
+    let mut types = vec!["'E'"; 300];
+    types[0] = &codes;
+    judge(Avro, &record("R", &types), &[("", "'NEW',", "")]);
 }
 
 #[test]
