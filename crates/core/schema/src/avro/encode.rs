@@ -55,7 +55,8 @@ pub(super) fn check_defaults(
     first: TypeIndex,
     budget: &Budget,
 ) -> Result<(), Fault> {
-    let encoder = Encoder::new(schema, budget, Notation::Default);
+    let encoder =
+        Encoder { takes_any_text: true, ..Encoder::new(schema, budget, Notation::Default) };
     for Type { kind, name: record, .. } in &schema.types[first..] {
         let Kind::Record(fields) = kind else { continue };
         for Field { name, type_index, default, .. } in fields {
@@ -100,11 +101,14 @@ struct Encoder<'a> {
     budget: &'a Budget,
     notation: Notation,
     forms: Forms,
+    /// Whether any string passes for bytes, a fixed or an enum. Avro's Java library checks no more
+    /// of a default, so schemas with such defaults are in use.
+    takes_any_text: bool,
 }
 
 impl<'a> Encoder<'a> {
     fn new(schema: &'a Schema, budget: &'a Budget, notation: Notation) -> Self {
-        Self { schema, budget, notation, forms: Forms::Any }
+        Self { schema, budget, notation, forms: Forms::Any, takes_any_text: false }
     }
 
     fn value(self, index: TypeIndex, value: &Ordered, out: &mut Vec<u8>) -> Result<(), Fault> {
@@ -116,6 +120,11 @@ impl<'a> Encoder<'a> {
             (Kind::Array(items), Ordered::Array(given)) => self.array(*items, given, out),
             (Kind::Map(values), Ordered::Object(given)) => self.map(*values, given, out),
             (Kind::Union(branches), _) => self.union(expected, branches, value, out),
+            (Kind::Bytes | Kind::Fixed(_) | Kind::Enum(_), Ordered::String(_))
+                if self.takes_any_text =>
+            {
+                Ok(())
+            }
             _ => self.scalar(expected, value, out).ok_or_else(|| self.mismatch(expected, value)),
         }
     }

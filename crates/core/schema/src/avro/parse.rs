@@ -29,9 +29,25 @@ const TYPE_KEYS: [&str; 10] =
 const FIELD_KEYS: [&str; 6] = ["name", "type", "doc", "default", "order", "aliases"];
 
 pub(crate) fn parse(text: &str, imports: &[Import], budget: &Budget) -> Result<Parsed, Fault> {
+    // Avro's Java library also accepts a name before its definition, and an equal second definition.
+    // Few files need that, so only those that fail are rewritten.
+    let read_inlined = |text: &str| inline(ordered::parse_leniently(text)?, Vec::new(), budget);
+    parse_files(text, imports, &ordered::parse_leniently, budget)
+        .or_else(|_| parse_files(text, imports, &read_inlined, budget))
+}
+
+/// Makes the JSON of a file from its text.
+type Read<'a> = &'a dyn Fn(&str) -> Result<Ordered, Fault>;
+
+fn parse_files(
+    text: &str,
+    imports: &[Import],
+    read: Read<'_>,
+    budget: &Budget,
+) -> Result<Parsed, Fault> {
     let mut parser = Parser::new(Order::AsGiven, budget);
-    let print = parser.file_with_imports(text, imports)?;
-    let normal = Parser::new(Order::Sorted, budget).file_with_imports(text, imports)?;
+    let print = parser.file_with_imports(text, imports, read)?;
+    let normal = Parser::new(Order::Sorted, budget).file_with_imports(text, imports, read)?;
     let Parser { mut schema, flaw, first_of_file, .. } = parser;
     let flaw = flaw.or_else(|| check_defaults(&schema, first_of_file, budget).err());
     if !imports.is_empty() {
@@ -54,8 +70,8 @@ fn prints_in_one_piece(text: &str, imports: &[Import], budget: &Budget) -> Resul
         imports.iter().map(|import| ordered::parse_leniently(&import.text)).collect();
     let whole = inline(ordered::parse_leniently(text)?, imports?, budget)?;
     Ok(Prints {
-        print: Parser::new(Order::AsGiven, budget).root(&whole)?,
-        normal: Parser::new(Order::Sorted, budget).root(&whole)?,
+        print: Parser::new(Order::AsGiven, budget).file(&whole)?,
+        normal: Parser::new(Order::Sorted, budget).file(&whole)?,
     })
 }
 
@@ -95,20 +111,22 @@ impl<'a> Parser<'a> {
     }
 
     /// Parses the imports and then `text`, whose print it returns.
-    fn file_with_imports(&mut self, text: &str, imports: &[Import]) -> Result<String, Fault> {
+    fn file_with_imports(
+        &mut self,
+        text: &str,
+        imports: &[Import],
+        read: Read<'_>,
+    ) -> Result<String, Fault> {
         for Import { name, text } in imports {
-            self.file(text)
+            read(text)
+                .and_then(|given| self.file(&given))
                 .map_err(|fault| Fault::new(format_args!("in the reference {name}: {fault}")))?;
         }
-        self.file(text)
-    }
-
-    fn file(&mut self, text: &str) -> Result<String, Fault> {
-        self.root(&ordered::parse_leniently(text)?)
+        self.file(&read(text)?)
     }
 
     /// Parses the JSON of a whole file, and returns its print.
-    fn root(&mut self, given: &Ordered) -> Result<String, Fault> {
+    fn file(&mut self, given: &Ordered) -> Result<String, Fault> {
         self.first_of_file = self.schema.types.len();
         self.flaw = None;
         let root = self.any_type(given, "")?;
@@ -185,7 +203,7 @@ impl<'a> Parser<'a> {
         let Some((full_name, index)) = in_namespace.or_else(|| self.named.get_key_value(name))
         else {
             return Err(Fault::new(format_args!(
-                "the type {name:?} is not defined; define it first, or add a reference"
+                "the type {name:?} is not defined; define it, or add a reference"
             )));
         };
         Ok(ParsedType { index: *index, print: relative_name(full_name, namespace).into() })

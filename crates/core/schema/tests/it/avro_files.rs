@@ -5,7 +5,7 @@ use walrus_schema::{
     Import, Parsed,
 };
 
-use crate::samples::{json, parse};
+use crate::samples::{decoded, json, parse};
 
 /// A record whose fields `f0`, `f1` and so on have these types.
 pub(crate) fn record(name: &str, types: &[&str]) -> String {
@@ -99,4 +99,45 @@ fn a_schema_whose_files_define_one_name_differently_is_not_resolved() {
     let first = record("A", &[&record("Shared", &["'int'"])]);
     let second = record("B", &[&record("Shared", &["'string'"])]);
     assert_eq!(with_imports("['A','B']", &[&first, &second]).resolved(false), None);
+}
+
+#[test]
+fn a_type_may_be_used_before_its_definition_and_be_defined_equally_twice() {
+    let inner = record("Inner", &["['null','Outer']"]);
+    let usual = parse(Avro, &record("a.Outer", &[&inner, "'Inner'"]));
+    for types in [["'Inner'", &inner], [&inner, &inner]] {
+        assert_eq!(parse(Avro, &record("a.Outer", &types)).print, usual.print);
+    }
+    let differing = record("a.Outer", &[&inner, &record("Inner", &[])]);
+    let why = Parsed::new(Avro, &json(&differing), &[]).unwrap_err();
+    assert_eq!(why.to_string(), "the type a.Inner is defined twice");
+}
+
+#[test]
+fn a_default_is_checked_as_javas_parser_checks_it_and_only_a_fitting_one_is_written() {
+    for (field, registers, is_written) in [
+        ("'double','default':NaN", true, true),
+        ("'double','default':'1.5'", true, true),
+        ("'float','default':3.14159265358979", true, true),
+        ("{'type':'fixed','name':'F','size':4},'default':''", true, false),
+        ("{'type':'enum','name':'E','symbols':['A']},'default':'B'", true, false),
+        ("'int','default':3.0", false, false),
+        ("'bytes','default':0", false, false),
+        ("['null','int'],'default':{'int':1}", false, false),
+    ] {
+        let schema = parse(Avro, &record("R", &[field]));
+        assert_eq!(schema.flaw.is_none(), registers, "{field}");
+        assert_eq!(schema.encode(1, None, b"{}").is_ok(), is_written, "{field}");
+    }
+}
+
+#[test]
+fn forty_nested_optional_records_are_parsed_written_and_read() {
+    let mut text = "'int'".to_owned();
+    for level in 0..40 {
+        text = record(&format!("R{level}"), &[&format!("['null',{text}]")]);
+    }
+    let schema = parse(Avro, &text);
+    let value = json(&format!("{}1{}", "{'f0':".repeat(40), "}".repeat(40)));
+    assert_eq!(decoded(&schema, &schema.encode(1, None, value.as_bytes()).unwrap()), value);
 }
