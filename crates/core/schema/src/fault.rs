@@ -56,13 +56,13 @@ pub(crate) use require;
 ///
 /// If all fail, the fault with the longest path is returned, because that alternative was probably
 /// the intended one. If no attempt gets below the top level, the fault is `none_fits`.
-pub(crate) fn first_success(
-    attempts: impl Iterator<Item = Result<(), Fault>>,
+pub(crate) fn first_success<T>(
+    attempts: impl Iterator<Item = Result<T, Fault>>,
     none_fits: impl FnOnce() -> Fault,
-) -> Result<(), Fault> {
+) -> Result<T, Fault> {
     let mut deepest: Option<Fault> = None;
     for attempt in attempts {
-        let Err(fault) = attempt else { return Ok(()) };
+        let Err(fault) = attempt else { return attempt };
         let depth_max = deepest.as_ref().map_or(0, |deepest| deepest.path.len());
         if fault.path.len() > depth_max {
             deepest = Some(fault);

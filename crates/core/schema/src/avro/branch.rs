@@ -1,24 +1,23 @@
 //! Decides whether the value of a union is shown with the name of its branch.
 //!
-//! A value is bare unless the encoder would write it as another branch. The encoder itself is
-//! asked, so that the two cannot disagree.
+//! A value is bare unless the encoder would write it as another branch, or take its key for a name.
+//! The encoder itself is asked, so that the two cannot disagree.
 
 use super::{
-    encode::chosen_branch,
+    encode::{Choice, choice_for},
     logical::Logical,
     model::{Kind, Schema, Type, TypeIndex},
 };
 use crate::{
     budget::Budget,
     fault::{Fault, require},
-    ordered::{self, Mapping},
+    ordered::{self, Mapping, Ordered},
 };
 
 /// A value of a union that was just decoded.
 #[derive(Clone, Copy)]
 pub(super) struct Decoded<'a> {
     pub schema: &'a Schema,
-    pub union: TypeIndex,
     pub branches: &'a [TypeIndex],
     pub branch: TypeIndex,
     /// The bare value.
@@ -38,19 +37,19 @@ impl Decoded<'_> {
         let Ok(bare) = ordered::parse(&String::from_utf8_lossy(self.json)) else {
             return Ok(false);
         };
-        let is_misread = |value: &_| {
-            chosen_branch(self.schema, self.union, value, trials)
-                .and_then(|position| self.branches.get(position))
-                .is_some_and(|chosen| *chosen != self.branch)
+        let is_misread = |value: &Ordered, is_named: bool| {
+            let meant = Choice { branch: self.branch, is_named };
+            choice_for(self.schema, self.branches, value, trials)
+                .is_some_and(|choice| choice != meant)
         };
-        if !is_misread(&bare) {
+        if !is_misread(&bare, false) {
             let is_undecided = trials.spend(0).is_err();
             return Ok(is_undecided);
         }
         // If a value does not fit its own branch, a map may take the name for one of its keys.
         let name = &self.schema.types[self.branch].name;
         require!(
-            !is_misread(&Mapping::from([(name.clone(), bare)]).into()),
+            !is_misread(&Mapping::from([(name.clone(), bare)]).into(), true),
             "the value is not a valid {name}, and as JSON it would mean another branch of its union"
         );
         Ok(true)

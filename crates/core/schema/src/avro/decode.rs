@@ -104,21 +104,21 @@ impl<'a> Decoder<'a> {
                 let symbol = self.read_choice(&enumeration.symbols)?;
                 self.write(symbol)
             }
-            Kind::Union(branches) => self.union(index, branches),
+            Kind::Union(branches) => self.union(branches),
             Kind::Array(items) => self.array(*items),
             Kind::Map(values) => self.map(*values),
             Kind::Record(fields) => self.record(fields),
         }
     }
 
-    fn union(&mut self, union: TypeIndex, branches: &'a [TypeIndex]) -> Result<(), Fault> {
+    fn union(&mut self, branches: &'a [TypeIndex]) -> Result<(), Fault> {
         let branch = *self.read_choice(branches)?;
         let start = self.out.len();
         self.value(branch)?;
         let Some(trials) = self.trials else { return Ok(()) };
         self.budget.spend(branches.len() / BRANCHES_PER_STEP)?;
         let schema = self.schema;
-        let decoded = Decoded { schema, union, branches, branch, json: &self.out[start..] };
+        let decoded = Decoded { schema, branches, branch, json: &self.out[start..] };
         if decoded.needs_name(trials)? {
             let bare = self.out.split_off(start);
             self.out.push(b'{');

@@ -14,7 +14,7 @@ use crate::{
     budget::Budget,
     fault::{Fault, first_success},
     ordered::{self, Mapping, Number, Ordered},
-    wire::{read_zigzag, write_count, write_zigzag},
+    wire::{write_count, write_zigzag},
 };
 
 /// Appends the encoding of the JSON in `text` to `out`.
@@ -32,21 +32,28 @@ pub(crate) fn encode(
         return encoder.value(schema.root, value, out);
     }
     let root = &schema.types[schema.root];
-    let bytes = encoder.bytes_of(root, value, 0).ok_or_else(|| encoder.mismatch(root, value))?;
+    let bytes =
+        encoder.bytes_of(root, value, 0).ok_or_else(|| encoder.mismatch(&[schema.root], value))?;
     out.extend(bytes);
     Ok(())
 }
 
-/// The position of the branch of `union` as which `value` would be written, if it fits one.
-pub(super) fn chosen_branch(
+/// How the value of a union is read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Choice {
+    pub branch: TypeIndex,
+    /// Whether the value is taken as the name of the branch around the real value.
+    pub is_named: bool,
+}
+
+/// How a payload's `value` would be written as one of `branches`, if it fits one.
+pub(super) fn choice_for(
     schema: &Schema,
-    union: TypeIndex,
+    branches: &[TypeIndex],
     value: &Ordered,
     budget: &Budget,
-) -> Option<usize> {
-    let mut out = Vec::new();
-    Encoder::new(schema, budget, Notation::Payload).value(union, value, &mut out).ok()?;
-    usize::try_from(read_zigzag(&mut out.as_slice()).ok()?).ok()
+) -> Option<Choice> {
+    Encoder::new(schema, budget, Notation::Payload).union(branches, value, &mut Vec::new()).ok()
 }
 
 /// Checks that each default fits the type of its field, in the records from `first` on.
@@ -119,29 +126,28 @@ impl<'a> Encoder<'a> {
             (Kind::Record(fields), Ordered::Object(given)) => self.record(fields, given, out),
             (Kind::Array(items), Ordered::Array(given)) => self.array(*items, given, out),
             (Kind::Map(values), Ordered::Object(given)) => self.map(*values, given, out),
-            (Kind::Union(branches), _) => self.union(expected, branches, value, out),
+            (Kind::Union(branches), _) => self.union(branches, value, out).map(drop),
             (Kind::Bytes | Kind::Fixed(_) | Kind::Enum(_), Ordered::String(_))
                 if self.takes_any_text =>
             {
                 Ok(())
             }
-            _ => self.scalar(expected, value, out).ok_or_else(|| self.mismatch(expected, value)),
+            _ => self.scalar(expected, value, out).ok_or_else(|| self.mismatch(&[index], value)),
         }
     }
 
     /// `3.0` is a double if the union has one, even if an int stands before it.
     fn union(
         self,
-        union: &Type,
         branches: &[TypeIndex],
         value: &Ordered,
         out: &mut Vec<u8>,
-    ) -> Result<(), Fault> {
+    ) -> Result<Choice, Fault> {
         let start = out.len();
         if self.forms == Forms::Any
-            && (Self { forms: Forms::Own, ..self }).union(union, branches, value, out).is_ok()
+            && let Ok(choice) = (Self { forms: Forms::Own, ..self }).union(branches, value, out)
         {
-            return Ok(());
+            return Ok(choice);
         }
         let named = self.named_branch(branches, value)?;
         let bare = (0..branches.len()).map(|position| Attempt { position, name: None, value });
@@ -149,12 +155,14 @@ impl<'a> Encoder<'a> {
             // The attempt before this one may have failed halfway.
             out.truncate(start);
             write_count(position, out);
-            self.value(branches[position], value, out).map_err(|fault| match name {
-                Some(name) => fault.at(name),
-                None => fault,
-            })
+            let branch = branches[position];
+            match (self.value(branch, value, out), name) {
+                (Ok(()), _) => Ok(Choice { branch, is_named: name.is_some() }),
+                (Err(fault), Some(name)) => Err(fault.at(name)),
+                (Err(fault), None) => Err(fault),
+            }
         });
-        first_success(attempts, || self.mismatch(union, value))
+        first_success(attempts, || self.mismatch(branches, value))
     }
 
     /// Reads an object with one key as the name of a branch and its value. Null has no name, as in
@@ -317,40 +325,35 @@ impl<'a> Encoder<'a> {
         if needs_scale && !is_big_decimal(&bytes) { None } else { Some(bytes) }
     }
 
-    fn mismatch(self, expected: &Type, value: &Ordered) -> Fault {
+    /// The fault for a value that fits none of the `expected` types.
+    fn mismatch(self, expected: &[TypeIndex], value: &Ordered) -> Fault {
+        let types: Vec<&Type> = expected.iter().map(|index| &self.schema.types[*index]).collect();
+        let descriptions: Vec<String> = types.iter().map(|each| self.describe(each)).collect();
         let found = match value {
             Ordered::Array(_) => "an array".to_owned(),
             Ordered::Object(_) => "an object".to_owned(),
             Ordered::Number(number) => number.as_str().to_owned(),
             _ => ordered::print(value).unwrap_or_default(),
         };
-        let remedy = self.remedy(expected, value).unwrap_or_default();
-        Fault::new(format_args!("expected {}, found {found}{remedy}", self.describe(expected)))
+        let remedy = self.remedy(&types, value).unwrap_or_default();
+        Fault::new(format_args!("expected {}, found {found}{remedy}", descriptions.join(" or ")))
     }
 
-    /// What to write instead of `value`, where the description of the type does not say it.
-    fn remedy(self, expected: &Type, value: &Ordered) -> Option<String> {
-        match (&expected.kind, value) {
-            (Kind::Union(branches), Ordered::Object(_)) if self.notation == Notation::Payload => {
-                let name = &self.schema.types[*branches.last()?].name;
-                Some(format!("; to name a branch, use its full name, as in {{{name:?}: ...}}"))
-            }
-            (Kind::Union(branches), _) => {
-                branches.iter().find_map(|branch| self.remedy(&self.schema.types[*branch], value))
-            }
-            (Kind::Float, Ordered::Number(number)) => rounding_remedy::<f32>(number),
-            (Kind::Double, Ordered::Number(number)) => rounding_remedy::<f64>(number),
+    /// What to write instead of `value`, where the descriptions of the types do not say it.
+    fn remedy(self, expected: &[&Type], value: &Ordered) -> Option<String> {
+        let has = |kind: Kind| expected.iter().any(|each| each.kind == kind);
+        match (value, expected) {
+            (Ordered::Object(_), [_, .., last]) if self.notation == Notation::Payload => Some(
+                format!("; to name a branch, use its full name, as in {{{:?}: ...}}", last.name),
+            ),
+            (Ordered::Number(number), _) if has(Kind::Double) => rounding_remedy::<f64>(number),
+            (Ordered::Number(number), _) if has(Kind::Float) => rounding_remedy::<f32>(number),
             _ => None,
         }
     }
 
     /// Says how a value of this type is written in JSON.
     fn describe(self, expected: &Type) -> String {
-        if let Kind::Union(branches) = &expected.kind {
-            let descriptions: Vec<String> =
-                branches.iter().map(|branch| self.describe(&self.schema.types[*branch])).collect();
-            return descriptions.join(" or ");
-        }
         if let Kind::Enum(_) = expected.kind {
             return format!("a symbol of {}", expected.name);
         }

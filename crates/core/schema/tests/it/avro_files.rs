@@ -17,7 +17,7 @@ pub(crate) fn record(name: &str, types: &[&str]) -> String {
 fn with_imports(text: &str, imports: &[&str]) -> Parsed {
     let import = |text: &&str| Import { name: "other".into(), text: json(text) };
     let imports: Vec<Import> = imports.iter().map(import).collect();
-    Parsed::new(Avro, &json(text), &imports).unwrap()
+    Parsed::new(Avro, &json(text), &imports).expect("the schema is valid")
 }
 
 #[test]

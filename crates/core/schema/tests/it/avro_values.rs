@@ -143,6 +143,9 @@ fn a_map_or_record_that_resembles_a_named_branch_stays_what_it_is() {
     check("['int',{'type':'record','name':'R','fields':[{'name':'int','type':'int'}]}]", &[
         ("{'R':{'int':1}}", "{'R':{'int':1}}"),
     ]);
+    check("[{'type':'map','values':{'type':'map','values':'int'}}]", &[
+        ("{'map':{'map':{}}}", "{'map':{'map':{}}}"),
+    ]);
 }
 
 #[test]
