@@ -19,8 +19,12 @@ const PAYLOAD_BYTES_MAX: usize = 4 << 20;
 const PAYLOAD_STEPS_MIN: usize = 2_000;
 /// The steps that each byte of a payload adds, so that a small record cannot cause much work.
 const STEPS_PER_BYTE: usize = 64;
+/// A schema takes at least this many bytes for each step that it needs to check one value.
+const SCHEMA_BYTES_PER_STEP: usize = 4;
+/// The steps that a large schema can add to [`STEPS_PER_BYTE`].
+const SCHEMA_STEPS_PER_BYTE_MAX: usize = 1_024;
 /// One step pays for copying this many bytes, or for comparing this many entries.
-const SCANNED_PER_STEP: usize = 16;
+pub(crate) const SCANNED_PER_STEP: usize = 16;
 
 /// What one walk may still do.
 #[derive(Debug, Default)]
@@ -51,6 +55,10 @@ impl Budget {
     }
 
     /// Runs a walk with a budget that grows with the sizes of `payload` and of its schema.
+    ///
+    /// Even the smallest payload may need one pass over the whole schema, to find its alternative.
+    /// Each further value in it may need another pass. Those passes are limited for each byte, so
+    /// that the work stays in proportion to what a client sends.
     pub(crate) fn for_payload<T>(
         payload: &[u8],
         schema_bytes: usize,
@@ -60,7 +68,9 @@ impl Budget {
             payload.len() <= PAYLOAD_BYTES_MAX,
             "it exceeds the limit of {PAYLOAD_BYTES_MAX} bytes"
         );
-        let steps = PAYLOAD_STEPS_MIN + schema_bytes + payload.len() * STEPS_PER_BYTE;
+        let schema_pass = schema_bytes / SCHEMA_BYTES_PER_STEP;
+        let steps_per_byte = STEPS_PER_BYTE + schema_pass.min(SCHEMA_STEPS_PER_BYTE_MAX);
+        let steps = PAYLOAD_STEPS_MIN + schema_pass + payload.len() * steps_per_byte;
         Self::run(steps.min(STEPS_MAX), walk)
     }
 
