@@ -7,6 +7,7 @@ mod compare;
 mod constraints;
 mod model;
 mod parse;
+mod pattern;
 mod payload;
 mod validate;
 

@@ -2,9 +2,9 @@
 
 use std::{cmp::Ordering, collections::BTreeMap, fmt};
 
-use regex_lite::Regex;
 use serde_json::{Number, Value};
 
+use super::pattern::Pattern;
 use crate::{budget::Budget, fault::Fault};
 
 /// The keywords that refer to another node.
@@ -18,8 +18,8 @@ pub(super) const REFERENCE_KEYWORDS: [&str; 3] = ["$ref", "$dynamicRef", "$recur
 pub(crate) struct Schema {
     /// A list of the schema and then its imports. Each reference is a JSON pointer into this list.
     pub(super) files: Value,
-    /// All patterns. One that cannot be matched in linear time has `None`.
-    pub(super) patterns: BTreeMap<String, Option<Regex>>,
+    /// All patterns. One that cannot be compiled has `None`.
+    pub(super) patterns: BTreeMap<String, Option<Pattern>>,
     /// Whether the keywords beside a `$ref` do not count, as until draft 7.
     pub(super) ignores_ref_siblings: bool,
 }
@@ -51,9 +51,8 @@ impl Schema {
         text: &str,
         budget: &Budget,
     ) -> Result<bool, Fault> {
-        budget.spend(1 + text.len())?;
         match self.patterns.get(pattern) {
-            Some(Some(regex)) => Ok(regex.is_match(text)),
+            Some(Some(compiled)) => compiled.matches(text, budget),
             _ => Err(budget.abort(format_args!("the pattern {pattern:?} is not supported"))),
         }
     }

@@ -6,12 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use percent_encoding::percent_decode_str;
-use regex_lite::{Regex, RegexBuilder};
 use serde_json::Value;
 use url::{Position, Url};
 
 use super::{
     model::{REFERENCE_KEYWORDS, Schema, Type, entries, list},
+    pattern::{INSTRUCTIONS_MAX, Pattern},
     payload::read,
 };
 use crate::{
@@ -22,8 +22,6 @@ use crate::{
 };
 
 const PATTERNS_MAX: usize = 500;
-/// The size of one compiled pattern.
-const PATTERN_BYTES_MAX: usize = 128 << 10;
 /// The base URL of a file without an `$id`.
 const DEFAULT_BASE: &str = "registry:/";
 /// The pointer to the schema itself.
@@ -75,7 +73,7 @@ struct Parser<'a> {
     named: BTreeMap<String, String>,
     /// These wait until all files are walked, because a reference may precede its target.
     unresolved: Vec<Reference>,
-    patterns: BTreeMap<String, Option<Regex>>,
+    patterns: BTreeMap<String, Option<Pattern>>,
     /// The first flaw of the schema itself. The flaws of an import do not concern it.
     flaw: Option<Fault>,
     budget: &'a Budget,
@@ -190,7 +188,8 @@ impl<'a> Parser<'a> {
     fn add_patterns(&mut self, node: &Value) -> Result<(), Fault> {
         let for_names = entries(&node["patternProperties"]).map(|(pattern, _)| pattern.as_str());
         for pattern in for_names.chain(node["pattern"].as_str()) {
-            let compile = || RegexBuilder::new(pattern).size_limit(PATTERN_BYTES_MAX).build().ok();
+            let used: usize = self.patterns.values().flatten().map(Pattern::size).sum();
+            let compile = || Pattern::new(pattern, INSTRUCTIONS_MAX.saturating_sub(used)).ok();
             self.patterns.entry(pattern.to_owned()).or_insert_with(compile);
             require!(
                 self.patterns.len() <= PATTERNS_MAX,
