@@ -1,17 +1,21 @@
 //! Whether a reader *covers* a writer: whether it accepts every value that the writer allows.
 //!
-//! The nodes are compared keyword by keyword, and what cannot be shown is rejected. There are three
+//! The nodes are compared keyword by keyword, and what cannot be shown is rejected. There are four
 //! exceptions, which pass without a proof: a new required property with a default, alternatives of
-//! `oneOf` that overlap, and [`Policy::Lenient`].
+//! `oneOf` that overlap, `format`, and [`Policy::Lenient`].
 
-use std::{collections::BTreeSet, ptr, slice};
-
-use serde_json::Value;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    slice,
+};
 
 use super::{
-    constraints::compare_constraints,
-    model::{ItemNodes, REFERENCE_KEYWORDS, Schema, Type, entries, list},
-    validate::Validator,
+    constraints::{compare_limits, compare_types, compare_unanalysed},
+    model::{ArrayRules, Link, Node, ObjectRules, Reference, Schema, Values},
+    sameness::Sameness,
+    types::{Type, Types},
+    validate::{Formats, Validator},
+    value::Quoted,
 };
 use crate::{
     Policy,
@@ -19,18 +23,8 @@ use crate::{
     fault::{Fault, first_success, require},
 };
 
-/// The keywords whose changes are not analysed. If the reader has the first keyword of a row, the
-/// writer must agree with it in the whole row.
-const MUST_STAY_EQUAL: [&[&str]; 8] = [
-    &["not"],
-    &["if", "then", "else"],
-    &["contains", "minContains", "maxContains"],
-    &["pattern"],
-    &["propertyNames"],
-    &["dependencies"],
-    &["dependentRequired"],
-    &["dependentSchemas"],
-];
+/// The failed comparisons that are remembered. A further one is repeated when it is needed again.
+const FAILURES_MAX: usize = 4_096;
 
 /// Why a reader cannot add a property if the writer allows additional ones.
 const WRITER_IS_OPEN: &str = "the writer allows any additional property, so its records may have \
@@ -45,55 +39,101 @@ pub(crate) fn reads(reader: &Schema, writer: &Schema, policy: Policy, budget: &B
         writer_schema: writer,
         policy,
         budget,
+        sameness: Sameness::new(reader, writer, budget),
         assumptions: Assumptions::default(),
+        failures: BTreeMap::new(),
+        last_covering: BTreeMap::new(),
     };
-    comparison.covers(reader.root(), writer.root())
+    comparison.covers(Link::ROOT, Written::all(Link::ROOT))
 }
 
-/// In the methods, `reader` and `writer` are nodes of the two schemas.
+/// The values of a node of the writer that have one of `types`. Different alternatives of a reader
+/// may cover the different types of one node.
+#[derive(Clone, Copy)]
+struct Written {
+    link: Link,
+    types: Types,
+}
+
+impl Written {
+    const fn all(link: Link) -> Self {
+        Self { link, types: Types::ALL }
+    }
+
+    /// The same for a keyword that may be absent.
+    fn all_or_any(link: Option<Link>) -> Self {
+        Self::all(link.unwrap_or(Link::ANY))
+    }
+}
+
 struct Comparison<'a> {
     reader_schema: &'a Schema,
     writer_schema: &'a Schema,
     policy: Policy,
     budget: &'a Budget,
+    sameness: Sameness<'a>,
     assumptions: Assumptions,
+    /// An assumption can only make a comparison succeed, so a failure holds without it too.
+    failures: BTreeMap<TypePair, Fault>,
+    /// For each list of alternatives, by its first node, the position that has last covered a writer.
+    last_covering: BTreeMap<usize, usize>,
 }
 
 impl Comparison<'_> {
-    fn covers(&mut self, reader: &Value, writer: &Value) -> Verdict {
+    fn covers(&mut self, reader: Link, mut writer: Written) -> Verdict {
         let _depth = self.budget.enter()?;
-        let reader_accepts_all = reader.is_null() || reader == true;
-        let writer_allows_nothing = writer == false;
-        if reader_accepts_all || writer_allows_nothing {
+        writer.types = writer.types.and(self.writer_types(writer.link));
+        if writer.types == Types::NONE
+            || self.reader_schema[reader].accepts_everything()
+            || self.sameness.holds(reader, writer.link)?
+        {
             return Ok(());
         }
-        let Some(mark) = self.assumptions.assume(pair_of(reader, writer)) else { return Ok(()) };
+        let writer_number = writer.link.0 << u8::BITS | usize::from(writer.types.bits());
+        let pair = TypePair { reader: reader.0, writer: writer_number };
+        if let Some(fault) = self.failures.get(&pair) {
+            return Err(fault.clone());
+        }
+        let Some(mark) = self.assumptions.assume(pair) else { return Ok(()) };
         let verdict = self.take_writer_apart(reader, writer);
-        if verdict.is_err() {
+        if let Err(fault) = &verdict {
             self.assumptions.revoke(mark);
+            if self.failures.len() < FAILURES_MAX {
+                self.failures.insert(pair, fault.clone());
+            }
         }
         verdict
     }
 
+    /// `{"not": {}}` is how drafts without `false` allow nothing.
+    fn writer_types(&self, link: Link) -> Types {
+        let node = &self.writer_schema[link];
+        match node.logic.as_ref().and_then(|logic| logic.not) {
+            Some(forbidden) if self.writer_schema[forbidden].accepts_everything() => Types::NONE,
+            _ => node.types,
+        }
+    }
+
     /// Each value of the writer fulfils all of the writer's conditions. So it is enough that the
     /// reader covers one of them.
-    fn take_writer_apart(&mut self, reader: &Value, writer: &Value) -> Verdict {
-        let target = self.writer_schema.target(writer, self.budget)?;
-        if let Some(target) = target
-            && self.writer_schema.ignores_ref_siblings
-        {
-            return self.covers(reader, target);
+    fn take_writer_apart(&mut self, reader: Link, writer: Written) -> Verdict {
+        let node = &self.writer_schema[writer.link];
+        if let Some(link) = node.sole_target() {
+            return self.covers(reader, Written { link, ..writer });
         }
-        if let Some(values) = listed_values(writer) {
+        if let Some(values) = &node.values {
             return self.covers_values(reader, writer, values);
         }
 
         // A condition is a list of alternatives. A reference, or a part of `allOf`, is a list of one.
-        let parts = target.into_iter().chain(list(&writer["allOf"]));
-        let conditions = alternative_lists(writer).chain(parts.map(slice::from_ref));
+        let targets: Vec<Link> = node.references.iter().filter_map(Reference::link).collect();
+        let parts = targets.iter().chain(node.all_of()).map(slice::from_ref);
         let mut first_fault = None;
-        for alternatives in conditions {
-            let Err(fault) = self.covers_each(reader, alternatives) else { return Ok(()) };
+        for alternatives in node.alternative_lists().chain(parts) {
+            let mut each = alternatives.iter().map(|&link| Written { link, ..writer });
+            let Err(fault) = each.try_for_each(|part| self.covers(reader, part)) else {
+                return Ok(());
+            };
             first_fault.get_or_insert(fault);
         }
 
@@ -101,115 +141,129 @@ impl Comparison<'_> {
         let Err(own_fault) = self.take_reader_apart(reader, writer) else { return Ok(()) };
         match first_fault {
             // A writer without a type of its own consists of its parts, so their fault says more.
-            Some(fault) if writer["type"].is_null() => Err(fault),
+            Some(fault) if node.types == Types::ALL => Err(fault),
             _ => Err(own_fault),
         }
     }
 
-    fn covers_each(&mut self, reader: &Value, writers: &[Value]) -> Verdict {
-        writers.iter().try_for_each(|writer| self.covers(reader, writer))
-    }
-
     /// Tries each value that the writer lists, unless the writer's other keywords exclude it.
-    fn covers_values(&self, reader: &Value, writer: &Value, values: &[Value]) -> Verdict {
-        let reader_validator = Validator { schema: self.reader_schema, budget: self.budget };
-        let writer_validator = Validator { schema: self.writer_schema, budget: self.budget };
-        for value in values {
-            require!(
-                reader_validator.accepts(reader, value) || !writer_validator.accepts(writer, value),
-                "the reader refuses {value}; keep this value in both"
-            );
+    fn covers_values(&self, reader: Link, writer: Written, values: &Values) -> Verdict {
+        let validator =
+            |schema| Validator { schema, formats: Formats::Ignored, budget: self.budget };
+        self.budget.scan(self.writer_schema[writer.link].weight)?;
+        for value in values.sorted.iter().filter(|value| writer.types.has(Type::of(value))) {
+            let read = validator(self.reader_schema).check(reader, value);
+            if read.as_ref().is_ok_and(|fit| fit.is_certain)
+                || validator(self.writer_schema).check(writer.link, value).is_err()
+            {
+                continue;
+            }
+            require!(read.is_ok(), "the reader refuses {value}; keep this value in both");
+            return Err(Fault::new(format_args!(
+                "a rule of the reader cannot be checked for {value}; fix that rule, or remove it"
+            )));
         }
         Ok(())
     }
 
     /// A value must fulfil all of the reader's conditions. So each of them must cover the writer.
-    fn take_reader_apart(&mut self, reader: &Value, writer: &Value) -> Verdict {
+    fn take_reader_apart(&mut self, reader: Link, writer: Written) -> Verdict {
+        let reader_node = &self.reader_schema[reader];
+        let writer_node = &self.writer_schema[writer.link];
         require!(
-            reader != false,
+            reader_node.types != Types::NONE,
             "the reader forbids what the writer allows here; keep it in both"
         );
-        if let Some(target) = self.reader_schema.target(reader, self.budget)? {
-            self.covers(target, writer)?;
-            if self.reader_schema.ignores_ref_siblings {
-                return Ok(());
-            }
-        }
-        for part in list(&reader["allOf"]) {
+        compare_types(reader_node, writer.types)?;
+        let targets = reader_node.references.iter().filter_map(Reference::link);
+        for part in targets.chain(reader_node.all_of().iter().copied()) {
             self.covers(part, writer)?;
         }
-        for alternatives in alternative_lists(reader) {
+        for alternatives in reader_node.alternative_lists() {
             self.alternatives_cover(alternatives, writer)?;
         }
-        compare_constraints(reader, writer)?;
-        self.compare_unanalysed_keywords(reader, writer)?;
-        if Type::Array.is_allowed_by(writer) {
-            self.compare_items(reader, writer)?;
+        self.budget.scan(reader_node.weight.min(writer_node.weight))?;
+        compare_limits(reader_node, writer_node, writer.types, self.budget)?;
+        compare_unanalysed(reader_node, writer_node, writer.types, &mut self.sameness)?;
+        if writer.types.has(Type::Array)
+            && let Some(rules) = &reader_node.arrays
+        {
+            self.reject_unevaluated(rules.unevaluated, "unevaluatedItems")?;
+            self.compare_items(
+                rules,
+                writer_node.arrays.as_deref().unwrap_or(&Default::default()),
+            )?;
         }
-        if Type::Object.is_allowed_by(writer) {
-            self.compare_required(reader, writer)?;
-            self.compare_named_properties(reader, writer)?;
-            self.compare_pattern_properties(reader, writer)?;
-            self.compare_additional_properties(reader, writer)?;
+        if writer.types.has(Type::Object)
+            && let Some(rules) = &reader_node.objects
+        {
+            self.reject_unevaluated(rules.unevaluated, "unevaluatedProperties")?;
+            let without_rules = ObjectRules::default();
+            let written = writer_node.objects.as_deref().unwrap_or(&without_rules);
+            self.compare_required(rules, written)?;
+            self.compare_named_properties(rules, written)?;
+            self.compare_pattern_properties(rules, written)?;
+            self.compare_additional_properties(rules, written)?;
         }
         Ok(())
     }
 
-    /// Checks that each alternative of the writer is covered by one of `readers`, or else that the
-    /// whole writer is.
-    fn alternatives_cover(&mut self, readers: &[Value], writer: &Value) -> Verdict {
-        let ways_to_split = alternative_lists(writer).chain([slice::from_ref(writer)]);
-        let attempts = ways_to_split.map(|writers| {
-            writers.iter().try_for_each(|writer| self.some_alternative_covers(readers, writer))
+    /// Checks that the writer can be split into parts, each of which one of `readers` covers. The
+    /// parts are its alternatives, or the whole writer, or its types.
+    fn alternatives_cover(&mut self, readers: &[Link], writer: Written) -> Verdict {
+        let mut splits: Vec<Vec<Written>> = Vec::new();
+        for alternatives in self.writer_schema[writer.link].alternative_lists() {
+            self.budget.scan(alternatives.len())?;
+            splits.push(alternatives.iter().map(|&link| Written { link, ..writer }).collect());
+        }
+        splits.push(vec![writer]);
+        if writer.types.members().count() > 1 {
+            let of_type = |member| Written { types: Types::only(member), ..writer };
+            splits.push(writer.types.members().map(of_type).collect());
+        }
+        let attempts = splits.into_iter().map(|parts| {
+            parts.into_iter().try_for_each(|part| self.some_alternative_covers(readers, part))
         });
         first_success(attempts, no_alternative_covers)
     }
 
-    fn some_alternative_covers(&mut self, readers: &[Value], writer: &Value) -> Verdict {
-        let attempts = readers.iter().map(|reader| self.covers(reader, writer));
+    /// Two versions mostly have their alternatives in the same order. So the search continues where
+    /// the last one has ended, and two long lists are compared in one pass.
+    fn some_alternative_covers(&mut self, readers: &[Link], writer: Written) -> Verdict {
+        let Some(&Link(list)) = readers.first() else { return Err(no_alternative_covers()) };
+        let start = self.last_covering.get(&list).copied().unwrap_or(0);
+        let attempts = (start..readers.len()).chain(0..start).map(|position| {
+            self.covers(readers[position], writer)?;
+            self.last_covering.insert(list, position);
+            Ok(())
+        });
         first_success(attempts, no_alternative_covers)
     }
 
-    fn compare_unanalysed_keywords(&self, reader: &Value, writer: &Value) -> Verdict {
-        for row in MUST_STAY_EQUAL {
-            let first = row[0];
-            if reader.get(first).is_some() {
-                require!(
-                    row.iter().all(|keyword| self.is_same(&reader[keyword], &writer[keyword])),
-                    "{first:?} is new or differs; keep it as it is"
-                );
-            }
-        }
-        // The meaning of these depends on every keyword beside them.
-        for keyword in ["unevaluatedProperties", "unevaluatedItems"] {
-            if reader.get(keyword).is_some() {
-                require!(
-                    self.is_same(reader, writer),
-                    "changes beside {keyword} cannot be judged; use additionalProperties or items"
-                );
-            }
-        }
+    /// The meaning of these keywords depends on all keywords beside them, and some have changed.
+    fn reject_unevaluated(&self, link: Option<Link>, keyword: &str) -> Verdict {
+        require!(
+            self.reader_schema[link.unwrap_or(Link::ANY)].accepts_everything(),
+            "changes beside {keyword} cannot be judged; use additionalProperties or items"
+        );
         Ok(())
     }
 
-    fn compare_items(&mut self, reader: &Value, writer: &Value) -> Verdict {
-        let reader_items = ItemNodes::of(reader);
-        let writer_items = ItemNodes::of(writer);
+    fn compare_items(&mut self, reader: &ArrayRules, writer: &ArrayRules) -> Verdict {
         // The first position after both prefixes stands for all later ones.
-        let after_prefixes = reader_items.prefix.len().max(writer_items.prefix.len());
-        for position in 0..=after_prefixes {
-            self.covers(reader_items.at(position), writer_items.at(position))
+        for position in 0..=reader.prefix.len().max(writer.prefix.len()) {
+            let reader_item = reader.item(position).unwrap_or(Link::ANY);
+            self.covers(reader_item, Written::all_or_any(writer.item(position)))
                 .map_err(|fault| fault.at("items"))?;
         }
         Ok(())
     }
 
-    fn compare_required(&self, reader: &Value, writer: &Value) -> Verdict {
-        let reader_requires = required_names(reader);
-        let writer_requires = required_names(writer);
-        self.budget.spend(reader_requires.len() + writer_requires.len())?;
-        for name in reader_requires.difference(&writer_requires) {
-            if reader["properties"][name].get("default").is_none() {
+    fn compare_required(&self, reader: &ObjectRules, writer: &ObjectRules) -> Verdict {
+        self.budget.spend(reader.required.len() + writer.required.len())?;
+        let writer_requires = BTreeSet::from_iter(&writer.required);
+        for name in &reader.required {
+            if !writer_requires.contains(name) && !reader.defaulted.contains(name) {
                 let why = "only the reader requires it; make it optional, or give it a default";
                 return Err(Fault::new(why).at(name));
             }
@@ -218,33 +272,62 @@ impl Comparison<'_> {
     }
 
     /// Compares each property that one of the two nodes names.
-    fn compare_named_properties(&mut self, reader: &Value, writer: &Value) -> Verdict {
-        let properties = entries(&reader["properties"]).chain(entries(&writer["properties"]));
-        let names: BTreeSet<&String> = properties.map(|(name, _)| name).collect();
-        for name in names {
+    fn compare_named_properties(&mut self, reader: &ObjectRules, writer: &ObjectRules) -> Verdict {
+        let only_written = writer.properties.keys();
+        let only_written = only_written.filter(|name| !reader.properties.contains_key(*name));
+        for name in reader.properties.keys().chain(only_written) {
             self.compare_property(reader, writer, name).map_err(|fault| fault.at(name))?;
         }
         Ok(())
     }
 
     /// Each node that the reader has for the property must cover one of those of the writer.
-    fn compare_property(&mut self, reader: &Value, writer: &Value, name: &str) -> Verdict {
+    fn compare_property(
+        &mut self,
+        reader: &ObjectRules,
+        writer: &ObjectRules,
+        name: &str,
+    ) -> Verdict {
         let writer_nodes = self.writer_schema.property_nodes(writer, name, self.budget)?;
-        let first = writer_nodes.first().copied().unwrap_or(&Value::Null);
-        let allows_any_value = first != false && entries(first).next().is_none();
-        let is_left_open = allows_any_value && writer["properties"].get(name).is_none();
-        for reader_node in self.reader_schema.property_nodes(reader, name, self.budget)? {
+        let reader_nodes = self.reader_schema.property_nodes(reader, name, self.budget)?;
+        if !reader_nodes.is_complete {
+            self.require_unchecked_patterns_kept(reader, writer, name)?;
+        }
+        let first = Written::all_or_any(writer_nodes.links.first().copied());
+        let is_left_open = self.writer_schema[first.link].accepts_everything()
+            && !writer.properties.contains_key(name);
+        for reader_node in reader_nodes.links {
             let Err(fault) = self.covers(reader_node, first) else { continue };
-            let mut further_nodes = writer_nodes.iter().skip(1);
-            if further_nodes.any(|writer_node| self.covers(reader_node, writer_node).is_ok()) {
+            let mut further_nodes = writer_nodes.links.iter().skip(1);
+            if further_nodes.any(|link| self.covers(reader_node, Written::all(*link)).is_ok()) {
                 continue;
             }
             if !is_left_open {
                 return Err(fault);
             }
             require!(
-                self.policy == Policy::Lenient && !self.writer_may_name_elsewhere(name),
+                self.policy == Policy::Lenient && !self.writer_may_name_elsewhere(name)?,
                 "{WRITER_IS_OPEN}"
+            );
+        }
+        Ok(())
+    }
+
+    /// It does not matter whether `name` matches a pattern that cannot be compiled, if both nodes
+    /// have that pattern and the reader names the property, so that it is not an additional one.
+    fn require_unchecked_patterns_kept(
+        &self,
+        reader: &ObjectRules,
+        writer: &ObjectRules,
+        name: &str,
+    ) -> Verdict {
+        let is_named = reader.properties.contains_key(name);
+        for pattern in reader.patterns.keys() {
+            require!(
+                self.reader_schema.patterns.contains_key(pattern)
+                    || (is_named && writer.patterns.contains_key(pattern)),
+                "the pattern {} cannot be checked for this property; fix the pattern",
+                Quoted(pattern)
             );
         }
         Ok(())
@@ -252,130 +335,62 @@ impl Comparison<'_> {
 
     /// Whether another part of a combination may name the property that this node leaves open.
     /// Producers may then write it, even if they write only what their schema names.
-    fn writer_may_name_elsewhere(&self, name: &str) -> bool {
-        let files = &self.writer_schema.files;
-        let names_property = |node: &Value| node["properties"].get(name).is_some();
-        self.any_within(files, &is_combination) && self.any_within(files, &names_property)
+    fn writer_may_name_elsewhere(&self, name: &str) -> Result<bool, Fault> {
+        let nodes = &self.writer_schema.nodes;
+        self.budget.scan(nodes.len())?;
+        let mut objects = nodes.iter().filter_map(|node| node.objects.as_ref());
+        Ok(nodes.iter().any(is_combination)
+            && objects.any(|rules| rules.properties.contains_key(name)))
     }
 
-    /// Whether `holds` is true for `value` or for any value inside it.
-    fn any_within(&self, value: &Value, holds: &dyn Fn(&Value) -> bool) -> bool {
-        // Without a budget, true ends the search at once.
-        if self.budget.spend(1).is_err() || holds(value) {
-            return true;
-        }
-        let mut children = list(value).iter().chain(entries(value).map(|(_, child)| child));
-        children.any(|child| self.any_within(child, holds))
-    }
-
-    fn compare_pattern_properties(&mut self, reader: &Value, writer: &Value) -> Verdict {
-        for (pattern, reader_node) in entries(&reader["patternProperties"]) {
-            for writer_node in nodes_for_pattern(writer, pattern) {
-                self.covers(reader_node, writer_node).map_err(|fault| fault.at(pattern))?;
+    fn compare_pattern_properties(
+        &mut self,
+        reader: &ObjectRules,
+        writer: &ObjectRules,
+    ) -> Verdict {
+        for (pattern, reader_node) in &reader.patterns {
+            for written in nodes_for_pattern(writer, pattern) {
+                self.covers(*reader_node, written).map_err(|fault| fault.at(pattern))?;
             }
         }
         Ok(())
     }
 
     /// For the reader, the properties of a pattern that only the writer has are additional ones too.
-    fn compare_additional_properties(&mut self, reader: &Value, writer: &Value) -> Verdict {
-        let of_removed_patterns = entries(&writer["patternProperties"])
-            .filter(|(pattern, _)| reader["patternProperties"].get(pattern).is_none())
-            .map(|(_, node)| node);
-        for writer_node in of_removed_patterns.chain([&writer["additionalProperties"]]) {
-            self.covers(&reader["additionalProperties"], writer_node)
-                .map_err(|fault| fault.at("additionalProperties"))?;
+    fn compare_additional_properties(
+        &mut self,
+        reader: &ObjectRules,
+        writer: &ObjectRules,
+    ) -> Verdict {
+        let Some(additional) = reader.additional else { return Ok(()) };
+        let of_removed_patterns = writer
+            .patterns
+            .iter()
+            .filter(|(pattern, _)| !reader.patterns.contains_key(*pattern))
+            .map(|(_, link)| Written::all(*link));
+        for written in of_removed_patterns.chain([Written::all_or_any(writer.additional)]) {
+            self.covers(additional, written).map_err(|fault| fault.at("additionalProperties"))?;
         }
         Ok(())
     }
-
-    /// Whether the two values are equal, also in what they refer to.
-    fn is_same(&self, reader: &Value, writer: &Value) -> bool {
-        self.is_same_unless_seen(reader, writer, &mut BTreeSet::new())
-    }
-
-    /// A pair in `seen` counts as equal, so that the comparison of recursive references ends.
-    fn is_same_unless_seen(
-        &self,
-        reader: &Value,
-        writer: &Value,
-        seen: &mut BTreeSet<TypePair>,
-    ) -> bool {
-        let Ok(_depth) = self.budget.enter() else { return false };
-        if !seen.insert(pair_of(reader, writer)) {
-            return true;
-        }
-        match (reader, writer) {
-            (Value::Array(reader_items), Value::Array(writer_items)) => {
-                let mut pairs = reader_items.iter().zip(writer_items);
-                reader_items.len() == writer_items.len()
-                    && pairs.all(|(reader, writer)| self.is_same_unless_seen(reader, writer, seen))
-            }
-            (Value::Object(reader_entries), Value::Object(writer_entries)) => {
-                reader_entries.keys().eq(writer_entries.keys())
-                    && reader_entries.keys().all(|key| self.is_same_at(reader, writer, key, seen))
-            }
-            _ => reader == writer,
-        }
-    }
-
-    /// Compares one key of two objects. For a reference it compares the targets, not the pointers.
-    fn is_same_at(
-        &self,
-        reader: &Value,
-        writer: &Value,
-        key: &str,
-        seen: &mut BTreeSet<TypePair>,
-    ) -> bool {
-        let reader_target = self.reader_schema.target(reader, self.budget);
-        let writer_target = self.writer_schema.target(writer, self.budget);
-        if REFERENCE_KEYWORDS.contains(&key)
-            && let Ok(Some(reader_target)) = reader_target
-            && let Ok(Some(writer_target)) = writer_target
-        {
-            return self.is_same_unless_seen(reader_target, writer_target, seen);
-        }
-        self.is_same_unless_seen(&reader[key], &writer[key], seen)
-    }
-}
-
-/// Identifies two nodes by their addresses, which are stable while the schemas are borrowed.
-fn pair_of(reader: &Value, writer: &Value) -> TypePair {
-    TypePair { reader: ptr::from_ref(reader).addr(), writer: ptr::from_ref(writer).addr() }
-}
-
-/// The values to which `const` or `enum` limits a node.
-fn listed_values(node: &Value) -> Option<&[Value]> {
-    match node.get("const") {
-        Some(constant) => Some(slice::from_ref(constant)),
-        None => node.get("enum").map(list),
-    }
-}
-
-/// The lists of `anyOf` and `oneOf`. A value of the node fits at least one entry of each list.
-fn alternative_lists(node: &Value) -> impl Iterator<Item = &[Value]> {
-    ["anyOf", "oneOf"].into_iter().filter_map(|keyword| node.get(keyword).map(list))
 }
 
 /// Whether several nodes describe one value together.
-fn is_combination(node: &Value) -> bool {
-    let has_own_keywords = node.get("type").is_some() || node.get("properties").is_some();
-    let has_alternatives = alternative_lists(node).next().is_some();
-    node.get("allOf").is_some() || (has_own_keywords && has_alternatives)
-}
-
-fn required_names(node: &Value) -> BTreeSet<&str> {
-    list(&node["required"]).iter().filter_map(Value::as_str).collect()
+fn is_combination(node: &Node) -> bool {
+    let has_properties = node.objects.as_ref().is_some_and(|rules| !rules.properties.is_empty());
+    let has_own_keywords = node.types != Types::ALL || has_properties;
+    let has_alternatives = node.alternative_lists().next().is_some();
+    !node.all_of().is_empty() || (has_own_keywords && has_alternatives)
 }
 
 /// The nodes of `writer` that can apply to a property which matches a pattern of the reader.
-fn nodes_for_pattern<'a>(writer: &'a Value, pattern: &str) -> Vec<&'a Value> {
-    let patterns = &writer["patternProperties"];
-    if let Some(same_pattern) = patterns.get(pattern) {
-        return vec![same_pattern];
+fn nodes_for_pattern(writer: &ObjectRules, pattern: &str) -> Vec<Written> {
+    if let Some(same_pattern) = writer.patterns.get(pattern) {
+        return vec![Written::all(*same_pattern)];
     }
     // A new pattern may match any name that the writer does not list.
-    entries(patterns).map(|(_, node)| node).chain([&writer["additionalProperties"]]).collect()
+    let of_patterns = writer.patterns.values().copied().map(Written::all);
+    of_patterns.chain([Written::all_or_any(writer.additional)]).collect()
 }
 
 fn no_alternative_covers() -> Fault {

@@ -1,184 +1,319 @@
-//! A JSON Schema with its imports, and the keywords whose form differs between drafts.
+//! A JSON Schema with its imports, as a graph of nodes. It has only what decides whether a value is
+//! valid, so two schemas that differ in annotations have the same graph.
 
-use std::{cmp::Ordering, collections::BTreeMap, fmt};
+use std::{
+    cmp::Ordering,
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    ops::Index,
+};
 
-use serde_json::{Number, Value};
-
-use super::pattern::Pattern;
+use super::{
+    number::Number,
+    pattern::Pattern,
+    types::Types,
+    value::{Value, write_list},
+};
 use crate::{budget::Budget, fault::Fault};
 
-/// The keywords that refer to another node.
-pub(super) const REFERENCE_KEYWORDS: [&str; 3] = ["$ref", "$dynamicRef", "$recursiveRef"];
-
-/// A schema with its imports.
-///
-/// Indexing a node with a keyword that it lacks gives null. As a node, null accepts everything, as
-/// `true` does, so an absent keyword mostly needs no case of its own.
 #[derive(Debug)]
 pub(crate) struct Schema {
-    /// A list of the schema and then its imports. Each reference is a JSON pointer into this list.
-    pub(super) files: Value,
-    /// All patterns. One that cannot be compiled has `None`.
-    pub(super) patterns: BTreeMap<String, Option<Pattern>>,
-    /// Whether the keywords beside a `$ref` do not count, as until draft 7.
-    pub(super) ignores_ref_siblings: bool,
+    pub(super) title: Option<String>,
+    /// [`Link::ANY`], [`Link::ROOT`], and all nodes that the root leads to.
+    pub(super) nodes: Vec<Node>,
+    /// The patterns that could be compiled, by their text.
+    pub(super) patterns: BTreeMap<String, Pattern>,
+    /// Whether a node has `unevaluatedItems` or `unevaluatedProperties`.
+    pub(super) has_unevaluated: bool,
 }
 
-impl Schema {
-    pub(crate) fn title(&self) -> Option<&str> {
-        self.root()["title"].as_str()
-    }
+/// Leads to a node of the same schema.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Link(pub(super) usize);
 
-    pub(super) fn root(&self) -> &Value {
-        &self.files[0]
-    }
+impl Link {
+    /// The node that accepts everything. It stands for a keyword that is absent.
+    pub(super) const ANY: Self = Self(0);
+    pub(super) const ROOT: Self = Self(1);
+}
 
-    /// The node that `node` refers to, if it has a reference.
-    pub(super) fn target(&self, node: &Value, budget: &Budget) -> Result<Option<&Value>, Fault> {
-        let Some(pointer) = REFERENCE_KEYWORDS.iter().find_map(|keyword| node[keyword].as_str())
-        else {
-            return Ok(None);
-        };
-        budget.scan(pointer.len())?;
-        Ok(self.files.pointer(pointer))
-    }
-
-    /// Whether `text` matches a pattern of this schema. An unsupported pattern aborts the walk,
-    /// because neither answer would be safe below a `not`.
-    pub(super) fn matches(
-        &self,
-        pattern: &str,
-        text: &str,
-        budget: &Budget,
-    ) -> Result<bool, Fault> {
-        match self.patterns.get(pattern) {
-            Some(Some(compiled)) => compiled.matches(text, budget),
-            _ => Err(budget.abort(format_args!("the pattern {pattern:?} is not supported"))),
-        }
-    }
-
-    /// The nodes that the property `name` must fit in an object of `node`. The list is empty if
-    /// `node` says nothing about the property.
-    pub(super) fn property_nodes<'a>(
-        &self,
-        node: &'a Value,
-        name: &str,
-        budget: &Budget,
-    ) -> Result<Vec<&'a Value>, Fault> {
-        budget.scan(1 + name.len())?;
-        let mut nodes = Vec::from_iter(node["properties"].get(name));
-        for (pattern, pattern_node) in entries(&node["patternProperties"]) {
-            if self.matches(pattern, name, budget)? {
-                nodes.push(pattern_node);
-            }
-        }
-        if nodes.is_empty() {
-            nodes.extend(node.get("additionalProperties"));
-        }
-        Ok(nodes)
+/// All links count as equal, because each schema numbers its nodes in its own way. So `==` compares
+/// only what two nodes say themselves, and `sameness.rs` compares the nodes that they lead to.
+impl PartialEq for Link {
+    fn eq(&self, _other: &Self) -> bool {
+        true
     }
 }
 
-/// A value of the keyword `type`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Type {
-    Null,
-    Boolean,
-    Integer,
-    Number,
-    String,
-    Array,
-    Object,
+/// The default accepts everything. The groups of keywords are boxed, because most nodes have few.
+#[derive(Debug, Default, PartialEq)]
+pub(super) struct Node {
+    /// The schema `false` has none.
+    pub(super) types: Types,
+    /// The work of comparing the names and values in this node, for `Budget::scan`.
+    pub(super) weight: usize,
+    pub(super) references: Vec<Reference>,
+    pub(super) values: Option<Box<Values>>,
+    pub(super) logic: Option<Box<Logic>>,
+    pub(super) numbers: Option<Box<NumberRules>>,
+    pub(super) strings: Option<Box<StringRules>>,
+    pub(super) arrays: Option<Box<ArrayRules>>,
+    pub(super) objects: Option<Box<ObjectRules>>,
+    /// All links in the fields above. Equal nodes have them in the same order.
+    pub(super) links: Vec<Link>,
 }
 
-/// The keywords that limit the size of the values of one type.
-pub(super) struct SizeKeywords {
-    pub(super) min: &'static str,
-    pub(super) max: &'static str,
+#[derive(Debug, PartialEq)]
+pub(super) enum Reference {
+    Static(Link),
+    /// The real target depends on the path to this node. The link leads to the default target.
+    Dynamic(Link),
+    /// The URL of the schema of a draft, which is not among the imports.
+    MetaSchema(String),
 }
 
-impl Type {
-    pub(super) const ALL: [Self; 7] = [
-        Self::Null,
-        Self::Boolean,
-        Self::Integer,
-        Self::Number,
-        Self::String,
-        Self::Array,
-        Self::Object,
-    ];
+/// The values to which `const` and `enum` limit a node.
+#[derive(Debug, PartialEq)]
+pub(super) struct Values {
+    pub(super) sorted: Vec<Value<'static>>,
+    /// The greatest weight of one of them.
+    pub(super) weight_max: usize,
+}
 
-    /// The narrowest type of `value`. 1.0 is an integer.
-    pub(super) fn of(value: &Value) -> Self {
-        match value {
-            Value::Null => Self::Null,
-            Value::Bool(_) => Self::Boolean,
-            Value::Number(number) => {
-                let is_whole = number.as_f64().is_some_and(|number| number.fract() == 0.0);
-                if is_whole { Self::Integer } else { Self::Number }
-            }
-            Value::String(_) => Self::String,
-            Value::Array(_) => Self::Array,
-            Value::Object(_) => Self::Object,
-        }
-    }
+/// The keywords that apply further nodes to the same value.
+#[derive(Debug, Default, PartialEq)]
+pub(super) struct Logic {
+    pub(super) all_of: Vec<Link>,
+    pub(super) any_of: Option<Alternatives>,
+    pub(super) one_of: Option<Alternatives>,
+    pub(super) not: Option<Link>,
+    pub(super) condition: Option<Condition>,
+}
 
-    pub(super) const fn name(self) -> &'static str {
-        match self {
-            Self::Null => "null",
-            Self::Boolean => "boolean",
-            Self::Integer => "integer",
-            Self::Number => "number",
-            Self::String => "string",
-            Self::Array => "array",
-            Self::Object => "object",
-        }
-    }
+#[derive(Debug, Default, PartialEq)]
+pub(super) struct Alternatives {
+    /// Those that allow only one value come first, sorted by that value, so that a long list of
+    /// constants with titles can be searched like an `enum`.
+    pub(super) links: Vec<Link>,
+    /// The number of those alternatives.
+    pub(super) constants: usize,
+    /// The greatest weight of one of their values.
+    pub(super) weight_max: usize,
+}
 
-    /// Returns `None` for the types whose values have no size.
-    pub(super) const fn size_keywords(self) -> Option<SizeKeywords> {
-        match self {
-            Self::String => Some(SizeKeywords { min: "minLength", max: "maxLength" }),
-            Self::Array => Some(SizeKeywords { min: "minItems", max: "maxItems" }),
-            Self::Object => Some(SizeKeywords { min: "minProperties", max: "maxProperties" }),
-            Self::Null | Self::Boolean | Self::Integer | Self::Number => None,
-        }
-    }
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) struct Condition {
+    pub(super) test: Link,
+    pub(super) then: Link,
+    pub(super) otherwise: Link,
+}
 
-    /// Whether the keyword `type` of `node` allows this type. It has one name, or a list of names.
-    pub(super) fn is_allowed_by(self, node: &Value) -> bool {
-        let Some(allowed) = node.get("type") else { return true };
-        let includes_self = |name: &Value| {
-            name == self.name() || (self == Self::Integer && name == Self::Number.name())
-        };
-        includes_self(allowed) || list(allowed).iter().any(includes_self)
+#[derive(Debug, Default, PartialEq)]
+pub(super) struct NumberRules {
+    pub(super) bounds: Vec<Bound>,
+    pub(super) factor: Option<Number<'static>>,
+}
+
+#[derive(Debug, Default, PartialEq)]
+pub(super) struct StringRules {
+    pub(super) length: Size,
+    pub(super) pattern: Option<String>,
+    pub(super) format: Option<String>,
+}
+
+#[derive(Debug, Default, PartialEq)]
+pub(super) struct ArrayRules {
+    pub(super) size: Size,
+    /// Each of the first items has a node of its own.
+    pub(super) prefix: Vec<Link>,
+    /// The node for all items after those.
+    pub(super) rest: Option<Link>,
+    pub(super) unevaluated: Option<Link>,
+    pub(super) contains: Option<Contains>,
+    pub(super) must_be_unique: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) struct Contains {
+    pub(super) wanted: Link,
+    pub(super) count: Size,
+}
+
+#[derive(Debug, Default, PartialEq)]
+pub(super) struct ObjectRules {
+    pub(super) size: Size,
+    pub(super) required: Vec<String>,
+    /// The required properties that have a default.
+    pub(super) defaulted: BTreeSet<String>,
+    pub(super) properties: BTreeMap<String, Link>,
+    pub(super) patterns: BTreeMap<String, Link>,
+    pub(super) additional: Option<Link>,
+    pub(super) unevaluated: Option<Link>,
+    pub(super) names: Option<Link>,
+    pub(super) dependencies: BTreeMap<String, Dependency>,
+}
+
+/// What an object must fulfil if it has a certain property.
+#[derive(Debug, Default, PartialEq)]
+pub(super) struct Dependency {
+    pub(super) required: Vec<String>,
+    pub(super) links: Vec<Link>,
+}
+
+/// The limits for a number of characters, items or properties. A double holds each real size.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) struct Size {
+    pub(super) min: f64,
+    pub(super) max: f64,
+}
+
+impl Default for Size {
+    fn default() -> Self {
+        Self { min: 0.0, max: f64::INFINITY }
     }
 }
 
-impl fmt::Display for Type {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
-    }
+/// A minimum or a maximum.
+#[derive(Debug, PartialEq)]
+pub(super) struct Bound {
+    pub(super) side: Side,
+    pub(super) limit: Number<'static>,
+    pub(super) is_exclusive: bool,
 }
 
 /// The two ends of a range of numbers.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Side {
     Lower,
     Upper,
 }
 
-/// A minimum or a maximum.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Bound<'a> {
-    side: Side,
-    pub(super) limit: &'a Number,
-    is_exclusive: bool,
+/// The nodes that one property must fit.
+pub(super) struct PropertyNodes {
+    pub(super) links: Vec<Link>,
+    /// If this is false, a pattern that could not be compiled may add further nodes.
+    pub(super) is_complete: bool,
+}
+
+impl Index<Link> for Schema {
+    type Output = Node;
+
+    fn index(&self, link: Link) -> &Node {
+        &self.nodes[link.0]
+    }
+}
+
+impl Schema {
+    pub(crate) fn title(&self) -> Option<&str> {
+        self.title.as_deref()
+    }
+
+    /// Whether `text` matches a pattern of this schema. Returns `None` if that cannot be checked.
+    pub(super) fn matches(
+        &self,
+        pattern: &str,
+        text: &str,
+        budget: &Budget,
+    ) -> Result<Option<bool>, Fault> {
+        budget.spend(1 + pattern.len() / 256)?;
+        self.patterns.get(pattern).map(|compiled| compiled.matches(text, budget)).transpose()
+    }
+
+    /// The list is empty if `rules` say nothing about the property `name`.
+    pub(super) fn property_nodes(
+        &self,
+        rules: &ObjectRules,
+        name: &str,
+        budget: &Budget,
+    ) -> Result<PropertyNodes, Fault> {
+        budget.scan(1 + name.len())?;
+        let mut links = Vec::from_iter(rules.properties.get(name).copied());
+        let mut is_complete = true;
+        for (pattern, link) in &rules.patterns {
+            match self.matches(pattern, name, budget)? {
+                Some(true) => links.push(*link),
+                Some(false) => {}
+                None => is_complete = false,
+            }
+        }
+        if links.is_empty() && is_complete {
+            links.extend(rules.additional);
+        }
+        Ok(PropertyNodes { links, is_complete })
+    }
+}
+
+impl Node {
+    pub(super) fn accepts_everything(&self) -> bool {
+        self.references.is_empty() && self.has_only_references()
+    }
+
+    /// The target of the reference, if the node is nothing else.
+    pub(super) fn sole_target(&self) -> Option<Link> {
+        match self.references.as_slice() {
+            [reference] if self.has_only_references() => reference.link(),
+            _ => None,
+        }
+    }
+
+    fn has_only_references(&self) -> bool {
+        self.types == Types::ALL
+            && self.values.is_none()
+            && self.logic.is_none()
+            && self.numbers.is_none()
+            && self.strings.is_none()
+            && self.arrays.is_none()
+            && self.objects.is_none()
+    }
+
+    /// The value of the node, if it allows only one.
+    pub(super) fn constant(&self) -> Option<&Value<'static>> {
+        match self.values.as_ref()?.sorted.as_slice() {
+            [constant] => Some(constant),
+            _ => None,
+        }
+    }
+
+    pub(super) fn all_of(&self) -> &[Link] {
+        self.logic.as_ref().map_or(&[], |logic| &logic.all_of)
+    }
+
+    /// The lists of `anyOf` and `oneOf`. A value of the node fits at least one entry of each list.
+    pub(super) fn alternative_lists(&self) -> impl Iterator<Item = &[Link]> {
+        let lists = self.logic.iter().flat_map(|logic| logic.any_of.iter().chain(&logic.one_of));
+        lists.map(|alternatives| alternatives.links.as_slice())
+    }
+}
+
+impl Reference {
+    pub(super) const fn link(&self) -> Option<Link> {
+        match self {
+            Self::Static(link) | Self::Dynamic(link) => Some(*link),
+            Self::MetaSchema(_) => None,
+        }
+    }
+}
+
+/// Says what a node expects.
+impl fmt::Display for Values {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let [constant] = self.sorted.as_slice() {
+            return write!(f, "{constant}");
+        }
+        f.write_str("one of [")?;
+        write_list(f, &self.sorted)?;
+        f.write_str("]")
+    }
+}
+
+impl ArrayRules {
+    /// The node for the item at `position`, if there is one.
+    pub(super) fn item(&self, position: usize) -> Option<Link> {
+        self.prefix.get(position).copied().or(self.rest)
+    }
 }
 
 impl Side {
-    pub(super) const BOTH: [Self; 2] = [Self::Lower, Self::Upper];
-
     pub(super) const fn inclusive_keyword(self) -> &'static str {
         match self {
             Self::Lower => "minimum",
@@ -186,7 +321,7 @@ impl Side {
         }
     }
 
-    const fn exclusive_keyword(self) -> &'static str {
+    pub(super) const fn exclusive_keyword(self) -> &'static str {
         match self {
             Self::Lower => "exclusiveMinimum",
             Self::Upper => "exclusiveMaximum",
@@ -200,21 +335,10 @@ impl Side {
             Self::Upper => Ordering::Less,
         }
     }
-
-    /// The bounds that `node` has on this side. In draft 4 the exclusive keyword is a switch for the
-    /// inclusive one. In later drafts it is a bound of its own, so there can be two.
-    pub(super) fn bounds(self, node: &Value) -> impl Iterator<Item = Bound<'_>> {
-        let exclusive = &node[self.exclusive_keyword()];
-        let bound = |limit, is_exclusive| Bound { side: self, limit, is_exclusive };
-        let first = node[self.inclusive_keyword()].as_number();
-        let first = first.map(|limit| bound(limit, exclusive == true));
-        let second = exclusive.as_number().map(|limit| bound(limit, true));
-        first.into_iter().chain(second)
-    }
 }
 
-impl Bound<'_> {
-    pub(super) const fn keyword(self) -> &'static str {
+impl Bound {
+    pub(super) const fn keyword(&self) -> &'static str {
         if self.is_exclusive {
             self.side.exclusive_keyword()
         } else {
@@ -222,73 +346,19 @@ impl Bound<'_> {
         }
     }
 
-    pub(super) fn admits(self, number: &Number) -> bool {
-        match compare_numbers(number, self.limit) {
-            Some(Ordering::Equal) => !self.is_exclusive,
-            ordering => ordering == Some(self.side.inside()),
-        }
+    pub(super) fn admits(&self, number: &Number<'_>, budget: &Budget) -> Result<bool, Fault> {
+        Ok(match number.compare(&self.limit, budget)? {
+            Ordering::Equal => !self.is_exclusive,
+            ordering => ordering == self.side.inside(),
+        })
     }
 
-    /// Whether this bound admits every number that `other`, a bound on the same side, admits.
-    pub(super) fn covers(self, other: Bound<'_>) -> bool {
-        match compare_numbers(other.limit, self.limit) {
-            Some(Ordering::Equal) => other.is_exclusive || !self.is_exclusive,
-            ordering => ordering == Some(self.side.inside()),
-        }
+    /// Whether this bound admits every number that `other` admits.
+    pub(super) fn covers(&self, other: &Self, budget: &Budget) -> Result<bool, Fault> {
+        let is_within = match other.limit.compare(&self.limit, budget)? {
+            Ordering::Equal => other.is_exclusive || !self.is_exclusive,
+            ordering => ordering == self.side.inside(),
+        };
+        Ok(is_within && self.side == other.side)
     }
-}
-
-/// The nodes that the items of an array must fit.
-pub(super) struct ItemNodes<'a> {
-    /// Each of the first items has a node of its own.
-    pub(super) prefix: &'a [Value],
-    /// The node for all items after those.
-    rest: &'a Value,
-}
-
-impl<'a> ItemNodes<'a> {
-    pub(super) fn of(node: &'a Value) -> Self {
-        match &node["items"] {
-            // Until draft 2019-09, a list in `items` is the prefix.
-            Value::Array(prefix) => Self { prefix, rest: &node["additionalItems"] },
-            rest => Self { prefix: list(&node["prefixItems"]), rest },
-        }
-    }
-
-    /// The node for the item at `position`. It is null if the schema says nothing about that item.
-    pub(super) fn at(&self, position: usize) -> &'a Value {
-        self.prefix.get(position).unwrap_or(self.rest)
-    }
-}
-
-/// The items of an array. Any other value has none.
-pub(super) fn list(value: &Value) -> &[Value] {
-    value.as_array().map_or(&[], Vec::as_slice)
-}
-
-/// The entries of an object. Any other value has none.
-pub(super) fn entries(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
-    value.as_object().into_iter().flatten()
-}
-
-/// Compares integers exactly, because a double cannot tell large ones apart.
-pub(super) fn compare_numbers(left: &Number, right: &Number) -> Option<Ordering> {
-    match (left.as_i128(), right.as_i128()) {
-        (Some(left), Some(right)) => Some(left.cmp(&right)),
-        _ => left.as_f64().partial_cmp(&right.as_f64()),
-    }
-}
-
-pub(super) fn is_multiple(number: &Number, factor: &Number) -> bool {
-    if let Some(number) = number.as_i128()
-        && let Some(factor) = factor.as_i128()
-    {
-        return number.checked_rem(factor) == Some(0);
-    }
-    let Some(number) = number.as_f64() else { return false };
-    let Some(factor) = factor.as_f64() else { return false };
-    // 19.99 is meant as a multiple of 0.01, which it is not in binary.
-    let quotient = number / factor;
-    let tolerance = quotient.abs() * 4.0 * f64::EPSILON;
-    (quotient - quotient.round()).abs() <= tolerance
 }

@@ -1,227 +1,309 @@
 //! Whether a JSON Schema accepts a value. Faults do not quote the value, because brokers log them.
 
-use std::{cmp::Ordering, collections::BTreeSet};
+use std::{borrow::Cow, collections::BTreeSet};
 
-use serde_json::{Map, Number, Value};
-
-use super::model::{
-    ItemNodes, Schema, Side, SizeKeywords, Type, compare_numbers, entries, is_multiple, list,
+use super::{
+    fit::Fit,
+    model::{
+        Alternatives, ArrayRules, Condition, Contains, Link, Logic, Node, NumberRules, ObjectRules,
+        Reference, Schema, Size, StringRules,
+    },
+    number::Number,
+    payload::read_exactly,
+    types::{Type, Types},
+    value::{Property, Quoted, Value, has_property},
 };
 use crate::{
     budget::Budget,
     fault::{Fault, first_success, require},
 };
 
-/// The positions of the items or properties that a keyword has checked. `unevaluatedItems` and
-/// `unevaluatedProperties` apply to all others.
-type Evaluated = BTreeSet<usize>;
-
 pub(crate) fn validate(schema: &Schema, text: &[u8], budget: &Budget) -> Result<(), Fault> {
-    Validator { schema, budget }.check(schema.root(), &super::read(text)?)?;
+    let validator = Validator { schema, formats: Formats::Unknown, budget };
+    validator.check(Link::ROOT, &read_exactly(text)?)?;
     Ok(())
+}
+
+/// What the keyword `format` means for a string.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Formats {
+    /// The string may or may not have the format. Some producers check that, and some do not.
+    Unknown,
+    /// The keyword is an annotation.
+    Ignored,
+}
+
+/// The keywords of which a value must fit an alternative.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Choice {
+    AnyOf,
+    OneOf,
 }
 
 /// Checks values against the nodes of one schema.
 #[derive(Clone, Copy)]
 pub(super) struct Validator<'a> {
-    pub schema: &'a Schema,
-    pub budget: &'a Budget,
+    pub(super) schema: &'a Schema,
+    pub(super) formats: Formats,
+    pub(super) budget: &'a Budget,
 }
 
 impl Validator<'_> {
-    pub(super) fn accepts(self, node: &Value, value: &Value) -> bool {
-        self.check(node, value).is_ok()
-    }
-
-    fn check(self, node: &Value, value: &Value) -> Result<Evaluated, Fault> {
+    pub(super) fn check(self, link: Link, value: &Value<'_>) -> Result<Fit, Fault> {
         let _depth = self.budget.enter()?;
-        require!(node != false, "the schema does not allow it");
-        let mut evaluated = Evaluated::new();
-        if let Some(target) = self.schema.target(node, self.budget)? {
-            evaluated = self.check(target, value)?;
-            if self.schema.ignores_ref_siblings {
-                return Ok(evaluated);
+        let node = &self.schema[link];
+        self.check_type_and_values(node, value)?;
+        let positions = if self.schema.has_unevaluated { value.child_count() } else { 0 };
+        let mut fit = Fit::new(positions, self.budget)?;
+        for reference in &node.references {
+            match reference {
+                Reference::Static(target) => fit.merge(&self.check(*target, value)?),
+                Reference::Dynamic(_) | Reference::MetaSchema(_) => fit.merge_unknown(),
             }
         }
-        self.check_constraints(node, value)?;
-        self.check_combinations(node, value, &mut evaluated)?;
+        if let Some(logic) = &node.logic {
+            self.check_logic(logic, value, &mut fit)?;
+        }
         // These come last, because they need to know what all other keywords have evaluated.
-        match value {
-            Value::Array(items) => {
-                self.check_contains(node, items, &mut evaluated)?;
-                self.check_items(node, items, &mut evaluated)?;
+        match (value, node) {
+            (Value::Number(number), Node { numbers: Some(rules), .. }) => {
+                self.check_number(rules, number)?;
             }
-            Value::Object(properties) => {
-                self.check_required(&node["required"], properties)?;
-                self.check_dependencies(node, value, properties, &mut evaluated)?;
-                self.check_properties(node, properties, &mut evaluated)?;
+            (Value::String(text), Node { strings: Some(rules), .. }) => {
+                self.check_string(rules, text, &mut fit)?;
             }
-            Value::Number(number) => check_number(node, number)?,
-            Value::Null | Value::Bool(_) | Value::String(_) => {}
+            (Value::Array(items), Node { arrays: Some(rules), .. }) => {
+                self.check_array(rules, items, &mut fit)?;
+            }
+            (Value::Object(properties), Node { objects: Some(rules), .. }) => {
+                check_size(rules.size, properties.len(), "Properties")?;
+                self.check_required(&rules.required, properties)?;
+                self.check_dependencies(rules, value, properties, &mut fit)?;
+                self.check_properties(rules, properties, &mut fit)?;
+            }
+            _ => {}
         }
-        Ok(evaluated)
+        Ok(fit)
     }
 
-    /// Checks `value` against a node that applies to the same value as its parent, so that what it
-    /// evaluates counts for the parent too.
-    fn check_in_place(
-        self,
-        node: &Value,
-        value: &Value,
-        evaluated: &mut Evaluated,
-    ) -> Result<(), Fault> {
-        evaluated.extend(self.check(node, value)?);
-        Ok(())
-    }
-
-    /// Checks the type, the size, `const`, `enum` and `pattern`.
-    fn check_constraints(self, node: &Value, value: &Value) -> Result<(), Fault> {
+    fn check_type_and_values(self, node: &Node, value: &Value<'_>) -> Result<(), Fault> {
+        require!(node.types != Types::NONE, "the schema does not allow it");
+        if let Value::Number(number) = value {
+            self.budget.spend(number.text_bytes() / 64)?;
+        }
         let found = Type::of(value);
-        let size = size_of_value(value);
-        self.budget.scan(size + list(&node["enum"]).len())?;
-        require!(found.is_allowed_by(node), "expected {}, found {found}", node["type"]);
-        if let Some(keywords) = found.size_keywords() {
-            check_size(node, &keywords, size)?;
-        }
-        if let Some(constant) = node.get("const") {
-            require!(self.is_equal(value, constant), "expected {constant}");
-        }
-        if let Some(choices) = node.get("enum") {
-            let is_listed = list(choices).iter().any(|choice| self.is_equal(value, choice));
-            require!(is_listed, "expected one of {choices}");
-        }
-        if let Some(text) = value.as_str()
-            && let Some(pattern) = node["pattern"].as_str()
-        {
-            let is_match = self.schema.matches(pattern, text, self.budget)?;
-            require!(is_match, "it does not match {pattern:?}");
+        require!(node.types.has(found), "expected {}, found {}", node.types, found.name());
+        if let Some(values) = &node.values {
+            self.pay_for_search(value, values.sorted.len(), values.weight_max)?;
+            let position = values.sorted.binary_search_by(|listed| listed.cmp(value));
+            require!(position.is_ok(), "expected {values}");
         }
         Ok(())
     }
 
-    /// Checks `allOf`, `anyOf`, `oneOf`, `if` and `not`.
-    fn check_combinations(
+    /// Pays for a binary search among `count` values, of which none exceeds `weight_max`.
+    fn pay_for_search(
         self,
-        node: &Value,
-        value: &Value,
-        evaluated: &mut Evaluated,
+        value: &Value<'_>,
+        count: usize,
+        weight_max: usize,
     ) -> Result<(), Fault> {
-        for part in list(&node["allOf"]) {
-            self.check_in_place(part, value, evaluated)?;
+        let probes = count.next_power_of_two().trailing_zeros() as usize + 1;
+        self.budget.scan(probes * value.weight(weight_max))
+    }
+
+    fn check_logic(self, logic: &Logic, value: &Value<'_>, fit: &mut Fit) -> Result<(), Fault> {
+        for part in &logic.all_of {
+            fit.merge(&self.check(*part, value)?);
         }
-        if let Some(alternatives) = node.get("anyOf") {
-            let verdicts = self.check_each(list(alternatives), value, evaluated);
-            first_success(verdicts.into_iter(), || Fault::new("it fits no schema of anyOf"))?;
+        if let Some(alternatives) = &logic.any_of {
+            self.check_alternatives(Choice::AnyOf, alternatives, value, fit)?;
         }
-        if let Some(alternatives) = node.get("oneOf") {
-            let verdicts = self.check_each(list(alternatives), value, evaluated);
-            let fitting = verdicts.iter().filter(|verdict| verdict.is_ok()).count();
-            require!(fitting < 2, "it fits several schemas of oneOf");
-            first_success(verdicts.into_iter(), || Fault::new("it fits no schema of oneOf"))?;
+        if let Some(alternatives) = &logic.one_of {
+            self.check_alternatives(Choice::OneOf, alternatives, value, fit)?;
         }
-        if let Some(condition) = node.get("if") {
-            let holds = self.check_in_place(condition, value, evaluated).is_ok();
-            let branch = if holds { &node["then"] } else { &node["else"] };
-            self.check_in_place(branch, value, evaluated)?;
+        if let Some(condition) = logic.condition {
+            self.check_condition(condition, value, fit)?;
         }
-        if let Some(forbidden) = node.get("not") {
-            require!(!self.accepts(forbidden, value), "it fits the schema of \"not\"");
+        if let Some(forbidden) = logic.not
+            && let Ok(forbidden_fit) = self.check(forbidden, value)
+        {
+            require!(!forbidden_fit.is_certain, "it fits the schema of \"not\"");
+            fit.is_certain = false;
         }
         Ok(())
     }
 
-    /// Continues after an alternative that fits, because each one that fits may evaluate more.
-    fn check_each(
+    fn check_alternatives(
         self,
-        alternatives: &[Value],
-        value: &Value,
-        evaluated: &mut Evaluated,
-    ) -> Vec<Result<(), Fault>> {
-        alternatives.iter().map(|node| self.check_in_place(node, value, evaluated)).collect()
+        choice: Choice,
+        alternatives: &Alternatives,
+        value: &Value<'_>,
+        fit: &mut Fit,
+    ) -> Result<(), Fault> {
+        let (constants, others) = alternatives.links.split_at(alternatives.constants);
+        self.pay_for_search(value, constants.len(), alternatives.weight_max)?;
+        let constant = |link: &Link| self.schema[*link].constant();
+        let first_equal = constants.partition_point(|link| constant(link) < Some(value));
+        let equal =
+            constants[first_equal..].iter().take_while(|link| constant(link) == Some(value));
+
+        let keyword = if choice == Choice::AnyOf { "anyOf" } else { "oneOf" };
+        let mut candidates = equal.chain(others);
+        let mut first_fit = None;
+        let attempts = candidates.by_ref().map(|link| {
+            first_fit = Some(self.check(*link, value)?);
+            Ok(())
+        });
+        first_success(attempts, || Fault::new(format_args!("it fits no schema of {keyword}")))?;
+        let Some(mut together) = first_fit else { return Ok(()) };
+
+        // A further alternative of `anyOf` matters only if it evaluates more, or removes a doubt.
+        let needs_one = choice == Choice::AnyOf && !self.schema.has_unevaluated;
+        let mut certain_fits = usize::from(together.is_certain);
+        for link in candidates {
+            if needs_one && certain_fits > 0 {
+                break;
+            }
+            if let Ok(further) = self.check(*link, value) {
+                certain_fits += usize::from(further.is_certain);
+                together.merge(&further);
+            }
+        }
+        require!(choice == Choice::AnyOf || certain_fits < 2, "it fits several schemas of oneOf");
+        together.is_certain |= needs_one && certain_fits > 0;
+        fit.merge(&together);
+        Ok(())
+    }
+
+    fn check_condition(
+        self,
+        condition: Condition,
+        value: &Value<'_>,
+        fit: &mut Fit,
+    ) -> Result<(), Fault> {
+        let Ok(test) = self.check(condition.test, value) else {
+            fit.merge(&self.check(condition.otherwise, value)?);
+            return Ok(());
+        };
+        fit.merge(&test);
+        let then = self.check(condition.then, value);
+        if !test.is_certain
+            && let Ok(otherwise) = self.check(condition.otherwise, value)
+        {
+            fit.merge(&otherwise);
+            if then.is_err() {
+                return Ok(());
+            }
+        }
+        fit.merge(&then?);
+        Ok(())
+    }
+
+    fn check_number(self, rules: &NumberRules, number: &Number<'_>) -> Result<(), Fault> {
+        for bound in &rules.bounds {
+            require!(bound.admits(number, self.budget)?, "{} is {}", bound.keyword(), bound.limit);
+        }
+        if let Some(factor) = &rules.factor {
+            require!(
+                number.is_multiple_of(factor, self.budget)?,
+                "it is not a multiple of {factor}"
+            );
+        }
+        Ok(())
+    }
+
+    fn check_string(self, rules: &StringRules, text: &str, fit: &mut Fit) -> Result<(), Fault> {
+        if rules.length != Size::default() {
+            self.budget.scan(text.len())?;
+            check_size(rules.length, text.chars().count(), "Length")?;
+        }
+        if let Some(pattern) = &rules.pattern {
+            let is_match = self.schema.matches(pattern, text, self.budget)?;
+            require!(is_match != Some(false), "it does not match {}", Quoted(pattern));
+            fit.is_certain &= is_match.is_some();
+        }
+        if rules.format.is_some() && self.formats == Formats::Unknown {
+            fit.is_certain = false;
+        }
+        Ok(())
+    }
+
+    fn check_array(
+        self,
+        rules: &ArrayRules,
+        items: &[Value<'_>],
+        fit: &mut Fit,
+    ) -> Result<(), Fault> {
+        check_size(rules.size, items.len(), "Items")?;
+        if let Some(contains) = rules.contains {
+            self.check_contains(contains, items, fit)?;
+        }
+        self.budget.spend(items.len() / 64)?;
+        let mut earlier_items = BTreeSet::new();
+        for (position, item) in items.iter().enumerate() {
+            let unevaluated = rules.unevaluated.filter(|_| !fit.is_evaluated(position));
+            if let Some(link) = rules.item(position).or(unevaluated) {
+                let item_fit = self.check(link, item).map_err(|fault| fault.at(position))?;
+                fit.is_certain &= item_fit.is_certain;
+                fit.mark_evaluated(position);
+            }
+            if rules.must_be_unique {
+                self.pay_for_search(item, position, usize::MAX)?;
+                require!(earlier_items.insert(item), "item {position} repeats an earlier one");
+            }
+        }
+        Ok(())
     }
 
     fn check_contains(
         self,
-        node: &Value,
-        items: &[Value],
-        evaluated: &mut Evaluated,
+        contains: Contains,
+        items: &[Value<'_>],
+        fit: &mut Fit,
     ) -> Result<(), Fault> {
-        let Some(wanted) = node.get("contains") else { return Ok(()) };
-        let fitting: Vec<usize> =
-            (0..items.len()).filter(|position| self.accepts(wanted, &items[*position])).collect();
-        let count = fitting.len();
-        let count_min = node["minContains"].as_f64().unwrap_or(1.0);
-        let count_max = node["maxContains"].as_f64().unwrap_or(f64::MAX);
-        require!(
-            (count_min..=count_max).contains(&(count as f64)),
-            "{count} items fit \"contains\""
-        );
-        evaluated.extend(fitting);
+        let mut possible = 0.0;
+        let mut certain = 0.0;
+        for (position, item) in items.iter().enumerate() {
+            let Ok(item_fit) = self.check(contains.wanted, item) else { continue };
+            fit.mark_evaluated(position);
+            fit.is_certain &= item_fit.is_certain;
+            possible += 1.0;
+            if item_fit.is_certain {
+                certain += 1.0;
+            }
+        }
+        require!(possible >= contains.count.min, "{possible} items fit \"contains\"");
+        require!(certain <= contains.count.max, "{certain} items fit \"contains\"");
         Ok(())
     }
 
-    /// Checks each item against its node, and `uniqueItems`.
-    fn check_items(
-        self,
-        node: &Value,
-        items: &[Value],
-        evaluated: &mut Evaluated,
-    ) -> Result<(), Fault> {
-        let item_nodes = ItemNodes::of(node);
-        let unevaluated_node = node.get("unevaluatedItems");
-        let must_be_unique = node["uniqueItems"] == true;
-        let mut earlier_texts = BTreeSet::new();
-        for (position, value) in items.iter().enumerate() {
-            let item_node = match item_nodes.at(position) {
-                Value::Null if evaluated.contains(&position) => None,
-                Value::Null => unevaluated_node,
-                own => Some(own),
-            };
-            if let Some(item_node) = item_node {
-                self.check(item_node, value).map_err(|fault| fault.at(position))?;
-                evaluated.insert(position);
-            }
-            if must_be_unique {
-                // A set of texts avoids comparing each item with all others. 1.0 repeats 1.
-                let text = value.to_string();
-                self.budget.scan(text.len())?;
-                let is_new = earlier_texts.insert(text.trim_end_matches(".0").to_owned());
-                require!(is_new, "item {position} repeats an earlier one");
-            }
-        }
-        Ok(())
-    }
-
-    /// Checks that an object has each property in the list `names`.
-    fn check_required(self, names: &Value, properties: &Map<String, Value>) -> Result<(), Fault> {
-        self.budget.scan(list(names).len())?;
-        for name in list(names).iter().filter_map(Value::as_str) {
-            if !properties.contains_key(name) {
-                return Err(Fault::new("it is required").at(name));
-            }
-        }
-        Ok(())
+    fn check_required(self, names: &[String], properties: &[Property<'_>]) -> Result<(), Fault> {
+        let mut bytes = 0;
+        let missing = names.iter().find(|name| {
+            bytes += 1 + name.len();
+            !has_property(properties, name)
+        });
+        self.budget.spend(bytes / 64)?;
+        missing.map_or(Ok(()), |name| Err(Fault::new("it is required").at(name)))
     }
 
     /// Checks what `object` must fulfil because it has a certain one of its `properties`.
     fn check_dependencies(
         self,
-        node: &Value,
-        object: &Value,
-        properties: &Map<String, Value>,
-        evaluated: &mut Evaluated,
+        rules: &ObjectRules,
+        object: &Value<'_>,
+        properties: &[Property<'_>],
+        fit: &mut Fit,
     ) -> Result<(), Fault> {
-        for keyword in ["dependencies", "dependentRequired", "dependentSchemas"] {
-            for (name, dependency) in entries(&node[keyword]) {
-                self.budget.spend(1)?;
-                if !properties.contains_key(name) {
-                    continue;
-                }
-                if dependency.is_array() {
-                    self.check_required(dependency, properties)?;
-                } else {
-                    self.check_in_place(dependency, object, evaluated)?;
-                }
+        for (name, dependency) in &rules.dependencies {
+            self.budget.scan(1 + name.len())?;
+            if !has_property(properties, name) {
+                continue;
+            }
+            self.check_required(&dependency.required, properties)?;
+            for link in &dependency.links {
+                fit.merge(&self.check(*link, object)?);
             }
         }
         Ok(())
@@ -230,82 +312,36 @@ impl Validator<'_> {
     /// Checks the name and the value of each property.
     fn check_properties(
         self,
-        node: &Value,
-        properties: &Map<String, Value>,
-        evaluated: &mut Evaluated,
+        rules: &ObjectRules,
+        properties: &[Property<'_>],
+        fit: &mut Fit,
     ) -> Result<(), Fault> {
-        let name_node = node.get("propertyNames");
-        let unevaluated_node = node.get("unevaluatedProperties");
-        for (position, (name, value)) in properties.iter().enumerate() {
-            if let Some(name_node) = name_node {
-                self.check(name_node, &name.as_str().into()).map_err(|fault| fault.at(name))?;
+        for (position, Property { name, value }) in properties.iter().enumerate() {
+            let check = |link, value| self.check(link, value).map_err(|fault| fault.at(name));
+            let name_value = Value::String(Cow::Borrowed(name));
+            if let Some(link) = rules.names {
+                fit.is_certain &= check(link, &name_value)?.is_certain;
             }
-            let mut property_nodes = self.schema.property_nodes(node, name, self.budget)?;
-            if property_nodes.is_empty() && !evaluated.contains(&position) {
-                property_nodes.extend(unevaluated_node);
+            let mut nodes = self.schema.property_nodes(rules, name, self.budget)?;
+            if !nodes.is_complete {
+                fit.is_certain = false;
+                fit.mark_evaluated(position);
             }
-            for property_node in property_nodes {
-                self.check(property_node, value).map_err(|fault| fault.at(name))?;
-                evaluated.insert(position);
+            if nodes.links.is_empty() && !fit.is_evaluated(position) {
+                nodes.links.extend(rules.unevaluated);
+            }
+            for link in nodes.links {
+                fit.is_certain &= check(link, value)?.is_certain;
+                fit.mark_evaluated(position);
             }
         }
         Ok(())
     }
-
-    /// Compares as JSON Schema does: 1 and 1.0 are equal, at every level.
-    fn is_equal(self, left: &Value, right: &Value) -> bool {
-        match (left, right) {
-            (Value::Number(left), Value::Number(right)) => {
-                compare_numbers(left, right) == Some(Ordering::Equal)
-            }
-            (Value::Array(left), Value::Array(right)) => {
-                left.len() == right.len()
-                    && left.iter().zip(right).all(|(left, right)| self.is_equal_inner(left, right))
-            }
-            (Value::Object(left), Value::Object(right)) => {
-                // The keys are sorted, so equal objects have them at the same positions.
-                left.len() == right.len()
-                    && left.iter().zip(right).all(|((left_key, left), (right_key, right))| {
-                        left_key == right_key && self.is_equal_inner(left, right)
-                    })
-            }
-            _ => left == right,
-        }
-    }
-
-    /// When the budget is spent, the answer does not matter: the walk is aborted.
-    fn is_equal_inner(self, left: &Value, right: &Value) -> bool {
-        self.budget.spend(1).is_ok() && self.is_equal(left, right)
-    }
 }
 
-/// The number of characters, items or properties. It is 0 for the other types.
-fn size_of_value(value: &Value) -> usize {
-    match value {
-        Value::String(text) => text.chars().count(),
-        Value::Array(items) => items.len(),
-        Value::Object(properties) => properties.len(),
-        Value::Null | Value::Bool(_) | Value::Number(_) => 0,
-    }
-}
-
-fn check_size(node: &Value, keywords: &SizeKeywords, size: usize) -> Result<(), Fault> {
-    let size = size as f64;
-    let min = &node[keywords.min];
-    require!(min.as_f64().is_none_or(|min| size >= min), "{} is {min}", keywords.min);
-    let max = &node[keywords.max];
-    require!(max.as_f64().is_none_or(|max| size <= max), "{} is {max}", keywords.max);
-    Ok(())
-}
-
-fn check_number(node: &Value, number: &Number) -> Result<(), Fault> {
-    for side in Side::BOTH {
-        for bound in side.bounds(node) {
-            require!(bound.admits(number), "{} is {}", bound.keyword(), bound.limit);
-        }
-    }
-    if let Some(factor) = node["multipleOf"].as_number() {
-        require!(is_multiple(number, factor), "it is not a multiple of {factor}");
-    }
+/// `what` is the end of the names of the two keywords.
+fn check_size(limits: Size, size: usize, what: &str) -> Result<(), Fault> {
+    require!(size as f64 >= limits.min, "min{what} is {}", limits.min);
+    require!(size as f64 <= limits.max, "max{what} is {}", limits.max);
     Ok(())
 }
