@@ -6,5 +6,6 @@ mod avro_values;
 mod compatibility;
 mod hostile;
 mod identity;
+mod json_schema;
 mod records;
 mod samples;
