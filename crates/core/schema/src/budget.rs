@@ -12,7 +12,7 @@ use crate::fault::{Fault, require};
 
 /// The levels of recursion in any walk.
 const DEPTH_MAX: usize = 100;
-/// The steps of any walk.
+/// The steps of any walk. A comparison gets one more for each byte of its schemas.
 const STEPS_MAX: usize = 2_000_000;
 const PAYLOAD_BYTES_MAX: usize = 4 << 20;
 /// The steps that an empty payload gets.
@@ -49,9 +49,17 @@ impl Drop for DepthGuard<'_> {
 }
 
 impl Budget {
-    /// Runs a walk with the greatest budget.
+    /// Runs a walk with [`STEPS_MAX`] steps.
     pub(crate) fn for_schema<T>(walk: impl FnOnce(&Self) -> Result<T, Fault>) -> Result<T, Fault> {
         Self::run(STEPS_MAX, walk)
+    }
+
+    /// Runs the comparison of two schemas that have `schema_bytes` together.
+    pub(crate) fn for_comparison(
+        schema_bytes: usize,
+        walk: impl FnOnce(&Self) -> Result<(), Fault>,
+    ) -> Result<(), Fault> {
+        Self::run(STEPS_MAX + schema_bytes, walk)
     }
 
     /// Runs a walk with a budget that grows with the sizes of `payload` and of its schema.
@@ -91,7 +99,7 @@ impl Budget {
 
     /// Ends the walk without a verdict. Returns the reason of the first abort.
     pub(crate) fn abort(&self, why: impl Display) -> Fault {
-        self.aborted.get_or_init(|| Fault::new(why)).clone()
+        self.aborted.get_or_init(|| Fault::undecided(why)).clone()
     }
 
     /// Pays for `steps`. After an abort this always fails, so that the walk ends soon.

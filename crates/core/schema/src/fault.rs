@@ -13,11 +13,26 @@ pub struct Fault {
     /// The innermost step comes first, because each level adds its step while the walk returns.
     path: Vec<String>,
     why: String,
+    is_undecided: bool,
 }
+
+/// Why a decoded record may not be what its producer meant, as a sentence for people.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Doubt(pub String);
 
 impl Fault {
     pub(crate) fn new(why: impl Display) -> Self {
-        Self { path: Vec::new(), why: truncated(why, WHY_BYTES_MAX) }
+        Self { path: Vec::new(), why: truncated(why, WHY_BYTES_MAX), is_undecided: false }
+    }
+
+    /// The fault of a walk that has reached a limit.
+    pub(crate) fn undecided(why: impl Display) -> Self {
+        Self { is_undecided: true, ..Self::new(why) }
+    }
+
+    /// Whether a limit has ended the work before a verdict, so that nothing is known to be wrong.
+    pub fn is_undecided(&self) -> bool {
+        self.is_undecided
     }
 
     /// The same fault, seen from one level further out.

@@ -160,9 +160,11 @@ impl Parsed {
         }
     }
 
-    /// Checks that this schema reads all that `writer` can write. The fault names a remedy.
+    /// Checks that this schema reads all that `writer` can write. The fault names a remedy, unless
+    /// it [is undecided](Fault::is_undecided).
     pub fn reads(&self, writer: &Self, policy: Policy) -> Result<(), Fault> {
-        Budget::for_schema(|budget| match (&self.model, &writer.model) {
+        let bytes = self.bytes + writer.bytes;
+        Budget::for_comparison(bytes, |budget| match (&self.model, &writer.model) {
             (Model::Avro(reader), Model::Avro(writer)) => avro::reads(reader, writer, budget),
             (Model::Json(reader), Model::Json(writer)) => {
                 json::reads(reader, writer, policy, budget)

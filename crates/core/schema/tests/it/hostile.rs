@@ -101,7 +101,7 @@ fn a_small_payload_cannot_cause_much_work() {
         (Avro, "{'type':'record','name':'R','fields':[{'name':'a','type':'R'}]}", b"", "levels"),
         (Json, "{'$ref':'#'}", b"1", "levels"),
         (Json, &doubling, b"1", "steps"),
-        (Json, "{'not':{'pattern':'(?=a)'}}", b"\"a\"", "is not supported"),
+        (Json, "{'not':{'pattern':'(?:){999999999}'}}", b"\"a\"", "steps"),
     ] {
         let why = parse(format, text).check(body(&[PREFIX, payload].concat())).unwrap_err();
         assert!(why.to_string().ends_with(expected), "{why}");

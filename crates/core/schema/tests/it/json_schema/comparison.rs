@@ -1,4 +1,7 @@
+use walrus_schema::{Format::Json, Policy};
+
 use super::{compare, listed};
+use crate::samples::parse;
 
 #[test]
 #[rustfmt::skip]
@@ -90,4 +93,14 @@ fn a_change_that_depends_on_an_unchecked_rule_is_not_called_compatible() {
         ("{'properties':{'a':true},'additionalProperties':false}", "{'patternProperties':{'(':false}}", "/a: the pattern"),
         ("{'properties':{'a':false},'patternProperties':{'(':false}}", "{'properties':{'a':true},'patternProperties':{'(':false}}", ""),
     ]);
+}
+
+#[test]
+fn a_comparison_that_reaches_a_limit_has_no_verdict() {
+    for (length, is_undecided) in [(5, false), (500, true)] {
+        let links = listed(length, |link| format!("'{link}':{{'$ref':'#/{}'}}", link + 1));
+        let chain = |end| parse(Json, &format!("{{'$ref':'#/0',{links},'{length}':{end}}}"));
+        let fault = chain("false").reads(&chain("true"), Policy::Strict).unwrap_err();
+        assert_eq!(fault.is_undecided(), is_undecided, "{fault}");
+    }
 }
