@@ -2,19 +2,16 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use prost_reflect::{
-    DynamicMessage, FileDescriptor, Kind, MessageDescriptor, ReflectMessage as _,
-    prost::{
-        Message as _,
-        encoding::{DecodeContext, WireType, decode_key, skip_field},
-    },
+    FileDescriptor, Kind, MessageDescriptor,
+    prost::encoding::{DecodeContext, WireType, decode_key, skip_field},
 };
 
-use super::model::Schema;
+use super::{model::Schema, twins};
 use crate::wire::read_varint;
 
 /// The descriptor in base64. The same schema always gives the same bytes.
 pub(crate) fn serialize(schema: &Schema) -> String {
-    let bytes = encode_without_source_info(&schema.file);
+    let bytes = encode_with_own_names(&schema.file);
     // Only the file's own pool knows the types of its custom options.
     let pool = schema.file.parent_pool();
     let file_message = pool.get_message_by_name("google.protobuf.FileDescriptorProto");
@@ -22,14 +19,10 @@ pub(crate) fn serialize(schema: &Schema) -> String {
     BASE64_STANDARD.encode(sorted.unwrap_or(bytes))
 }
 
-/// Encodes the file without positions and comments. They are removed from a dynamic message,
-/// because the plain struct `FileDescriptorProto` would lose custom options.
-fn encode_without_source_info(file: &FileDescriptor) -> Vec<u8> {
+fn encode_with_own_names(file: &FileDescriptor) -> Vec<u8> {
     let bytes = file.encode_to_vec();
-    let file_message = file.file_descriptor_proto().descriptor();
-    let Ok(mut decoded) = DynamicMessage::decode(file_message, &bytes[..]) else { return bytes };
-    decoded.clear_field_by_name("source_code_info");
-    decoded.encode_to_vec()
+    let renames = twins::to_restore(file.file_descriptor_proto());
+    twins::renamed(&bytes, renames).unwrap_or(bytes)
 }
 
 /// One field of an encoded message.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use prost_reflect::{DynamicMessage, Kind, Value};
 
+use super::twins::name_of;
 use crate::fault::{Fault, require};
 
 /// The two ways to write that a field has a value.
@@ -42,7 +43,7 @@ fn assignments(message: &DynamicMessage, notation: Notation) -> Result<Vec<Strin
     let mut assignments = Vec::new();
     for (field, value) in message.fields() {
         for literal in literals(value, &field.kind())? {
-            assignments.push(notation.assignment(field.name(), &literal));
+            assignments.push(notation.assignment(name_of(&field), &literal));
         }
     }
     for (extension, value) in message.extensions() {

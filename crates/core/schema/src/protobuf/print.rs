@@ -16,6 +16,7 @@ use prost_reflect::{
 use super::{
     model::{declared_oneof, type_name},
     options::{default_option, in_brackets, option_list, quoted},
+    twins::{camel_case, json_name_of, name_of},
 };
 use crate::{
     budget::Budget,
@@ -153,7 +154,7 @@ impl Printer<'_> {
 
     fn field(&mut self, field: &FieldDescriptor) -> Result<(), Fault> {
         let label = self.label(field.cardinality(), field.field_descriptor_proto());
-        let name = field.name();
+        let name = name_of(field);
         let ending = format!("= {}{}", field.number(), in_brackets(&field_options(field)?));
         match &field.kind() {
             Kind::Message(entry) if field.is_map() => {
@@ -283,8 +284,8 @@ fn field_options(field: &FieldDescriptor) -> Result<Vec<String>, Fault> {
         options.push(default_option(&field.default_value(), &field.kind())?);
     }
     // A descriptor may state the default JSON name, which its text leaves out.
-    if field.json_name() != default_json_name(field.name()) {
-        options.push(format!("json_name = {}", quoted(field.json_name())));
+    if json_name_of(field) != camel_case(name_of(field)) {
+        options.push(format!("json_name = {}", quoted(json_name_of(field))));
     }
     options.extend(option_list(&field.options())?);
     Ok(options)
@@ -297,19 +298,6 @@ fn extension_options(extension: &ExtensionDescriptor) -> Result<Vec<String>, Fau
     }
     options.extend(option_list(&extension.options())?);
     Ok(options)
-}
-
-/// The JSON name of a field that declares none: `order_id` has `orderId`.
-fn default_json_name(name: &str) -> String {
-    let mut json_name = String::new();
-    let mut begins_word = false;
-    for character in name.chars() {
-        if character != '_' {
-            json_name.push(if begins_word { character.to_ascii_uppercase() } else { character });
-        }
-        begins_word = character == '_';
-    }
-    json_name
 }
 
 /// The library lists fields and the values of an enum by number. The last step of their `path` is

@@ -6,6 +6,7 @@ use prost_reflect::{
     prost::encoding::{WireType, decode_key},
 };
 
+use super::twins::name_of;
 use crate::{
     budget::Budget,
     fault::{Fault, require},
@@ -59,7 +60,7 @@ fn check_message(
         check_field(message, number, wire_type, rest, budget)?;
     }
     match missing.first() {
-        Some(field) => Err(Fault::new("it is required").at(field.name())),
+        Some(field) => Err(Fault::new("it is required").at(name_of(field))),
         None => Ok(()),
     }
 }
@@ -79,7 +80,9 @@ fn check_field(
             is_list: field.is_list(),
             is_group: field.is_group(),
         };
-        return declaration.check(wire_type, rest, budget).map_err(|fault| fault.at(field.name()));
+        return declaration
+            .check(wire_type, rest, budget)
+            .map_err(|fault| fault.at(name_of(&field)));
     }
     let Some(extension) = message.get_extension(number) else {
         return Err(Fault::new(format_args!("{} has no field {number}", message.name())));
