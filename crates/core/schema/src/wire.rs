@@ -127,13 +127,22 @@ pub(crate) fn read_varint(rest: &mut &[u8]) -> Result<u64, Fault> {
 
 /// Reads a varint whose lowest bit is the sign.
 pub(crate) fn read_zigzag(rest: &mut &[u8]) -> Result<i64, Fault> {
-    let raw = read_varint(rest)?;
-    Ok((raw >> 1).cast_signed() ^ -(raw & 1).cast_signed())
+    Ok(from_zigzag(read_varint(rest)?))
+}
+
+/// The number whose sign is the lowest bit of `raw`.
+pub(crate) const fn from_zigzag(raw: u64) -> i64 {
+    (raw >> 1).cast_signed() ^ -(raw & 1).cast_signed()
+}
+
+/// `number` with its sign as the lowest bit.
+pub(crate) const fn to_zigzag(number: i64) -> u64 {
+    ((number << 1) ^ (number >> 63)).cast_unsigned()
 }
 
 /// Writes a varint whose lowest bit is the sign.
 pub(crate) fn write_zigzag(number: i64, out: &mut Vec<u8>) {
-    encode_varint(((number << 1) ^ (number >> 63)).cast_unsigned(), out);
+    encode_varint(to_zigzag(number), out);
 }
 
 /// Writes a length or an index as a zigzag number.

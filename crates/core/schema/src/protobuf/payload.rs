@@ -1,37 +1,36 @@
-//! Records in Protobuf's encoding, and their JSON by Protobuf's own mapping.
-//!
-//! A file can have many messages, so a record names its message by a list of indexes: that of a
-//! top-level message, then that of a message inside it, and so on. The list begins with its length.
-//! A single 0 is short for the list `[0]`.
+//! Whole records: which message they have, and their way to JSON and back.
 
-use std::io;
+use std::iter;
 
-use prost_reflect::{DynamicMessage, MessageDescriptor, SerializeOptions, prost::Message as _};
-use serde_json::Value;
+use prost_reflect::MessageDescriptor;
 
-use super::{model::Schema, validate::validate};
+use super::{
+    decode::to_json,
+    encode::from_json,
+    indexes::{self, Indexed},
+    model::Schema,
+    validate::validate,
+};
 use crate::{
     Doubt,
-    budget::{Budget, DepthGuard},
-    fault::Fault,
-    wire::{Body, read_zigzag, write_count},
+    budget::Budget,
+    fault::{Fault, require},
+    wire::Body,
 };
 
-const JSON_OPTIONS: SerializeOptions = SerializeOptions::new()
-    .use_proto_field_name(true)
-    .skip_default_fields(false)
-    .stringify_64_bit_integers(false);
-
-/// The payload of a record without its indexes, and the message that they name.
-struct Payload<'a> {
+/// The message as which a payload is shown.
+struct Choice<'a> {
     message: MessageDescriptor,
+    /// These bytes are a valid value of the message.
     bytes: &'a [u8],
+    /// Why the producer may have meant another message.
+    doubt: Option<String>,
 }
 
-/// Checks that the whole payload is a value of the message that it names.
+/// Checks that the whole payload is a value of a message that its indexes can mean.
 pub(crate) fn check(schema: &Schema, body: Body<'_>, budget: &Budget) -> Result<(), Fault> {
-    let Payload { message, bytes } = read_indexes(schema, body)?;
-    validate(&message, bytes, budget)
+    first_fitting(&indexes::read(schema, body)?, budget)?;
+    Ok(())
 }
 
 /// Appends the whole payload to `out` as JSON.
@@ -41,14 +40,15 @@ pub(crate) fn decode(
     budget: &Budget,
     out: &mut Vec<u8>,
 ) -> Result<Option<Doubt>, Fault> {
-    let Payload { message, bytes } = read_indexes(schema, body)?;
-    // The library has no budget, so it only gets a payload that has fitted into ours.
-    validate(&message, bytes, budget)?;
-    let value = DynamicMessage::decode(message, bytes).map_err(Fault::new)?;
-    let formatter = BudgetedFormatter { budget, open_objects: Vec::new() };
-    let mut serializer = serde_json::Serializer::with_formatter(out, formatter);
-    value.serialize_with_options(&mut serializer, &JSON_OPTIONS).map_err(Fault::new)?;
-    Ok(None)
+    let choice = match indexes::read(schema, body) {
+        Ok(indexed) => choose(&indexed, budget)?,
+        Err(fault) => choose_without_indexes(schema, body.payload, budget).ok_or(fault)?,
+    };
+    let loss = to_json(&choice.message, choice.bytes, budget, out)?;
+    Ok(match (choice.doubt, loss) {
+        (Some(doubt), Some(loss)) => Some(Doubt(format!("{doubt}; {loss}"))),
+        (doubt, loss) => doubt.or(loss).map(Doubt),
+    })
 }
 
 /// Appends the indexes of the message `name` and the encoding of the JSON in `text` to `out`.
@@ -59,112 +59,95 @@ pub(crate) fn encode(
     out: &mut Vec<u8>,
 ) -> Result<(), Fault> {
     let message = find_message(schema, name)?;
-    write_indexes(&message, out);
-    let bytes = from_json(message.clone(), &crate::json::read(text)?)?.encode_to_vec();
-    out.extend(&bytes);
-    // The library does not notice that a required field is missing.
-    Budget::for_schema(|budget| validate(&message, &bytes, budget))
+    let bytes = Budget::for_schema(|budget| from_json(&message, text, budget))?;
+    // The validation finds required fields that are missing.
+    Budget::for_schema(|budget| validate(&message, &bytes, budget))?;
+    indexes::write(&message, out);
+    out.extend(bytes);
+    Ok(())
 }
 
 /// The full name of the message that a record names.
 pub(crate) fn message_name(schema: &Schema, body: Body<'_>) -> Option<String> {
-    let payload = read_indexes(schema, body).ok()?;
-    Some(payload.message.full_name().to_owned())
-}
-
-fn read_indexes<'a>(schema: &Schema, mut body: Body<'a>) -> Result<Payload<'a>, Fault> {
-    // The indexes follow the tag, wherever that stands.
-    let rest = body.header_rest.as_mut().unwrap_or(&mut body.payload);
-    let count = read_zigzag(rest)?;
-    let top_index = if count == 0 { 0 } else { read_index(rest)? };
-    if count < 0 {
-        return Err(unknown_indexes());
+    let indexed = indexes::read(schema, body).ok()?;
+    if !indexed.alternatives.is_empty()
+        && let Ok(message) =
+            Budget::for_payload(indexed.bytes, 0, |budget| first_fitting(&indexed, budget))
+    {
+        return Some(message.full_name().to_owned());
     }
-    let mut message = schema.file.messages().nth(top_index).ok_or_else(unknown_indexes)?;
-    for _ in 1..count {
-        message = nested_message(&message, read_index(rest)?).ok_or_else(unknown_indexes)?;
-    }
-    Ok(Payload { message, bytes: body.payload })
+    Some(indexed.message.full_name().to_owned())
 }
 
-fn read_index(rest: &mut &[u8]) -> Result<usize, Fault> {
-    usize::try_from(read_zigzag(rest)?).map_err(|_negative| unknown_indexes())
-}
-
-/// The message at `index` inside `parent`. The compiler adds a message for the entries of each map,
-/// and some serializers count those while others do not.
-fn nested_message(parent: &MessageDescriptor, index: usize) -> Option<MessageDescriptor> {
-    let is_declared = |message: &MessageDescriptor| !message.is_map_entry();
-    let counting_maps = parent.child_messages().nth(index).filter(is_declared);
-    counting_maps.or_else(|| parent.child_messages().filter(is_declared).nth(index))
-}
-
-fn unknown_indexes() -> Fault {
-    Fault::new("the schema has no message with these indexes")
-}
-
-fn write_indexes(message: &MessageDescriptor, out: &mut Vec<u8>) {
-    // The path in the descriptor has the number of a field before each index.
-    let indexes = message.path().iter().skip(1).step_by(2);
-    let indexes: Vec<usize> = indexes.map(|index| index.unsigned_abs() as usize).collect();
-    if indexes == [0] {
-        write_count(0, out);
-        return;
-    }
-    write_count(indexes.len(), out);
-    for index in indexes {
-        write_count(index, out);
-    }
-}
-
-/// The message with this short or full name. Without a name it is the first one of the file.
-fn find_message(schema: &Schema, name: Option<&str>) -> Result<MessageDescriptor, Fault> {
-    let mut messages = schema.own_messages();
-    let Some(name) = name else {
-        return messages.next().ok_or_else(|| Fault::new("the schema has no message at all"));
+/// The most probable message that the payload fits. The fault is that of the most probable one.
+fn first_fitting<'a>(
+    indexed: &'a Indexed<'_>,
+    budget: &Budget,
+) -> Result<&'a MessageDescriptor, Fault> {
+    let Err(fault) = validate(&indexed.message, indexed.bytes, budget) else {
+        return Ok(&indexed.message);
     };
-    let found = messages.find(|message| message.name() == name || message.full_name() == name);
-    found.ok_or_else(|| Fault::new(format_args!("the schema has no message {name}")))
+    let mut alternatives = indexed.alternatives.iter();
+    alternatives.find(|message| validate(message, indexed.bytes, budget).is_ok()).ok_or(fault)
 }
 
-/// The errors of the library do not say where they are, so the path is tracked beside it.
-fn from_json(message: MessageDescriptor, value: &Value) -> Result<DynamicMessage, Fault> {
-    let mut track = serde_path_to_error::Track::new();
-    let deserializer = serde_path_to_error::Deserializer::new(value, &mut track);
-    let result = DynamicMessage::deserialize(message, deserializer);
-    result.map_err(|why| {
-        let mut fault = Fault::new(why);
-        for step in track.path().iter().rev() {
-            fault = fault.at(step);
+fn choose<'a>(indexed: &Indexed<'a>, budget: &Budget) -> Result<Choice<'a>, Fault> {
+    let chosen = first_fitting(indexed, budget)?;
+    let messages = iter::once(&indexed.message).chain(&indexed.alternatives);
+    let mut others = Vec::new();
+    for message in messages.skip_while(|message| *message != chosen).skip(1) {
+        if validate(message, indexed.bytes, budget).is_ok() {
+            others.push(message.full_name());
         }
-        fault
-    })
+    }
+    let mut doubt = None;
+    if !others.is_empty() {
+        doubt = Some(format!(
+            "it is shown as {}, but it may be {}, because serializers count nested messages \
+             differently beside a map",
+            chosen.full_name(),
+            others.join(" or ")
+        ));
+    }
+    Ok(Choice { message: chosen.clone(), bytes: indexed.bytes, doubt })
 }
 
-/// Limits the library while it writes JSON. The check of the payload is not enough for that: the
-/// library adds defaults, and it unpacks each `Any` by recursion.
-struct BudgetedFormatter<'a> {
-    budget: &'a Budget,
-    open_objects: Vec<DepthGuard<'a>>,
+/// Some producers omit the indexes, and then usually mean the first message. Validation does not
+/// accept such a record, because Confluent's deserializers fail on it.
+fn choose_without_indexes<'a>(
+    schema: &Schema,
+    bytes: &'a [u8],
+    budget: &Budget,
+) -> Option<Choice<'a>> {
+    let message = schema.file.messages().next()?;
+    validate(&message, bytes, budget).ok()?;
+    let doubt = format!(
+        "it has no valid message indexes, so it is shown as {}, the first message of the schema",
+        message.full_name()
+    );
+    Some(Choice { message, bytes, doubt: Some(doubt) })
 }
 
-impl serde_json::ser::Formatter for BudgetedFormatter<'_> {
-    fn begin_object<W: ?Sized + io::Write>(&mut self, out: &mut W) -> io::Result<()> {
-        self.open_objects.push(self.budget.enter().map_err(io::Error::other)?);
-        out.write_all(b"{")
+/// The message with this full or short name. Without a name it is the first one of the file.
+fn find_message(schema: &Schema, name: Option<&str>) -> Result<MessageDescriptor, Fault> {
+    let Some(name) = name else {
+        let first = schema.file.messages().next();
+        return first.ok_or_else(|| Fault::new("the schema has no message at all"));
+    };
+    if let Some(message) = schema.own_messages().find(|message| message.full_name() == name) {
+        return Ok(message);
     }
-
-    fn end_object<W: ?Sized + io::Write>(&mut self, out: &mut W) -> io::Result<()> {
-        self.open_objects.pop();
-        out.write_all(b"}")
+    let mut named: Vec<_> =
+        schema.own_messages().filter(|message| message.name() == name).collect();
+    // A top-level message hides nested ones of its name, as it does in the file.
+    if named.iter().any(|message| message.parent_message().is_none()) {
+        named.retain(|message| message.parent_message().is_none());
     }
-
-    fn write_string_fragment<W: ?Sized + io::Write>(
-        &mut self,
-        out: &mut W,
-        text: &str,
-    ) -> io::Result<()> {
-        self.budget.scan(text.len()).map_err(io::Error::other)?;
-        out.write_all(text.as_bytes())
-    }
+    let full_names: Vec<_> = named.iter().map(MessageDescriptor::full_name).collect();
+    require!(
+        named.len() <= 1,
+        "several messages are called {name}; name one of {}",
+        full_names.join(", ")
+    );
+    named.pop().ok_or_else(|| Fault::new(format_args!("the schema has no message {name}")))
 }
