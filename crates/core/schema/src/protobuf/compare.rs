@@ -5,7 +5,11 @@ use std::collections::BTreeSet;
 
 use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor, OneofDescriptor, Syntax};
 
-use super::model::{Schema, declared_oneof, type_name};
+use super::{
+    member::Member,
+    model::{Schema, declared_oneof, type_name},
+    twins::name_of,
+};
 use crate::fault::{Fault, require};
 
 /// The writer's messages that are still to be compared.
@@ -30,7 +34,9 @@ pub(crate) fn reads(reader: &Schema, writer: &Schema) -> Result<(), Fault> {
             continue;
         }
         let Some(reader_message) = reader.file.parent_pool().get_message_by_name(name) else {
-            return Err(Fault::new("the reader lacks this message; keep it in both").at(name));
+            let why = "the reader lacks this message; keep an old message, and declare a new one in \
+                       an imported file, or add it under the level BACKWARD";
+            return Err(Fault::new(why).at(name));
         };
         compare_messages(&reader_message, &writer_message, &mut pending)
             .map_err(|fault| fault.at(name))?;
@@ -49,7 +55,7 @@ fn compare_messages(
     let reader_oneofs: Vec<_> = reader.oneofs().filter(|oneof| !oneof.is_synthetic()).collect();
     let oneof_names: BTreeSet<&str> = reader_oneofs.iter().map(OneofDescriptor::name).collect();
     for writer_field in writer.fields() {
-        let at_field = |fault: Fault| fault.at(writer_field.name());
+        let at_field = |fault: Fault| fault.at(name_of(&writer_field));
         let reader_field = reader.get_field(writer_field.number());
         check_stays_in_oneof(reader_field.as_ref(), &writer_field, &oneof_names)
             .map_err(at_field)?;
@@ -73,7 +79,7 @@ fn check_required_in_both(
         let counterpart = other.get_field(field.number());
         if !counterpart.is_some_and(|counterpart| counterpart.is_required()) {
             let why = "only one schema requires it; keep required fields, and add optional ones";
-            return Err(Fault::new(why).at(field.name()));
+            return Err(Fault::new(why).at(name_of(&field)));
         }
     }
     Ok(())
@@ -130,7 +136,8 @@ fn compare_fields(
 ) -> Result<(), Fault> {
     // Repeated numbers may be packed, which a reader of a single number cannot read.
     let is_number = !matches!(reader.kind(), Kind::String | Kind::Bytes | Kind::Message(_));
-    if is_number && has_label(reader) && has_label(writer) {
+    let is_packed = Member::Field(writer.clone()).is_packed();
+    if is_number && (is_packed || (has_label(reader) && has_label(writer))) {
         require!(
             reader.is_list() == writer.is_list(),
             "it is repeated in only one schema; keep the label, or use a new number"
