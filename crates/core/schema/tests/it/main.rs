@@ -7,5 +7,6 @@ mod compatibility;
 mod hostile;
 mod identity;
 mod json_schema;
+mod protobuf;
 mod records;
 mod samples;
