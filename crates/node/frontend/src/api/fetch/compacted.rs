@@ -10,6 +10,7 @@ use walrus_storage::segment::Chunk;
 use walrus_types::{
     Offset,
     batch::{self, BatchHeader},
+    marker::Producer,
 };
 
 /// A record without key, value and headers, with both deltas 0.
@@ -40,6 +41,35 @@ pub(super) fn keep_records(chunk: &mut Chunk) {
     chunk.bytes = kept;
 }
 
+/// Removes the batches after the first marker of [`Producer::ALL`].
+///
+/// Clients do not know such a marker, so until the end of the response they would skip the later
+/// transactions of the producers that it has aborted. Only a mirror has batches after one in the
+/// same segment.
+pub(super) fn end_at_abort_of_all(chunk: &mut Chunk) {
+    if let Some(end) = cut_after_abort_of_all(&mut chunk.bytes) {
+        chunk.total = chunk.bytes.iter().map(Bytes::len).sum();
+        chunk.next = end;
+    }
+}
+
+/// Returns the end of the marker, if there is one.
+fn cut_after_abort_of_all(pieces: &mut Vec<Bytes>) -> Option<Offset> {
+    let (index, length, end) = pieces.iter().enumerate().find_map(|(index, piece)| {
+        let mut length = 0;
+        for (header, _) in batch::batches(piece).flatten() {
+            length += header.batch_bytes;
+            if header.is_control() && header.producer() == Producer::ALL {
+                return Some((index, length, header.end()));
+            }
+        }
+        None
+    })?;
+    pieces.truncate(index + 1);
+    pieces[index].truncate(length);
+    Some(end)
+}
+
 /// A batch that takes a client over `offsets`, which it has requested and which have no records.
 ///
 /// It has the shape that Kafka's compaction leaves: its only record is before the requested offset,
@@ -56,9 +86,30 @@ pub(super) fn bridge(offsets: Range<Offset>) -> Bytes {
 
 #[cfg(test)]
 mod tests {
+    use walrus_types::{
+        Epoch, TimestampMs,
+        marker::{self, Ending, Marker},
+    };
     use walrus_wire::records::Records;
 
     use super::*;
+
+    #[test]
+    fn a_response_ends_at_a_marker_that_aborts_all_transactions() {
+        let abort = |producer, offset| {
+            let marker = Marker { ending: Ending::Abort, coordinator_epoch: 0 };
+            let mut bytes = marker::build(producer, marker, TimestampMs(0));
+            batch::set_place(&mut bytes, Offset(offset), Epoch(0));
+            bytes
+        };
+        let single = Producer::new(7, 0);
+        let first = Bytes::from(abort(single, 0));
+        let second = Bytes::from([abort(Producer::ALL, 1), abort(single, 2)].concat());
+        let mut pieces = vec![first.clone(), second, abort(single, 3).into()];
+        assert_eq!(cut_after_abort_of_all(&mut pieces), Some(Offset(2)));
+        assert_eq!(pieces, [first.clone(), Bytes::from(abort(Producer::ALL, 1))]);
+        assert_eq!(cut_after_abort_of_all(&mut vec![first]), None);
+    }
 
     #[test]
     fn a_bridge_reaches_the_end_and_has_no_record_that_the_client_has_requested() {

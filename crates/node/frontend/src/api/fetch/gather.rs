@@ -339,7 +339,7 @@ impl Gathering {
             return Ok((Records { held_up: first.then_some(NO_MEMORY), ..records }, None));
         };
         let mut from = wanted.from;
-        let chunk = loop {
+        let mut chunk = loop {
             let until = Some(self.bucket_deadline);
             let read =
                 remote_read::read_until(&self.frontend.broker, &place, from, bytes_max, until);
@@ -363,6 +363,9 @@ impl Gathering {
         if self.committed_only && !is_compacted && has_transactions(&chunk.bytes) {
             let found = aborted_in(&self.frontend.broker, partition, from..chunk.next).await?;
             records.aborted = found.iter().map(listed).collect();
+            if !found.is_empty() {
+                compacted::end_at_abort_of_all(&mut chunk);
+            }
         }
         records.has_more = chunk.next < readable.high_watermark;
         let chain =
