@@ -35,6 +35,8 @@ pub struct NewBatches<'a> {
     pub gaps: u64,
     /// The greatest timestamp of the batches.
     pub newest: TimestampMs,
+    /// Whether one of them is a marker that aborts all open transactions.
+    pub aborts_all: bool,
 }
 
 /// The batches that a `response` of the source adds to a mirror that ends at `end`.
@@ -50,8 +52,14 @@ pub fn batches(
     response: &[u8],
     mut at_risk: BTreeSet<ProducerId>,
 ) -> Result<NewBatches<'_>, Stop> {
-    let mut new =
-        NewBatches { batches: Vec::new(), start: end, end, gaps: 0, newest: TimestampMs::NONE };
+    let mut new = NewBatches {
+        batches: Vec::new(),
+        start: end,
+        end,
+        gaps: 0,
+        newest: TimestampMs::NONE,
+        aborts_all: false,
+    };
     let added = whole_batches(response, end).try_for_each(|batch| new.add(batch?, &mut at_risk));
     new.check();
     match added {
@@ -85,7 +93,10 @@ impl<'a> NewBatches<'a> {
         if self.gaps + gaps > GAPS_MAX {
             return Err(unreadable(header.base_offset, "it is too far from the batch before it"));
         }
-        if header.marker.is_some() {
+        if records::aborts_all(&header) {
+            self.aborts_all = true;
+            at_risk.clear();
+        } else if header.marker.is_some() {
             at_risk.remove(&header.producer_id);
         }
 

@@ -5,6 +5,7 @@ use walrus_types::{
     Offset,
     batch::{self, BatchError, BatchHeader},
     limits::{BATCH_BYTES_MAX, INFLATED_BYTES_MAX},
+    marker::{Ending, Producer},
 };
 use walrus_wire::records::{Record, Records};
 
@@ -31,17 +32,26 @@ pub fn whole_batches(
 /// Why a log cannot hold a batch although its CRC is right.
 fn flaw(header: &BatchHeader) -> Option<&'static str> {
     let has_producer = header.producer_id.is_some() && header.producer_epoch.0 >= 0;
+    let needs_producer =
+        (header.is_transactional() || header.producer_id.is_some()) && !aborts_all(header);
     if header.batch_bytes > BATCH_BYTES_MAX {
         Some("it is larger than 32 MiB")
     } else if !OFFSETS.contains(&header.base_offset) || header.last_offset_delta < 0 {
         Some("its offsets are out of range")
     } else if header.record_count < 0 || header.record_count - 1 > header.last_offset_delta {
         Some("its record count does not fit its offsets")
-    } else if !has_producer && (header.is_transactional() || header.producer_id.is_some()) {
+    } else if !has_producer && needs_producer {
         Some("it lacks a producer id or epoch")
     } else {
         None
     }
+}
+
+/// Whether it is the marker with which a gap at a Walrus source aborts all open transactions.
+pub(crate) fn aborts_all(header: &BatchHeader) -> bool {
+    header.is_transactional()
+        && header.producer() == Producer::ALL
+        && header.marker.is_some_and(|marker| marker.ending == Ending::Abort)
 }
 
 pub(crate) fn unreadable(at: Offset, why: impl ToString) -> Stop {

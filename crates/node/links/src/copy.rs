@@ -24,7 +24,7 @@ use walrus_link::{
     compare, copy, whole_batches,
 };
 use walrus_metadata::{
-    Command, PartitionStep, Prune,
+    Command, Feature, PartitionStep, Prune,
     link::{LinkedTopic, Stage, Stop},
 };
 use walrus_types::{Epoch, Offset, ProducerId};
@@ -188,6 +188,12 @@ impl Copying<'_> {
         let new = copy::batches(marks.log_end, response, at_risk)?;
         if new.batches.is_empty() {
             return Ok(());
+        }
+        // An older node would keep the transactions open that this marker aborts.
+        if new.aborts_all && !worker.links.broker.metadata().features().allows(Feature::Cuts) {
+            let why = "the source has given up records, and copying that needs feature level 4: \
+                       finish the upgrade of this cluster";
+            return Err(Halt::Other(why.into()));
         }
         if is_late && new.gaps > 0 {
             self.mark_stale().await?;

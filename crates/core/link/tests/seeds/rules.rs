@@ -18,7 +18,7 @@ use walrus_types::{
     Epoch, Offset, ProducerId, TimestampMs,
     batch::{self, BatchHeader, HEADER_BYTES},
     chance::Chance,
-    marker::Ending,
+    marker::{self, Ending, Marker, Producer},
 };
 use walrus_wire::records::{NewRecord, build_batch, encode_record};
 
@@ -167,6 +167,35 @@ fn an_open_transaction_ends_as_at_the_source_if_compaction_has_kept_its_marker()
         assert!(seen.iter().all(|(offset, record)| source.committed.get(offset) == Some(record)));
         assert!(copied.iter().all(|at| seen.contains_key(at) == (ending == Ending::Commit)));
     }
+}
+
+#[test]
+fn a_marker_without_a_producer_is_copied_only_if_it_aborts_all_transactions() {
+    let mut chance = Chance::seeded(1);
+    let mut source = Source::default();
+    let mut mirror = Mirror::new();
+    source.write(1, &mut chance);
+    source.write(2, &mut chance);
+    mirror.log = source.fetch(Offset::ZERO, 2);
+    let end = mirror.end();
+    let response = |ending| {
+        let marker = Marker { ending, coordinator_epoch: 0 };
+        let mut bytes = marker::build(Producer::ALL, marker, TimestampMs(0));
+        batch::set_place(&mut bytes, end, Epoch(0));
+        bytes.extend(batch::build(&batch::filler(end.plus(1)..end.plus(5)), &[]));
+        bytes
+    };
+    let at_risk = BTreeSet::from([ProducerId(1), ProducerId(2)]);
+    let commit = response(Ending::Commit);
+    assert!(matches!(copy::batches(end, &commit, at_risk.clone()), Err(Stop::Unreadable(..))));
+
+    assert_eq!(mirror.table().last_stable(), Offset::ZERO);
+    let abort = response(Ending::Abort);
+    let new = copy::batches(end, &abort, at_risk).unwrap();
+    assert!(new.aborts_all);
+    mirror.log.extend(new.batches.concat());
+    assert_eq!(mirror.table().last_stable(), end.plus(5));
+    assert!(mirror.committed().is_empty());
 }
 
 #[test]
