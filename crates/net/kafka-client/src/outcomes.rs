@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use walrus_types::{
     batch::{BatchHeader, batches},
-    marker::Ending,
+    marker::{Ending, Producer},
 };
 use walrus_wire::kafka_protocol::messages::fetch_response::AbortedTransaction;
 
@@ -102,14 +102,45 @@ impl Markers {
     /// The batches that these markers do not commit.
     pub(crate) fn outcomes(&self, bytes: &[u8]) -> Outcomes {
         let outcome = |header: BatchHeader| {
-            let producer = header.producer_id.0;
             let offset = header.base_offset.0;
-            match self.endings.range((producer, offset)..=(producer, i64::MAX)).next() {
+            let next_marker = |producer: i64| {
+                self.endings.range((producer, offset)..=(producer, i64::MAX)).next()
+            };
+            let ending = [header.producer_id.0, Producer::ALL.id.0]
+                .into_iter()
+                .filter_map(next_marker)
+                .min_by_key(|((_, at), _)| *at);
+            match ending {
                 Some((_, Ending::Commit)) => None,
                 Some((_, Ending::Abort)) => Some((offset, Uncommitted::Aborted)),
                 None => Some((offset, Uncommitted::Open)),
             }
         };
         transactional(bytes).filter(|header| !header.is_control()).filter_map(outcome).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use walrus_types::{
+        ProducerId,
+        batch::{self, TRANSACTIONAL},
+    };
+
+    use super::*;
+
+    #[test]
+    fn a_marker_that_aborts_all_transactions_counts_before_a_later_commit() {
+        let header = BatchHeader {
+            attributes: TRANSACTIONAL,
+            producer_id: ProducerId(7),
+            ..batch::plain_header(1)
+        };
+        let bytes = batch::build(&header, &[0; 8]);
+        for (commit_at, expected) in [(1, None), (3, Some(&Uncommitted::Aborted))] {
+            let endings = [((-1, 2), Ending::Abort), ((7, commit_at), Ending::Commit)];
+            let markers = Markers { endings: endings.into(), next: 4 };
+            assert_eq!(markers.outcomes(&bytes).get(&0), expected, "{commit_at}");
+        }
     }
 }
