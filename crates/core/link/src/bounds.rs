@@ -7,6 +7,8 @@ use std::{ops::Range, time::Duration};
 use walrus_metadata::link::{EPOCH_LEAD, Stop};
 use walrus_types::{Epoch, Offset, TimestampMs, planted};
 
+use crate::topics::SourceWriter;
+
 /// A new leader of Kafka may show an older high watermark for `replica.lag.time.max.ms`.
 pub const SHORTER_MAX: Duration = Duration::from_secs(30);
 
@@ -77,6 +79,15 @@ pub fn check_end(source_end: Offset, mirror_end: Offset, shorter_for: Duration) 
     } else {
         SourceEnd::Shorter
     }
+}
+
+/// Whether a source that [`check_end`] has found truncated has lost records. In a planned switch
+/// the source is a mirror of this cluster, and may take any time to catch up.
+///
+/// `source_end` must be read after `writer`, because the source may catch up and be promoted between
+/// the two requests.
+pub fn has_lost_records(writer: SourceWriter, source_end: Offset, mirror_end: Offset) -> bool {
+    writer != SourceWriter::LinkFromHere && source_end < mirror_end
 }
 
 /// Whether the source may have removed tombstones and markers that a mirror has not copied.

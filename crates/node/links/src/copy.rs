@@ -21,11 +21,13 @@ use walrus_frontend::Refusal;
 use walrus_kafka_client::{Answer, At, Config, Located};
 use walrus_link::{
     bounds::{self, OutOfRange, Remedy, SourceEnd},
-    compare, copy, whole_batches,
+    compare, copy,
+    topics::SourceWriter,
+    whole_batches,
 };
 use walrus_metadata::{
     Command, Feature, PartitionStep, Prune,
-    link::{LinkedTopic, Stage, Stop},
+    link::{LinkedTopic, Stage, Stop, WRITER_CONFIG},
 };
 use walrus_types::{Epoch, Offset, ProducerId};
 
@@ -94,7 +96,7 @@ impl Copying<'_> {
             if let Some(last) = &mut unchecked {
                 self.compare(last, &answer.batches).await?;
             }
-            self.check_end(source_end)?;
+            self.check_end(source_end).await?;
             unchecked.take_if(|last| last.unchecked_from >= end_before);
             let agrees = unchecked.is_none();
             if agrees {
@@ -157,7 +159,7 @@ impl Copying<'_> {
     }
 
     /// Fails if the source ends before the mirror.
-    fn check_end(&self, theirs: Offset) -> Result<(), Halt> {
+    async fn check_end(&self, theirs: Offset) -> Result<(), Halt> {
         let ours = self.partition.marks().log_end;
         let since = self.shorter_since.lock().take();
         let shorter_for = since.map_or(Duration::ZERO, |since| since.elapsed());
@@ -166,10 +168,28 @@ impl Copying<'_> {
             SourceEnd::Shorter => {
                 Halt::Other(format!("the source ends at offset {theirs}, and the mirror at {ours}"))
             }
-            SourceEnd::Truncated => Stop::Diverged(theirs).into(),
+            SourceEnd::Truncated => {
+                if !self.has_source_lost_records(ours).await? {
+                    // The time is not passed on, so the source is asked again after as long.
+                    return Err(Halt::Other(format!(
+                        "the source ends at offset {theirs}, and still copies this cluster up to {ours}"
+                    )));
+                }
+                Stop::Diverged(theirs).into()
+            }
         };
         self.worker.state.progress.lock().shorter_since = Some(since.unwrap_or_else(Instant::now));
         Err(halt)
+    }
+
+    /// Asks a source that has been shorter for long whether it is still copying from here.
+    async fn has_source_lost_records(&self, mirror_end: Offset) -> Result<bool, Halt> {
+        let topic = &*self.located.topic;
+        let writers = self.contact.client.config_of_topics(WRITER_CONFIG, &[topic]).await?;
+        let cluster = self.worker.links.broker.identity.cluster.to_string();
+        let writer = SourceWriter::of(writers.get(topic).map(String::as_str), &cluster);
+        let source_end = self.source_offset(At::End).await?;
+        Ok(bounds::has_lost_records(writer, source_end, mirror_end))
     }
 
     /// Appends what a response of the source adds to the mirror.
@@ -296,7 +316,7 @@ impl Copying<'_> {
         };
         match out_of_range.remedy() {
             Remedy::CheckEnd => {
-                self.check_end(self.source_offset(At::End).await?)?;
+                self.check_end(self.source_offset(At::End).await?).await?;
                 // A new log start offset explains the error: the comparison began before it.
                 if previous_start != Some(source_start) {
                     return Ok(());

@@ -5,6 +5,7 @@ use std::time::Duration;
 use walrus_link::{
     bounds::{self, OutOfRange, Remedy, SourceEnd},
     groups,
+    topics::SourceWriter,
 };
 use walrus_metadata::link::Stop;
 use walrus_types::{Epoch, Offset};
@@ -21,6 +22,20 @@ fn a_source_that_ends_before_its_mirror_for_over_30_seconds_has_lost_records() {
         let shorter_for = Duration::from_millis(shorter_for_ms);
         let found = bounds::check_end(Offset(source_end), Offset(10), shorter_for);
         assert_eq!(found, expected, "{source_end} for {shorter_for:?}");
+    }
+}
+
+#[test]
+fn a_source_that_copies_from_here_may_take_any_time_to_catch_up() {
+    for (writer, source_end, expected) in [
+        (SourceWriter::LinkFromHere, 9, false),
+        (SourceWriter::Clients, 10, false),
+        (SourceWriter::Clients, 9, true),
+        (SourceWriter::OtherLink, 9, true),
+        (SourceWriter::Unknown, 9, true),
+    ] {
+        let found = bounds::has_lost_records(writer, Offset(source_end), Offset(10));
+        assert_eq!(found, expected, "{writer:?} at {source_end}");
     }
 }
 

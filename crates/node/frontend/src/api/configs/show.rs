@@ -266,7 +266,9 @@ fn node_entry(of: node_configs::OtherNodeConfig, synonyms: Vec<Synonym>) -> Conf
 
 /// Who writes a topic. It has no value for a mirror whose link has not reached its source yet.
 pub(super) fn writer(metadata: &Metadata, topic: &Topic) -> ConfigView {
-    let value = match topic.mirrored_by() {
+    // During a promotion the link writes each partition until that has caught up.
+    let catching_up = topic.linked().filter(|_| topic.has_mirror()).map(|linked| &*linked.link);
+    let value = match topic.mirrored_by().or(catching_up) {
         Some(link) => metadata.link(link).and_then(|link| link.cluster.clone()),
         None => Some(CLIENTS.to_owned()),
     };
