@@ -6,6 +6,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
+use walrus_replication::Aborted;
 use walrus_storage::segment::Chunk;
 use walrus_types::{
     Offset,
@@ -46,8 +47,10 @@ pub(super) fn keep_records(chunk: &mut Chunk) {
 /// Clients do not know such a marker, so until the end of the response they would skip the later
 /// transactions of the producers that it has aborted. Only a mirror has batches after one in the
 /// same segment.
-pub(super) fn end_at_abort_of_all(chunk: &mut Chunk) {
-    if let Some(end) = cut_after_abort_of_all(&mut chunk.bytes) {
+pub(super) fn end_at_abort_of_all(chunk: &mut Chunk, aborted: &[Aborted]) {
+    if !aborted.is_empty()
+        && let Some(end) = cut_after_abort_of_all(&mut chunk.bytes)
+    {
         chunk.total = chunk.bytes.iter().map(Bytes::len).sum();
         chunk.next = end;
     }

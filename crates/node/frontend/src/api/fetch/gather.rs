@@ -293,13 +293,12 @@ impl Gathering {
         }
     }
 
-    async fn read(
+    /// Checks that this node may serve the partition at the epoch that the client knows.
+    async fn check_role(
         &self,
         partition: &Served,
         wanted: PartitionRequest,
-        left: usize,
-        first: bool,
-    ) -> Result<(Records, Option<OwnedSemaphorePermit>), FetchFailure> {
+    ) -> Result<(), FetchFailure> {
         if let Served::Leader(partition) = partition {
             partition.check_lease()?;
         }
@@ -307,6 +306,17 @@ impl Gathering {
         partition
             .check_epoch(&self.frontend.broker, wanted.leader_epoch, judge, self.patience)
             .await?;
+        Ok(())
+    }
+
+    async fn read(
+        &self,
+        partition: &Served,
+        wanted: PartitionRequest,
+        left: usize,
+        first: bool,
+    ) -> Result<(Records, Option<OwnedSemaphorePermit>), FetchFailure> {
+        self.check_role(partition, wanted).await?;
         // Read the high watermark before the chain, so that the chain covers all committed offsets.
         let marks = partition.marks(&self.frontend.broker, wanted.from)?;
         let metadata = self.frontend.broker.metadata();
@@ -363,9 +373,7 @@ impl Gathering {
         if self.committed_only && !is_compacted && has_transactions(&chunk.bytes) {
             let found = aborted_in(&self.frontend.broker, partition, from..chunk.next).await?;
             records.aborted = found.iter().map(listed).collect();
-            if !found.is_empty() {
-                compacted::end_at_abort_of_all(&mut chunk);
-            }
+            compacted::end_at_abort_of_all(&mut chunk, &found);
         }
         records.has_more = chunk.next < readable.high_watermark;
         let chain =
