@@ -57,11 +57,19 @@ struct Writer<'a> {
     /// The number of failed appends. Each moves the letters to the next partition of their topic.
     detours: usize,
     /// A limit for batches below `max.message.bytes`, after a node has rejected one as too large.
+    /// It lasts until a pass reaches its end, because the limit of that node may be raised.
     batch_bytes_max: usize,
     /// Since when every pass has left a letter unwritten.
     failing_since: Option<Instant>,
-    /// When one of those passes first met a record that it could not read.
-    unreadable_since: Option<Instant>,
+    unreadable: Unreadable,
+}
+
+/// Since when the reads of segments have failed in every pass, by the ends of those segments. The
+/// owed letters bound their number.
+#[derive(Default)]
+struct Unreadable {
+    previous_pass: BTreeMap<Offset, Instant>,
+    this_pass: BTreeMap<Offset, Instant>,
 }
 
 /// One pass through the owed letters.
@@ -100,7 +108,7 @@ pub(super) async fn run(frontend: &Arc<Frontend>, live: &LiveQueue) {
         detours: 0,
         batch_bytes_max: usize::MAX,
         failing_since: None,
-        unreadable_since: None,
+        unreadable: Unreadable::default(),
     };
     loop {
         let owed = live.with_queue(|queue, _| owed_letters(queue)).unwrap_or_default();
@@ -113,7 +121,7 @@ pub(super) async fn run(frontend: &Arc<Frontend>, live: &LiveQueue) {
             }
         }
         writer.failing_since = None;
-        writer.unreadable_since = None;
+        writer.unreadable = Unreadable::default();
         live.set_letters_failure(None);
         if owed.is_empty() && changed.changed().await.is_err() {
             return;
@@ -151,6 +159,7 @@ impl Writer<'_> {
     async fn write_all(&mut self, mut owed: &[Letter]) -> Result<(), Refusal> {
         let frontend = self.frontend;
         let live = self.live;
+        self.unreadable.begin_pass();
         let id = live.partition.id();
         let source = frontend.broker.topic_by_id(id.topic).ok_or_else(Refusal::unknown_topic_id)?;
         let rules = frontend.broker.settings.group(&live.group).queues;
@@ -175,9 +184,7 @@ impl Writer<'_> {
                 Err(why) => {
                     // The other records of the segment would each fail after the same wait.
                     let end = segment_end(frontend, id, first.offset);
-                    if self.unreadable_since.get_or_insert_with(Instant::now).elapsed()
-                        < READ_PATIENCE
-                    {
+                    if self.unreadable.note_failure(end, Instant::now()) < READ_PATIENCE {
                         let why =
                             format!("offset {} cannot be read: {}", first.offset, why.message);
                         pass.failure = Some(Refusal::invalid(why));
@@ -191,6 +198,7 @@ impl Writer<'_> {
             self.add_letters(&mut pass, letters, &stretch).await?;
         }
         self.send(&mut pass).await?;
+        self.batch_bytes_max = usize::MAX;
         pass.failure.map_or(Ok(()), Err)
     }
 
@@ -276,6 +284,20 @@ impl Writer<'_> {
         let index = source.wrapping_add(self.detours) % target.topic.partitions().len().max(1);
         let partition = PartitionIndex(i32::try_from(index).unwrap_or(0));
         TopicPartition { topic: target.id(), partition }
+    }
+}
+
+impl Unreadable {
+    /// Forgets the segments that have not failed in the pass before.
+    fn begin_pass(&mut self) {
+        self.previous_pass = mem::take(&mut self.this_pass);
+    }
+
+    /// Notes a failed read, and returns for how long the reads of its segment have failed.
+    fn note_failure(&mut self, segment_end: Offset, now: Instant) -> Duration {
+        let since = self.previous_pass.get(&segment_end).copied().unwrap_or(now);
+        self.this_pass.insert(segment_end, since);
+        now.duration_since(since)
     }
 }
 
@@ -389,4 +411,26 @@ async fn dead_letter_topic(
         )));
     }
     Ok(target)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_uninterrupted_failures_of_its_own_segment_cost_a_letter_its_copy() {
+        let start = Instant::now();
+        let later = start + READ_PATIENCE;
+        let mut unreadable = Unreadable::default();
+        unreadable.note_failure(Offset(10), start);
+
+        unreadable.begin_pass();
+        assert_eq!(unreadable.note_failure(Offset(10), later), READ_PATIENCE);
+        assert_eq!(unreadable.note_failure(Offset(20), later), Duration::ZERO);
+
+        // One pass reads both segments.
+        unreadable.begin_pass();
+        unreadable.begin_pass();
+        assert_eq!(unreadable.note_failure(Offset(10), later), Duration::ZERO);
+    }
 }
