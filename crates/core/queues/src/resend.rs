@@ -143,21 +143,12 @@ impl ResendPlan {
     }
 }
 
-impl Identity {
-    /// Why the record cannot be sent whatever the operator chooses, if that is so.
-    pub const fn mismatch(self) -> Option<SkipReason> {
-        match self {
-            Self::Gone => Some(SkipReason::Gone),
-            Self::Replaced => Some(SkipReason::Replaced),
-            Self::Same | Self::Presumed | Self::Unverified => None,
-        }
-    }
-}
-
 impl Candidate {
     fn objection(&self, resent: Option<&Resent>, overrides: Overrides) -> Option<SkipReason> {
-        if let Some(reason) = self.identity.mismatch() {
-            return Some(reason);
+        match self.identity {
+            Identity::Gone => return Some(SkipReason::Gone),
+            Identity::Replaced => return Some(SkipReason::Replaced),
+            Identity::Same | Identity::Presumed | Identity::Unverified => {}
         }
         let Some(resent) = resent else { return Some(SkipReason::NoQueue) };
         if !overrides.again

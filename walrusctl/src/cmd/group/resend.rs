@@ -16,7 +16,7 @@ use walrus_admin_api::{
     preview::Preview,
     printable,
     queue::{
-        Candidate, Identity, LetterId, Overrides, QueueStatus, Redelivery, Resend, ResendPlan,
+        Candidate, Identity, LetterId, Overrides, QueueStatus, Redelivery, ResendPlan, Resent,
         SkipReason, Skipped,
     },
 };
@@ -82,6 +82,7 @@ struct Sender<'a> {
     kafka: &'a Kafka,
     group: &'a str,
     letters: BTreeMap<Origin, Letters>,
+    overrides: Overrides,
 }
 
 /// Delivers the records of the selected dead letters of `group` again.
@@ -97,8 +98,9 @@ pub(in crate::cmd) async fn resend(
     let letter_topic = dead_letter_topic(client, group).await?;
     let kafka = kafka::connect(client, bootstrap).await?;
     let letters = Box::pin(letters::read(&kafka, &letter_topic, group, since)).await?;
-    let sender = Sender { client, kafka: &kafka, group, letters };
-    let mut report = Box::pin(sender.plan(Overrides { again, unverified })).await?;
+    let overrides = Overrides { again, unverified };
+    let sender = Sender { client, kafka: &kafka, group, letters, overrides };
+    let mut report = Box::pin(sender.plan()).await?;
 
     let records = count(report.records(), "record");
     let mut preview = Preview::empty(Danger::Moderate);
@@ -144,7 +146,7 @@ async fn dead_letter_topic(client: &Client, group: &str) -> Result<String, Failu
 }
 
 impl Sender<'_> {
-    async fn plan(&self, overrides: Overrides) -> Result<Report, Failure> {
+    async fn plan(&self) -> Result<Report, Failure> {
         let mut report = Report::default();
         if self.letters.is_empty() {
             return Ok(report);
@@ -155,7 +157,8 @@ impl Sender<'_> {
             let candidates = letters.compare(self.kafka, origin, &letters.offsets()).await?;
             let queue = queue_of(&status, origin)?;
             let resent = queue.map(|queue| queue.resent.clone().unwrap_or_default());
-            let plan = ResendPlan::new(letters.oldest, &candidates, resent.as_ref(), overrides);
+            let plan =
+                ResendPlan::new(letters.oldest, &candidates, resent.as_ref(), self.overrides);
             if let Some(queue) = queue {
                 report.doubts.extend(doubts(&plan, &candidates, letters, queue));
             }
@@ -195,32 +198,21 @@ impl Sender<'_> {
     async fn send(&self, planned: &Redelivery, report: &mut Report) -> Result<(), Failure> {
         let origin = Origin { topic: planned.topic.clone(), partition: planned.partition };
         let offsets: BTreeSet<Offset> = planned.offsets.iter().copied().collect();
-        let mut letters = Vec::new();
-        let mut changed = Vec::new();
-        for candidate in self.letters[&origin].compare(self.kafka, &origin, &offsets).await? {
-            match candidate.identity.mismatch() {
-                Some(reason) => changed.push(Skipped { offset: candidate.letter.offset, reason }),
-                None => letters.push(candidate.letter),
+        let candidates = self.letters[&origin].compare(self.kafka, &origin, &offsets).await?;
+        let from = planned.resend.as_ref().expect("a plan has only requests with letters").from;
+        // The queue itself checks what was sent meanwhile.
+        let plan = ResendPlan::new(from, &candidates, Some(&Resent::default()), self.overrides);
+        report.leave_out(&origin, plan.skipped);
+        for resend in plan.requests {
+            let request = Redelivery::of_letters(origin.topic.clone(), origin.partition, resend);
+            let response = redeliver(self.client, self.group, &request).await?;
+            report.leave_out(&origin, response.skipped.iter().copied());
+            // Scripts count the offsets of a result as the records that were sent.
+            let offsets: Vec<Offset> = response.sent().collect();
+            if !offsets.is_empty() {
+                let sent = Redelivery { offsets, resend: None, skipped: Vec::new(), ..response };
+                report.items.push(sent);
             }
-        }
-        report.leave_out(&origin, changed);
-        if letters.is_empty() {
-            return Ok(());
-        }
-        let resend = planned.resend.as_ref().expect("a plan has only requests with letters");
-        let resend = Resend { from: resend.from, letters, again: resend.again };
-        let request = Redelivery::of_letters(origin.topic.clone(), origin.partition, resend);
-        let response = redeliver(self.client, self.group, &request).await?;
-        report.leave_out(&origin, response.skipped.iter().copied());
-        // Scripts count the offsets of a result as the records that were sent.
-        let sent: Vec<Offset> = response.sent().collect();
-        if !sent.is_empty() {
-            report.items.push(Redelivery {
-                offsets: sent,
-                resend: None,
-                skipped: Vec::new(),
-                ..response
-            });
         }
         Ok(())
     }
