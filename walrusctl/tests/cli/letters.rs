@@ -1,6 +1,7 @@
 //! Dead letters on real nodes: how they are written, and how `group resend` treats them.
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
+use walrus_testing::wait::eventually;
 use walrus_tests::{Cluster, Node, NodeSettings, folder};
 
 use crate::tool::{World, done, expect, run, say, until_said};
@@ -24,6 +25,10 @@ fn configure_group(node: &Node) -> Result<()> {
 /// Writes these lines to `t`, and rejects every record that the group gets.
 fn reject(node: &Node, lines: &str) -> Result<()> {
     say(node, "produce t", lines)?.text()?;
+    reject_all(node)
+}
+
+fn reject_all(node: &Node) -> Result<()> {
     let worker = ["consume", "t", "--queue", "g", "--exec", "cat >/dev/null; exit 65"];
     run(node.admin_address(), &worker, b"")?.text().map(drop)
 }
@@ -95,6 +100,32 @@ fn resend_leaves_out_records_that_are_gone_or_replaced() -> Result<()> {
     let forced = format!("{RESEND} --again --unverified");
     expect(node, &forced, 0, "leaving out 2 records of t/0, from offset 0: other records")?;
     assert_eq!(accept_all(node)?, "");
+    Ok(())
+}
+
+#[test]
+fn resend_leaves_out_a_record_that_compaction_has_removed() -> Result<()> {
+    let world = World::new()?;
+    let node = &world.node;
+    let compacted = "--set cleanup.policy=compact --set min.cleanable.dirty.ratio=0";
+    done(node, &format!("topic create t --partitions 1 {compacted}"))?;
+    done(node, &format!("{LETTER_TOPIC} --partitions 1"))?;
+    configure_group(node)?;
+    say(node, "produce t --key-separator :", "a:old\nb:kept\n")?.text()?;
+    reject_all(node)?;
+    until_letters(node, 2)?;
+    say(node, "produce t --key-separator :", "a:new\n")?.text()?;
+    assert_eq!(accept_all(node)?, "new\n");
+
+    done(node, "rollover t --yes --wait")?;
+    eventually("the compaction", || {
+        let values = done(node, "consume t")?;
+        ensure!(values == "kept\nnew\n", "the topic has {values:?}");
+        Ok(())
+    })?;
+    // Compaction has rewritten the batch of the other record, which keeps its fingerprint.
+    expect(node, RESEND, 0, "leaving out 1 record of t/0, from offset 0: deleted or compacted")?;
+    assert_eq!(accept_all(node)?, "kept\n");
     Ok(())
 }
 
