@@ -49,7 +49,10 @@ pub enum SchemaChange {
 pub enum SchemaRefusal {
     #[error("the registry has changed meanwhile; try again")]
     Stale,
-    #[error("the id {0} belongs to another schema; import into another context")]
+    #[error(
+        "the id {0} belongs to another schema, so records with that id would be misread here; \
+         import into a cluster that has not used the id"
+    )]
     IdTaken(SchemaId),
     #[error("version {} of {} has another schema", .0.1, .0.0)]
     VersionTaken(SubjectVersion),
