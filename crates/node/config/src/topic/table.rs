@@ -6,7 +6,7 @@ use walrus_types::limits;
 
 use super::{
     TopicConfig,
-    validation::{LEVELS, STRATEGIES},
+    validation::{LEVELS, REDPANDA_STRATEGIES, STRATEGIES},
     values::{
         Values::{self, Boolean, Fraction, Numbers, Replicas, Version, Word, Words},
         from, from_32,
@@ -131,6 +131,16 @@ const fn strategy(name: &'static str, field: WordField) -> Entry {
     let role = Role::Works(Field::Word(STRATEGIES, field));
     let doc = "How schema validation finds the subject of a record.";
     Entry::new(name, KafkaKind::String, Word(STRATEGIES), role, doc).of_some_versions()
+}
+
+const fn redpanda_switch(name: &'static str, field: fn(&mut TopicConfig) -> &mut bool) -> Entry {
+    Entry { doc: "Redpanda's name for schema validation by id.", ..validation_switch(name, field) }
+}
+
+const fn redpanda_strategy(name: &'static str, field: WordField) -> Entry {
+    let role = Role::Works(Field::Word(REDPANDA_STRATEGIES, field));
+    let doc = "Redpanda's name for the subject name strategy. It wins over Confluent's name.";
+    Entry::new(name, KafkaKind::String, Word(REDPANDA_STRATEGIES), role, doc).of_some_versions()
 }
 
 pub const TAKES_LETTERS: &str = "errors.deadletterqueue.group.enable";
@@ -388,6 +398,10 @@ pub const ENTRIES: &[Entry] = &[
         "No effect: the write-ahead log is always preallocated, segment files never are.",
     )
     .broker("log.preallocate"),
+    redpanda_switch("redpanda.key.schema.id.validation", |c| &mut c.key_validation.is_redpanda_on),
+    redpanda_strategy("redpanda.key.subject.name.strategy", |c| &mut c.key_validation.strategy),
+    redpanda_switch("redpanda.value.schema.id.validation", |c| &mut c.value_validation.is_redpanda_on),
+    redpanda_strategy("redpanda.value.subject.name.strategy", |c| &mut c.value_validation.strategy),
     Entry::new(
         "remote.copy.lag.bytes",
         KafkaKind::Long,

@@ -190,3 +190,23 @@ fn the_old_timestamp_limit_applies_if_the_new_ones_are_not_set() {
         assert_eq!(found, expected, "{given:?}");
     }
 }
+
+#[test]
+fn redpandas_names_turn_the_same_validation_on() {
+    for (strategy, expected) in [
+        ("TopicNameStrategy", None),
+        ("RecordNameStrategy", Some("")),
+        ("TopicRecordNameStrategy", Some("t-")),
+    ] {
+        let config = any().with(&set(&[
+            ("confluent.key.schema.validation", "true"),
+            ("redpanda.key.schema.id.validation", "false"),
+            ("redpanda.value.schema.id.validation", "true"),
+            ("redpanda.value.subject.name.strategy", strategy),
+        ]));
+        assert_eq!(config.key_validation.refuses(), validation::Depth::Id);
+        assert_eq!(config.value_validation.refuses(), validation::Depth::Id);
+        assert_eq!(config.value_validation.record_prefix("t").as_deref(), expected);
+    }
+    assert!(!copied::is_copied("redpanda.value.schema.id.validation"));
+}

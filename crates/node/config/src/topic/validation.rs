@@ -6,11 +6,22 @@ pub(super) const STRATEGIES: &[&str] = &[
     "io.confluent.kafka.serializers.subject.RecordNameStrategy",
     "io.confluent.kafka.serializers.subject.TopicRecordNameStrategy",
 ];
+/// Redpanda also has the names without their package.
+pub(super) const REDPANDA_STRATEGIES: &[&str] = &[
+    "TopicNameStrategy",
+    "RecordNameStrategy",
+    "TopicRecordNameStrategy",
+    STRATEGIES[0],
+    STRATEGIES[1],
+    STRATEGIES[2],
+];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Validation {
     /// Confluent's switch, which means `id`.
     pub(super) is_switched_on: bool,
+    /// Redpanda's switch. It has a field of its own, so that neither switch turns the other off.
+    pub(super) is_redpanda_on: bool,
     pub(super) level: &'static str,
     pub(super) strategy: &'static str,
 }
@@ -24,8 +35,12 @@ pub enum Depth {
 }
 
 impl Validation {
-    pub(super) const OFF: Self =
-        Self { is_switched_on: false, level: LEVELS[0], strategy: STRATEGIES[0] };
+    pub(super) const OFF: Self = Self {
+        is_switched_on: false,
+        is_redpanda_on: false,
+        level: LEVELS[0],
+        strategy: STRATEGIES[0],
+    };
 
     /// What is checked, and counted if it fails.
     pub fn counts(&self) -> Depth {
@@ -33,7 +48,7 @@ impl Validation {
     }
 
     pub fn refuses(&self) -> Depth {
-        match (self.level, self.is_switched_on) {
+        match (self.level, self.is_switched_on || self.is_redpanda_on) {
             ("payload", _) => Depth::Payload,
             ("id", _) | (_, true) => Depth::Id,
             _ => Depth::Nothing,
@@ -42,13 +57,20 @@ impl Validation {
 
     /// What stands before the name of the record in a subject; `None` for `TOPIC-key` and `TOPIC-value`.
     pub fn record_prefix(&self, topic: &str) -> Option<String> {
-        (self.strategy != STRATEGIES[0]).then(|| {
-            if self.strategy == STRATEGIES[1] { String::new() } else { format!("{topic}-") }
-        })
+        if self.strategy.ends_with("TopicRecordNameStrategy") {
+            return Some(format!("{topic}-"));
+        }
+        self.strategy.ends_with("RecordNameStrategy").then(String::new)
     }
 }
 
 /// Whether only nodes with a schema registry know this config.
 pub fn is_about_schemas(name: &str) -> bool {
-    name.ends_with(".schema.validation") || name.ends_with(".subject.name.strategy")
+    let endings = [".schema.validation", ".schema.id.validation", ".subject.name.strategy"];
+    endings.iter().any(|ending| name.ends_with(ending))
+}
+
+/// Whether this is one of Redpanda's names, which nodes before feature level 4 would ignore.
+pub fn is_of_redpanda(name: &str) -> bool {
+    name.starts_with("redpanda.")
 }
