@@ -16,6 +16,7 @@ mod registry;
 mod routes;
 mod server;
 mod sources;
+mod unread;
 mod v1;
 
 pub use bootstrap::{BootstrapChoice, BootstrapSignal};

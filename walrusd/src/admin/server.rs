@@ -15,6 +15,7 @@ use super::{
     listener::{Bounded, Encryption},
     registry, routes,
     sources::Sources,
+    unread,
 };
 
 /// Connections that may wait for an accept.
@@ -97,6 +98,7 @@ impl AdminServer {
 
     fn accept(&mut self, listener: TcpListener, connections_max: usize, router: axum::Router) {
         let listener = Bounded::new(listener, self.encryption.clone(), connections_max);
+        let router = router.layer(axum::middleware::from_fn(unread::discard));
         let mut stopping = self.stop.subscribe();
         let served = axum::serve(listener, router.into_make_service_with_connect_info::<Caller>());
         self.served.spawn(
