@@ -14,6 +14,7 @@ pub mod audit;
 mod client_warnings;
 mod cluster_view;
 mod codes;
+pub mod compilations;
 pub mod connection;
 mod coordinator;
 mod deleted_topics;

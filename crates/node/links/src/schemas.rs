@@ -6,7 +6,10 @@ use std::path::Path;
 use serde::de::IgnoredAny;
 use tokio::{task::spawn_blocking, time::Instant};
 use walrus_admin_api::schema::{self, Subjects};
-use walrus_frontend::schema_edits::{planned, subjects};
+use walrus_frontend::{
+    compilations,
+    schema_edits::{planned, subjects},
+};
 use walrus_link::settings::Settings;
 use walrus_metadata::schemas::{SchemaChange, Schemas};
 use walrus_registry::{Request, settings};
@@ -40,8 +43,9 @@ pub async fn copy(links: &Links, source: &Source) -> Result<(), Halt> {
     let ours = broker.metadata().schemas().clone();
     let (known, ours) = spawn_blocking(move || (subjects(&ours), ours)).await.map_err(failed)?;
     let theirs = connect(source).await?.all("", &known, |_, _| {}).await.map_err(failed)?;
+    let planned_copy = compilations::run(move || plan(ours, &known, theirs)).await;
     let CopyPlan { changes, rejection } =
-        spawn_blocking(move || plan(ours, &known, theirs)).await.map_err(failed)?;
+        planned_copy.map_err(|why| Halt::Other(why.to_string()))?;
     broker.change_schemas(changes).await.map_err(Halt::Other)?;
     if let Some(why) = rejection {
         return Err(Halt::Other(why));
