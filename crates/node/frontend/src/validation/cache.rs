@@ -4,51 +4,131 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use parking_lot::Mutex;
 use walrus_metadata::schemas::{SchemaId, Schemas};
-use walrus_schema::Parsed;
+use walrus_schema::{Format, Parsed};
 
-/// The limit for the texts of the cached schemas, with their imports. A full cache is emptied.
-const BYTES_MAX: usize = 8 << 20;
+/// The limit for the memory of the cached schemas. Those that were used longest ago make room.
+const MEMORY_BYTES_MAX: usize = 128 << 20;
 /// An entry counts as at least this size, which also limits the number of entries.
-const ENTRY_BYTES_MIN: usize = 8 << 10;
+const ENTRY_BYTES_MIN: usize = 32 << 10;
 
 /// A schema, or why it cannot be used. A failure is cached too, or each record would repeat it.
 type Entry = Result<Arc<Parsed>, String>;
 
 /// The parsed schemas that all topics share.
 #[derive(Debug, Default)]
-pub(super) struct Cache(Mutex<Contents>);
+pub(super) struct Cache {
+    contents: Mutex<Contents>,
+    /// A thread holds this while it parses, because a large schema takes much memory for that.
+    parsing: Mutex<()>,
+}
 
 #[derive(Debug, Default)]
 struct Contents {
-    entries: BTreeMap<SchemaId, Entry>,
-    /// The sum of the sizes with which the entries count.
+    slots: BTreeMap<SchemaId, Slot>,
+    /// The sum of the sizes of the slots.
     bytes: usize,
+    /// Counts the uses of all slots.
+    uses: u64,
+}
+
+#[derive(Debug)]
+struct Slot {
+    entry: Entry,
+    bytes: usize,
+    last_use: u64,
 }
 
 impl Cache {
-    /// Returns a schema, and parses it if it is not cached. An error continues a sentence that
-    /// begins with "the key" or "the value".
+    /// Returns a schema, and parses it if it is not cached, which blocks. An error continues a
+    /// sentence that begins with "the key" or "the value".
     pub(super) fn get(&self, schemas: &Schemas, id: &SchemaId) -> Entry {
-        if let Some(entry) = self.0.lock().entries.get(id) {
-            return entry.clone();
+        if let Some(entry) = self.contents.lock().get(id) {
+            return entry;
         }
         // This failure is not cached, because the schema may be registered later.
         let Some(schema) = schemas.get(id) else {
             return Err(format!("has schema {id}, which does not exist"));
         };
+        let _turn = self.parsing.lock();
+        // The thread that had the turn before may have parsed the same schema.
+        if let Some(entry) = self.contents.lock().get(id) {
+            return entry;
+        }
         let entry = walrus_registry::parsed(schemas, &id.context, schema)
             .map(Arc::new)
             .map_err(|why| format!("has schema {id}, which cannot be used: {why}"));
-        self.insert(id, &entry);
+        let bytes = entry.as_ref().map_or(0, |parsed| memory_bytes(&schema.format, parsed));
+        let evicted = self.contents.lock().insert(id.clone(), entry.clone(), bytes);
+        // Freeing a large schema takes time, for which the other threads need not wait.
+        drop(evicted);
         entry
     }
+}
 
-    fn insert(&self, id: &SchemaId, entry: &Entry) {
-        let mut contents = self.0.lock();
-        if contents.bytes > BYTES_MAX {
-            *contents = Contents::default();
+impl Contents {
+    fn get(&mut self, id: &SchemaId) -> Option<Entry> {
+        let slot = self.slots.get_mut(id)?;
+        self.uses += 1;
+        slot.last_use = self.uses;
+        Some(slot.entry.clone())
+    }
+
+    /// Adds an id that is absent, and returns the slots that have made room. An entry beyond the
+    /// limit stays alone, because otherwise each batch would parse it again.
+    fn insert(&mut self, id: SchemaId, entry: Entry, bytes: usize) -> Vec<Slot> {
+        let bytes = bytes.max(ENTRY_BYTES_MIN);
+        let mut evicted = Vec::new();
+        while self.bytes + bytes > MEMORY_BYTES_MAX
+            && let Some(slot) = self.remove_oldest()
+        {
+            evicted.push(slot);
         }
-        contents.bytes += entry.as_ref().map_or(0, |parsed| parsed.bytes).max(ENTRY_BYTES_MIN);
-        contents.entries.insert(id.clone(), entry.clone());
+        self.uses += 1;
+        self.bytes += bytes;
+        self.slots.insert(id, Slot { entry, bytes, last_use: self.uses });
+        evicted
+    }
+
+    fn remove_oldest(&mut self) -> Option<Slot> {
+        let (oldest, _) = self.slots.iter().min_by_key(|(_, slot)| slot.last_use)?;
+        let oldest = oldest.clone();
+        let slot = self.slots.remove(&oldest)?;
+        self.bytes -= slot.bytes;
+        Some(slot)
+    }
+}
+
+/// An estimate of the memory that a parsed schema keeps. It is a multiple of its text with the
+/// imports, and the factor is that of a text of the format that has only short fields.
+fn memory_bytes(format: &str, parsed: &Parsed) -> usize {
+    let factor = match format.parse() {
+        Ok(Format::Avro) => 16,
+        Ok(Format::Json) => 48,
+        Ok(Format::Protobuf) | Err(_) => 128,
+    };
+    parsed.bytes * factor
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_schemas_that_were_used_longest_ago_make_room() {
+        let id = |number| SchemaId::new("", number);
+        let cached = |contents: &Contents| -> Vec<i32> {
+            contents.slots.keys().map(|id| id.number).collect()
+        };
+        let mut contents = Contents::default();
+        for number in 1..=2 {
+            contents.insert(id(number), Err(String::new()), MEMORY_BYTES_MAX / 2);
+        }
+        assert!(contents.get(&id(1)).is_some());
+        contents.insert(id(3), Err(String::new()), 0);
+        assert_eq!(cached(&contents), [1, 3]);
+        contents.insert(id(4), Err(String::new()), MEMORY_BYTES_MAX + 1);
+        assert_eq!(cached(&contents), [4]);
+        contents.insert(id(5), Err(String::new()), 0);
+        assert_eq!((cached(&contents), contents.bytes), (vec![5], ENTRY_BYTES_MIN));
     }
 }
