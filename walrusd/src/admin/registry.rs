@@ -5,11 +5,12 @@ use std::{sync::Arc, time::Duration};
 
 use axum::{
     Router,
-    body::{Body, HttpBody as _, to_bytes},
+    body::{Body, HttpBody as _},
     extract::{ConnectInfo, Request, State},
-    http::{HeaderMap, StatusCode, header},
+    http::{HeaderMap, HeaderValue, StatusCode, header},
     response::{IntoResponse as _, Response},
 };
+use futures::StreamExt as _;
 use tokio::{sync::Semaphore, time::timeout};
 use walrus_admin_api::ApiError;
 use walrus_config::{ClientAuth, Login, Tls};
@@ -31,6 +32,9 @@ const BODY_BYTES_MAX: u32 = 3 << 20;
 const BODIES_BYTES_MAX: usize = 64 << 20;
 const BODY_MAX: Duration = Duration::from_secs(10);
 const PORT: &str = "registry port";
+/// Proxies allow 4 KiB for all headers of a response.
+const WARNINGS_MAX: usize = 5;
+const WARNING_CHARACTERS_MAX: usize = 300;
 
 struct Port {
     sources: Sources,
@@ -56,7 +60,11 @@ async fn serve(
 ) -> Response {
     let content_type = [(header::CONTENT_TYPE, "application/vnd.schemaregistry.v1+json")];
     match port.respond(&caller, request).await {
-        Ok(body) => (content_type, body).into_response(),
+        Ok(registry::Response::Json { document, warnings }) => {
+            (content_type, warning_headers(&warnings), document.to_string()).into_response()
+        }
+        Ok(registry::Response::Text(text)) => (content_type, text).into_response(),
+        Ok(registry::Response::Empty) => StatusCode::NO_CONTENT.into_response(),
         Err(why) => {
             let status =
                 StatusCode::from_u16(why.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
@@ -67,8 +75,31 @@ async fn serve(
     }
 }
 
+/// Clients ignore a header that they do not know, whereas some fail at an unknown field.
+fn warning_headers(warnings: &[String]) -> HeaderMap {
+    let mut headers = HeaderMap::new();
+    for warning in warnings.iter().take(WARNINGS_MAX) {
+        let mut quoted = String::new();
+        for character in warning.chars().take(WARNING_CHARACTERS_MAX) {
+            match character {
+                '"' | '\\' => quoted.extend(['\\', character]),
+                ' '..='~' => quoted.push(character),
+                _ => quoted.push('?'),
+            }
+        }
+        if let Ok(value) = HeaderValue::from_str(&format!("299 walrus \"{quoted}\"")) {
+            headers.append(header::WARNING, value);
+        }
+    }
+    headers
+}
+
 impl Port {
-    async fn respond(&self, caller: &Caller, request: Request) -> Result<String, Error> {
+    async fn respond(
+        &self,
+        caller: &Caller,
+        request: Request,
+    ) -> Result<registry::Response, Error> {
         let with_code = |code: Code| {
             move |why: ApiError| {
                 code.because(format_args!("{}; {}", why.message, why.hint.unwrap_or_default()))
@@ -85,16 +116,13 @@ impl Port {
             .identify(&operator, caller, &head.headers)
             .await
             .map_err(|why| Code::NotLoggedIn.because(why))?;
-        let bytes = u32::try_from(body.size_hint().upper().unwrap_or(BODY_BYTES_MAX.into()))
-            .ok()
-            .filter(|length| *length <= BODY_BYTES_MAX);
-        let bytes = bytes.ok_or_else(|| {
-            Code::TooLarge.because(format_args!("a request has {BODY_BYTES_MAX} bytes at most"))
-        })?;
+        let bytes = announced_bytes(&head.headers, &body)?;
         let _memory = self.memory.acquire_many(bytes).await;
         let target = head.uri.path_and_query().map_or("", |target| target.as_str());
-        let request =
-            walrus_registry::Request::new(head.method.as_str(), target, read(body).await?);
+        let user_agent = head.headers.get(header::USER_AGENT).and_then(|name| name.to_str().ok());
+        let body = timeout(BODY_MAX, read(body, bytes)).await.map_err(incomplete)??;
+        let request = walrus_registry::Request::new(head.method.as_str(), target, body)
+            .sent_by(user_agent.unwrap_or_default());
         let response = registry::respond(
             &operator,
             request,
@@ -162,11 +190,48 @@ impl Port {
     }
 }
 
-async fn read(body: Body) -> Result<Vec<u8>, Error> {
-    let incomplete =
-        |why: String| Code::BadRequest.because(format_args!("the request is incomplete: {why}"));
-    let read = timeout(BODY_MAX, to_bytes(body, BODY_BYTES_MAX as usize))
-        .await
-        .map_err(|why| incomplete(why.to_string()))?;
-    Ok(read.map_err(|why| incomplete(why.to_string()))?.into())
+/// The memory that a body may take. One without a length may have the greatest size.
+fn announced_bytes(headers: &HeaderMap, body: &Body) -> Result<u32, Error> {
+    if body.is_end_stream() {
+        return Ok(0);
+    }
+    let Some(length) = headers.get(header::CONTENT_LENGTH) else { return Ok(BODY_BYTES_MAX) };
+    let bytes = length.to_str().ok().and_then(|length| length.parse::<u32>().ok());
+    bytes.filter(|bytes| *bytes <= BODY_BYTES_MAX).ok_or_else(too_large)
+}
+
+async fn read(body: Body, bytes_max: u32) -> Result<Vec<u8>, Error> {
+    let mut chunks = body.into_data_stream();
+    let mut whole = Vec::new();
+    while let Some(chunk) = chunks.next().await {
+        let chunk = chunk.map_err(incomplete)?;
+        if whole.len() + chunk.len() > bytes_max as usize {
+            return Err(too_large());
+        }
+        whole.extend_from_slice(&chunk);
+    }
+    Ok(whole)
+}
+
+fn too_large() -> Error {
+    Code::TooLarge.because(format_args!(
+        "a request has {BODY_BYTES_MAX} bytes at most; split the schema into several with references"
+    ))
+}
+
+fn incomplete(why: impl std::fmt::Display) -> Error {
+    Code::BadRequest.because(format_args!("the request is incomplete: {why}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_warning_fits_into_a_header() {
+        let headers = warning_headers(&vec!["the pattern \"\\é\r\n".to_owned(); 100]);
+        let values: Vec<_> = headers.get_all(header::WARNING).iter().collect();
+        assert_eq!(values.len(), WARNINGS_MAX);
+        assert_eq!(values[0], r#"299 walrus "the pattern \"\\???""#);
+    }
 }

@@ -5,9 +5,10 @@ use walrus_metadata::schemas::{Schema, SubjectVersion};
 use walrus_schema::{Parsed, Policy};
 
 use crate::{
-    candidate::Candidate,
+    candidate::{Body, Candidate},
     compile::{from_stored, parsed},
-    error::Error,
+    error::{Code, Error},
+    recognise::Search,
     request::{Include, Request},
     settings::{Key, Level},
     view::{Outcome, Registry},
@@ -23,9 +24,14 @@ impl Registry<'_> {
     ) -> Result<Outcome, Error> {
         self.authorize_read(subject)?;
         let earlier = self.versions_to_test(subject, version)?;
-        let candidate = self.candidate_in(request, subject)?;
+        let body: Body = request.body()?;
+        let wanted_version = body.version();
+        let sent = self.sent_schema(subject, body)?;
+        let candidate = self.candidate(request, subject, &sent)?;
         // A known schema would be registered without a comparison.
-        let conflict = match self.find_same(&earlier, &candidate.as_stored, candidate.normalizes) {
+        let known =
+            Search::new(self, subject, &sent, Some(&candidate)).repeated(&earlier, wanted_version);
+        let conflict = match known {
             Some(_) => None,
             None => self.conflict(subject, &candidate, &earlier)?,
         };
@@ -33,7 +39,7 @@ impl Registry<'_> {
         if request.flag("verbose") {
             verdict["messages"] = json!(conflict.as_slice());
         }
-        Ok(Outcome::Json(verdict))
+        Ok(Outcome::warning(verdict, candidate.parsed.unchecked))
     }
 
     fn versions_to_test(
@@ -51,15 +57,19 @@ impl Registry<'_> {
     }
 
     /// Says why `candidate` cannot follow the `earlier` versions, of which the newest is the first.
-    /// A schema with a flaw is an error, whatever it follows.
+    /// A schema with a flaw is an error, whatever it follows, unless the config allows flaws.
     pub(crate) fn conflict(
         self,
         subject: &str,
         candidate: &Candidate,
         earlier: &[SubjectVersion],
     ) -> Result<Option<String>, Error> {
-        if let Some(flaw) = &candidate.parsed.flaw {
-            return Err(flaw.clone().into());
+        if let Some(flaw) = &candidate.parsed.flaw
+            && self.setting(subject, Key::ValidateNewSchemas) != "false"
+        {
+            return Err(Code::InvalidSchema.because(format_args!(
+                "Invalid schema: {flaw}; fix it, or set validateNewSchemas=false for the subject"
+            )));
         }
         let level = self.level(subject);
         let comparison = Comparison { new: &candidate.parsed, level, policy: self.policy(subject) };

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use md5::{Digest as _, Md5};
 use serde_json::Value;
-use walrus_metadata::schemas::{Digest, Reference, Schema, SchemaRefusal, Schemas, SubjectVersion};
+use walrus_metadata::schemas::{
+    Digest, Reference, Schema, SchemaId, SchemaRefusal, Schemas, SubjectVersion,
+};
 use walrus_schema::{Format, IMPORTS_DEPTH_MAX, IMPORTS_MAX, Import, Parsed, TEXT_BYTES_MAX};
 
 use crate::error::{Code, Error};
@@ -18,11 +20,11 @@ pub fn parsed(state: &Schemas, subject: &str, schema: &Schema) -> Result<Parsed,
     Ok(Parsed::new(format, &schema.text, &imports.ordered)?)
 }
 
-/// Prepares a schema of another registry for storage, with the `guid` that it has there. A text
-/// that cannot be parsed is accepted too, because records may name its id.
+/// Prepares a schema of another registry for storage, with the `id` and the `guid` that it has
+/// there. A text that cannot be parsed is accepted too, because records may name its id.
 pub fn imported(
     state: &Schemas,
-    subject: &str,
+    id: &SchemaId,
     mut schema: Schema,
     guid: Option<Digest>,
 ) -> Result<Schema, Error> {
@@ -30,41 +32,72 @@ pub fn imported(
     schema.format = format.to_string();
     schema.metadata = imported_json(schema.metadata.as_deref())?;
     schema.rules = imported_json(schema.rules.as_deref())?;
-    let Ok(parsed) = parsed(state, subject, &schema) else {
-        let identity = digest(&schema.text, &schema.references, &schema);
-        return Ok(Schema { identity, normal: None, guid: guid.unwrap_or(identity), ..schema });
-    };
+    let parsed = parsed(state, &id.context, &schema).ok();
     // The text stays as the other registry has it. Only a descriptor is turned into text.
-    if format == Format::Protobuf {
+    if format == Format::Protobuf
+        && let Some(parsed) = &parsed
+    {
         schema.text = parsed.stored(&schema.text, false).to_owned();
     }
+    // Another release may have computed other digests for this text, and the id must keep those.
+    if let Some(known) = state.get(id)
+        && has_same_content(known, &schema)
+    {
+        return Ok(Schema::clone(known));
+    }
+    let Some(parsed) = parsed else {
+        let identity = PrintDigest::of(&schema.text).with(&schema.references, &schema);
+        return Ok(Schema { identity, normal: None, guid: guid.unwrap_or(identity), ..schema });
+    };
     let schema = with_digests(schema, &parsed, &parsed.print);
     Ok(Schema { guid: guid.unwrap_or(schema.guid), ..schema })
 }
 
+fn has_same_content(first: &Schema, second: &Schema) -> bool {
+    first.format == second.format
+        && first.text == second.text
+        && first.references == second.references
+        && first.metadata == second.metadata
+        && first.rules == second.rules
+}
+
 /// Sets the digests of `schema`. Its identity is that of `print`, one of the prints of `parsed`.
 pub(crate) fn with_digests(schema: Schema, parsed: &Parsed, print: &str) -> Schema {
-    let identity = digest(print, &schema.references, &schema);
-    let mut sorted_references = schema.references.clone();
-    sorted_references.sort();
-    let normal = digest(&parsed.normal, &sorted_references, &schema);
+    let identity = PrintDigest::of(print).with(&schema.references, &schema);
+    let normal = PrintDigest::of(&parsed.normal).with(&sorted_references(&schema), &schema);
     Schema { identity, normal: Some(normal), guid: identity, ..schema }
 }
 
-/// The digest of a print and references, and of the metadata and rules of `schema`. Digests are
-/// stored, so the bytes that go into one must never change.
-fn digest(print: &str, references: &[Reference], schema: &Schema) -> Digest {
-    let mut md5 = Md5::new_with_prefix(print);
-    for Reference { name, subject, version } in references {
-        md5.update(name);
-        md5.update(subject);
-        md5.update(version.to_be_bytes());
+/// The references in the order in which they go into the digest after normalisation.
+pub(crate) fn sorted_references(schema: &Schema) -> Vec<Reference> {
+    let mut sorted = schema.references.clone();
+    sorted.sort();
+    sorted
+}
+
+/// The first part of a digest, with which a print is read only once for many comparisons. Digests
+/// are stored, so the bytes that go into one must never change.
+pub(crate) struct PrintDigest(Md5);
+
+impl PrintDigest {
+    pub(crate) fn of(print: &str) -> Self {
+        Self(Md5::new_with_prefix(print))
     }
-    for json in schema.metadata.iter().chain(&schema.rules) {
-        md5.update([1]);
-        md5.update(json);
+
+    /// The digest of the print and `references`, and of the metadata and rules of `schema`.
+    pub(crate) fn with(&self, references: &[Reference], schema: &Schema) -> Digest {
+        let mut md5 = self.0.clone();
+        for Reference { name, subject, version } in references {
+            md5.update(name);
+            md5.update(subject);
+            md5.update(version.to_be_bytes());
+        }
+        for json in schema.metadata.iter().chain(&schema.rules) {
+            md5.update([1]);
+            md5.update(json);
+        }
+        md5.finalize().into()
     }
-    md5.finalize().into()
 }
 
 /// Reads stored metadata, rules or a setting. The result is null without a text, or for one that

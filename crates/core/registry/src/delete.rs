@@ -1,9 +1,9 @@
 //! Deletion, which takes two requests. A soft deletion hides a version, but its id still resolves.
 //! A permanent deletion then removes it.
 
-use serde_json::json;
+use serde_json::{Value, json};
 use walrus_metadata::{
-    schemas::{SchemaChange, Settings, SubjectVersion},
+    schemas::{SchemaChange, Settings, SubjectVersion, context_of},
     security::Operation,
 };
 
@@ -63,6 +63,26 @@ impl Registry<'_> {
         let versions = self.deletable(&[place], is_permanent, &target)?;
         let change = SchemaChange::Delete { subject: subject.into(), versions, is_permanent };
         Ok(Outcome::Change(vec![change], Some(json!(number))))
+    }
+
+    /// `DELETE /contexts/NAME` removes the settings of a context that has no subject. The context
+    /// keeps its last id, because records may still name the ids that it has given out.
+    pub(crate) fn delete_context(self, context: &str) -> Result<Outcome, Error> {
+        self.authorize(Operation::Alter, context)?;
+        if context.is_empty() || context_of(context) != context {
+            return Err(Code::NotPermitted.because("only a context with a name can be deleted"));
+        }
+        if self.has_subject_in(context) {
+            return Err(Code::ContextNotEmpty.because(format_args!(
+                "the context {context} is not empty; delete its subjects permanently first"
+            )));
+        }
+        self.check_writable(context)?;
+        if self.state.settings().get(context).is_none() {
+            return Ok(Outcome::Json(Value::Null));
+        }
+        let change = SchemaChange::Set(context.to_owned(), Settings::new());
+        Ok(Outcome::Change(vec![change], Some(Value::Null)))
     }
 
     /// The numbers of the versions that the deletion changes, the oldest first. `places` has the

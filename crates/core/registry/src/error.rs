@@ -42,6 +42,8 @@ pub enum Code {
     OtherId = 42207,
     InvalidSubject = 42208,
     TooLarge = 42209,
+    /// The context that is to be deleted still has a subject.
+    ContextNotEmpty = 42211,
     Internal = 50001,
     Timeout = 50002,
     Unavailable = 50003,

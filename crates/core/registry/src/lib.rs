@@ -7,13 +7,16 @@
 //!
 //! Read next: `routes.rs`, then `register.rs`. `walrus-schema` knows the formats.
 
+mod attachments;
 mod candidate;
 mod compatibility;
 mod compile;
 mod config;
 mod delete;
 mod error;
+mod names;
 mod read;
+mod recognise;
 mod register;
 mod request;
 mod routes;
@@ -22,5 +25,6 @@ mod view;
 
 pub use compile::{imported, parsed};
 pub use error::{Code, Error};
+pub use names::{Meaning, SubjectName};
 pub use request::{Request, check_subject};
 pub use view::{Everything, Outcome, Registry, Rights};

@@ -12,12 +12,13 @@ use walrus_metadata::{
     schemas::{Schema, SchemaId, SubjectVersion},
     security::Operation,
 };
-use walrus_schema::Format;
+use walrus_schema::{Format, wire::Tag};
 
 use crate::{
     compile::{from_stored, parsed},
     error::{Code, Error},
-    request::{Include, Request},
+    names::{Meaning, SubjectName},
+    request::{Include, Request, TextForm, is_subject},
     view::{Outcome, Registry},
 };
 
@@ -27,11 +28,13 @@ const LISTED_VERSIONS_MAX: usize = 10_000;
 const DEFAULT_CONTEXT: &str = ".";
 
 impl<'a> Registry<'a> {
-    /// `GET /contexts`
+    /// `GET /contexts` lists those that have a subject.
     pub(crate) fn list_contexts(self, request: &Request) -> Outcome {
         let mut names = BTreeSet::from([DEFAULT_CONTEXT]);
         for (context, _) in self.state.last_ids() {
-            names.insert(context_name(context));
+            if self.has_subject_in(context) {
+                names.insert(context_name(context));
+            }
         }
         Outcome::Json(request.json_page(names))
     }
@@ -68,11 +71,20 @@ impl<'a> Registry<'a> {
         let schemas = page.iter().filter_map(|place| self.schema_at(place));
         let bytes: usize = schemas.map(Schema::bytes).sum();
         if page.len() > LISTED_VERSIONS_MAX || bytes > REGISTRY_BYTES_MAX {
-            let why = "the list is too long: read it in pages, with offset and limit";
-            return Err(Code::TooLarge.because(why));
+            return Err(list_too_long());
         }
-        let documents = page.into_iter().map(|place| self.version_document(request, place));
-        Ok(Outcome::Json(documents.collect::<Result<_, _>>()?))
+        let mut documents = Vec::new();
+        let mut text_bytes = 0;
+        for place in page {
+            let document = self.version_document(request, place)?;
+            // A text with its references written into it is larger than the stored one.
+            text_bytes += document["schema"].as_str().map_or(0, str::len);
+            if text_bytes > REGISTRY_BYTES_MAX {
+                return Err(list_too_long());
+            }
+            documents.push(document);
+        }
+        Ok(Outcome::Json(documents.into()))
     }
 
     fn is_listed(self, request: &Request, subject: &str, is_deleted: bool) -> bool {
@@ -149,10 +161,30 @@ impl<'a> Registry<'a> {
         rest: &[&str],
     ) -> Result<Outcome, Error> {
         let number = given.parse().map_err(|_not_a_number| no_schema(given))?;
-        let id = SchemaId::new(&request.subject_of_id(), number);
+        let name = SubjectName::new(self.state, &request.subject_of_id());
+        let (id, place) = match name.meaning(Tag::Id(number)) {
+            Meaning::Version(place, id) => (id, Some(place)),
+            Meaning::Unrelated(id) => (id, None),
+            Meaning::Ambiguous(_) => {
+                return Err(Code::NoSchema.because(format_args!(
+                    "Schema {given} not found: the subject has it in several contexts, for different \
+                     schemas; name the context, as in subject=:.NAME:{}",
+                    name.subject()
+                )));
+            }
+            Meaning::Unknown => return Err(no_schema(given)),
+        };
         self.readable_ids(vec![&id], given)?;
         match rest {
-            [] => Ok(Outcome::Json(self.schema_document(request, &id)?)),
+            [] => {
+                let mut document = self.schema_document(request, &id)?;
+                if let Some(place @ (subject, _)) = &place
+                    && self.may_read(subject)
+                {
+                    self.add_place(request, place, &mut document);
+                }
+                Ok(Outcome::Json(document))
+            }
             ["schema"] => Ok(only_text(&self.schema_document(request, &id)?)),
             ["subjects"] => {
                 let uses = self.listed_uses(request, &id);
@@ -167,6 +199,17 @@ impl<'a> Registry<'a> {
             }
             _ => Err(request.no_path()),
         }
+    }
+
+    /// Whether a request by id is answered in the same way by any newer state. An id never gets
+    /// another schema, but a subject can get the id in another context.
+    pub fn is_settled(self, request: &Request) -> bool {
+        let Some(given) = request.id_or_guid() else { return false };
+        let Ok(number) = given.parse() else { return true };
+        let name = SubjectName::new(self.state, &request.subject_of_id());
+        let subject = name.subject();
+        !is_subject(subject)
+            || self.state.version_with(subject, &SchemaId::new(subject, number)).is_some()
     }
 
     /// The versions with this schema that the client may read and that the request lists.
@@ -241,32 +284,30 @@ impl<'a> Registry<'a> {
         request: &Request,
         place: &SubjectVersion,
     ) -> Result<Value, Error> {
-        let (subject, number) = place;
+        let (subject, _) = place;
         let (version, _) = self.state.at(place).ok_or_else(|| no_schema(subject))?;
         let mut document = self.schema_document(request, &SchemaId::new(subject, version.id))?;
-        document["subject"] = json!(subject);
-        document["version"] = json!(number);
         document["id"] = json!(version.id);
-        if version.is_deleted {
-            document["deleted"] = json!(true);
-        }
+        self.add_place(request, place, &mut document);
         Ok(document)
+    }
+
+    fn add_place(self, request: &Request, place: &SubjectVersion, document: &mut Value) {
+        let (subject, number) = place;
+        let is_deleted = self.state.versions().get(place).is_some_and(|version| version.is_deleted);
+        document["subject"] = json!(request.shown_subject(subject));
+        document["version"] = json!(number);
+        document["deleted"] = json!(is_deleted);
     }
 
     /// The JSON for a schema. What the schema lacks is left out, and not sent as null.
     fn schema_document(self, request: &Request, id: &SchemaId) -> Result<Value, Error> {
         let schema = self.state.get(id).ok_or_else(|| no_schema(id))?;
         let mut document = json!({
-            "schema": schema.text,
+            "schema": self.text_in(request.text_form(), id, schema)?,
             "schemaType": schema.format,
             "guid": Uuid::from_bytes(schema.guid),
         });
-        if request.wants_descriptor()
-            && schema.format == Format::Protobuf.name()
-            && let Some(descriptor) = parsed(self.state, &id.context, schema)?.serialized()
-        {
-            document["schema"] = json!(descriptor);
-        }
         if !schema.references.is_empty() {
             document["references"] = json!(schema.references);
         }
@@ -283,10 +324,37 @@ impl<'a> Registry<'a> {
         }
         Ok(document)
     }
+
+    /// The text of a schema in `form`, or as it is stored if its format lacks that form.
+    fn text_in(self, form: TextForm, id: &SchemaId, schema: &Schema) -> Result<String, Error> {
+        let parse = || parsed(self.state, &id.context, schema);
+        if form == TextForm::Serialized
+            && schema.format == Format::Protobuf.name()
+            && let Some(descriptor) = parse()?.serialized()
+        {
+            return Ok(descriptor);
+        }
+        if form == TextForm::Resolved
+            && schema.format == Format::Avro.name()
+            && !schema.references.is_empty()
+        {
+            return parse()?.resolved(false).map(str::to_owned).ok_or_else(|| {
+                Code::InvalidSchema.because(format_args!(
+                    "schema {id} cannot be written in one piece, because its references define a \
+                     name twice or are nested too deeply; read it without format=resolved"
+                ))
+            });
+        }
+        Ok(schema.text.clone())
+    }
 }
 
 fn no_schema(which: impl Display) -> Error {
     Code::NoSchema.because(format_args!("Schema {which} not found"))
+}
+
+fn list_too_long() -> Error {
+    Code::TooLarge.because("the list is too long: read it in pages, with offset and limit")
 }
 
 /// The response for a path that ends in `/schema`.

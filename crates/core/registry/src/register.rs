@@ -1,17 +1,20 @@
 //! The requests that register a schema, or look for its version. `candidate.rs` reads the schema
-//! from the request, and `compatibility.rs` compares it with earlier versions.
+//! from the request, `recognise.rs` finds it among the versions, and `compatibility.rs` compares it
+//! with earlier ones.
 
 use std::sync::Arc;
 
+use serde_json::Value;
 use walrus_metadata::{
     schemas::{Schema, SchemaChange, SchemaId, SubjectVersion},
     security::Operation,
 };
 
 use crate::{
-    candidate::{Body, Candidate},
+    candidate::{Body, WantedVersion},
     compile::imported,
     error::{Code, Error},
+    recognise::Search,
     request::{Include, Request, check_subject},
     settings::Mode,
     view::{Outcome, Registry},
@@ -32,16 +35,25 @@ impl Registry<'_> {
 
         let is_importing = self.mode(subject) == Mode::Import;
         if is_importing && let Some(id) = wanted_id {
-            let number = wanted_version.unwrap_or_else(|| self.version_for_import(subject, id));
+            let number =
+                wanted_version.number().unwrap_or_else(|| self.version_for_import(subject, id));
             return self.import(request, (subject.into(), number), id, sent);
         }
 
-        let candidate = self.candidate(request, subject, sent)?;
+        let candidate = self.candidate(request, subject, &sent);
         let live = self.versions(subject, Include::LiveOnly);
-        if let Some(known) = self.find_registered(&live, &candidate) {
-            return self.confirm_registered(request, known, wanted_id);
+        // Neither an import nor a request with an id can roll back, so any version answers them.
+        let may_roll_back = !is_importing && wanted_id.is_none();
+        let sought = if may_roll_back { wanted_version } else { WantedVersion::Any };
+        let search = Search::new(self, subject, &sent, candidate.as_ref().ok());
+        if let Some(known) = search.repeated(&live, sought) {
+            let document = self.confirm_registered(request, known, wanted_id)?;
+            let unchecked =
+                candidate.map(|candidate| candidate.parsed.unchecked).unwrap_or_default();
+            return Ok(Outcome::warning(document, unchecked));
         }
 
+        let candidate = candidate?;
         self.check_writable(subject)?;
         if is_importing || wanted_id.is_some() {
             return Err(Code::NotPermitted.because(
@@ -49,7 +61,7 @@ impl Registry<'_> {
             ));
         }
         let next = self.next_version(subject);
-        if wanted_version.is_some_and(|wanted| wanted != next) {
+        if wanted_version.number().is_some_and(|wanted| wanted != next) {
             let why = format!("the next version of {subject} is {next}");
             return Err(Code::InvalidSchema.because(why));
         }
@@ -64,26 +76,12 @@ impl Registry<'_> {
         Ok(Outcome::Change(vec![change], None))
     }
 
-    /// The one of the `live` versions that a registration of `candidate` would repeat.
-    fn find_registered<'p>(
-        self,
-        live: &'p [SubjectVersion],
-        candidate: &Candidate,
-    ) -> Option<&'p SubjectVersion> {
-        let known = self.find_same(live, &candidate.as_stored, candidate.normalizes);
-        if known.is_none() && (self.frozen)().is_some() {
-            // The schemas are copies from another registry, so they lack what this one would add.
-            return self.find_same(live, &candidate.as_sent, true);
-        }
-        known
-    }
-
     fn confirm_registered(
         self,
         request: &Request,
         known: &SubjectVersion,
         wanted_id: Option<i32>,
-    ) -> Result<Outcome, Error> {
+    ) -> Result<Value, Error> {
         let document = self.version_document(request, known)?;
         let id = &document["id"];
         if let Some(wanted_id) = wanted_id
@@ -92,13 +90,7 @@ impl Registry<'_> {
             let why = format!("the schema has the id {id}, not {wanted_id}");
             return Err(Code::OtherId.because(why));
         }
-        Ok(Outcome::Json(document))
-    }
-
-    /// Soft-deleted versions keep their numbers.
-    fn next_version(self, subject: &str) -> i32 {
-        let newest = self.newest_version(subject, Include::Deleted);
-        newest.map_or(1, |(_, number)| number.saturating_add(1))
+        Ok(document)
     }
 
     /// The number for an import that names none. A repeated import must not add a second version.
@@ -116,7 +108,7 @@ impl Registry<'_> {
         sent: Schema,
     ) -> Result<Outcome, Error> {
         let (subject, _) = &place;
-        let schema = Arc::new(imported(self.state, subject, sent, None)?);
+        let schema = Arc::new(imported(self.state, &SchemaId::new(subject, id), sent, None)?);
         if let Some((version, known)) = self.state.at(&place)
             && version.id == id
             && !version.is_deleted
@@ -133,16 +125,14 @@ impl Registry<'_> {
     pub(crate) fn look_up(self, request: &Request, subject: &str) -> Result<Outcome, Error> {
         self.authorize_read(subject)?;
         let places = self.existing_versions(subject, request.include())?;
-        let Candidate { as_sent, as_stored, .. } = self.candidate_in(request, subject)?;
-        // An exact match is preferred. Any version that is the same after normalisation will do,
-        // whatever the request says, because it encodes records in the same way.
-        for normalizes in [false, true] {
-            for schema in [&as_sent, &as_stored] {
-                if let Some(found) = self.find_same(&places, schema, normalizes) {
-                    return Ok(Outcome::Json(self.version_document(request, found)?));
-                }
-            }
+        let body: Body = request.body()?;
+        let wanted_version = body.version();
+        let sent = self.sent_schema(subject, body)?;
+        let candidate = self.candidate(request, subject, &sent);
+        let search = Search::new(self, subject, &sent, candidate.as_ref().ok());
+        if let Some(found) = search.looked_up(&places, wanted_version) {
+            return Ok(Outcome::Json(self.version_document(request, found)?));
         }
-        Err(Code::NoSchema.because("Schema not found"))
+        Err(candidate.err().unwrap_or_else(|| Code::NoSchema.because("Schema not found")))
     }
 }

@@ -26,6 +26,9 @@ pub struct Request {
     pub(crate) path: Vec<String>,
     /// The context that the path names, as a prefix like `:.name:`. It is empty if there is none.
     pub(crate) context: String,
+    /// Whether the path has the name of that context without its leading dot.
+    is_context_bare: bool,
+    is_from_franz_go: bool,
     query: Vec<(String, String)>,
     body: Vec<u8>,
 }
@@ -39,6 +42,16 @@ pub(crate) enum Method {
     Delete,
     /// No route has this method. The error repeats it.
     Other(String),
+}
+
+/// The form in which a response has the text of a schema.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum TextForm {
+    Stored,
+    /// A Protobuf schema is sent as a descriptor.
+    Serialized,
+    /// An Avro schema is sent with the types that it refers to written into it.
+    Resolved,
 }
 
 /// Whether a look-up also finds soft-deleted versions.
@@ -57,18 +70,33 @@ impl Request {
             .map(|segment| percent_decode_str(segment).decode_utf8_lossy().into())
             .collect();
         let mut context = String::new();
+        let mut is_context_bare = false;
         if path.len() > 2 && path[0] == "contexts" {
-            // Clients write the name as `name`, `.name` or `:.name:`.
-            let name = path[1].trim_matches(':').trim_start_matches('.');
-            context = format!(":.{name}:");
+            context = context_prefix(&path[1]);
+            is_context_bare = !path[1].starts_with([':', '.']);
             path.drain(..2);
         }
         let query = form_urlencoded::parse(query.as_bytes()).into_owned().collect();
-        Self { method: Method::named(method), path, context, query, body }
+        let method = Method::named(method);
+        Self { method, path, context, is_context_bare, is_from_franz_go: false, query, body }
     }
 
-    /// Whether it asks for the schema of an id or a GUID. An id never gets another schema, so a node
-    /// that knows it need not be up to date.
+    /// Notes the header `User-Agent`, because one response depends on the client's library.
+    #[must_use]
+    pub fn sent_by(self, user_agent: &str) -> Self {
+        Self { is_from_franz_go: user_agent.starts_with("franz-go"), ..self }
+    }
+
+    /// How a response names `subject`. After a registration franz-go looks for its subject among
+    /// those of the id. If its context is `shop`, it knows `orders` but not `:.shop:orders`.
+    pub(crate) fn shown_subject<'a>(&self, subject: &'a str) -> &'a str {
+        if self.is_from_franz_go && self.is_context_bare {
+            return subject.strip_prefix(&self.context).unwrap_or(subject);
+        }
+        subject
+    }
+
+    /// Whether it asks for the schema of an id or a GUID.
     pub fn is_by_id(&self) -> bool {
         self.id_or_guid().is_some()
     }
@@ -88,25 +116,29 @@ impl Request {
 
     /// Whether it is answered in microseconds, because nothing has to be parsed.
     pub fn is_quick(&self) -> bool {
-        self.is_by_id() && !self.wants_descriptor()
+        self.is_by_id() && self.text_form() == TextForm::Stored
     }
 
     /// The last segment of `GET /schemas/ids/ID` or `GET /schemas/guids/GUID`.
-    fn id_or_guid(&self) -> Option<&str> {
+    pub(crate) fn id_or_guid(&self) -> Option<&str> {
         match &self.path[..] {
             [first, _, given] if self.method == Method::Get && first == "schemas" => Some(given),
             _ => None,
         }
     }
 
-    /// The subject that a request by id names. The id is looked up in that subject's context.
+    /// The subject that a request by id names. It decides in which context the id is meant.
     pub(crate) fn subject_of_id(&self) -> String {
         qualified(&self.context, self.parameter("subject").unwrap_or(""))
     }
 
-    /// Whether a Protobuf schema is to be sent as a descriptor, and not as text.
-    pub(crate) fn wants_descriptor(&self) -> bool {
-        self.parameter("format").is_some_and(|format| format.eq_ignore_ascii_case("serialized"))
+    /// The form that the parameter `format` asks for. An unknown one is ignored.
+    pub(crate) fn text_form(&self) -> TextForm {
+        match self.parameter("format") {
+            Some(format) if format.eq_ignore_ascii_case("serialized") => TextForm::Serialized,
+            Some(format) if format.eq_ignore_ascii_case("resolved") => TextForm::Resolved,
+            Some(_) | None => TextForm::Stored,
+        }
     }
 
     /// All values of a parameter that can be repeated.
@@ -227,6 +259,11 @@ pub fn check_subject(subject: &str, may_be_context: bool) -> Result<(), Error> {
         )));
     }
     Ok(())
+}
+
+/// The prefix `:.name:` of a context. Clients write its name as `name`, `.name` or `:.name:`.
+pub(crate) fn context_prefix(given: &str) -> String {
+    format!(":.{}:", given.trim_matches(':').trim_start_matches('.'))
 }
 
 /// Whether `scope` is a subject, and not a context or the whole registry.

@@ -1,13 +1,13 @@
 //! The table of routes: which method and path lead to which function.
 
 use serde_json::json;
-use walrus_metadata::schemas::{context_of, qualified};
+use walrus_metadata::schemas::qualified;
 use walrus_schema::Format;
 
 use crate::{
     error::Error,
-    request::{Method, Request},
-    settings::Key,
+    names::SubjectName,
+    request::{Method, Request, context_prefix},
     view::{Outcome, Registry},
 };
 
@@ -52,7 +52,7 @@ impl Registry<'_> {
             ["subjects"] => Ok(self.list_subjects(request)),
             ["subjects", name, "versions"] => self.list_versions(request, &subject(name)),
             ["subjects", name, "versions", version, rest @ ..] => {
-                self.get_version(request, &subject(name), version, rest)
+                self.get_version(request, &self.subject_to_read(request, name), version, rest)
             }
             ["subjects", name, "metadata"] => self.get_by_metadata(request, &subject(name)),
             _ => Err(request.no_path()),
@@ -62,7 +62,7 @@ impl Registry<'_> {
     fn route_post(self, request: &Request, path: &[&str]) -> Result<Outcome, Error> {
         let subject = |name| self.subject_named(request, name);
         match path {
-            ["subjects", name] => self.look_up(request, &subject(name)),
+            ["subjects", name] => self.look_up(request, &self.subject_to_read(request, name)),
             ["subjects", name, "versions"] => self.register(request, &subject(name)),
             ["compatibility", "subjects", name, "versions"] => {
                 self.test_compatibility(request, &subject(name), None)
@@ -77,6 +77,7 @@ impl Registry<'_> {
     fn route_delete(self, request: &Request, path: &[&str]) -> Result<Outcome, Error> {
         let subject = |name| self.subject_named(request, name);
         match path {
+            ["contexts", name] => self.delete_context(&qualified(&context_prefix(name), "")),
             ["subjects", name] => self.delete_subject(request, &subject(name)),
             ["subjects", name, "versions", version] => {
                 self.delete_version(request, &subject(name), version)
@@ -106,10 +107,18 @@ impl Registry<'_> {
     /// The subject that a name in a path stands for. If that name has the setting `alias`, it stands
     /// for the subject that the setting names.
     fn subject_named(self, request: &Request, name: &str) -> String {
-        let subject = qualified(&request.context, name);
-        match self.own_setting(&subject, Key::Alias) {
-            Some(alias) => qualified(context_of(&subject), alias),
-            None => subject,
+        SubjectName::new(self.state, &qualified(&request.context, name)).subject().to_owned()
+    }
+
+    /// As [`Self::subject_named`], but a subject that the default context lacks is read in the only
+    /// context that has it. A request that names the default context gets no other one.
+    fn subject_to_read(self, request: &Request, name: &str) -> String {
+        let stored_name = qualified(&request.context, name);
+        let names_no_context = request.context.is_empty() && stored_name == name;
+        let name = SubjectName::new(self.state, &stored_name);
+        match name.homes() {
+            [only] if names_no_context && self.may_read(only) => only.clone(),
+            _ => name.subject().to_owned(),
         }
     }
 }

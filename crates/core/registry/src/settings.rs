@@ -55,6 +55,8 @@ pub(crate) enum Key {
     Alias,
     /// Whether each request counts as if it had `normalize=true`.
     Normalize,
+    /// With `false`, a schema with a flaw such as a default of the wrong type can be registered.
+    ValidateNewSchemas,
     /// The metadata of a new version is merged over the default, and the override over both.
     DefaultMetadata,
     OverrideMetadata,
@@ -64,13 +66,14 @@ pub(crate) enum Key {
 }
 
 impl Key {
-    pub(crate) const ALL: [Self; 10] = [
+    pub(crate) const ALL: [Self; 11] = [
         Self::Compatibility,
         Self::Mode,
         Self::CompatibilityPolicy,
         Self::CompatibilityGroup,
         Self::Alias,
         Self::Normalize,
+        Self::ValidateNewSchemas,
         Self::DefaultMetadata,
         Self::OverrideMetadata,
         Self::DefaultRuleSet,
@@ -90,6 +93,7 @@ impl Key {
             Self::CompatibilityGroup => "compatibilityGroup",
             Self::Alias => "alias",
             Self::Normalize => "normalize",
+            Self::ValidateNewSchemas => "validateNewSchemas",
             Self::DefaultMetadata => "defaultMetadata",
             Self::OverrideMetadata => "overrideMetadata",
             Self::DefaultRuleSet => "defaultRuleSet",
@@ -116,6 +120,7 @@ impl Key {
             | Self::CompatibilityGroup
             | Self::Alias => json!(stored),
             Self::Normalize
+            | Self::ValidateNewSchemas
             | Self::DefaultMetadata
             | Self::OverrideMetadata
             | Self::DefaultRuleSet
@@ -137,7 +142,9 @@ impl Key {
             Self::CompatibilityPolicy => {
                 one_of(&[Policy::Strict, Policy::Lenient].map(policy_name), given).map(Some)
             }
-            Self::Normalize => one_of(&["true", "false"], given).map(Some),
+            Self::Normalize | Self::ValidateNewSchemas => {
+                one_of(&["true", "false"], given).map(Some)
+            }
             Self::CompatibilityGroup | Self::Alias => Ok(Some(given.to_owned())),
             Self::DefaultMetadata
             | Self::OverrideMetadata

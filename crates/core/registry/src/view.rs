@@ -40,13 +40,22 @@ impl Rights for Everything {
 /// What the node has to do for a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// Respond with this JSON.
+    /// Respond with this JSON. Null stands for a response without a body, also after a change.
     Json(Value),
+    /// Respond with this JSON, and name the rules of its schema that validation cannot check.
+    Warned(Value, Vec<String>),
     /// Respond with the text of a schema, as it is.
     Text(String),
     /// Propose the changes, and then send the response. If there is no response, decide the request
     /// again: only the new state knows the id and the version that a schema has got.
     Change(Vec<SchemaChange>, Option<Value>),
+}
+
+impl Outcome {
+    /// A response with the rules that validation cannot check, if there are any.
+    pub(crate) fn warning(document: Value, unchecked: Vec<String>) -> Self {
+        if unchecked.is_empty() { Self::Json(document) } else { Self::Warned(document, unchecked) }
+    }
 }
 
 /// All that the decision of a request depends on.
@@ -136,6 +145,21 @@ impl Registry<'_> {
     pub(crate) fn newest_version(self, subject: &str, include: Include) -> Option<SubjectVersion> {
         let newest = self.state.versions_of(subject).find(|(_, version)| include.finds(version));
         newest.map(|(place, _)| place.clone())
+    }
+
+    /// Whether a context with a name has a version, which may be soft-deleted.
+    pub(crate) fn has_subject_in(self, context: &str) -> bool {
+        let last = self
+            .state
+            .versions()
+            .last_where(|(subject, _)| **subject < *context || subject.starts_with(context));
+        last.is_some_and(|((subject, _), _)| subject.starts_with(context))
+    }
+
+    /// The number that a new version gets. Soft-deleted versions keep theirs.
+    pub(crate) fn next_version(self, subject: &str) -> i32 {
+        let newest = self.newest_version(subject, Include::Deleted);
+        newest.map_or(1, |(_, number)| number.saturating_add(1))
     }
 
     /// Finds the version that a path names: by its number, or as `latest` or -1.

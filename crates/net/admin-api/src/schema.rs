@@ -21,6 +21,8 @@ pub struct RegistryRequest {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RegistryResponse {
     pub status: u16,
+    /// After a registration or a check, its JSON may have `warnings`: the rules of the schema that
+    /// validation cannot check.
     pub body: String,
 }
 

@@ -13,7 +13,7 @@ use walrus_admin_api::{
 };
 use walrus_metadata::{
     Metadata,
-    schemas::{Reference, Schema, SchemaChange, Schemas, Settings, Version},
+    schemas::{Reference, Schema, SchemaChange, SchemaId, Schemas, Settings, Version},
 };
 use walrus_registry::{
     Code, Error, Everything, Outcome, Registry, Request, check_subject, imported, settings,
@@ -155,7 +155,9 @@ fn plan_registration(
         Outcome::Change(changes, _) => {
             Ok((changes, vec![format!("subject {subject}: register version {number}")]))
         }
-        Outcome::Json(found) if found["version"] == number => Ok(Planned::default()),
+        Outcome::Json(found) | Outcome::Warned(found, _) if found["version"] == number => {
+            Ok(Planned::default())
+        }
         _ => Err(rejected("is the same schema as another version")),
     }
 }
@@ -185,7 +187,7 @@ fn plan_import(
     if id < 1 || number < 1 {
         return Err(Code::InvalidVersion.because("ids and versions begin at 1"));
     }
-    let schema = imported_schema(state, subject, wanted.clone())?;
+    let schema = imported_schema(state, &SchemaId::new(subject, id), wanted.clone())?;
     let place = (subject.into(), number);
     if let Some((version, stored)) = state.at(&place)
         && version.id == id
@@ -207,7 +209,7 @@ fn plan_import(
 }
 
 /// The schema of an imported version, as the metadata stores it.
-fn imported_schema(state: &Schemas, subject: &str, wanted: SchemaVersion) -> Result<Schema, Error> {
+fn imported_schema(state: &Schemas, id: &SchemaId, wanted: SchemaVersion) -> Result<Schema, Error> {
     let SchemaVersion { guid, format, schema: text, references, metadata, rules, .. } = wanted;
     let guid = guid.as_deref().map(parse_guid).transpose()?;
     let references = references
@@ -215,7 +217,7 @@ fn imported_schema(state: &Schemas, subject: &str, wanted: SchemaVersion) -> Res
         .map(|SchemaReference { name, subject, version }| Reference { name, subject, version })
         .collect();
     let schema = Schema { format, text, references, metadata, rules, ..Schema::default() };
-    imported(state, subject, schema, guid)
+    imported(state, id, schema, guid)
 }
 
 fn parse_guid(text: &str) -> Result<[u8; 16], Error> {

@@ -2,47 +2,91 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tokio::{sync::Semaphore, task::spawn_blocking, time::timeout};
-use walrus_frontend::schema_edits::frozen;
+use serde_json::Value;
+use tokio::time::timeout;
+use walrus_frontend::{
+    compilations::{self, NotCompiled},
+    schema_edits::frozen,
+};
 use walrus_metadata::{Command, Feature, Metadata, Reply, schemas::SchemaRefusal};
 use walrus_raft::ProposeError;
 use walrus_registry::{Code, Error, Outcome, Registry, Request, Rights};
 
 use crate::Operator;
 
-/// Limits how many requests are parsed at once.
-static DECISIONS: Semaphore = Semaphore::const_new(2);
 /// The longest time that a request may take.
 const REQUEST_MAX: Duration = Duration::from_secs(20);
 
 /// The permissions of a client, in a form that can move to another thread.
 pub type SharedRights = Arc<dyn Rights + Send + Sync>;
 
+/// The response to a request that has succeeded.
+#[derive(Debug)]
+pub enum Response {
+    Json {
+        document: Value,
+        /// The rules of the request's schema that validation cannot check, as one sentence each.
+        warnings: Vec<String>,
+    },
+    /// The text of a schema.
+    Text(String),
+    Empty,
+}
+
+impl Response {
+    fn json(document: Value) -> Self {
+        if document.is_null() { Self::Empty } else { Self::Json { document, warnings: Vec::new() } }
+    }
+}
+
 /// What the registry has decided about a request.
 struct Decision {
     outcome: Outcome,
     /// The revision of the schemas that the outcome is based on.
     revision: u64,
+    /// See [`Registry::is_settled`].
+    is_settled: bool,
 }
 
-/// Answers a request, and returns the body of the response.
+/// Answers a request.
 pub async fn respond(
     operator: &Operator,
     request: Request,
     rights: SharedRights,
-) -> Result<String, Error> {
-    let request = Arc::new(request);
-    // A schema that this node knows by its id needs no round trip to the metadata quorum.
-    if request.is_by_id()
-        && let Ok(Decision { outcome: Outcome::Json(known), .. }) =
-            decide(operator.broker.metadata(), &request, &rights).await
-    {
-        return Ok(known.to_string());
-    }
-    let response = timeout(REQUEST_MAX, Box::pin(up_to_date(operator, &request, &rights))).await;
+) -> Result<Response, Error> {
+    let response =
+        timeout(REQUEST_MAX, Box::pin(answer(operator, Arc::new(request), rights))).await;
     response.map_err(|_elapsed| {
         Code::Timeout.because("the registry is busy, and a change may still be made; try again")
     })?
+}
+
+/// A schema that this node knows by its id needs no round trip to the metadata quorum, unless a
+/// newer state may have the subject of the request in another context.
+async fn answer(
+    operator: &Operator,
+    request: Arc<Request>,
+    rights: SharedRights,
+) -> Result<Response, Error> {
+    let metadata = operator.broker.metadata();
+    let has_contexts = metadata.schemas().last_ids().iter().any(|(context, _)| !context.is_empty());
+    let mut without_quorum = None;
+    if request.is_by_id()
+        && let Ok(Decision { outcome: Outcome::Json(known), is_settled, .. }) =
+            decide(metadata, &request, &rights).await
+    {
+        if is_settled {
+            return Ok(Response::json(known));
+        }
+        // Consumers of a cluster that does not use contexts must not stop with the quorum.
+        if !has_contexts {
+            without_quorum = Some(Response::json(known));
+        }
+    }
+    match up_to_date(operator, &request, &rights).await {
+        Err(why) if why.code == Code::Unavailable => without_quorum.ok_or(why),
+        response => response,
+    }
 }
 
 /// Answers from the current metadata. A change is decided again if another one came first.
@@ -50,7 +94,7 @@ async fn up_to_date(
     operator: &Operator,
     request: &Arc<Request>,
     rights: &SharedRights,
-) -> Result<String, Error> {
+) -> Result<Response, Error> {
     let broker = &operator.broker;
     // Older nodes do not know the request, and there are no schemas yet.
     if broker.metadata().features().allows(Feature::Schemas) {
@@ -62,7 +106,7 @@ async fn up_to_date(
     let mut may_ask_source = request.is_by_id();
     loop {
         let decided = decide(broker.metadata(), request, rights).await;
-        let Decision { outcome, revision } = match decided {
+        let Decision { outcome, revision, .. } = match decided {
             Ok(decision) => decision,
             Err(why) if why.code == Code::NoSchema && may_ask_source => {
                 // The source of a link may have the schema. It is asked only once.
@@ -75,14 +119,17 @@ async fn up_to_date(
             Err(why) => return Err(why),
         };
         let (changes, response) = match outcome {
-            Outcome::Json(json) => return Ok(json.to_string()),
-            Outcome::Text(text) => return Ok(text),
+            Outcome::Json(document) => return Ok(Response::json(document)),
+            Outcome::Warned(document, warnings) => {
+                return Ok(Response::Json { document, warnings });
+            }
+            Outcome::Text(text) => return Ok(Response::Text(text)),
             Outcome::Change(changes, response) => (changes, response),
         };
         let command = Command::Schemas(Some(revision), changes);
         let reply = broker.raft.propose(&command).await.map_err(not_proposed)?;
         match (reply, response) {
-            (Reply::SchemasChanged(Ok(())), Some(response)) => return Ok(response.to_string()),
+            (Reply::SchemasChanged(Ok(())), Some(response)) => return Ok(Response::json(response)),
             (Reply::SchemasChanged(Ok(()) | Err(SchemaRefusal::Stale)), _) => {}
             (Reply::SchemasChanged(Err(why)), _) => return Err(why.into()),
             (other, _) => {
@@ -105,18 +152,16 @@ async fn decide(
         let registry =
             Registry { state: metadata.schemas(), rights: &*rights, frozen: &|| frozen(&metadata) };
         let outcome = registry.decide(&request)?;
-        Ok(Decision { outcome, revision: registry.state.revision() })
+        let is_settled = registry.is_settled(&request);
+        Ok(Decision { outcome, revision: registry.state.revision(), is_settled })
     };
     if is_quick {
         return decide();
     }
-    // The thread keeps the permit if the client goes away.
-    let permit = DECISIONS.acquire().await;
-    let decided = spawn_blocking(move || {
-        let _permit = permit;
-        decide()
-    });
-    decided.await.map_err(|why| Code::Internal.because(why))?
+    compilations::run(decide).await.map_err(|why| match why {
+        NotCompiled::Busy => Code::Unavailable.because(why),
+        NotCompiled::Failed(_) => Code::Internal.because(why),
+    })?
 }
 
 fn not_proposed(why: ProposeError) -> Error {

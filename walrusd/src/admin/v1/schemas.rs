@@ -8,7 +8,7 @@ use walrus_admin_api::{
     schema::{RegistryRequest, RegistryResponse},
 };
 use walrus_metadata::security::{Operation, Role};
-use walrus_operator::registry::respond;
+use walrus_operator::registry::{Response, respond};
 use walrus_registry::{Request, Rights};
 
 use super::answer::{Answer, Live, Reply, Sent, parameters};
@@ -34,7 +34,17 @@ pub(super) async fn send(
 ) -> Answer<RegistryResponse> {
     let request = Request::new(&sent.method, &sent.path, sent.body.into());
     match respond(&operator, request, Arc::new(who)).await {
-        Ok(body) => Ok(Reply(RegistryResponse { status: 200, body })),
+        Ok(Response::Json { mut document, warnings }) => {
+            // This response has no headers, so the warnings are a field of its body.
+            if let Some(fields) = document.as_object_mut()
+                && !warnings.is_empty()
+            {
+                fields.insert("warnings".to_owned(), warnings.into());
+            }
+            Ok(Reply(RegistryResponse { status: 200, body: document.to_string() }))
+        }
+        Ok(Response::Text(body)) => Ok(Reply(RegistryResponse { status: 200, body })),
+        Ok(Response::Empty) => Ok(Reply(RegistryResponse { status: 204, body: String::new() })),
         Err(why) if why.status() < 500 => {
             Ok(Reply(RegistryResponse { status: why.status(), body: why.body().to_string() }))
         }
