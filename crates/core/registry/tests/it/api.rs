@@ -1,79 +1,17 @@
-//! The REST API on the real metadata.
+//! Ids, compatibility, deletion, permissions and races.
 
 use std::collections::BTreeMap;
 
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
-use serde_json::{Value, json};
 use walrus_metadata::{
-    Command, ConfigResource, Metadata, Reply, SetConfigs, features,
+    Command,
     schemas::{SchemaId, Schemas},
     security::Operation,
 };
-use walrus_registry::{Error, Everything, Outcome, Registry, Request, Rights};
+use walrus_registry::{Everything, Outcome, Rights};
 use walrus_testing::seeds::{self, Reached};
 
-struct World(Metadata);
-
-impl World {
-    fn new() -> Self {
-        let mut metadata = Metadata::default();
-        let changes = vec![(features::CONFIG.into(), Some("3".into()))];
-        metadata.apply(
-            1,
-            &Command::SetConfigs(vec![SetConfigs { resource: ConfigResource::Cluster, changes }]),
-        );
-        Self(metadata)
-    }
-
-    /// `line` is a method, a path, and a body or the name of an Avro type.
-    fn decide(&self, rights: &dyn Rights, line: &str) -> Result<Outcome, Error> {
-        let mut words = line.split_whitespace();
-        let method = words.next().unwrap_or_default();
-        let path = words.next().unwrap_or_default();
-        let body = words.next().unwrap_or_default();
-        let body = if body.starts_with('{') {
-            body.replace('\'', "\"").replace('`', "\\\"")
-        } else {
-            json!({ "schema": format!("{body:?}") }).to_string()
-        };
-        let registry = Registry { state: self.0.schemas(), rights, frozen: &|| None };
-        registry.decide(&Request::new(method, path, body.into()))
-    }
-
-    fn apply(&mut self, command: &Command) -> bool {
-        let reply = self.0.apply(self.0.applied() + 1, command);
-        assert_eq!(Metadata::decode(&self.0.encode()).as_ref(), Ok(&self.0));
-        reply == Reply::SchemasChanged(Ok(()))
-    }
-
-    fn ask(&mut self, rights: &dyn Rights, line: &str) -> Value {
-        match self.decide(rights, line) {
-            Ok(Outcome::Json(json)) => json,
-            Ok(Outcome::Text(text)) => text.into(),
-            Ok(Outcome::Change(changes, response)) => {
-                assert!(self.apply(&Command::Schemas(Some(self.0.schemas().revision()), changes)));
-                response.unwrap_or_else(|| self.ask(rights, line))
-            }
-            Err(why) => why.body(),
-        }
-    }
-
-    /// Each line is a request, `=>`, and parts of the response.
-    fn play(mut self, rights: &dyn Rights, script: &str) -> Self {
-        for (line, expected) in script.lines().filter_map(|line| line.split_once("=>")) {
-            let response = self.ask(rights, line).to_string().replace('"', "'");
-            assert!(
-                expected.split_whitespace().all(|part| response.contains(part)),
-                "{line}: {response}"
-            );
-        }
-        self
-    }
-}
-
-fn play(script: &str) -> World {
-    World::new().play(&Everything, script)
-}
+use crate::world::{World, play};
 
 #[test]
 fn a_schema_has_one_id_in_its_context_and_a_known_one_causes_no_command() {

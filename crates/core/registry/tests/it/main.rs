@@ -1,0 +1,6 @@
+//! The REST API on the real metadata.
+
+mod api;
+mod contexts;
+mod known;
+mod world;
