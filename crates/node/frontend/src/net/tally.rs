@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, collections::BTreeSet, sync::Arc, time::Duration};
 
 use walrus_admin_api::usage::{CLIENTS_MAX, Flow, Stage, Timing};
-use walrus_schema::wire::Part;
+use walrus_schema::wire::{Part, Tag};
 use walrus_storage::wal::Latency;
 use walrus_types::{TopicId, TopicPartition};
 use walrus_wire::kafka_protocol::ResponseError;
@@ -24,8 +24,8 @@ pub struct Tally {
     pub joins: BTreeMap<u64, u64>,
     pub throttled_by: Option<&'static str>,
     pub error: Option<ResponseError>,
-    /// The schema ids in a sample of its records.
-    pub schemas: BTreeSet<(TopicId, Part, i32)>,
+    /// The schemas that a sample of its records names.
+    pub schemas: BTreeSet<(TopicId, Part, Tag)>,
     /// Records that have failed the schema validation, and why the last one has.
     pub invalid: BTreeMap<TopicId, (u64, Arc<str>)>,
 }
@@ -86,7 +86,7 @@ impl Tally {
         }
     }
 
-    pub fn used(&mut self, schemas: impl IntoIterator<Item = (TopicId, Part, i32)>) {
+    pub fn used(&mut self, schemas: impl IntoIterator<Item = (TopicId, Part, Tag)>) {
         for schema in schemas {
             if self.schemas.len() < SCHEMAS_MAX {
                 self.schemas.insert(schema);

@@ -16,6 +16,7 @@ use tokio::{sync::Semaphore, task::spawn_blocking};
 use walrus_broker::TopicView;
 use walrus_config::topic::validation::Depth;
 use walrus_metadata::{Metadata, schemas::Schemas};
+use walrus_registry::SubjectName;
 use walrus_types::batch::{BatchHeader, Codec};
 use walrus_wire::kafka_protocol::error::ResponseError;
 
@@ -67,12 +68,16 @@ impl Validator {
         } else {
             COSTLY_WALKS.try_acquire().ok()
         };
-        let Some(_permit) = permit else { return Ok(Verdict::default()) };
+        let Some(permit) = permit else { return Ok(Verdict::default()) };
         let cache = Arc::clone(&self.cache);
         let topic = topic.clone();
         let batch = batch.clone();
-        let walked = spawn_blocking(move || walk(metadata.schemas(), &cache, &topic, &batch)).await;
-        walked.map_err(|why| {
+        // The thread has the permit, because it continues if the producer goes away.
+        let walked = spawn_blocking(move || {
+            let _permit = permit;
+            walk(metadata.schemas(), &cache, &topic, &batch)
+        });
+        walked.await.map_err(|why| {
             Rejected::Invalid(Refusal::new(ResponseError::UnknownServerError, why.to_string()))
         })
     }
@@ -98,7 +103,7 @@ impl Frontend {
         let verdict = self.judge_by_current_schemas(metadata, topic, batch).await?;
 
         let mut tally = Tally::default();
-        tally.used(verdict.used.into_iter().map(|(part, id)| (topic.id(), part, id)));
+        tally.used(verdict.used.into_iter().map(|(part, tag)| (topic.id(), part, tag)));
         if let Some(invalid) = verdict.invalid {
             self.report_invalid(topic, &invalid);
             tally.sent_invalid(topic.id(), invalid.count, invalid.first_reason.into());
@@ -178,7 +183,7 @@ fn is_worth_sampling(schemas: &Schemas, topic: &TopicView, batch: &[u8]) -> bool
         return true;
     }
     let subject = format!("{}-value", topic.topic.name);
-    schemas.versions_of(&subject).next().is_some()
+    !SubjectName::new(schemas, &subject).homes().is_empty()
 }
 
 /// Whether payloads are checked, or subjects are named after the type of the record.

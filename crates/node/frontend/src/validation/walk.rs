@@ -3,11 +3,12 @@
 //! Keys and values each have two depths: to the first, failures are counted, and to the second,
 //! they also reject the batch.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{cell::OnceCell, collections::BTreeSet, sync::Arc};
 
 use walrus_broker::TopicView;
 use walrus_config::topic::validation::{Depth, Validation};
-use walrus_metadata::schemas::{SchemaId, Schemas};
+use walrus_metadata::schemas::{SchemaId, Schemas, context_of};
+use walrus_registry::{Meaning, SubjectName};
 use walrus_schema::{
     Parsed,
     wire::{Body, Part, Tag},
@@ -26,8 +27,8 @@ const INFLATED_BYTES_MAX: usize = 64 << 20;
 /// What the validation has found in a batch.
 #[derive(Default)]
 pub(super) struct Verdict {
-    /// The ids of the schemas that keys and values have.
-    pub used: BTreeSet<(Part, i32)>,
+    /// The known schemas that keys and values name.
+    pub used: BTreeSet<(Part, Tag)>,
     pub invalid: Option<InvalidRecords>,
     /// The error for the producer, if the batch is rejected.
     pub refusal: Option<Refusal>,
@@ -57,6 +58,7 @@ pub(super) fn walk(schemas: &Schemas, cache: &Cache, topic: &TopicView, batch: &
         counts: validation.counts(),
         refuses: validation.refuses(),
         record_prefix: validation.record_prefix(name),
+        topic_subject: OnceCell::new(),
         last_schema: None,
     });
     let is_on = judges.iter().any(Judge::is_on);
@@ -143,6 +145,8 @@ struct Judge<'a> {
     refuses: Depth,
     /// If subjects are named after the type of the record, the text before that name.
     record_prefix: Option<String>,
+    /// `TOPIC-key` or `TOPIC-value`, which is looked up once for a batch.
+    topic_subject: OnceCell<SubjectName<'a>>,
     /// The records of a batch usually have the same schema, so the last one is remembered.
     last_schema: Option<AcceptedSchema>,
 }
@@ -172,7 +176,7 @@ impl Failure {
     }
 }
 
-impl Judge<'_> {
+impl<'a> Judge<'a> {
     fn is_on(&self) -> bool {
         self.counts > Depth::Nothing
     }
@@ -185,8 +189,8 @@ impl Judge<'_> {
     fn sample(&self, record: &Record<'_>, verdict: &mut Verdict) {
         let Some(bytes) = self.bytes_of(record) else { return };
         let Some((tag, _)) = self.part.split(bytes, record.headers().flatten()) else { return };
-        if let Some(id) = self.known_ids(tag).last() {
-            verdict.used.insert((self.part, id.number));
+        if self.topic_subject().meaning(tag) != Meaning::Unknown {
+            verdict.used.insert((self.part, tag));
         }
     }
 
@@ -224,7 +228,7 @@ impl Judge<'_> {
                 return Err(Failure::of_id(why));
             }
         };
-        verdict.used.insert((self.part, id.number));
+        verdict.used.insert((self.part, tag));
         if self.counts != Depth::Payload {
             return Ok(AcceptedSchema { tag, parsed: None });
         }
@@ -234,33 +238,60 @@ impl Judge<'_> {
 
     /// The id under which the schema with this tag is a version of the subject of the record.
     fn id_in_subject(&self, tag: Tag, body: Body<'_>) -> Result<SchemaId, String> {
-        let ids = self.known_ids(tag);
-        let Some(first) = ids.first() else {
+        let Some(prefix) = &self.record_prefix else { return id_in(self.topic_subject(), tag) };
+        // Only the schema has the name of the subject, so nothing can name another context for an id.
+        let Meaning::Unrelated(id) = SubjectName::new(self.schemas, "").meaning(tag) else {
             return Err(format!("has {tag}, which the registry does not know"));
         };
-        let subject = self.subject(first, body)?;
-        let found = ids.into_iter().find(|id| self.schemas.version_with(&subject, id).is_some());
-        found.ok_or_else(|| {
-            format!("has {tag}, which is no version of {subject}; register it there")
+        let parsed = self.cache.get(self.schemas, &id)?;
+        let subject = prefix.clone() + &parsed.record_name(body).unwrap_or_default();
+        let name = SubjectName::new(self.schemas, &subject);
+        let found = id_in(&name, tag)?;
+        if matches!(tag, Tag::Id(_)) && found != id {
+            return Err(not_a_version(&name, tag));
+        }
+        Ok(found)
+    }
+
+    fn topic_subject(&self) -> &SubjectName<'a> {
+        self.topic_subject.get_or_init(|| {
+            SubjectName::new(self.schemas, &format!("{}-{}", self.topic, self.part.name()))
         })
     }
+}
 
-    /// The subject in which the schema of a record must be registered.
-    fn subject(&self, id: &SchemaId, body: Body<'_>) -> Result<String, String> {
-        let Some(prefix) = &self.record_prefix else {
-            return Ok(format!("{}-{}", self.topic, self.part.name()));
-        };
-        let parsed = self.cache.get(self.schemas, id)?;
-        Ok(prefix.clone() + &parsed.record_name(body).unwrap_or_default())
+/// The id under which the schema of `tag` is a version of the subject `name`.
+fn id_in(name: &SubjectName<'_>, tag: Tag) -> Result<SchemaId, String> {
+    // A subject of the same name in another context does not count beside one that exists.
+    let is_home = |subject: &str| name.homes().iter().any(|home| home == subject);
+    match name.meaning(tag) {
+        Meaning::Version((subject, _), id) if is_home(&subject) => Ok(id),
+        Meaning::Ambiguous(places) if places.iter().all(|(subject, _)| is_home(subject)) => {
+            Err(format!(
+                "has {tag}, which is another schema in each context that has {0}; choose one with \
+                 walrusctl schema config {0} --set alias=:.CONTEXT:{0}",
+                name.subject()
+            ))
+        }
+        Meaning::Unknown if is_in_default_context(name) => {
+            Err(format!("has {tag}, which the registry does not know"))
+        }
+        Meaning::Version(..) | Meaning::Ambiguous(_) | Meaning::Unrelated(_) | Meaning::Unknown => {
+            Err(not_a_version(name, tag))
+        }
     }
+}
 
-    /// The ids in the default context that a tag stands for. A GUID can have several.
-    fn known_ids(&self, tag: Tag) -> Vec<SchemaId> {
-        let mut ids = match tag {
-            Tag::Id(id) => vec![SchemaId::new("", id)],
-            Tag::Guid(guid) => self.schemas.with_guid(guid.as_bytes()).cloned().collect(),
-        };
-        ids.retain(|id| id.context.is_empty() && self.schemas.get(id).is_some());
-        ids
-    }
+/// For a subject of another context, an id is also unknown if only other subjects have it.
+fn is_in_default_context(name: &SubjectName<'_>) -> bool {
+    let home = name.homes().first().map_or(name.subject(), String::as_str);
+    context_of(home).is_empty()
+}
+
+fn not_a_version(name: &SubjectName<'_>, tag: Tag) -> String {
+    let subject = match name.homes() {
+        [only] => only.as_str(),
+        _ => name.subject(),
+    };
+    format!("has {tag}, which is no version of {subject}; register it there")
 }

@@ -6,6 +6,7 @@ use walrus_admin_api::{finding::Finding, schema::InvalidRecords, topic::TopicSta
 use walrus_diagnosis::health::reported;
 use walrus_frontend::net::tally::Tally;
 use walrus_metadata::schemas::{SchemaId, Schemas};
+use walrus_registry::{Meaning, SubjectName};
 use walrus_types::TopicId;
 
 use crate::{Operator, windows::Window};
@@ -19,20 +20,20 @@ pub(crate) fn add(
     client: &str,
     tally: &Tally,
 ) {
-    for (topic, part, id) in &tally.schemas {
+    for (topic, part, tag) in &tally.schemas {
         let Some(status) = topics.get_mut(topic) else { continue };
-        let usual = format!("{}-{}", status.topic, part.name());
-        let id = SchemaId::new("", *id);
-        // Several subjects may have the schema. The one that is named after the topic is preferred.
-        let registered = state
-            .version_with(&usual, &id)
-            .map(|version| (usual.into(), version))
-            .or_else(|| state.uses(&id).next().cloned());
-        let name = registered.map_or_else(
-            || "deleted".to_owned(),
-            |(subject, version)| format!("{subject}@{version}"),
-        );
-        status.schemas.entry(format!("{name} (id {id})")).or_default().insert(client.to_owned());
+        let usual = SubjectName::new(state, &format!("{}-{}", status.topic, part.name()));
+        let label = match usual.meaning(*tag) {
+            Meaning::Version((subject, version), id) => {
+                format!("{subject}@{version} (id {})", id.number)
+            }
+            Meaning::Ambiguous(_) => {
+                format!("{} in one of several contexts ({tag})", usual.subject())
+            }
+            Meaning::Unrelated(id) => unrelated_label(state, &id),
+            Meaning::Unknown => format!("deleted ({tag})"),
+        };
+        status.schemas.entry(label).or_default().insert(client.to_owned());
     }
     for (topic, (records, why)) in &tally.invalid {
         let Some(status) = topics.get_mut(topic) else { continue };
@@ -40,6 +41,20 @@ pub(crate) fn add(
             .invalid
             .insert(client.to_owned(), InvalidRecords { records: *records, why: why.to_string() });
     }
+}
+
+/// Names a schema that the subject of the topic lacks. Nothing in the record says that the producer
+/// has meant this context, so the label says so if another one has the number too.
+fn unrelated_label(state: &Schemas, id: &SchemaId) -> String {
+    let number = id.number;
+    let Some((subject, version)) = state.uses(id).next() else {
+        return format!("deleted (schema {number})");
+    };
+    let is_in_another_context = state.last_ids().iter().any(|(context, _)| {
+        *context != id.context && state.get(&SchemaId::new(context, number)).is_some()
+    });
+    let doubt = if is_in_another_context { ", unless it is of another context" } else { "" };
+    format!("{subject}@{version} (id {number}{doubt})")
 }
 
 /// One finding for each topic whose records have failed the validation lately.
