@@ -27,6 +27,7 @@ mod playbook_runs;
 mod queue;
 mod records;
 mod reference;
+mod registry;
 mod restart;
 mod schema;
 mod search;

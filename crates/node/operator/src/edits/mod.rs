@@ -11,12 +11,13 @@ mod order;
 mod records;
 mod replicas;
 mod survey;
+mod unchecked;
 
 use std::sync::Arc;
 
 use tokio::task::spawn_blocking;
 use walrus_admin_api::{
-    ApiError,
+    ApiError, Code,
     edit::{Edit, EditPlan, Edited},
     plan::Danger,
 };
@@ -24,10 +25,12 @@ use walrus_config::{
     Config,
     dynamic::{KEYS, Reach, magnitude},
 };
+use walrus_frontend::compilations::{self, NotCompiled};
 
 use self::{
     draft::{Action, Draft},
     survey::Survey,
+    unchecked::Concerned,
 };
 use crate::{
     Operator,
@@ -50,9 +53,19 @@ async fn draft(operator: &Arc<Operator>, edits: Vec<Edit>) -> Result<Draft, ApiE
     }
     let metadata = operator.current_metadata().await?;
     let operator = Arc::clone(operator);
-    spawn_blocking(move || Draft::of(&operator, metadata, edits))
-        .await
-        .map_err(|why| broken_off(&why))
+    let parses_schemas = edits.iter().any(|edit| matches!(edit, Edit::Schema { .. }));
+    let job = move || Draft::of(&operator, metadata, edits);
+    if parses_schemas {
+        return compilations::run(job).await.map_err(not_compiled);
+    }
+    spawn_blocking(job).await.map_err(|why| broken_off(&why))
+}
+
+fn not_compiled(why: NotCompiled) -> ApiError {
+    match why {
+        NotCompiled::Busy => ApiError::new(Code::Unavailable, why.to_string()),
+        NotCompiled::Failed(why) => broken_off(&why),
+    }
 }
 
 /// Says what the edits would do, and changes nothing.
@@ -63,6 +76,15 @@ pub async fn plan(operator: &Arc<Operator>, edits: Vec<Edit>) -> Result<EditPlan
     let Draft { before, after, settings, mut plan, .. } = draft(operator, edits).await?;
     if plan.edits.is_empty() || !plan.refusals.is_empty() {
         return Ok(plan);
+    }
+    let concerned = Concerned::by(&plan.edits, [&before, &after], &settings.topics);
+    if !concerned.is_empty() {
+        let schemas = after.schemas().clone();
+        let explained = compilations::run(move || {
+            concerned.explain(&schemas, &mut plan);
+            plan
+        });
+        plan = explained.await.map_err(not_compiled)?;
     }
     let old = operator.broker.settings.under(&before);
     plan.unknown.extend(not_counted(&old.config, &settings.config));
