@@ -22,14 +22,19 @@ def go():
                  lambda folder: setup(["go", "build", "-o", folder / "serde", "."], cwd=HERE / "go")) / "serde"]
 
 
-def javascript():
+def node_modules():
+    """The folder that has them."""
     files = [HERE / "js/package.json", HERE / "js/package-lock.json"]
 
     def make(folder):
         for file in files:
             shutil.copy(file, folder)
         setup(["npm", "ci", "--ignore-scripts"], cwd=folder)
-    return ["node", shutil.copy(HERE / "js/serde.js", once(CACHE / "js", files, make))]
+    return once(CACHE / "js", files, make)
+
+
+def javascript():
+    return ["node", shutil.copy(HERE / "js/serde.js", node_modules())]
 
 
 def java():
