@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use walrus_metadata::schemas::{Schema, SubjectVersion};
-use walrus_schema::{Parsed, Policy};
+use walrus_schema::{Fault, Parsed, Policy};
 
 use crate::{
     candidate::{Body, Candidate},
@@ -79,7 +79,8 @@ impl Registry<'_> {
             (self.compatibility_group(subject, schema) == group).then_some((*number, schema))
         });
         for (number, schema) in of_group.take(level.compared_versions()) {
-            if let Some(why) = comparison.conflict_with(number, parsed(self.state, subject, schema))
+            if let Some(why) =
+                comparison.conflict_with(number, parsed(self.state, subject, schema))?
             {
                 let level = level.name();
                 let conflict =
@@ -107,26 +108,43 @@ struct Comparison<'a> {
 
 impl Comparison<'_> {
     /// Says why the new schema cannot follow the version `number`, whose schema is `old`.
-    fn conflict_with(&self, number: i32, old: Result<Parsed, Error>) -> Option<String> {
+    fn conflict_with(
+        &self,
+        number: i32,
+        old: Result<Parsed, Error>,
+    ) -> Result<Option<String>, Error> {
         let old = match old {
             Ok(old) => old,
             // An imported version may have a text that cannot be parsed.
             Err(why) => {
-                return Some(format!(
+                return Ok(Some(format!(
                     "version {number} cannot be compared; delete it, or use the level NONE. {why}"
-                ));
+                )));
             }
         };
         if self.level.new_must_read_old()
             && let Err(why) = self.new.reads(&old, self.policy)
         {
-            return Some(format!("it cannot read what version {number} writes: {why}"));
+            require_verdict(number, &why)?;
+            return Ok(Some(format!("it cannot read what version {number} writes: {why}")));
         }
         if self.level.old_must_read_new()
             && let Err(why) = old.reads(self.new, self.policy)
         {
-            return Some(format!("version {number} cannot read what it writes: {why}"));
+            require_verdict(number, &why)?;
+            return Ok(Some(format!("version {number} cannot read what it writes: {why}")));
         }
-        None
+        Ok(None)
     }
+}
+
+/// A comparison that has reached a limit has not shown that the schemas are incompatible.
+fn require_verdict(number: i32, why: &Fault) -> Result<(), Error> {
+    if why.is_undecided() {
+        return Err(Code::InvalidSchema.because(format_args!(
+            "The comparison with version {number} has no result, because {why}; make a smaller \
+             change, or use the level NONE for this version"
+        )));
+    }
+    Ok(())
 }
