@@ -170,6 +170,8 @@ pub enum Feature {
     ReleasedGroups,
     /// Stored queues say which dead letters were resent.
     ResentLetters,
+    /// Topics have Redpanda's names for the configs of schema validation.
+    RedpandaConfigs,
 }
 
 impl Feature {
@@ -211,7 +213,8 @@ impl Feature {
             | Self::Reasons
             | Self::KeptMarkers
             | Self::ReleasedGroups
-            | Self::ResentLetters => FeatureLevel(4),
+            | Self::ResentLetters
+            | Self::RedpandaConfigs => FeatureLevel(4),
         }
     }
 }

@@ -256,8 +256,11 @@ pub(crate) fn check_config(
     let is_upgraded = metadata.features().allows(Feature::TopicConfigValues);
     let lacks_schemas = topic_config::validation::is_about_schemas(name)
         && !metadata.features().allows(Feature::Schemas);
+    let lacks_other_names = topic_config::validation::is_of_redpanda(name)
+        && !metadata.features().allows(Feature::RedpandaConfigs);
     if topic_config::needs_upgraded_nodes(name, &value) && !is_upgraded
         || lacks_schemas
+        || lacks_other_names
         || name == topic_config::TAKES_LETTERS && !metadata.features().allows(Feature::Queues)
     {
         return Err(Refusal::new(
