@@ -342,6 +342,15 @@ pub enum Entry {
         o: i64,
         what: InQueue,
     },
+    /// A client of a topic has learnt something about a schema id.
+    Schema {
+        t: u64,
+        topic: String,
+        /// The partition of a record with this id; 0 for a registration.
+        p: i32,
+        id: i32,
+        what: OfSchema,
+    },
 }
 
 /// The transactions whose markers a cut may have taken, so that they are aborted although they were
@@ -372,6 +381,20 @@ pub enum InQueue {
     Finishing,
     /// The start offset of the group.
     Start,
+}
+
+/// What a client learns about a schema id. A number is the fingerprint of a schema.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum OfSchema {
+    /// The registration of this schema was acknowledged with the id. Only then is the id used.
+    Registered(u64),
+    /// A node has returned this schema for the id.
+    Resolved(u64),
+    /// A node has responded that it has no such id.
+    Unknown,
+    /// A record that fits the schema of the id was rejected as invalid.
+    Rejected,
 }
 
 /// What a producer knows about the result of its transaction.

@@ -66,11 +66,17 @@ pub enum Kind {
     AttemptForgotten,
     /// The start offset of a share group has passed a record that no member has finished.
     Unprocessed,
+    /// A schema id means another schema than the one for which it was acknowledged.
+    WrongSchema,
+    /// A node does not know a schema id that was acknowledged.
+    UnknownSchema,
+    /// A record that fits its schema has failed the validation.
+    ValidRejected,
 }
 
 impl Kind {
     /// All of them, the worst first.
-    pub const ALL: [Self; 30] = [
+    pub const ALL: [Self; 33] = [
         Self::Lost,
         Self::Vanished,
         Self::AbortedRead,
@@ -101,6 +107,9 @@ impl Kind {
         Self::DeliveredAfterAccept,
         Self::AttemptForgotten,
         Self::Unprocessed,
+        Self::WrongSchema,
+        Self::UnknownSchema,
+        Self::ValidRejected,
     ];
 
     /// The name in JSON.
@@ -144,6 +153,9 @@ impl Kind {
             Self::Unprocessed => "share groups passed over records",
             Self::DeliveredTwice => "the text protocol delivered records twice",
             Self::Undelivered => "the text protocol did not deliver records",
+            Self::WrongSchema => "schema ids mean other schemas than were registered",
+            Self::UnknownSchema => "nodes did not know acknowledged schema ids",
+            Self::ValidRejected => "valid records failed the schema validation",
         }
     }
 
@@ -197,6 +209,10 @@ impl Kind {
             | Self::CommitLost => {
                 "read the log of the group's coordinator at that time; find out whether the coordinator \
                  changed"
+            }
+            Self::WrongSchema | Self::UnknownSchema | Self::ValidRejected => {
+                "find out whether the metadata of a node was behind at that time, and whether the \
+                 controller changed; the log of the client names the node that denied an id"
             }
             Self::DeliveredTwice | Self::Undelivered => {
                 "walrusctl group get walrus.get.TOPIC shows the position of the queue; read the log of its \

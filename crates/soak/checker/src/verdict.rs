@@ -100,6 +100,9 @@ pub struct Seen {
     /// Topics without retention, in which a witness has looked for the effects of a fault.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub witnessed: u64,
+    /// Schemas that nodes returned for acknowledged ids.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub schemas_resolved: u64,
 }
 
 impl Seen {
@@ -113,7 +116,7 @@ impl Seen {
         }
         add!(lines cut_off writers readers partitions acked refused unknown unknown_read read
             read_back unread pruned lost_as_allowed handovers commits commits_fetched bounds
-            delivered transactions keys acquired cuts witnessed);
+            delivered transactions keys acquired cuts witnessed schemas_resolved);
     }
 }
 

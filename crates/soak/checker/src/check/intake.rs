@@ -11,6 +11,7 @@ use super::{
     partitions::{Partitions, below},
     queues::{QueueEvent, Queues},
     records::{self, What},
+    schemas::{SchemaEvent, Schemas},
     sort::Sorter,
     sparse::{Input, Sent, Sparse},
     tally::Tally,
@@ -34,6 +35,7 @@ pub(super) struct Intake {
     pub(super) transactions: Transactions,
     pub(super) sparse: Sparse,
     pub(super) queues: Queues,
+    pub(super) schemas: Schemas,
 }
 
 impl Intake {
@@ -90,6 +92,10 @@ impl Intake {
                 self.sent(span, Sent { t, key: k, is_tombstone: tombstone, transaction: x })
             }
             Entry::Queue { t, asked, r, p, o, what } => self.in_queue(asked..t, r, p, o, what),
+            Entry::Schema { t, topic, p, id, what } => {
+                let place = self.place(&topic, p)?;
+                Ok(self.schemas.add(id, SchemaEvent { t, place, what })?)
+            }
             Entry::Consumed { t, r, p, o, x } => self.consumed(t, r, p, o, x),
             Entry::Unanswered { r, .. } => self.queue(r).map(|queue| queue.unanswered += 1),
             Entry::Emptied { r, .. } => self.queue(r).map(|queue| queue.emptied = true),

@@ -4,8 +4,8 @@
 //! high watermarks, commits), by writer and number (`records`: lost, duplicate and moved records)
 //! and by offset (`offsets`: two records at one offset). Items that do not fit in memory are sorted
 //! in temporary files. So the memory depends on the number of clients and partitions, not on the
-//! number of records. Only `transactions`, `sparse` and `queues` keep their records in memory,
-//! up to a limit.
+//! number of records. Only `transactions`, `sparse`, `queues` and `schemas` keep their records in
+//! memory, up to a limit.
 
 mod clients;
 mod cuts;
@@ -20,6 +20,7 @@ mod partitions;
 mod queues;
 mod records;
 mod rising;
+mod schemas;
 mod sort;
 mod sparse;
 mod tally;
@@ -106,6 +107,7 @@ impl Checker {
             transactions: Transactions::default(),
             sparse: Sparse::default(),
             queues: queues::Queues::default(),
+            schemas: schemas::Schemas::default(),
         };
         Self { limits: limits.clone(), intake }
     }
@@ -186,6 +188,7 @@ fn judge(intake: Intake, limits: &Limits) -> io::Result<Verdict> {
         transactions,
         mut sparse,
         queues,
+        schemas,
     } = intake;
     joined.write_all(&mut events)?;
     let handover_us = u64::try_from(limits.handover.as_micros()).unwrap_or(u64::MAX);
@@ -213,6 +216,7 @@ fn judge(intake: Intake, limits: &Limits) -> io::Result<Verdict> {
     sparse::Judge::new(&sparse, &clients, &partitions, &transactions, &cuts)
         .judge(&mut seen, &mut tally);
     queues.judge(&clients, &mut tally);
+    schemas.judge(&clients, &cuts, &mut seen, &mut tally);
     clients.report(&mut tally);
     seen.partitions = u64::try_from(partitions.written()).unwrap_or(u64::MAX);
     Ok(Verdict { seen, anomalies: tally.finish() })

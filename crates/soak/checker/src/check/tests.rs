@@ -1,11 +1,12 @@
 //! Each anomaly by a short history that shows it, and one that almost does.
 
 mod cuts;
+mod schemas;
 mod sparse;
 
 use super::*;
 use crate::{
-    entry::{Ending, InQueue, Promise, Span},
+    entry::{Ending, InQueue, OfSchema, Promise, Span},
     verdict::Kind,
 };
 
@@ -20,6 +21,7 @@ use crate::{
 /// bounds R 0..7    commit R 5        fetch R 5           fetch R none
 /// foreign R 5      empty R           unanswered R
 /// queue R 5 2      R acquired offset 5 with count 2; or released, finishing, finished, start
+/// registered 7 1   id 7 was acknowledged for schema 1; or resolved 7 1, denied 7, rejected 7
 /// restore 5 30     the plan ends at offset 5; the bucket was said to have all up to second 30
 /// ```
 ///
@@ -32,7 +34,9 @@ fn history(words: &str) -> Vec<Entry> {
     for line in words.split(", ").filter(|line| !line.is_empty()) {
         let (time, line) = line.split_once(": ").unwrap_or(("", line));
         seconds = time.parse().unwrap_or(seconds + 1);
-        entries.push(entry(seconds * 1_000_000, &line.split(' ').collect::<Vec<_>>()));
+        let t = seconds * 1_000_000;
+        let words: Vec<&str> = line.split(' ').collect();
+        entries.push(of_schema(t, &words).unwrap_or_else(|| entry(t, &words)));
     }
     entries
 }
@@ -55,6 +59,17 @@ fn reader(name: char) -> Entry {
     let workload = "read".to_owned();
     let topic = "t".to_owned();
     Entry::Reader { t: 0, id: id(name), workload, topic, group, last: name == 'z' }
+}
+
+fn of_schema(t: u64, words: &[&str]) -> Option<Entry> {
+    let what = match words[0] {
+        "registered" => OfSchema::Registered(words[2].parse().unwrap()),
+        "resolved" => OfSchema::Resolved(words[2].parse().unwrap()),
+        "denied" => OfSchema::Unknown,
+        "rejected" => OfSchema::Rejected,
+        _ => return None,
+    };
+    Some(Entry::Schema { t, topic: "t".into(), p: 0, id: words[1].parse().unwrap(), what })
 }
 
 fn entry(t: u64, words: &[&str]) -> Entry {
