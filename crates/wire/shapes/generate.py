@@ -26,7 +26,7 @@ FOLDER = "kafka/protocol/schemas/resources/"
 GUARD = pathlib.Path(__file__).resolve().parent.parent / "src" / "guard"
 # The responses that walrus-kafka decodes, by key.
 RESPONSES = {0, 1, 2, 3, 8, 9, 10, 15, 16, 17, 18, 19, 20, 21, 22, 27, 29, 32, 35, 36, 37, 42, 43, 44,
-             45, 48, 49, 50, 61, 76, 78, 79, 90, 91}
+             45, 48, 49, 50, 61, 76, 78, 79, 88, 90, 91}
 FIXED = {"bool": 1, "int8": 1, "int16": 2, "uint16": 2, "int32": 4, "uint32": 4,
          "int64": 8, "float64": 8, "uuid": 16}
 FOREVER = 32767
@@ -106,6 +106,8 @@ PAIRS = [struct(Key="string", Value="string")]
 INTERNAL = [struct(Name="string", Partitions="int32", ReplicationFactor="int16", TopicConfigs=PAIRS)]
 TASKS = [struct(SubtopologyId="string", Partitions=["int32"])]
 TASK_OFFSETS = [struct(SubtopologyId="string", Partition="int32", Offset="int64")]
+ENDPOINT = struct(Host="string", Port="uint16")
+BY_NAME = [struct(Topic="string", Partitions=["int32"])]
 TOPOLOGY = struct(Epoch="int32", Subtopologies=[struct(
     SubtopologyId="string", SourceTopics=["string"], SourceTopicRegex=["string"], StateChangelogTopics=INTERNAL,
     RepartitionSinkTopics=["string"], RepartitionSourceTopics=INTERNAL,
@@ -131,8 +133,14 @@ OWN += [
     *api(88, "StreamsGroupHeartbeat", "0", struct(
         **MEMBER, EndpointInformationEpoch="int32", InstanceId_null="string", RackId_null="string",
         RebalanceTimeoutMs="int32", Topology_null=TOPOLOGY, ActiveTasks_null=TASKS, StandbyTasks_null=TASKS,
-        WarmupTasks_null=TASKS, ProcessId_null="string", UserEndpoint_null=struct(Host="string", Port="uint16"),
-        ClientTags_null=PAIRS, TaskOffsets_null=TASK_OFFSETS, TaskEndOffsets_null=TASK_OFFSETS, ShutdownApplication="bool")),
+        WarmupTasks_null=TASKS, ProcessId_null="string", UserEndpoint_null=ENDPOINT,
+        ClientTags_null=PAIRS, TaskOffsets_null=TASK_OFFSETS, TaskEndOffsets_null=TASK_OFFSETS, ShutdownApplication="bool"),
+         struct(ThrottleTimeMs="int32", **ERROR, MemberId="string", MemberEpoch="int32", HeartbeatIntervalMs="int32",
+                AcceptableRecoveryLag="int32", TaskOffsetIntervalMs="int32",
+                Status_null=[struct(StatusCode="int8", StatusDetail="string")], ActiveTasks_null=TASKS,
+                StandbyTasks_null=TASKS, WarmupTasks_null=TASKS, EndpointInformationEpoch="int32",
+                PartitionsByUserEndpoint_null=[struct(
+                    UserEndpoint=ENDPOINT, ActivePartitions=BY_NAME, StandbyPartitions=BY_NAME)])),
     *api(89, "StreamsGroupDescribe", "0", GROUPS),
     *api(90, "DescribeShareGroupOffsets", "0-1",
          struct(Groups=[struct(GroupId="string", Topics_null=[struct(TopicName="string", Partitions=["int32"])])]),

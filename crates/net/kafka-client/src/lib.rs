@@ -17,6 +17,7 @@
 //!
 //! [`Reader`] reads partitions from any offset and [`Producer`] writes; both bound their memory.
 //! [`Session`] fetches many partitions for links, and [`Worker`] is a member of a share group.
+//! [`StreamsMember`] is a member of a Streams group.
 //!
 //! `client.rs` finds the right node, `connection` exchanges requests and responses; `topics.rs`,
 //! `leaders.rs`, `offsets.rs`, `groups.rs`, `partition.rs` and `describe.rs` have one method for
@@ -45,6 +46,7 @@ pub mod reset;
 mod secret_file;
 mod security;
 mod session;
+mod streams;
 mod topics;
 mod versions;
 mod worker;
@@ -63,6 +65,7 @@ pub use reader::Reader;
 pub use records::Page;
 pub use security::Security;
 pub use session::{Answer, Session};
+pub use streams::StreamsMember;
 pub use topics::{Config, ConfigChange, NewTopic, Partition, Topic};
 /// `host:port` of a node's client port.
 pub use walrus_admin_api::Endpoint;

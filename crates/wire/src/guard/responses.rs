@@ -426,6 +426,38 @@ pub(super) static RESPONSES: &[Shape] = &[
             Field("Host", Span(0, FOREVER), NEVER, None, Kind::String),
             Field("Port", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
             Field("Rack", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String)])))] },
+    Shape { key: 88, name: "StreamsGroupHeartbeat", versions: Span(0, 0), flexible: 0, fields: &[
+        Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+        Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+        Field("MemberId", Span(0, FOREVER), NEVER, None, Kind::String),
+        Field("MemberEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("HeartbeatIntervalMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("AcceptableRecoveryLag", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("TaskOffsetIntervalMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("Status", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::Struct(&[
+            Field("StatusCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
+            Field("StatusDetail", Span(0, FOREVER), NEVER, None, Kind::String)]))),
+        Field("ActiveTasks", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::Struct(&[
+            Field("SubtopologyId", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))]))),
+        Field("StandbyTasks", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::Struct(&[
+            Field("SubtopologyId", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))]))),
+        Field("WarmupTasks", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::Struct(&[
+            Field("SubtopologyId", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))]))),
+        Field("EndpointInformationEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("PartitionsByUserEndpoint", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::Struct(&[
+            Field("UserEndpoint", Span(0, FOREVER), NEVER, None, Kind::Struct(&[
+                Field("Host", Span(0, FOREVER), NEVER, None, Kind::String),
+                Field("Port", Span(0, FOREVER), NEVER, None, Kind::Fixed(2))])),
+            Field("ActivePartitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                Field("Topic", Span(0, FOREVER), NEVER, None, Kind::String),
+                Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))]))),
+            Field("StandbyPartitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                Field("Topic", Span(0, FOREVER), NEVER, None, Kind::String),
+                Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))])))])))] },
     Shape { key: 90, name: "DescribeShareGroupOffsets", versions: Span(0, 1), flexible: 0, fields: &[
         Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("Groups", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
