@@ -110,6 +110,7 @@ fn produce() -> Produce {
         keys: None,
         transactions: None,
         library: None,
+        new_schema: None,
     }
 }
 
@@ -126,6 +127,7 @@ fn consume(group: Option<&str>) -> Consume {
         reread: None,
         copy: None,
         library: None,
+        resolve_schemas: false,
     }
 }
 

@@ -28,9 +28,11 @@ pub const FOLLOWER_READS: &str = "reads from followers";
 pub const REDELIVERIES: &str = "redeliveries";
 pub const LATE_READS: &str = "late reads";
 pub const WITHHELD: &str = "withheld records";
+pub const REGISTERED_SCHEMAS: &str = "registered schemas";
+pub const RESOLVED_SCHEMAS: &str = "resolved schemas";
 
 /// Counts of a workload: name and meaning.
-pub const OF_WORKLOAD: [(&str, &str); 11] = [
+pub const OF_WORKLOAD: [(&str, &str); 13] = [
     (ACKNOWLEDGEMENTS, "records that were acknowledged"),
     (READS, "records that were received"),
     (COMMITS, "offsets that were committed"),
@@ -42,4 +44,6 @@ pub const OF_WORKLOAD: [(&str, &str); 11] = [
     (REDELIVERIES, "records that a share group got again"),
     (LATE_READS, "records that were received after the `lag`"),
     (WITHHELD, "records that were not sent because the phase is `quiet`"),
+    (REGISTERED_SCHEMAS, "versions of `new-schema` that were acknowledged"),
+    (RESOLVED_SCHEMAS, "schemas that nodes returned for `resolve-schemas`"),
 ];

@@ -6,6 +6,7 @@
 //! it. [`rounds`] makes a series of small playbooks from one.
 
 pub mod counts;
+pub mod does;
 pub mod explain;
 pub mod judge;
 pub mod language;

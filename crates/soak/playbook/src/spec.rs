@@ -201,6 +201,9 @@ pub struct Produce {
     /// Default: librdkafka.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub library: Option<Library>,
+    /// How often a new version of the topic's subject is registered. Values have the newest id.
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::optional")]
+    pub new_schema: Option<Duration>,
 }
 
 /// A client library beside librdkafka.
@@ -304,6 +307,9 @@ pub struct Consume {
     /// Default: librdkafka.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub library: Option<Library>,
+    /// Whether the schema ids of the records are looked up.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub resolve_schemas: bool,
 }
 
 /// Members of a group write a record for each that they receive, and commit in that transaction.
@@ -312,30 +318,6 @@ pub struct CopyTo {
     /// The topic, one of [`Playbook::topics`].
     pub topic: String,
     pub transactions: Transactions,
-}
-
-impl Does {
-    #[must_use]
-    pub const fn library(&self) -> Option<Library> {
-        match self {
-            Self::Produce(Produce { library, .. }) | Self::Consume(Consume { library, .. }) => {
-                *library
-            }
-            Self::Text(_) | Self::Churn(_) => None,
-        }
-    }
-
-    /// The topic to which Kafka producers write at a rate or in copies, and their transactions.
-    #[must_use]
-    pub fn writes(&self) -> Option<(&str, Option<Transactions>)> {
-        match self {
-            Self::Produce(produce) => Some((&produce.topic, produce.transactions)),
-            Self::Consume(Consume { copy: Some(copy), .. }) => {
-                Some((&copy.topic, Some(copy.transactions)))
-            }
-            Self::Consume(_) | Self::Text(_) | Self::Churn(_) => None,
-        }
-    }
 }
 
 /// Clients of the text protocol.

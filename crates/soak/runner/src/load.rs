@@ -43,6 +43,8 @@ const POLL_EVERY: Duration = Duration::from_millis(20);
 pub struct Clients {
     program: PathBuf,
     bootstrap: String,
+    /// For workloads with schemas.
+    admin_ports: Vec<String>,
     login: Credentials,
     /// In place of that login, for secured local nodes.
     password: Option<Secret>,
@@ -92,8 +94,20 @@ impl Clients {
         let folder = folder.to_path_buf();
         let login = login::of(cluster.admin.as_ref());
         let password = cluster.password.clone();
+        let admin_ports = cluster.admin.iter().flat_map(|admin| admin.endpoints());
+        let admin_ports = admin_ports.map(ToString::to_string).collect();
         let running = BTreeMap::new();
-        Ok(Self { program, bootstrap, login, password, folder, log, running, started: 0 })
+        Ok(Self {
+            program,
+            bootstrap,
+            admin_ports,
+            login,
+            password,
+            folder,
+            log,
+            running,
+            started: 0,
+        })
     }
 
     /// Begins the history with the topics that have transactions or are compacted.
@@ -149,6 +163,12 @@ impl Clients {
         command.args(["work", "-b", &self.bootstrap, "--workload", &json]);
         if let Some(library) = workload.does.library() {
             command.arg("--library-program").arg(programs::find(library.program())?);
+        }
+        if workload.does.uses_registry() {
+            command.args(self.admin_ports.iter().map(|port| format!("--admin={port}")));
+            // The settings only name files, so no secret is on the command line.
+            let login = serde_json::to_string(self.login.settings()).expect("they are plain data");
+            command.args(["--admin-login", &login]);
         }
         let client = self.spawn(command, &name, Stdio::piped())?;
         self.running.insert(workload.name.clone(), client);

@@ -132,11 +132,32 @@ fn why_not_bucket(required: Bucket, given: Option<&str>) -> Option<&'static str>
     }
 }
 
-/// Refuses a playbook with unsupported faults. For a Kafka cluster [`fit`] removes them before.
+/// Why a cluster does not support a workload. `None`: it does.
+fn why_not_workload(does: &Does, cluster: &Target) -> Option<&'static str> {
+    if does.uses_registry() && !matches!(cluster, Target::Local(_)) {
+        return Some(
+            "its schemas would stay in the registry, so it needs local nodes (--against local)",
+        );
+    }
+    let is_streams = matches!(does, Does::Consume(consume) if consume.is_streams());
+    if is_streams && matches!(cluster, Target::Kafka(_)) {
+        return Some("its members commit with a version that Kafka rejects in Streams groups");
+    }
+    None
+}
+
+/// Refuses a playbook with unsupported workloads or faults. For a Kafka cluster [`fit`] removes
+/// such faults.
 ///
 /// # Errors
-/// All unsupported faults, by name.
+/// The first unsupported workload, or all unsupported faults, by name.
 pub fn check(playbook: &Playbook) -> Result<(), Error> {
+    for workload in &playbook.workloads {
+        if let Some(why) = why_not_workload(&workload.does, &playbook.cluster) {
+            let what = format!("this cluster does not support workload {}", workload.name);
+            return Err(Error::new(Kind::Refused, what, why));
+        }
+    }
     if matches!(playbook.cluster, Target::Kafka(_)) {
         return Ok(());
     }

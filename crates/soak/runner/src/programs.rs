@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use walrus_playbook::{
+    does::{GROUP_PROTOCOL, STREAMS},
     rounds::{Feature, Rounds},
     spec::{Fault, Playbook, Target},
 };
@@ -70,14 +71,27 @@ pub fn fit(rounds: &mut Rounds) -> Vec<String> {
 
 /// Why a feature or setting cannot run. `is_upgraded`: each round begins with an upgrade.
 fn why_not(feature: &Feature, is_upgraded: bool) -> Option<String> {
-    if is_upgraded
-        && let Some(cluster) = feature.adds.get("cluster")
-        && (!cluster["mirror"].is_null() || !cluster["schemas"].is_null())
-    {
+    if is_upgraded && needs_finished_upgrade(feature) {
         return Some("it needs a finished upgrade".to_owned());
     }
     let missing = feature.libraries.iter().find_map(|library| find(library.program()).err())?;
     Some(missing.to_string())
+}
+
+/// Whether a feature has links, schemas or Streams groups, which older versions lack.
+fn needs_finished_upgrade(feature: &Feature) -> bool {
+    if let Some(cluster) = feature.adds.get("cluster")
+        && (!cluster["mirror"].is_null() || !cluster["schemas"].is_null())
+    {
+        return true;
+    }
+    let Some(workloads) = feature.adds.get("workloads").and_then(|all| all.as_mapping()) else {
+        return false;
+    };
+    workloads.values().any(|workload| {
+        !workload["new-schema"].is_null()
+            || workload["client-config"][GROUP_PROTOCOL].as_str() == Some(STREAMS)
+    })
 }
 
 #[derive(Debug, Default)]

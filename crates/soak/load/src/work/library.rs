@@ -70,8 +70,8 @@ pub(super) fn produce(work: &Arc<Work>, produce: &Produce, source: &mut Source<'
         let seq = seq.parse()?;
         match (*verb, rest) {
             ("acked", [offset]) => {
-                let sent =
-                    Sent { partition, seq, due_us: due_us.parse()?, client: Some(client.parse()?) };
+                let client = Some(client.parse()?);
+                let sent = Sent { partition, seq, due_us: due_us.parse()?, client, schema: None };
                 outcomes.acked(&sent, offset.parse()?);
             }
             ("failed", why) => {

@@ -23,7 +23,7 @@ use super::reader::Reader;
 use super::shared::{ASK_AGAIN, METADATA_TIMEOUT, Work};
 
 /// How often a member commits what it has read.
-const COMMIT_EVERY: Duration = Duration::from_millis(500);
+pub(super) const COMMIT_EVERY: Duration = Duration::from_millis(500);
 
 /// Runs one member after the other, each until it has to leave.
 pub(super) fn run(work: &Arc<Work>, consume: &Consume, group: &str, number: u32) -> Result<()> {
@@ -88,7 +88,7 @@ fn read_and_commit(
 
 /// When a member leaves next, since the start of the workload. The members take turns: one leaves
 /// after each `every`.
-fn stays(every: Duration, number: u32, clients: u32, left: u32) -> Duration {
+pub(super) fn stays(every: Duration, number: u32, clients: u32, left: u32) -> Duration {
     every.saturating_mul(left.saturating_mul(clients).saturating_add(number).saturating_add(1))
 }
 
@@ -306,7 +306,8 @@ mod tests {
     use super::*;
     use crate::client::Cluster;
     use crate::work::{
-        clock::RunClock, ending::Ending, journal::Journal, reader::Kind, tally::Tally,
+        clock::RunClock, ending::Ending, journal::Journal, reader::Kind, schema_ids::SchemaIds,
+        tally::Tally,
     };
 
     #[test]
@@ -322,6 +323,7 @@ mod tests {
             tally: Tally::default(),
             journal,
             library: None,
+            schema_ids: SchemaIds::default(),
         });
         // So it asks no broker for offsets.
         work.ending.begin();

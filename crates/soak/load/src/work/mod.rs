@@ -12,6 +12,8 @@
 //! | `produce` | producers with a steady rate |
 //! | `consume`, `member` | consumers with assigned partitions, and members of groups |
 //! | `queue` | members of share groups |
+//! | `streams` | members of Streams groups |
+//! | `registry`, `schema_ids`, `avro` | registers schemas, looks ids up, and puts them in values |
 //! | `transaction`, `copy` | transactions of producers, and of members that copy records |
 //! | `library` | producers and consumers of other client libraries |
 //! | `followers` | counts reads from followers |
@@ -24,6 +26,7 @@
 //! | `tally`, `pauses` | statistics |
 //! | `journal`, `clock` | the history file and its times |
 
+mod avro;
 mod churn;
 mod clock;
 mod consume;
@@ -40,7 +43,10 @@ mod queue;
 mod read_back;
 mod reader;
 mod records;
+mod registry;
+mod schema_ids;
 mod shared;
+mod streams;
 mod tally;
 mod text;
 mod transaction;
@@ -56,17 +62,19 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use walrus_playbook::run::RunEntry;
-use walrus_playbook::spec::{Does, Workload};
+use walrus_playbook::spec::{Consume, Does, Produce, Workload};
 
 use self::clock::RunClock;
 use self::ending::Ending;
 use self::journal::Journal;
+use self::schema_ids::SchemaIds;
 use self::shared::Work;
 use self::tally::Tally;
 use crate::client::Cluster;
 
 pub use self::read_back::{ReadBackReport, ReadBackSettings, run as read_back};
 pub use self::records::Records;
+pub use self::registry::AdminPorts;
 pub use self::witness::{WitnessSettings, run as witness};
 
 const SAMPLE_EVERY: Duration = Duration::from_secs(1);
@@ -82,6 +90,8 @@ pub struct WorkSettings {
     /// The program of the workload's client library, if that is not librdkafka
     #[arg(long, value_name = "FILE")]
     pub library_program: Option<PathBuf>,
+    #[command(flatten)]
+    pub admin_ports: AdminPorts,
     #[command(flatten)]
     pub records: Records,
 }
@@ -101,8 +111,10 @@ pub fn run(cluster: &Cluster, settings: &WorkSettings) -> Result<()> {
         tally: Tally::default(),
         journal,
         library: settings.library_program.clone(),
+        schema_ids: SchemaIds::default(),
     });
-    let mut clients = start(&work, &workload.does)?;
+    let mut clients = start_registry_client(&work, &workload.does, &settings.admin_ports)?;
+    clients.extend(start(&work, &workload.does)?);
     let mut next_sample = Instant::now() + SAMPLE_EVERY;
     let mut failed = None;
     while !work.ending.has_begun() {
@@ -154,6 +166,9 @@ fn start(work: &Arc<Work>, does: &Does) -> Result<Vec<Client>> {
         Does::Produce(produce) => spawn(work, "producer", produce::clients(&produce), {
             move |work, number| produce::run(work, &produce, number)
         }),
+        Does::Consume(consume) if consume.is_streams() => spawn(work, "member", consume.clients, {
+            move |work, number| streams::run(work, &consume, number)
+        }),
         Does::Consume(consume) => spawn(work, "consumer", consume.clients, {
             move |work, number| consume::run(work, &consume, number)
         }),
@@ -173,6 +188,23 @@ fn start(work: &Arc<Work>, does: &Does) -> Result<Vec<Client>> {
             let numbers = churn::Numbers::new();
             spawn(work, "churn", churn.topics, move |work, _| churn::run(work, &churn, &numbers))
         }
+    }
+}
+
+/// Starts the client that registers schemas or looks them up, if the workload has one.
+fn start_registry_client(work: &Arc<Work>, does: &Does, ports: &AdminPorts) -> Result<Vec<Client>> {
+    match does.clone() {
+        Does::Produce(Produce { topic, new_schema: Some(every), .. }) => {
+            let admin = ports.client()?;
+            spawn(work, "registry", 1, move |work, _| {
+                registry::register(work, &admin, &topic, every)
+            })
+        }
+        Does::Consume(Consume { topic, resolve_schemas: true, .. }) => {
+            let admin = ports.client()?;
+            spawn(work, "registry", 1, move |work, _| registry::resolve(work, &admin, &topic))
+        }
+        Does::Produce(_) | Does::Consume(_) | Does::Text(_) | Does::Churn(_) => Ok(Vec::new()),
     }
 }
 

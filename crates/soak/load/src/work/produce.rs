@@ -14,7 +14,7 @@ use walrus_playbook::spec::{self, Codec, Keys, Produce, Sizes};
 use walrus_types::chance::Chance;
 
 use super::library;
-use super::shared::{SETTLE_MAX, Work};
+use super::shared::{ASK_AGAIN, SETTLE_MAX, Work};
 use super::transaction::{Ended, Transactor};
 use super::writer::{FULL, Handed, Key, Planned, Writer};
 use crate::client::{Acks, Compression, Producing};
@@ -56,6 +56,12 @@ pub(super) fn run(work: &Arc<Work>, produce: &Produce, number: u32) -> Result<()
     let config = config(work, produce, number)?;
     let Some(partitions) = work.partitions(&produce.topic)? else { return Ok(()) };
     work.tally.expects(number, partitions);
+    while produce.new_schema.is_some() && work.schema_ids.newest().is_none() {
+        if work.ending.has_begun() {
+            return Ok(());
+        }
+        work.ending.wait(ASK_AGAIN);
+    }
     let began_us = work.clock.now_us();
     let mut plan = Plan::new(produce, number, clients(produce), partitions, began_us);
     let filling = Payloads::new(usize::try_from(produce.value_bytes.most)?, 1);
@@ -311,6 +317,7 @@ mod tests {
             keys: None,
             transactions: None,
             library: None,
+            new_schema: None,
         }
     }
 

@@ -17,6 +17,7 @@ use super::ending::Ending;
 use super::journal::Journal;
 use super::reader::{Kind, Reader};
 use super::records::Records;
+use super::schema_ids::SchemaIds;
 use super::shared::{ASK_AGAIN, METADATA_TIMEOUT, Work};
 use super::tally::Tally;
 use crate::client::Cluster;
@@ -56,6 +57,7 @@ pub fn run(cluster: &Cluster, settings: &ReadBackSettings) -> Result<ReadBackRep
         tally: Tally::default(),
         journal,
         library: None,
+        schema_ids: SchemaIds::default(),
     });
     let patience = Duration::from_secs(settings.patience);
     let mut report = ReadBackReport::default();

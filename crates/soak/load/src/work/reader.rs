@@ -11,7 +11,9 @@ use walrus_checker::entry::{Entry, InQueue, Span};
 use walrus_playbook::counts;
 use walrus_playbook::spec::Consume;
 
+use super::avro;
 use super::journal::Book;
+use super::schema_ids::UsedId;
 use super::shared::Work;
 use super::tally::CONSUMERS;
 use super::writer::TOMBSTONE_HEADER;
@@ -153,12 +155,23 @@ impl Reader {
 
     /// Records that a member of a share group has received a record, with its delivery count.
     pub(super) fn acquired(&self, asked: u64, p: i32, o: i64, value: Option<&[u8]>, count: i16) {
-        match value.and_then(ValueId::decode).filter(|id| id.partition == p) {
+        match self.identify(p, value) {
             Some(ValueId { run: writer, seq, .. }) => {
                 self.in_queue(asked, p, o, InQueue::Acquired { writer, seq, count });
             }
             None => self.book.note(|t| Entry::Foreign { t, r: self.id, p, o }),
         }
+    }
+
+    /// Which record of a partition a value belongs to. `None` if no writer made it like this. Its
+    /// schema id, if it has one, is passed on to be looked up.
+    fn identify(&self, partition: i32, value: Option<&[u8]>) -> Option<ValueId> {
+        let mut value = value?;
+        if let Some((id, content)) = avro::decode(value) {
+            self.work.schema_ids.received(UsedId { id, partition });
+            value = content;
+        }
+        ValueId::decode(value).filter(|id| id.partition == partition)
     }
 
     pub(super) fn fetched(&self, p: i32, o: Option<i64>, asked_us: u64) {
@@ -212,7 +225,7 @@ impl Reader {
             self.work.tally.count(counts::LATE_READS, 1);
         }
         self.work.tally.count(counts::TOMBSTONES, record.is_tombstone.into());
-        let value = record.value.and_then(ValueId::decode).filter(|id| id.partition == p);
+        let value = self.identify(p, record.value);
         let t = self.book.note_in(p, |t| match value {
             Some(ValueId { run: writer, partition, seq }) => {
                 Entry::Read { t, r, span: Span { writer, partition, seq, count: 1 }, o: Some(o) }
@@ -239,7 +252,9 @@ pub(super) fn age(made: Option<u64>) -> Duration {
 mod tests {
     use super::*;
     use crate::client::Cluster;
-    use crate::work::{clock::RunClock, ending::Ending, journal::Journal, tally::Tally};
+    use crate::work::{
+        clock::RunClock, ending::Ending, journal::Journal, schema_ids::SchemaIds, tally::Tally,
+    };
 
     #[test]
     fn an_altered_record_of_a_share_group_is_foreign_in_the_history() -> Result<()> {
@@ -255,6 +270,7 @@ mod tests {
             tally: Tally::default(),
             journal,
             library: None,
+            schema_ids: SchemaIds::default(),
         });
         let reader = Reader::start(&work, "t", Kind::Member("g"));
         let mut value = ValueId { run: 1, partition: 0, seq: 0 }.encode(100);

@@ -12,6 +12,7 @@ use rdkafka::consumer::{BaseConsumer, Consumer as _};
 use super::clock::RunClock;
 use super::ending::Ending;
 use super::journal::Journal;
+use super::schema_ids::SchemaIds;
 use super::tally::Tally;
 use crate::client::Cluster;
 
@@ -32,6 +33,7 @@ pub(super) struct Work {
     pub(super) journal: Arc<Journal>,
     /// The program of another client library.
     pub(super) library: Option<PathBuf>,
+    pub(super) schema_ids: SchemaIds,
 }
 
 impl Work {

@@ -11,8 +11,9 @@ use rdkafka::producer::{
     BaseRecord, DeliveryResult, Producer as _, ProducerContext, PurgeConfig, ThreadedProducer,
 };
 use rdkafka::{ClientConfig, ClientContext};
-use walrus_checker::entry::{Ending, Entry, Promise, Span};
+use walrus_checker::entry::{Ending, Entry, OfSchema, Promise, Span};
 
+use super::avro;
 use super::journal::Book;
 use super::shared::Work;
 use crate::payload::Payloads;
@@ -183,10 +184,15 @@ impl Writer {
         );
         // In a transaction only the commit is progress.
         let client = self.transaction.is_none().then_some(record.client);
-        let sent = Box::new(Sent { partition, seq, due_us: record.due_us, client });
+        let is_tombstone = matches!(record.key, Some(Key::Tombstone(_)));
+        let schema = self.work.schema_ids.newest().filter(|_| !is_tombstone);
+        if let Some(id) = schema {
+            self.value = avro::encode(id, &self.value);
+        }
+        let sent = Box::new(Sent { partition, seq, due_us: record.due_us, client, schema });
         let mut message: BaseRecord<'_, [u8], [u8], Box<Sent>> =
             BaseRecord::with_opaque_to(&self.topic, sent).partition(partition);
-        message = if let Some(Key::Tombstone(_)) = record.key {
+        message = if is_tombstone {
             let header = Header { key: TOMBSTONE_HEADER, value: Some(&self.value) };
             message.headers(OwnedHeaders::new().insert(header))
         } else {
@@ -238,6 +244,8 @@ pub(super) struct Sent {
     pub(super) due_us: u64,
     /// The client whose progress its acknowledgement is.
     pub(super) client: Option<u32>,
+    /// The schema id of its value.
+    pub(super) schema: Option<i32>,
 }
 
 /// Receives delivery reports on the polling thread of librdkafka.
@@ -245,6 +253,7 @@ pub(super) struct Outcomes {
     work: Arc<Work>,
     /// The number of the writer.
     pub(super) id: u64,
+    topic: String,
     book: Arc<Book>,
 }
 
@@ -255,8 +264,8 @@ impl Outcomes {
         let book = work.journal.book();
         let workload = work.name.clone();
         let topic = topic.to_owned();
-        book.note(|t| Entry::Writer { t, id, workload, topic, promise });
-        Self { work: Arc::clone(work), id, book }
+        book.note(|t| Entry::Writer { t, id, workload, topic: topic.clone(), promise });
+        Self { work: Arc::clone(work), id, topic, book }
     }
 
     /// Records the key and the transaction `x` of a record, before it is sent.
@@ -272,7 +281,7 @@ impl Outcomes {
         }
     }
 
-    pub(super) fn acked(&self, &Sent { partition, seq, due_us, client }: &Sent, offset: i64) {
+    pub(super) fn acked(&self, &Sent { partition, seq, due_us, client, .. }: &Sent, offset: i64) {
         let span = Span { writer: self.id, partition, seq, count: 1 };
         // With acks=0 there is no offset.
         let o = Some(offset).filter(|offset| *offset >= 0);
@@ -288,6 +297,15 @@ impl Outcomes {
         self.work.tally.refused(span.partition);
     }
 
+    /// Records that a value with a schema has failed the validation. The other records of its batch
+    /// get another error from librdkafka.
+    fn invalid(&self, sent: &Sent) {
+        let Some(id) = sent.schema else { return };
+        let topic = self.topic.clone();
+        let what = OfSchema::Rejected;
+        self.book.note(|t| Entry::Schema { t, topic, p: sent.partition, id, what });
+    }
+
     pub(super) fn unknown(&self, span: Span, why: String) {
         self.book.note_in(span.partition, |t| Entry::Unknown { t, span, why });
         self.work.tally.unknown(span.partition);
@@ -301,6 +319,11 @@ impl ProducerContext for Outcomes {
 
     fn delivery(&self, result: &DeliveryResult<'_>, sent: Box<Sent>) {
         let span = Span { writer: self.id, partition: sent.partition, seq: sent.seq, count: 1 };
+        if let Err((error, _)) = result
+            && error.rdkafka_error_code() == Some(RDKafkaErrorCode::InvalidRecord)
+        {
+            self.invalid(&sent);
+        }
         match result {
             Ok(message) => self.acked(&sent, message.offset()),
             Err((error, _)) if is_refusal(error) => self.refused(span, error.to_string()),

@@ -37,7 +37,8 @@ pub(super) fn workload(workload: &Workload) -> String {
     let does = match &workload.does {
         Does::Produce(produce) => self::produce(produce),
         Does::Consume(consume) => {
-            let group = consume.group.as_ref().map(|group| format!(" of group {group}"));
+            let kind = if consume.is_streams() { "Streams group" } else { "group" };
+            let group = consume.group.as_ref().map(|group| format!(" of {kind} {group}"));
             let churn =
                 consume.churn.map(|churn| format!("; one is replaced every {}", span(churn)));
             let consumers = count(consume.clients, "consumer") + &group.unwrap_or_default();
@@ -49,6 +50,7 @@ pub(super) fn workload(workload: &Workload) -> String {
                 consume.copy.as_ref().map(|copy| {
                     format!(", with copies to {}{}", copy.topic, transactions(copy.transactions))
                 }),
+                consume.resolve_schemas.then(|| ", with lookups of the schema ids".to_owned()),
                 churn,
             ];
             let more: String = more.into_iter().flatten().collect();
@@ -107,8 +109,9 @@ fn produce(produce: &Produce) -> String {
             share(keys.tombstones_per_million, "tombstones")
         )
     });
-    let more =
-        keys.unwrap_or_default() + &produce.transactions.map(transactions).unwrap_or_default();
+    let schemas = produce.new_schema.map(|every| format!(", a new schema every {}", span(every)));
+    let more = [keys, produce.transactions.map(transactions), schemas];
+    let more: String = more.into_iter().flatten().collect();
     format!("{producers} {verb} {rate} of {size} to {}, {acks}{codecs}{skew}{more}", produce.topic)
 }
 

@@ -16,7 +16,7 @@ struct Rule {
     wanted: fn(&Does) -> bool,
 }
 
-const RULES: [Rule; 15] = [
+const RULES: [Rule; 16] = [
     Rule {
         what: "every acknowledged record is in the log",
         broken_by: &[Kind::Lost, Kind::Vanished, Kind::Torn],
@@ -106,6 +106,12 @@ const RULES: [Rule; 15] = [
         broken_by: &[Kind::Unreadable, Kind::Unwritable],
         exercised: |seen| seen.witnessed,
         wanted: |_| false,
+    },
+    Rule {
+        what: "an acknowledged schema id means its schema at every node, and valid records pass",
+        broken_by: &[Kind::WrongSchema, Kind::UnknownSchema, Kind::ValidRejected],
+        exercised: |seen| seen.schemas_resolved,
+        wanted: |does| matches!(does, Does::Consume(load) if load.resolve_schemas),
     },
 ];
 

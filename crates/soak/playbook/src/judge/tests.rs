@@ -160,6 +160,22 @@ fn a_run_passes_only_if_everything_held_and_was_exercised() {
 }
 
 #[test]
+fn consumers_that_resolve_no_schema_id_prove_nothing_about_them() {
+    let mut playbook = playbook();
+    let Does::Consume(consume) = &mut playbook.workloads[1].does else { panic!("it consumes") };
+    consume.resolve_schemas = true;
+    for (resolved, anomalies, expected) in [
+        (0, Vec::new(), Outcome::NotProven),
+        (1, Vec::new(), Outcome::Pass),
+        (1, anomalies(Kind::WrongSchema), Outcome::Fail),
+    ] {
+        let mut history = Checked { anomalies, ..history() };
+        history.seen.schemas_resolved = resolved;
+        assert_eq!(judge(&playbook, log(), Ok(&history)).outcome, expected);
+    }
+}
+
+#[test]
 fn a_finding_says_what_where_when_and_what_was_done_meanwhile() {
     let history = Checked { anomalies: anomalies(Kind::Lost), ..history() };
     let mut playbook = playbook();

@@ -67,6 +67,12 @@ pub const WORKLOADS: &[Verb] = &[
             ),
             ABORTS,
             DEATHS,
+            Key::new(
+                "new-schema",
+                Kind::Duration,
+                Else("values have no schema"),
+                "how often a new version of `TOPIC-value` is registered; values are Avro with the newest id",
+            ),
             LIBRARY,
             Key::new(
                 "client-config",
@@ -86,7 +92,7 @@ pub const WORKLOADS: &[Verb] = &[
                 "group",
                 Kind::Group,
                 Else("the consumers share the partitions and commit nothing"),
-                "consumer group of the consumers",
+                "consumer group of the consumers; a Streams group with `group.protocol: streams` in `client-config`",
             ),
             Key::new(
                 "queue",
@@ -121,6 +127,12 @@ pub const WORKLOADS: &[Verb] = &[
             Key::new("transaction", Kind::Duration, Value("500ms"), "length of these transactions"),
             ABORTS,
             DEATHS,
+            Key::new(
+                "resolve-schemas",
+                Kind::Flag,
+                Value("false"),
+                "whether the schema ids of the records are looked up at all nodes",
+            ),
             LIBRARY,
             Key::new(
                 "client-config",

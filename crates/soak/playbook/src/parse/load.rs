@@ -110,7 +110,8 @@ fn produce(reading: &mut Reading, fields: &Fields<'_>) -> Option<Produce> {
         client_config,
         keys: keys.map(|count| Keys { count, tombstones_per_million: tombstones }),
         transactions,
-        library: library(reading, fields, &["acks", "compression", "transaction"]),
+        library: library(reading, fields, &["acks", "compression", "transaction", "new-schema"]),
+        new_schema: fields.value(reading, "new-schema", values::duration),
     })
 }
 
@@ -169,7 +170,8 @@ fn consume(reading: &mut Reading, fields: &Fields<'_>) -> Option<Consume> {
     excludes(reading, fields, &["group", "lag", "reread", "library"].map(|key| (key, "queue")));
     let queue = fields.value(reading, "queue", values::text);
     reading.known.groups.extend(queue.clone());
-    Some(Consume {
+    let resolve_schemas = fields.value(reading, "resolve-schemas", values::flag);
+    let consume = Consume {
         queue,
         topic: topic?,
         clients: clients?,
@@ -180,7 +182,26 @@ fn consume(reading: &mut Reading, fields: &Fields<'_>) -> Option<Consume> {
         reread,
         copy,
         library: library(reading, fields, &["clients", "lag", "reread", "copy-to"]),
-    })
+        resolve_schemas: resolve_schemas?,
+    };
+    if consume.is_streams() {
+        check_streams(reading, fields);
+    }
+    Some(consume)
+}
+
+/// The members of a Streams group only read and commit, and other libraries have none.
+fn check_streams(reading: &mut Reading, fields: &Fields<'_>) {
+    let place = fields.node("client-config").map_or(fields.place, |node| node.place);
+    if fields.node("group").is_none() {
+        reading.wrong(place, "`group.protocol: streams` without `group`", "both", None);
+    }
+    for key in ["copy-to", "library"] {
+        if let Some(node) = fields.node(key) {
+            let found = format!("`{key}` beside `group.protocol: streams`");
+            reading.wrong(node.place, found, "one of them", None);
+        }
+    }
 }
 
 fn text(reading: &mut Reading, fields: &Fields<'_>) -> Option<Text> {

@@ -107,6 +107,24 @@ fn a_fault_is_one_verb_with_its_own_keys_and_a_target_that_exists() {
 }
 
 #[test]
+fn schema_ids_and_streams_groups_are_rejected_where_no_client_has_them() {
+    let streams = "consume: orders, client-config: {group.protocol: streams}";
+    for (workload, expected) in [
+        ("produce: orders, new-schema: 1s".to_owned(), ""),
+        ("produce: orders, new-schema: 1s, library: java".into(), "`new-schema` beside `library`"),
+        (format!("{streams}, group: g, churn: 9s, resolve-schemas: true"), ""),
+        (streams.into(), "`group.protocol: streams` without `group`"),
+        (format!("{streams}, group: g, library: java"), "`library` beside `group.protocol"),
+        (format!("{streams}, group: g, copy-to: orders"), "`copy-to` beside `group.protocol"),
+    ] {
+        let text = SHORT.replace("produce: orders", &workload);
+        let found = read(&[("p.yaml", &text)], &[]).err().map(|mistakes| mistakes.to_string());
+        let found = found.unwrap_or_default();
+        assert!(found.is_empty() == expected.is_empty() && found.contains(expected), "{found}");
+    }
+}
+
+#[test]
 fn a_playbook_is_read_however_it_was_saved() {
     let step = step("{At: 1s, Rolling_Restart: ALL}");
     let windows = step.replace('\n', "\r\n").replace("playbook", "PlayBook");

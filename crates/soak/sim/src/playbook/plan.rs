@@ -135,6 +135,8 @@ fn no_load(does: &Does, topics: &[Topic]) -> Option<&'static str> {
             Some("its topic is not one of the playbook's")
         }
         _ if does.library().is_some() => Some("client libraries are not simulated"),
+        _ if does.uses_registry() => Some("schemas are not simulated"),
+        Does::Consume(consume) if consume.is_streams() => Some("Streams groups are not simulated"),
         Does::Produce(Produce { keys: Some(_), .. }) => Some("keys are not simulated"),
         Does::Produce(Produce { transactions: Some(_), .. })
         | Does::Consume(Consume { copy: Some(_), .. }) => Some("transactions are not simulated"),

@@ -20,6 +20,7 @@ use super::ending::Ending;
 use super::journal::Journal;
 use super::reader::Kind;
 use super::records::Records;
+use super::schema_ids::SchemaIds;
 use super::shared::{ASK_AGAIN, Work};
 use super::tally::Tally;
 use crate::client::Cluster;
@@ -61,6 +62,7 @@ pub fn run(cluster: &Cluster, settings: &WitnessSettings) -> Result<()> {
         tally: Tally::default(),
         journal,
         library: None,
+        schema_ids: SchemaIds::default(),
     });
     let witness = Witness {
         work,
