@@ -125,6 +125,7 @@ rounds:
         copiers: *rack
         classic-members: *rack
         consumer-members: *rack
+        streams-members: *rack
         java-member: *rack
         franz-go-member: *rack
         rack-readers:
@@ -147,6 +148,16 @@ rounds:
           churn: 9s
           client-config: {<<: *consumer, group.protocol: consumer}
       shown-by: commits of consumer-members
+
+    Streams groups:
+      workloads:
+        streams-members:
+          consume: orders
+          group: streams
+          clients: 2
+          churn: 9s
+          client-config: {<<: *consumer, group.protocol: streams}
+      shown-by: commits of streams-members
 
     no idempotence:
       workloads:
@@ -208,9 +219,23 @@ rounds:
       not-with: [restore, recover]
       cluster: {schemas: true}
       topics:
-        # The workloads write no ids, so each record is counted, and none may be refused.
+        # The records of orders have no ids, so each is counted, and none may be refused.
         orders: {config: {walrus.value.schema.validation: warn}}
       shown-by: records that failed validation
+
+    schema ids:
+      topics:
+        typed:
+          partitions: 3
+          replication-factor: 3
+          config: {walrus.value.schema.validation: payload}
+      workloads:
+        typed-writers: {produce: typed, rate: 20/s, new-schema: 1s}
+        typed-readers: {consume: typed, resolve-schemas: true, client-config: *consumer}
+      shown-by:
+        - registered schemas of typed-writers
+        - acknowledgements of typed-writers
+        - resolved schemas of typed-readers
 
     queues:
       cluster:

@@ -232,6 +232,21 @@ fn run_rounds(place: &Place, shown: &str, expect: &str) -> Result<(Outcome, Valu
     Ok((run, result))
 }
 
+const SCHEMAS_AND_STREAMS: &str = "
+playbook: 1
+cluster: {nodes: 1, secured: true, settings: {groups.initial-delay-ms: 0, groups.consumer-heartbeat-ms: 500}}
+topics: {orders: {partitions: 2, config: {walrus.value.schema.validation: payload}}}
+workloads:
+  writers: {produce: orders, rate: 40/s, new-schema: 300ms}
+  threads: {consume: orders, group: streams, clients: 2, churn: 3s, resolve-schemas: true,
+            client-config: {group.protocol: streams}}
+phases:
+  before: {lasts: 4s, until: progress}
+  kill: {lasts: 1s, until: healthy, steps: [{at: 0s, kill: node 1, for: 500ms}]}
+  after: {lasts: 4s, until: progress}
+expect: {progress: 2m}
+";
+
 /// These verdicts depend on what happens within phases of a few seconds.
 mod timing {
     use super::*;
@@ -261,6 +276,21 @@ mod timing {
         assert!(result["seen"]["transactions"].as_u64() > Some(0), "{result:#}");
         assert!(result["seen"]["keys"].as_u64() > Some(0), "{result:#}");
         Ok(())
+    }
+
+    #[test]
+    #[ignore = "takes seconds: .ci/run runs it"]
+    fn a_streams_group_reads_records_with_schema_ids_across_a_fault() -> Result<()> {
+        let place = Place::new()?;
+        fs::write(place.0.path().join("p.yaml"), SCHEMAS_AND_STREAMS)?;
+        let verdict =
+            process::run(&mut place.command("p.yaml", "one", &["-o", "json"])?)?.json()?;
+        assert_eq!(verdict["outcome"], "pass", "{verdict:#}");
+        for count in ["schemas_resolved", "commits", "commits_fetched", "handovers"] {
+            assert!(verdict["seen"][count].as_u64() > Some(0), "{count}: {verdict:#}");
+        }
+        assert_eq!(verdict["seen"]["refused"], 0, "{verdict:#}");
+        place.is_clean()
     }
 
     #[test]
