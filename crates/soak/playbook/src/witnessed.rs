@@ -89,6 +89,8 @@ pub enum Step {
     /// The producer asks for a commit, which may fail.
     Commit(Transactor),
     Abort(Transactor),
+    /// `Begin` and `Commit`, repeated until a commit succeeds.
+    Transact(Transactor),
     /// A group reads from its committed offset to the last record of `Write`, and commits.
     Consume(Position),
     /// A share group accepts all records up to the last one of `Write`.
@@ -128,6 +130,8 @@ pub enum Position {
 #[serde(rename_all = "kebab-case")]
 pub enum Reply {
     Done,
+    /// A commit or an abort has failed, and the producer was replaced.
+    Failed,
     /// The witness has waited in vain, and its history says for what.
     Stuck,
 }

@@ -111,7 +111,7 @@ impl Disk<'_> {
     }
 
     /// Forgets a failed disk with the only replicas that it has. Returns what the node says is lost.
-    pub(crate) async fn give_up(&self) -> Result<String, Error> {
+    pub(crate) async fn give_up(&self) -> Result<DiskChanged, Error> {
         self.is(DiskState::Failed).await?;
         let request = DiskRequest {
             node: self.node,
@@ -120,9 +120,7 @@ impl Disk<'_> {
             accept_data_loss: true,
             dry_run: false,
         };
-        let changed: DiskChanged =
-            repeated(async || self.admin.send(ROUTE, &request).await).await?;
-        Ok(changed.effect)
+        Ok(repeated(async || self.admin.send::<DiskChanged>(ROUTE, &request).await).await?)
     }
 
     async fn is(&self, state: DiskState) -> Result<NodeDisk, Error> {

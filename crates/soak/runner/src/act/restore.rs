@@ -22,7 +22,7 @@ use walrus_types::TimestampMs;
 use super::{
     recover::{cannot, recover},
     underway::Act,
-    witnessed,
+    witnessed::{self, in_time},
 };
 use crate::{
     admin,
@@ -79,7 +79,7 @@ pub(super) async fn carry_out(act: &mut Act<'_>, case: RestoreCase) -> Result<()
         read_only: false,
         only_plan,
     };
-    let planned = admin::bucket_task(client, &request(true)).await?;
+    let planned = in_time(admin::bucket_task(client, &request(true))).await?;
     let plan = checked_plan(planned, case)?;
     let planned_at_ms = run.log.now();
     let mut kept = Vec::new();
@@ -90,7 +90,7 @@ pub(super) async fn carry_out(act: &mut Act<'_>, case: RestoreCase) -> Result<()
         }
     }
     record(&place, &kept, Times { safe_until_ms, lost_at_ms, planned_at_ms })?;
-    admin::bucket_task(client, &request(false)).await?;
+    in_time(admin::bucket_task(client, &request(false))).await?;
     let took_ms = run.log.now() - planned_at_ms;
     let mut proof = format!("{} offsets came back in {took_ms} ms", count_offsets(&kept));
     drop((processes, place));
@@ -292,7 +292,7 @@ async fn run_again(act: &Act<'_>, old: Vec<Setup>) -> Result<String, Error> {
         // The old nodes may still be starting, so an error only means that they have not noticed.
         let status = client.get::<BucketStatus>("/v1/bucket").await.unwrap_or_default();
         let mut problems = status.nodes.into_iter().filter_map(|node| node.view?.problem);
-        if let Some(problem) = problems.find(|problem| problem.contains("taken problem over")) {
+        if let Some(problem) = problems.find(|problem| problem.contains("taken it over")) {
             act.hold().await;
             return Ok(problem);
         }

@@ -103,6 +103,9 @@ impl Witness {
             Step::Begin(transactor) => Ok(self.until_written(|witness| witness.begin(transactor))),
             Step::Commit(transactor) => self.end_transaction(transactor, Producer::commit),
             Step::Abort(transactor) => self.end_transaction(transactor, Producer::abort),
+            Step::Transact(transactor) => {
+                Ok(self.until_written(|witness| witness.transact(transactor)))
+            }
             Step::Consume(position) => readers.consume(&self.group("group", position)),
             Step::Accept(position) => readers.accept(&self.group("queue", position)),
             Step::Read => readers.read(Kind::Assigned),
@@ -155,13 +158,22 @@ impl Witness {
         Ok(())
     }
 
+    /// A producer whose commit fails is dropped, and its successor ends the transaction.
+    fn transact(&mut self, transactor: Transactor) -> Result<()> {
+        self.begin(transactor)?;
+        let mut producer = self.transactors.remove(&transactor).expect("it has just begun");
+        producer.commit()?;
+        self.transactors.insert(transactor, producer);
+        Ok(())
+    }
+
     /// A new producer, which ends the transaction that its predecessor has left open.
     fn successor(&self, transactor: Transactor) -> Result<Producer> {
         let id = format!("{}-{transactor:?}", self.topic).to_lowercase();
         Producer::transactional(&self.work, &id)
     }
 
-    /// An error is a valid result, which the history has. The producer is replaced then, as an
+    /// The runner decides whether this may fail. After an error the producer is replaced, as an
     /// application would do, because an open transaction would stop the readers.
     fn end_transaction(
         &mut self,
@@ -173,7 +185,8 @@ impl Witness {
         if let Err(why) = end(producer) {
             self.work.log(&format_args!("{why:#}"));
             self.transactors.remove(&transactor);
-            return Ok(self.until_written(|witness| witness.successor(transactor).map(drop)));
+            let replaced = self.until_written(|witness| witness.successor(transactor).map(drop));
+            return Ok(if replaced == Reply::Done { Reply::Failed } else { replaced });
         }
         Ok(Reply::Done)
     }

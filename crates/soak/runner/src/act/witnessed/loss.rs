@@ -4,7 +4,8 @@
 use std::{collections::BTreeMap, fs, path::Path};
 
 use walrus_admin_api::{
-    cut::CutOutcome,
+    cut::{CutOutcome, PlannedCut},
+    disk::DiskChanged,
     partition::Segment,
     plan::{Plan, Wanted},
 };
@@ -55,7 +56,7 @@ pub(super) async fn sealed_segment(scene: &Scene<'_>) -> Result<(), Halt> {
         // A refusal does not end the fault. The witness is then stuck at the lost segment, which
         // fails the run, whereas an error here would only leave it unproven.
         match accept_loss(scene, &wanted).await {
-            Ok(plan) => record_cuts(scene, &plan)?,
+            Ok(plan) => record_cuts(scene, &plan.cuts)?,
             Err(why) => scene.run.log.note(format!("the segment is not given up: {why}")),
         }
         scene.act.took_effect(format!("{} has lost its sealed segments with {lost}", scene.topic));
@@ -86,9 +87,11 @@ pub(super) async fn disk(scene: &Scene<'_>) -> Result<(), Halt> {
         Ok(removed.map_err(|why| Error::failed("cannot take the disk away", why))?)
     };
     scene.while_down(node, ProcessAction::Kill, take_away).await?;
-    let effect = disk.give_up().await?;
-    // Released nodes name only the partition, so the offsets come from the segments on the disk.
-    if effect.contains(&format!("{}/{PARTITION}", scene.topic)) {
+    let DiskChanged { effect, mut cuts, .. } = disk.give_up().await?;
+    cuts.retain(|cut| cut.topic == scene.topic);
+    record_cuts(scene, &cuts)?;
+    // Version 0.3 names only the partition, so the offsets come from the segments on the disk.
+    if cuts.is_empty() && effect.contains(&format!("{}/{PARTITION}", scene.topic)) {
         for segment in lost {
             let to = if segment.open { None } else { segment.end };
             scene.record_cut(segment.base, to, NONE_UNDECIDED)?;
@@ -152,7 +155,7 @@ async fn seal(scene: &Scene<'_>) -> Result<Offset, Error> {
     let wanted = Wanted::UnsafeSeal { topic: scene.topic.clone(), partition: PARTITION };
     let plan = accept_loss(scene, &wanted).await?;
     if let Some(cut) = plan.cuts.first() {
-        record_cuts(scene, &plan)?;
+        record_cuts(scene, &plan.cuts)?;
         return Ok(cut.from);
     }
     // Version 0.3 names the offset only as the last word of the first effect.
@@ -173,8 +176,8 @@ async fn accept_loss(scene: &Scene<'_>, wanted: &Wanted) -> Result<Plan, Error> 
 }
 
 /// Tells the checker about the cuts of a plan, and writes their effects to the run log.
-fn record_cuts(scene: &Scene<'_>, plan: &Plan) -> Result<(), Error> {
-    for cut in &plan.cuts {
+fn record_cuts(scene: &Scene<'_>, cuts: &[PlannedCut]) -> Result<(), Error> {
+    for cut in cuts {
         let mut undecided = Vec::new();
         for transaction in &cut.transactions {
             if transaction.outcome == CutOutcome::Unknown

@@ -24,6 +24,7 @@ mod witness;
 
 use walrus_playbook::witnessed::{Damaged, Witnessed};
 
+pub(super) use self::retry::in_time;
 use self::{scene::Scene, witness::Halt};
 use super::underway::Act;
 use crate::error::Error;

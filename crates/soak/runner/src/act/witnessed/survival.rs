@@ -31,7 +31,26 @@ pub(super) async fn second_failure(scene: &Scene<'_>) -> Result<(), Halt> {
     admin::set(scene.admin, REPAIR_RATE, Some("1")).await?;
     let done = kill_both(scene).await;
     admin::set(scene.admin, REPAIR_RATE, None).await?;
-    done
+    done?;
+    Ok(wait_until_repaired(scene).await?)
+}
+
+/// Waits until each segment with records has both replicas again.
+async fn wait_until_repaired(scene: &Scene<'_>) -> Result<(), Error> {
+    eventually(async || {
+        let chain = scene.chain().await?;
+        let Some(segment) = chain.items.iter().find(|segment| lacks_a_replica(segment)) else {
+            return Ok(());
+        };
+        let what = format!("the repair of {} does not end", scene.topic);
+        let why = format!("the segment at offset {} is on {:?}", segment.base, segment.members);
+        Err(Error::failed(what, why))
+    })
+    .await
+}
+
+fn lacks_a_replica(segment: &Segment) -> bool {
+    segment.end > Some(segment.base) && segment.members.len() < 2
 }
 
 /// The witness reads and writes while the second node is down.
@@ -50,8 +69,10 @@ async fn kill_both(scene: &Scene<'_>) -> Result<(), Halt> {
         |open: &Segment| open.members.len() == 2 && !open.members.contains(&leader);
     let failover = async { Ok(scene.open_segment_that("has failed over", has_failed_over).await?) };
     scene.while_down(leader, ProcessAction::Kill, failover).await?;
+    let is_repairing = scene.chain().await?.items.iter().any(lacks_a_replica);
+    let when = if is_repairing { "during the repair" } else { "when the repair was over" };
     let meanwhile = async {
-        scene.act.took_effect(format!("{other} died after the return of {leader}"));
+        scene.act.took_effect(format!("{other} died after the return of {leader}, {when}"));
         witness.step(Step::Read).await?;
         witness.write_again().await
     };

@@ -71,12 +71,16 @@ impl<'a> Witness<'a> {
         }
         match self.program.ask(&step).await {
             Some(Reply::Done) => Ok(()),
+            // Only the transaction that is open at a cut has a reason to fail.
+            Some(Reply::Failed) if step == Step::Commit(Transactor::Open) => Ok(()),
             Some(Reply::Stuck) => {
                 // Only the history makes the run fail, so it has to be complete.
                 self.program.finish()?;
                 Err(Halt::Stuck(step))
             }
-            None => Err(Error::failed(what, self.program.last_lines()).into()),
+            Some(Reply::Failed) | None => {
+                Err(Error::failed(what, self.program.last_lines()).into())
+            }
         }
     }
 
@@ -132,8 +136,7 @@ impl<'a> Witness<'a> {
     /// The producer of the aborted transaction commits another one, which must not include the
     /// aborted records. Then a new producer writes.
     pub(super) async fn write_again(&mut self) -> Result<(), Halt> {
-        self.step(Step::Begin(Transactor::Aborting)).await?;
-        self.step(Step::Commit(Transactor::Aborting)).await?;
+        self.step(Step::Transact(Transactor::Aborting)).await?;
         self.step(Step::Write { records: RECORDS_AFTER, value_bytes: VALUE_BYTES }).await
     }
 
