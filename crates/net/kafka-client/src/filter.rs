@@ -1,6 +1,7 @@
 //! Which records a search wants.
 
 mod condition;
+mod numbers;
 
 use memchr::memmem::Finder;
 use walrus_wire::records::Record;

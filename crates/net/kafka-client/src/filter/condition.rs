@@ -6,9 +6,12 @@ use serde::de::{Deserializer as _, IgnoredAny, MapAccess, Visitor};
 use serde_json::{Map, Value};
 use serde_json_path::JsonPath;
 
+use super::numbers::Literals;
+
 #[derive(Debug, Clone)]
 pub struct Condition {
     path: JsonPath,
+    literals: Literals,
     /// The members of the value that it reads; `None` if it may read any. Building the others
     /// would take most of the time of a search.
     members: Option<Vec<String>>,
@@ -23,8 +26,10 @@ impl FromStr for Condition {
                 "{given:?} is not a JSONPath condition, like @.amount > 100 && @.user.name == \"ann\""
             )
         };
-        let path = JsonPath::parse(&format!("$[?{}]", given.trim())).map_err(wrong)?;
-        Ok(Self { path, members: members(given) })
+        let literals = Literals::of(given);
+        let filter = literals.with_stand_ins(given.trim());
+        let path = JsonPath::parse(&format!("$[?{filter}]")).map_err(wrong)?;
+        Ok(Self { path, literals, members: members(given) })
     }
 }
 
@@ -44,8 +49,17 @@ fn members(condition: &str) -> Option<Vec<String>> {
 
 impl Condition {
     pub(super) fn is_met_by(&self, value: &[u8]) -> bool {
-        let json = self.needed_of(value).or_else(|| serde_json::from_slice(value).ok());
+        let mut json = self.parse(value);
+        if json.as_ref().is_some_and(|json| self.literals.are_close_to(json))
+            && let Ok(text) = str::from_utf8(value)
+        {
+            json = self.parse(self.literals.with_stand_ins(text).as_bytes());
+        }
         json.is_some_and(|json| !self.path.query(&Value::Array(vec![json])).is_empty())
+    }
+
+    fn parse(&self, value: &[u8]) -> Option<Value> {
+        self.needed_of(value).or_else(|| serde_json::from_slice(value).ok())
     }
 
     /// `None` also if the value is not an object, or has a name with an escape.
@@ -82,6 +96,28 @@ impl<'de> Visitor<'de> for Only<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_number_is_compared_with_a_literal_by_all_its_digits() {
+        let between = "@.n1 > 1700000000000000001 && @.n1 < 1700000000000000003";
+        for (condition, number, is_met) in [
+            ("@.n1 == 9007199254740993", "9007199254740993", true),
+            ("@.n1 == 9007199254740993", "9007199254740992", false),
+            ("@.n1 < -9007199254740992", "-9007199254740993", true),
+            ("@.n1 > 0.1", "0.10000000000000000001", true),
+            ("@.n1 == 100", "1.00e2", true),
+            ("@.n1[0] == 0 && length(@.n1) == 1", "[-0.0]", true),
+            ("@.n1 == '1.00000000000000000001' && @.m == 1", r#""1.00000000000000000001""#, true),
+            (between, "1700000000000000001", false),
+            (between, "1700000000000000002", true),
+            (between, "1700000000000000003", false),
+            (between, "1700000000000000300", false),
+        ] {
+            let value = format!(r#"{{"n1":{number},"m":1}}"#);
+            let found = condition.parse::<Condition>().unwrap().is_met_by(value.as_bytes());
+            assert_eq!(found, is_met, "{condition} of {value}");
+        }
+    }
 
     #[test]
     fn a_condition_sees_every_member_that_it_can_reach() {
