@@ -1,5 +1,7 @@
 //! The text of a record as lines, and how the records screen divides its height.
 
+use walrus_admin_api::printable;
+
 use super::{
     payload::{Format, LINES_MAX, broken, lines, one_line},
     text,
@@ -76,6 +78,9 @@ pub(crate) fn detail(item: &Item, format: Format, cells: usize, most: usize) -> 
     for (of, part) in [("key: ", &item.key), ("", &item.value)] {
         if let Some(schema) = part.as_ref().and_then(|payload| payload.schema.as_ref()) {
             labelled("schema", &format!("{of}{schema}"), true);
+        }
+        if let Some(doubt) = part.as_ref().and_then(|payload| payload.doubt.as_ref()) {
+            labelled("doubt", &format!("{of}{}", printable(doubt)), true);
         }
     }
     let note = |text: String| Line { label: "", text, is_note: true };

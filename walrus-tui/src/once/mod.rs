@@ -113,14 +113,20 @@ fn records(app: &App) -> serde_json::Value {
     let record = |item: &Item| {
         let headers = item.headers.iter();
         let headers = headers.map(|(name, value)| [Some(shown(name)), value.as_ref().map(shown)]);
-        serde_json::json!({
+        let mut json = serde_json::json!({
             "partition": item.partition,
             "offset": item.offset,
             "timestamp": item.timestamp,
             "key": item.key.as_ref().map(shown),
             "value": item.value.as_ref().map(shown),
             "headers": headers.collect::<Vec<_>>(),
-        })
+        });
+        for (field, part) in [("key_doubt", &item.key), ("value_doubt", &item.value)] {
+            if let Some(doubt) = part.as_ref().and_then(|payload| payload.doubt.as_deref()) {
+                json[field] = doubt.into();
+            }
+        }
+        json
     };
     app.records.iter().flat_map(Records::items).map(record).collect()
 }

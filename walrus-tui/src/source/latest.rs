@@ -8,7 +8,7 @@ use std::sync::Arc;
 use serde::de::IgnoredAny;
 use walrus_kafka_client::{Record, Uncommitted};
 use walrus_recording::data::PartitionName;
-use walrus_schema_client::{Decoded, unquoted};
+use walrus_schema_client::{Decoded, Undecoded, unquoted};
 use walrus_types::TimestampMs;
 
 use super::query::{Cursor, Query};
@@ -89,7 +89,7 @@ impl Item {
     /// The record, with what schemas make of its key and its value.
     pub fn decoded(
         record: &Record<'_>,
-        [key, value]: [Option<Result<Decoded, String>>; 2],
+        [key, value]: [Option<Result<Decoded, Undecoded>>; 2],
     ) -> Self {
         let item = Self::from(record);
         Self {
@@ -122,6 +122,9 @@ impl Item {
     pub fn is_wanted(&self, query: &Query) -> bool {
         fn bytes(payload: Option<&Payload>) -> Option<&[u8]> {
             payload.map(|payload| &payload.bytes[..])
+        }
+        if [&self.key, &self.value].into_iter().flatten().any(Payload::is_ambiguous) {
+            return true;
         }
         let headers =
             || self.headers.iter().map(|(name, value)| (&name.bytes[..], bytes(value.as_ref())));
@@ -163,6 +166,8 @@ pub struct Payload {
     pub is_json: bool,
     /// If it names a schema: which one, or why it is not decoded.
     pub schema: Option<String>,
+    /// Why its bytes may mean something else than what is shown.
+    pub doubt: Option<String>,
     /// The payload of the record, if this is what a schema has made of it.
     pub encoded: Option<Box<Self>>,
 }
@@ -175,19 +180,38 @@ impl Payload {
             && str::from_utf8(bytes)
                 .is_ok_and(|text| serde_json::from_str::<IgnoredAny>(text).is_ok());
         let kept = &bytes[..bytes.len().min(PAYLOAD_BYTES_MAX)];
-        Self { bytes: kept.to_vec(), length: bytes.len(), is_json, schema: None, encoded: None }
+        Self {
+            bytes: kept.to_vec(),
+            length: bytes.len(),
+            is_json,
+            schema: None,
+            doubt: None,
+            encoded: None,
+        }
     }
 
-    pub fn decoded(self, by: Option<Result<Decoded, String>>) -> Self {
+    pub fn decoded(self, by: Option<Result<Decoded, Undecoded>>) -> Self {
         match by {
             None => self,
-            Some(Err(why)) => Self { schema: Some(format!("not decoded: {why}")), ..self },
+            Some(Err(Undecoded::Ambiguous(why))) => {
+                let schema = "not decoded, so a search cannot exclude it".to_owned();
+                Self { schema: Some(schema), doubt: Some(why), ..self }
+            }
+            Some(Err(Undecoded::Failed(why))) => {
+                Self { schema: Some(format!("not decoded: {why}")), ..self }
+            }
             Some(Ok(decoded)) => Self {
                 schema: Some(decoded.schema.to_string()),
+                doubt: decoded.doubt,
                 encoded: Some(Box::new(self)),
                 ..Self::of(&decoded.json)
             },
         }
+    }
+
+    /// Whether it is not decoded because its id means several schemas.
+    const fn is_ambiguous(&self) -> bool {
+        self.doubt.is_some() && self.encoded.is_none()
     }
 
     /// As the record has it.

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use walrus_kafka_client::Filter;
 use walrus_types::{TimestampMs, units};
 
-/// What to find: `TEXT key=K header=N=V @OFFSET @TIME latest follow where CONDITION`, any of them.
+/// What to find, as any of these words:
+/// `TEXT key=K header=N=V @OFFSET @TIME latest follow schema-context=NAME where CONDITION`.
 #[derive(Debug, Clone, Default)]
 pub struct Query {
     pub typed: String,
@@ -17,6 +18,8 @@ pub struct Query {
     pub latest: bool,
     /// Continue with new records.
     pub follows: bool,
+    /// The context whose schemas the ids in the records mean.
+    pub schema_context: Option<String>,
 }
 
 impl PartialEq for Query {
@@ -75,6 +78,8 @@ impl Query {
                 key = Some(wanted.to_owned());
             } else if let Some(wanted) = word.strip_prefix("header=") {
                 headers.push(wanted.to_owned());
+            } else if let Some(name) = word.strip_prefix("schema-context=") {
+                query.schema_context = Some(name.to_owned());
             } else if let Some(start) = word.strip_prefix('@') {
                 query.begin_at(start, now)?;
             } else {

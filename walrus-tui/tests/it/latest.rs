@@ -1,7 +1,7 @@
 //! Records of a partition: which keys read them, and when they are forgotten.
 
 use crossterm::event::{KeyCode, KeyEvent};
-use walrus_schema_client::{Decoded, Format, Label, Parsed, Part};
+use walrus_schema_client::{Decoded, Format, Label, Parsed, Part, Undecoded};
 use walrus_tui::{
     app::{App, Effect, Message, Place, records::RECORDS_MAX},
     once,
@@ -229,10 +229,11 @@ fn records_with_a_schema_are_json_and_hex_shows_their_bytes() {
             let bytes = schema.encode(7, None, record.to_string().as_bytes()).unwrap();
             let mut json = Vec::new();
             schema.decode(Part::Value.split(&bytes, [].into_iter()).unwrap().1, &mut json).unwrap();
-            item.value = Some(
-                Payload::of(&bytes)
-                    .decoded(Some(Ok(Decoded { json, schema: label.clone().into() }))),
-            );
+            item.value = Some(Payload::of(&bytes).decoded(Some(Ok(Decoded {
+                json,
+                schema: label.clone().into(),
+                doubt: None,
+            }))));
         }
         assert_eq!(world.app.update(Message::Read(reading, Ok(page)), world.app.clock()), []);
         world.app.theme = Theme { colors: Colors::True, ascii: false };
@@ -248,5 +249,24 @@ fn records_with_a_schema_are_json_and_hex_shows_their_bytes() {
         );
         world.press("ff");
         assert!(world.shows().contains("00 00 00 00 07"));
+    }
+}
+
+#[test]
+fn a_record_is_shown_with_its_doubt_whether_it_is_decoded_or_not() {
+    let doubt = "two readings".to_owned();
+    let schema = Label::default().into();
+    let decoded = Decoded { json: b"{}".to_vec(), schema, doubt: Some(doubt.clone()) };
+    for outcome in [Ok(decoded), Err(Undecoded::Ambiguous(doubt))] {
+        let mut world = World::new(false);
+        let Some(Effect::Read(reading)) = world.press("4/orders/3\nR").pop() else {
+            panic!("nothing is read")
+        };
+        let mut page = world.simulated.read(&reading).unwrap();
+        for item in &mut page.items {
+            item.value = Some(Payload::of(b"\0\0\0\0\x01").decoded(Some(outcome.clone())));
+        }
+        assert_eq!(world.app.update(Message::Read(reading, Ok(page)), world.app.clock()), []);
+        assert!(world.shows().contains("two readings"));
     }
 }

@@ -94,7 +94,9 @@ pub(super) async fn run(
 /// Raw output has the stored bytes, so it needs no decoders.
 fn decoders(client: &Client, what: &Consume) -> Result<Decoders, Failure> {
     Ok(match super::schema::of_records(client, &what.bootstrap)? {
-        Some(registry) if what.format != Some(Format::Raw) => Decoders::new(&registry, &what.topic),
+        Some(registry) if what.format != Some(Format::Raw) => {
+            Decoders::new(&registry, &what.topic, what.schema_context.as_deref())
+        }
         _ => Decoders::default(),
     })
 }
@@ -271,6 +273,8 @@ async fn committed(
 struct Reading {
     /// Values that name a schema and are not decoded.
     undecoded: u64,
+    /// Why the first value without a doubt is not decoded, once a note has said it.
+    decode_error: Option<String>,
     records: u64,
     bytes: u64,
     /// The next offset of each partition.
@@ -287,10 +291,14 @@ struct Reading {
 impl Reading {
     fn add(&mut self, console: &Console, topic: &str, printed: &Printed) {
         let Printed { partition, next, records, bytes, deleted, uncommitted, .. } = *printed;
-        if self.undecoded == 0
+        if self.decode_error.is_none()
             && let Some(why) = &printed.decode_error
         {
             console.note(format_args!("{topic}/{partition}: {}", printable(why)));
+            self.decode_error = Some(why.clone());
+        }
+        for doubt in &printed.doubts {
+            console.note(format_args!("{topic}/{partition}: {}", printable(doubt)));
         }
         self.undecoded += printed.undecoded;
         if !self.has_warned

@@ -1,10 +1,13 @@
 //! Decodes the keys and the values that name a schema, so that they can be shown as JSON.
 
-use std::fmt;
+use std::{collections::BTreeSet, fmt};
 
 use walrus_kafka_client::Record;
-use walrus_schema_client::{Decoded, Decoder, Registry};
+use walrus_schema_client::{Decoded, Decoder, Part, Registry, Undecoded};
 use walrus_types::Offset;
+
+/// The number of different doubts that a command reports.
+const DOUBTS_MAX: usize = 20;
 
 /// The decoders for the records of one topic. The default has none, and leaves all bytes as they
 /// are.
@@ -12,6 +15,8 @@ use walrus_types::Offset;
 pub(crate) struct Decoders {
     key: Option<Decoder>,
     value: Option<Decoder>,
+    /// The doubts that have had their note.
+    reported: BTreeSet<String>,
 }
 
 /// A record, and what schemas make of its key and its value.
@@ -19,15 +24,35 @@ pub(crate) struct DecodedRecord<'a> {
     /// The record as it is in the log.
     pub stored: &'a Record<'a>,
     /// `None` if the key names no schema. The error says why it is not decoded.
-    key: Option<Result<Decoded, String>>,
+    key: Option<Result<Decoded, Undecoded>>,
     /// The same for the value.
-    value: Option<Result<Decoded, String>>,
+    value: Option<Result<Decoded, Undecoded>>,
 }
 
 impl Decoders {
-    pub(crate) fn new(registry: &Registry, topic: &str) -> Self {
-        let [key, value] = Decoder::both(registry, topic);
-        Self { key: Some(key), value: Some(value) }
+    pub(crate) fn new(registry: &Registry, topic: &str, context: Option<&str>) -> Self {
+        let [key, value] = Decoder::both(registry, topic, context);
+        Self { key: Some(key), value: Some(value), reported: BTreeSet::new() }
+    }
+
+    /// Adds a note for each doubt about `record` that no earlier record has had.
+    pub(crate) fn note_doubts(&mut self, record: &DecodedRecord<'_>, notes: &mut Vec<String>) {
+        for part in [Part::Key, Part::Value] {
+            let Some(doubt) = record.doubt(part) else { continue };
+            if self.reported.len() == DOUBTS_MAX || self.reported.contains(doubt) {
+                continue;
+            }
+            self.reported.insert(doubt.to_owned());
+            let state = match record.outcome(part) {
+                Some(Ok(_)) => "may not be shown as it was written",
+                Some(Err(_)) | None => "is not decoded",
+            };
+            let offset = record.stored.offset;
+            notes.push(format!("the {} at offset {offset} {state}: {doubt}", part.name()));
+            if self.reported.len() == DOUBTS_MAX {
+                notes.push("further doubts get no note; --format json has all of them".to_owned());
+            }
+        }
     }
 
     /// Blocks while it asks the registry for a schema that it has not seen yet.
@@ -41,6 +66,27 @@ impl Decoders {
 }
 
 impl DecodedRecord<'_> {
+    const fn outcome(&self, part: Part) -> Option<&Result<Decoded, Undecoded>> {
+        match part {
+            Part::Key => self.key.as_ref(),
+            Part::Value => self.value.as_ref(),
+        }
+    }
+
+    /// Why the bytes of the key or the value may mean something else than what is shown.
+    pub(super) fn doubt(&self, part: Part) -> Option<&str> {
+        match self.outcome(part)? {
+            Ok(decoded) => decoded.doubt.as_deref(),
+            Err(Undecoded::Ambiguous(why)) => Some(why),
+            Err(Undecoded::Failed(_)) => None,
+        }
+    }
+
+    /// Whether the value names a schema and is not decoded.
+    pub(super) const fn is_value_undecoded(&self) -> bool {
+        matches!(self.value, Some(Err(_)))
+    }
+
     pub(super) fn decoded_key(&self) -> Option<&Decoded> {
         self.key.as_ref()?.as_ref().ok()
     }
@@ -65,12 +111,13 @@ impl DecodedRecord<'_> {
         }
     }
 
-    /// Why the value is not decoded, although it names a schema.
+    /// Why the value is not decoded, although it names a schema. An ambiguous value has a doubt
+    /// instead.
     ///
     /// There is no such error for keys, because a binary key, such as a number, often only looks as
     /// if it named a schema.
     pub(crate) fn value_error(&self) -> Option<ValueError<'_>> {
-        let why = self.value.as_ref()?.as_ref().err()?;
+        let Some(Err(Undecoded::Failed(why))) = &self.value else { return None };
         Some(ValueError { offset: self.stored.offset, why })
     }
 }

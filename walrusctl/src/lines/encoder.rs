@@ -1,6 +1,6 @@
 //! Encodes keys and values that are given as JSON, by a schema of the registry.
 
-use walrus_schema_client::{Error, Parsed, Registry};
+use walrus_schema_client::{Error, Located, Parsed, Registry};
 
 /// The encoders for the records of one input. A key or a value without one is sent as it is.
 #[derive(Debug)]
@@ -29,10 +29,10 @@ impl Encoder {
         version: Option<i32>,
         message: Option<String>,
     ) -> Result<Self, Error> {
-        let found = registry.version(subject, version).await?;
+        let Located { subject, schema: found } = registry.locate(subject, version).await?;
         let id = found.id.ok_or_else(|| Error::Unusable(format!("{subject} has no id")))?;
         let name = format!("{subject}@{}", found.version);
-        let schema = registry.parsed(subject, &found).await?;
+        let schema = registry.parsed(&subject, &found).await?;
         Ok(Self { name, id, schema, message })
     }
 

@@ -8,10 +8,14 @@
 //! | `NAME_base64` | other bytes |
 //! | `NAME`, `NAME_schema` and `NAME_base64` | decoded JSON, its schema, and its stored bytes |
 //!
+//! `NAME_doubt` says why the bytes may mean something else than what is shown.
+//!
 //! Each error is a text for the user.
 
+use std::collections::BTreeMap;
+
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use serde_json::Value;
+use serde_json::{Map, Value, value::RawValue};
 use walrus_schema_client::Part;
 use walrus_types::TimestampMs;
 
@@ -19,6 +23,9 @@ use super::encoder::{Encoder, Encoders, without_byte_order_mark};
 
 /// The name and the value of a header.
 type Header = (String, Option<Vec<u8>>);
+
+/// The fields of a line as they are written. A [`Value`] would round numbers and sort keys.
+type Texts<'a> = BTreeMap<String, &'a RawValue>;
 
 /// A record that is ready to be sent.
 pub(super) struct ExportedRecord {
@@ -31,8 +38,11 @@ pub(super) struct ExportedRecord {
 impl ExportedRecord {
     /// A part with an encoder is encoded from its JSON. Otherwise it keeps its exported bytes.
     pub(super) fn parse(line: &[u8], encoders: &Encoders) -> Result<Self, String> {
-        let record: Value = serde_json::from_slice(without_byte_order_mark(line)?)
+        let json: &RawValue = serde_json::from_slice(without_byte_order_mark(line)?)
             .map_err(|why| format!("it is not JSON, at column {}", why.column()))?;
+        // JSON that is not an object has no fields.
+        let texts: Texts<'_> = serde_json::from_str(json.get()).unwrap_or_default();
+        let record = fields(&texts);
         // A typing mistake must not make a tombstone, which deletes its key.
         if record.get("value").is_none() && record.get("value_base64").is_none() {
             return Err("it has no \"value\"; that of a tombstone is null".to_owned());
@@ -44,10 +54,21 @@ impl ExportedRecord {
             ));
         }
         let mut headers = headers(&record)?;
-        let key = part(&record, Part::Key, encoders.key.as_ref(), &mut headers)?;
-        let value = part(&record, Part::Value, encoders.value.as_ref(), &mut headers)?;
+        let key = part(&record, &texts, Part::Key, encoders.key.as_ref(), &mut headers)?;
+        let value = part(&record, &texts, Part::Value, encoders.value.as_ref(), &mut headers)?;
         Ok(Self { timestamp: timestamp(&record)?, key, value, headers })
     }
+}
+
+/// A decoded value can have numbers and levels beyond the limits of a [`Value`]. An empty object
+/// stands for it, because only its text is encoded.
+fn fields(texts: &Texts<'_>) -> Value {
+    let mut fields = Map::new();
+    for (name, text) in texts {
+        let value = serde_json::from_str(text.get()).unwrap_or_else(|_| Value::Object(Map::new()));
+        fields.insert(name.clone(), value);
+    }
+    Value::Object(fields)
 }
 
 fn headers(record: &Value) -> Result<Vec<Header>, String> {
@@ -67,12 +88,19 @@ fn headers(record: &Value) -> Result<Vec<Header>, String> {
 /// The bytes of the key or the value.
 fn part(
     record: &Value,
+    texts: &Texts<'_>,
     part: Part,
     encoder: Option<&Encoder>,
     headers: &mut Vec<Header>,
 ) -> Result<Option<Vec<u8>>, String> {
     let name = part.name();
     let Some(encoder) = encoder else { return exported_bytes(record, name) };
+    if let Some(doubt) = record[format!("{name}_doubt")].as_str() {
+        return Err(format!(
+            "its {name} may not be what its producer wrote ({doubt}); copy its bytes by giving no \
+             schema, or remove \"{name}_doubt\""
+        ));
+    }
     // A header may name the old schema, and consumers would prefer it to the id in the new bytes.
     headers.retain(|(header, _)| header != part.header());
     let json = &record[name];
@@ -83,7 +111,7 @@ fn part(
         }
         return Ok(None);
     }
-    encoder.encode(json.to_string().as_bytes()).map(Some)
+    encoder.encode(texts.get(name).map_or("null", |text| text.get()).as_bytes()).map(Some)
 }
 
 /// The bytes that the field `name` of a record or of a header had when it was exported.

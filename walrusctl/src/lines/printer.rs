@@ -36,8 +36,10 @@ pub(crate) struct Printed {
     pub uncommitted: Option<(i64, Uncommitted)>,
     /// The number of values that name a schema and are not decoded.
     pub undecoded: u64,
-    /// Why the first of these values is not decoded.
+    /// Why the first of these values without a doubt is not decoded.
     pub decode_error: Option<String>,
+    /// The notes about doubts that no earlier page has had.
+    pub doubts: Vec<String>,
 }
 
 /// Decodes, selects, formats and writes the records of pages.
@@ -113,8 +115,10 @@ impl Printer {
     ) {
         let offset = record.offset.0;
         let record = self.decoders.decode(record);
+        // A search may miss a record because of its doubt, so the note comes before the search.
+        self.decoders.note_doubts(&record, &mut printed.doubts);
+        printed.undecoded += u64::from(record.is_value_undecoded());
         if let Some(error) = record.value_error() {
-            printed.undecoded += 1;
             printed.decode_error.get_or_insert_with(|| error.to_string());
         }
         if !self.search.wants(page.partition, &record) {

@@ -5,7 +5,7 @@ use serde::{Serialize, Serializer, ser::SerializeMap};
 use serde_json::value::RawValue;
 use walrus_admin_api::printable_bytes;
 use walrus_kafka_client::Uncommitted;
-use walrus_schema_client::Decoded;
+use walrus_schema_client::{Decoded, Part};
 
 use super::decoder::DecodedRecord;
 
@@ -101,6 +101,11 @@ impl Serialize for JsonRecord<'_> {
         }
         KEY.add(&mut map, stored.key, record.decoded_key(), "key_schema")?;
         VALUE.add(&mut map, stored.value, record.decoded_value(), "value_schema")?;
+        for (part, field) in [(Part::Key, "key_doubt"), (Part::Value, "value_doubt")] {
+            if let Some(doubt) = record.doubt(part) {
+                map.serialize_entry(field, doubt)?;
+            }
+        }
         let headers: Vec<JsonHeader<'_>> =
             stored.headers().flatten().map(|(name, value)| JsonHeader { name, value }).collect();
         map.serialize_entry("headers", &headers)?;

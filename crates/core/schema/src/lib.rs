@@ -231,6 +231,15 @@ pub fn pretty(text: &str) -> String {
     lines.map(|line| line.replace('\t', "  ") + "\n").collect()
 }
 
+/// The text of a schema without its indentation. A Protobuf file stays as it is.
+pub fn compact(format: Format, text: &str) -> Result<String, Fault> {
+    match format {
+        Format::Avro => ordered::print(&ordered::parse_leniently(text)?),
+        Format::Json => ordered::print(&ordered::parse(text)?),
+        Format::Protobuf => Ok(text.to_owned()),
+    }
+}
+
 fn text_bytes(text: &str, imports: &[Import]) -> usize {
     text.len() + imports.iter().map(|import| import.text.len()).sum::<usize>()
 }

@@ -2,26 +2,23 @@
 
 use std::{
     collections::BTreeMap,
-    fmt,
     panic::resume_unwind,
     sync::Arc,
     thread,
     time::{Duration, Instant},
 };
 
-use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use tokio::runtime;
-use walrus_admin_api::escape;
-use walrus_schema::{
-    Parsed,
-    wire::{Part, Tag},
-};
+use walrus_schema::wire::{Body, Part, Tag};
 use walrus_wire::records::Record;
 
-use crate::registry::{Error, Registry};
+use crate::{
+    label::Label,
+    lookup::{Candidate, Candidates, Lookup, context_prefix},
+    registry::{Error, Registry},
+};
 
-/// The number of cached schemas. A full cache is emptied.
+/// The number of tags whose schemas are cached. A full cache is emptied.
 const SCHEMAS_MAX: usize = 1_000;
 /// Binary keys can look like any number of ids. After this many misses, no more are asked for.
 const MISSES_MAX: usize = 50;
@@ -31,33 +28,12 @@ const ASK_AGAIN_AFTER: Duration = Duration::from_secs(10);
 /// Decodes the keys or the values of one topic, and caches their schemas.
 #[derive(Debug)]
 pub struct Decoder {
-    registry: Registry,
-    /// `TOPIC-key` or `TOPIC-value`. A label names it if several subjects have the schema.
-    subject: String,
+    lookup: Lookup,
     part: Part,
-    schemas: BTreeMap<Tag, CachedSchema>,
+    schemas: BTreeMap<Tag, Candidates>,
     /// The tags whose schemas could not be read, so that not every record asks again.
     misses: BTreeMap<Tag, Error>,
     last_miss_at: Instant,
-}
-
-#[derive(Debug)]
-struct CachedSchema {
-    parsed: Parsed,
-    label: Arc<Label>,
-}
-
-/// Names the schema of a record for people.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Label {
-    pub id: i32,
-    #[serde(rename = "type")]
-    pub format: String,
-    /// A subject that has the schema, if the registry lists one.
-    pub subject: Option<String>,
-    /// The version of the schema in that subject.
-    pub version: Option<i32>,
 }
 
 /// A key or value as one line of JSON.
@@ -65,33 +41,31 @@ pub struct Label {
 pub struct Decoded {
     pub json: Vec<u8>,
     pub schema: Arc<Label>,
+    /// Why the JSON may not be what the producer meant.
+    pub doubt: Option<String>,
 }
 
-/// How the REST API names a schema.
-struct SchemaAddress {
-    id: i32,
-    /// A subject or a context. It tells in which context the id is meant.
-    scope: String,
-}
-
-impl fmt::Display for Label {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.format)?;
-        if let Some(subject) = &self.subject
-            && let Some(version) = self.version
-        {
-            write!(f, " {subject}@{version}")?;
-        }
-        write!(f, " (id {})", self.id)
-    }
+/// Why a key or value that names a schema is not decoded.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Undecoded {
+    /// Its id means several schemas, and its bytes do not decide between them.
+    #[error("{0}")]
+    Ambiguous(String),
+    /// Its schema cannot be read, or it does not fit that schema.
+    #[error("{0}")]
+    Failed(String),
 }
 
 impl Decoder {
-    /// The decoder for the keys of a topic, and that for its values.
-    pub fn both(registry: &Registry, topic: &str) -> [Self; 2] {
+    /// The decoder for the keys of a topic, and that for its values. With a `context`, all ids mean
+    /// the schemas of that context.
+    pub fn both(registry: &Registry, topic: &str, context: Option<&str>) -> [Self; 2] {
         [Part::Key, Part::Value].map(|part| Self {
-            registry: registry.clone(),
-            subject: format!("{topic}-{}", part.name()),
+            lookup: Lookup {
+                registry: registry.clone(),
+                subject: format!("{topic}-{}", part.name()),
+                context: context.map(context_prefix),
+            },
             part,
             schemas: BTreeMap::new(),
             misses: BTreeMap::new(),
@@ -101,7 +75,7 @@ impl Decoder {
 
     /// Decodes the key or the value, or says for people why it cannot. Returns `None` if that part
     /// names no schema. This blocks while it asks the registry for a new schema.
-    pub fn decode(&mut self, record: &Record<'_>) -> Option<Result<Decoded, String>> {
+    pub fn decode(&mut self, record: &Record<'_>) -> Option<Result<Decoded, Undecoded>> {
         let bytes = match self.part {
             Part::Key => record.key?,
             Part::Value => record.value?,
@@ -110,14 +84,9 @@ impl Decoder {
         if !self.schemas.contains_key(&tag)
             && let Err(why) = self.load(tag)
         {
-            return Some(Err(why));
+            return Some(Err(Undecoded::Failed(why)));
         }
-        let schema = self.schemas.get(&tag)?;
-        let mut json = Vec::with_capacity(256);
-        if let Err(why) = schema.parsed.decode(body, &mut json) {
-            return Some(Err(format!("it does not fit {tag}: {why}")));
-        }
-        Some(Ok(Decoded { json, schema: Arc::clone(&schema.label) }))
+        Some(decode_with_any(self.schemas.get(&tag)?, tag, body))
     }
 
     /// Puts the schema of `tag` into the cache, or records the miss.
@@ -157,52 +126,59 @@ impl Decoder {
         Ok(())
     }
 
-    /// Waits for [`Self::fetch`] on another thread. The caller's thread may belong to a runtime, and
+    /// Waits for the registry on another thread. The caller's thread may belong to a runtime, and
     /// then it cannot start a second one.
-    fn fetch_blocking(&self, tag: Tag) -> Result<CachedSchema, Error> {
+    fn fetch_blocking(&self, tag: Tag) -> Result<Candidates, Error> {
         let fetch = || {
             let runtime = runtime::Builder::new_current_thread().enable_all().build();
             let runtime = runtime.map_err(|why| Error::Unusable(why.to_string()))?;
-            runtime.block_on(self.fetch(tag))
+            runtime.block_on(Box::pin(self.lookup.candidates(tag)))
         };
         let joined = thread::scope(|scope| scope.spawn(fetch).join());
         joined.unwrap_or_else(|panic| resume_unwind(panic))
     }
-
-    async fn fetch(&self, tag: Tag) -> Result<CachedSchema, Error> {
-        let address = self.address_of(tag).await?;
-        let schema = self.registry.schema(&address.path("")).await?;
-        let parsed = self.registry.parsed(&address.scope, &schema).await?;
-        // Not every registry lists the versions of an id, and a record can be shown without them.
-        let uses: Vec<Label> =
-            self.registry.get(&address.path("/versions")).await.unwrap_or_default();
-        let is_of_topic = |label: &Label| label.subject.as_ref() == Some(&self.subject);
-        let preferred = uses.into_iter().max_by_key(is_of_topic).unwrap_or_default();
-        let label = Label { id: address.id, format: schema.format, ..preferred };
-        Ok(CachedSchema { parsed, label: Arc::new(label) })
-    }
-
-    async fn address_of(&self, tag: Tag) -> Result<SchemaAddress, Error> {
-        let guid = match tag {
-            Tag::Id(id) => return Ok(SchemaAddress { id, scope: self.subject.clone() }),
-            Tag::Guid(guid) => guid,
-        };
-        // All ids of a GUID have the same schema, so the first one will do.
-        let ids: Value = self.registry.get(&format!("/schemas/guids/{guid}/ids")).await?;
-        let first = &ids[0];
-        let Some(id) = first["id"].as_i64().and_then(|id| i32::try_from(id).ok()) else {
-            return Err(Error::Unusable("it has no id".into()));
-        };
-        let context = first["context"].as_str().unwrap_or(".");
-        Ok(SchemaAddress { id, scope: format!(":{context}:") })
-    }
 }
 
-impl SchemaAddress {
-    /// The path of the schema, followed by `rest`. Old records may name a soft-deleted version.
-    fn path(&self, rest: &str) -> String {
-        format!("/schemas/ids/{}{rest}?deleted=true&subject={}", self.id, escape(&self.scope))
+/// Decodes a payload with the candidates that it fits, unless they read it differently.
+fn decode_with_any(
+    candidates: &Candidates,
+    tag: Tag,
+    body: Body<'_>,
+) -> Result<Decoded, Undecoded> {
+    let ambiguous = || Undecoded::Ambiguous(candidates.doubt.clone().unwrap_or_default());
+    let mut chosen: Option<Decoded> = None;
+    let mut failure = None;
+    for candidate in &candidates.schemas {
+        let decoded = match decode_with(candidate, tag, body) {
+            Ok(decoded) => decoded,
+            Err(why) => {
+                failure.get_or_insert(why);
+                continue;
+            }
+        };
+        match &chosen {
+            Some(first) if first.json != decoded.json => return Err(ambiguous()),
+            Some(_) => {}
+            None => chosen = Some(decoded),
+        }
     }
+    let Some(mut decoded) = chosen else { return Err(failure.unwrap_or_else(ambiguous)) };
+    if let Some(doubt) = &candidates.doubt {
+        decoded.doubt = Some(match decoded.doubt.take() {
+            Some(of_payload) => format!("{of_payload}; {doubt}"),
+            None => doubt.clone(),
+        });
+    }
+    Ok(decoded)
+}
+
+fn decode_with(candidate: &Candidate, tag: Tag, body: Body<'_>) -> Result<Decoded, Undecoded> {
+    let mut json = Vec::with_capacity(256);
+    let doubt = candidate
+        .parsed
+        .decode(body, &mut json)
+        .map_err(|why| Undecoded::Failed(format!("it does not fit {tag}: {why}")))?;
+    Ok(Decoded { json, schema: Arc::clone(&candidate.label), doubt: doubt.map(|doubt| doubt.0) })
 }
 
 fn cannot_get(tag: Tag, why: &Error) -> String {

@@ -16,6 +16,7 @@ use crate::registry::{Error, Registry};
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct SchemaResponse {
+    subject: Option<String>,
     schema: String,
     schema_type: Option<String>,
     references: Option<Vec<SchemaReference>>,
@@ -24,6 +25,15 @@ struct SchemaResponse {
     guid: Option<String>,
     metadata: Option<Value>,
     rule_set: Option<Value>,
+}
+
+/// A schema, and where the registry has found it.
+#[derive(Debug)]
+pub struct Located {
+    /// It may be in another context than the name that was asked for. The references of the schema
+    /// are meant in this one.
+    pub subject: String,
+    pub schema: SchemaVersion,
 }
 
 /// The schemas that one schema refers to, directly or not.
@@ -50,18 +60,24 @@ impl Registry {
         subject: &str,
         number: Option<i32>,
     ) -> Result<SchemaVersion, Error> {
+        Ok(self.locate(subject, number).await?.schema)
+    }
+
+    /// As [`Self::version`], with the subject that has the version.
+    pub async fn locate(&self, subject: &str, number: Option<i32>) -> Result<Located, Error> {
         let versions = format!("/subjects/{}/versions", escape(subject));
         let path = match number {
             Some(number) => format!("{versions}/{number}?deleted=true"),
             None => format!("{versions}/latest"),
         };
-        self.schema(&path).await
+        self.schema(&path, subject).await
     }
 
-    /// Reads the schema at `path`. A schema that is read by its id has the version 0.
-    pub(crate) async fn schema(&self, path: &str) -> Result<SchemaVersion, Error> {
+    /// Reads the schema at `path`, which names the subject or the context `asked`. A response
+    /// without a version gives the version 0.
+    pub(crate) async fn schema(&self, path: &str, asked: &str) -> Result<Located, Error> {
         let response: SchemaResponse = self.get(path).await?;
-        Ok(SchemaVersion {
+        let schema = SchemaVersion {
             version: response.version.unwrap_or(0),
             id: response.id,
             guid: response.guid,
@@ -71,7 +87,8 @@ impl Registry {
             metadata: response.metadata.as_ref().map(Value::to_string),
             rules: response.rule_set.as_ref().map(Value::to_string),
             deleted: false,
-        })
+        };
+        Ok(Located { subject: response.subject.unwrap_or_else(|| asked.to_owned()), schema })
     }
 
     /// Reads what `schema` refers to, in the context of `subject`, and parses it.

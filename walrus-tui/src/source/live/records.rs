@@ -29,7 +29,8 @@ pub(super) async fn read(admin: &Client, reading: &Reading) -> Result<Page, Read
     let kafka = connect(admin).await?;
     let registry =
         Registry::of(admin).map_err(|why| ReadError { why: why.to_string(), next: None })?;
-    let decoders = &mut Decoder::both(&registry, &reading.of.topic);
+    let context = reading.search.as_ref().and_then(|(query, _)| query.schema_context.as_deref());
+    let decoders = &mut Decoder::both(&registry, &reading.of.topic, context);
     let page = match &reading.search {
         Some((query, cursor)) => {
             super::search::step(&kafka, decoders, &reading.of, query, cursor.clone()).await

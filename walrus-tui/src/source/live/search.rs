@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use tokio::time::{Instant, timeout_at};
 use walrus_kafka_client::{At, Client, Error, Isolation, Reader, Record};
-use walrus_schema_client::{Decoded, Decoder, unquoted};
+use walrus_schema_client::{Decoded, Decoder, Undecoded, unquoted};
 
 use crate::{
     model::PartitionName,
@@ -92,13 +92,19 @@ fn to_read(query: &Query, cursor: &Cursor) -> BTreeMap<i32, i64> {
 fn is_needed(
     query: &Query,
     record: &Record<'_>,
-    decoded: &[Option<Result<Decoded, String>>; 2],
+    decoded: &[Option<Result<Decoded, Undecoded>>; 2],
 ) -> bool {
     let [key_json, value_json] =
         decoded.each_ref().map(|part| Some(&part.as_ref()?.as_ref().ok()?.json[..]));
     let key = key_json.map(unquoted).or(record.key);
-    if query.latest {
-        // A record that is not wanted still replaces an older one of its key.
+    let [is_key_ambiguous, is_value_ambiguous] =
+        decoded.each_ref().map(|part| matches!(part, Some(Err(Undecoded::Ambiguous(_)))));
+    // An ambiguous record may be a match, so it is listed with the reason and the remedy.
+    if is_key_ambiguous {
+        return true;
+    }
+    // With `latest`, a record that is not wanted still replaces an older one of its key.
+    if query.latest || is_value_ambiguous {
         return query.filter.key.as_ref().is_none_or(|wanted| key == Some(wanted.as_bytes()));
     }
     query.filter.wants_parts(key, value_json.or(record.value), || record.headers().flatten())

@@ -70,6 +70,9 @@ pub struct Consume {
     /// Show keys, with this text between key and value; \t is a tab
     #[arg(short, long, value_name = "TEXT", value_parser = separator)]
     pub key_separator: Option<String>,
+    /// Decode with the schemas of this context; . is the default one [default: the context in which the topic's subject has the id]
+    #[arg(long, value_name = "NAME")]
+    pub schema_context: Option<String>,
     /// Address of the client port.
     #[command(flatten)]
     pub bootstrap: Bootstrap,

@@ -204,6 +204,7 @@ impl Handler {
             {
                 notes.push(error.to_string());
             }
+            self.decoders.note_doubts(&record, &mut notes);
             self.shape.write(&page.topic, page.partition, &record, None, &mut text);
             records += 1;
             true
