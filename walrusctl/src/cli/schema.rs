@@ -48,6 +48,9 @@ Examples:
     Register {
         #[command(flatten)]
         file: SchemaFile,
+        /// Make an older schema of the subject its latest version again, with the same id
+        #[arg(long)]
+        rollback: bool,
         #[command(flatten)]
         consent: Consent,
     },
@@ -58,7 +61,7 @@ Examples:
     Config {
         /// Without one, the registry
         subject: Option<String>,
-        /// compatibility, compatibilityPolicy, normalize, mode, or another config; may be repeated
+        /// compatibility, compatibilityPolicy, normalize, validateNewSchemas, alias, mode, or another config; may be repeated
         #[arg(long, value_name = "NAME=VALUE", value_parser = pair::<String>)]
         set: Vec<(String, String)>,
         #[command(flatten)]

@@ -63,7 +63,11 @@ pub fn text(bytes: &[u8]) -> Result<String, NotText> {
     Ok(decoded(bytes)?.replace(is_no_break, " "))
 }
 
-fn decoded(bytes: &[u8]) -> Result<String, NotText> {
+/// Decodes a file and removes its byte-order mark. All other characters stay.
+///
+/// # Errors
+/// [`NotText`].
+pub fn decoded(bytes: &[u8]) -> Result<String, NotText> {
     let text = match bytes {
         [0xff, 0xfe, units @ ..] => utf16(units, u16::from_le_bytes)?,
         [0xfe, 0xff, units @ ..] => utf16(units, u16::from_be_bytes)?,

@@ -11,7 +11,7 @@ use walrus_admin_api::{
 use walrus_admin_client::Client;
 use walrus_metadata::schemas::{ID_JUMP, qualified};
 use walrus_registry::settings::is_known;
-use walrus_schema_client::Registry;
+use walrus_schema_client::{Registry, context_prefix};
 
 use crate::{
     cli::SchemaImport,
@@ -30,6 +30,14 @@ pub(super) async fn run(
     let subjects = read_subjects(&source, console, args.subjects.as_deref().unwrap_or("")).await?;
     let mut subjects = into_context(subjects, args.into.as_deref());
     remove_unknown_configs(console, &mut subjects);
+    if let Some(context) = args.into.as_deref().map(context_prefix) {
+        console.note(format_args!(
+            "A record does not name its context. A consumer that names neither {context} nor a \
+             subject that exists only there reads these records with the schemas of the default \
+             context. To tie a topic to the context for all who name its subject, run: walrusctl \
+             schema config TOPIC-value --set alias={context}TOPIC-value"
+        ));
+    }
 
     let versions = subjects.values().flat_map(|subject| &subject.versions);
     let ids: Vec<_> = versions.filter_map(|version| version.id).collect();
@@ -70,10 +78,7 @@ async fn read_subjects(
 /// Puts the subjects into a schema context, whose name may be given as `name`, `.name` or
 /// `:.name:`.
 fn into_context(subjects: Subjects, context: Option<&str>) -> Subjects {
-    let prefix = match context {
-        Some(name) => format!(":.{}:", name.trim_matches([':', '.'])),
-        None => String::new(),
-    };
+    let prefix = context.map(context_prefix).unwrap_or_default();
     subjects.into_iter().map(|(name, subject)| (qualified(&prefix, &name), subject)).collect()
 }
 

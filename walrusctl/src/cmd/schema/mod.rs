@@ -5,6 +5,7 @@
 
 mod config;
 mod delete;
+mod file;
 mod import;
 mod register;
 mod show;
@@ -12,7 +13,7 @@ mod show;
 use walrus_admin_client::Client;
 use walrus_schema_client::{Error, Registry};
 
-use self::delete::Deletion;
+use self::{delete::Deletion, register::IfKnown};
 use crate::{
     cli::{Bootstrap, Schema},
     failure::{Exit, Failure},
@@ -31,8 +32,9 @@ pub(super) async fn run(verb: Schema, client: &Client, console: &Console) -> Res
         Schema::Get { schema } => show::get(registry, console, &schema).await,
         Schema::Diff { first, second } => show::diff(registry, console, first, second).await,
         Schema::Check(file) => register::check(registry, console, &file).await,
-        Schema::Register { file, consent } => {
-            register::run(registry, console, &file, &consent, journal).await
+        Schema::Register { file, rollback, consent } => {
+            let known = if rollback { IfKnown::RollBack } else { IfKnown::Keep };
+            register::run(registry, console, &file, known, &consent, journal).await
         }
         Schema::Config { subject, set, consent } => {
             config::run(registry, console, &subject.unwrap_or_default(), set, &consent, journal)

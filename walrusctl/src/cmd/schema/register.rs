@@ -1,20 +1,17 @@
 //! `walrusctl schema check` and `register`: both send the schema of a file to the registry.
 
-use std::{fs::File, path::Path};
-
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use walrus_admin_api::{
     Kind, escape,
     plan::Danger,
     preview::Preview,
     printable,
     schema::{SchemaReference, SchemaVersion},
-    settings,
 };
 use walrus_admin_client::Method;
-use walrus_schema_client::{Format, Label, Registry};
+use walrus_schema_client::{Label, Registry};
 
+use super::file;
 use crate::{
     cli::{Consent, SchemaFile, Versioned},
     consent::{Prompt, Proposal},
@@ -23,6 +20,17 @@ use crate::{
     out::Console,
 };
 
+/// In a registration, this version asks for the schema to be the latest one.
+const LATEST: i32 = -1;
+
+/// What a registration does with a schema that an older version of the subject has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum IfKnown {
+    Keep,
+    /// The schema gets the next version, and keeps its id.
+    RollBack,
+}
+
 /// The response of the registry to a check, and the result of `schema check`.
 #[derive(Debug, Serialize, Deserialize)]
 struct Compatibility {
@@ -30,15 +38,24 @@ struct Compatibility {
     /// Why the schema is not compatible.
     #[serde(default)]
     messages: Vec<String>,
+    /// The rules of the schema that validation cannot check.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
 }
 
 impl Kind for Compatibility {
     const KIND: &'static str = "SchemaCheck";
 }
 
-/// The result of `schema register`.
-#[derive(Debug, Serialize)]
-struct Registered(Label);
+/// The response of the registry to a registration, and the result of `schema register`.
+#[derive(Debug, Serialize, Deserialize)]
+struct Registered {
+    #[serde(flatten)]
+    label: Label,
+    /// The rules of the schema that validation cannot check.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
+}
 
 impl Kind for Registered {
     const KIND: &'static str = "RegisteredSchema";
@@ -54,6 +71,7 @@ pub(super) async fn check(
     args: &SchemaFile,
 ) -> Result<(), Failure> {
     let result = check_compatible(registry, args, &read(registry, args).await?).await?;
+    warn(console, &result.warnings);
     console.show(&result, |_| format!("compatible with {}\n", printable(&args.subject)))
 }
 
@@ -75,34 +93,60 @@ pub(super) async fn run(
     registry: &Registry,
     console: &Console,
     args: &SchemaFile,
+    known: IfKnown,
     consent: &Consent,
     journal: Journal<'_>,
 ) -> Result<(), Failure> {
     let schema = read(registry, args).await?;
     if consent.dry_run {
-        check_compatible(registry, args, &schema).await?;
+        warn(console, &check_compatible(registry, args, &schema).await?.warnings);
     }
-    let preview = Preview::new(Danger::Low, format!("register a schema in {}", args.subject))
+    let mut body = schema.body();
+    let mut change = format!("register a schema in {}", args.subject);
+    if known == IfKnown::RollBack {
+        body["version"] = LATEST.into();
+        change += ", as its latest version even if an older version has it";
+    }
+    let preview = Preview::new(Danger::Low, change)
         .unknown("whether the subject has the schema already, and whether its mode allows changes");
     let path = format!("/subjects/{}/versions", escape(&args.subject));
     let send = async || {
         registry
-            .send::<Label>(Method::POST, &path, Some(schema.body()))
+            .send::<Registered>(Method::POST, &path, Some(body.clone()))
             .await
             .map_err(Failure::from)
     };
     let proposal = Proposal::new(consent, journal, preview).prompt(Prompt::Nothing);
-    let Some(label) = proposal.carry_out(console, send).await? else { return Ok(()) };
+    let Some(mut registered) = proposal.carry_out(console, send).await? else { return Ok(()) };
+    if known == IfKnown::RollBack {
+        check_latest(registry, &args.subject, registered.label.id).await?;
+    }
     // The response need not name the format.
-    let registered = Registered(Label { format: schema.format, ..label });
-    console.show(&registered, |Registered(label)| format!("{}\n", printable(&label.to_string())))
+    registered.label.format.clone_from(&schema.format);
+    warn(console, &registered.warnings);
+    console.show(&registered, |result| format!("{}\n", printable(&result.label.to_string())))
+}
+
+/// A registry without rollback responds with the old version, and changes nothing.
+async fn check_latest(registry: &Registry, subject: &str, id: i32) -> Result<(), Failure> {
+    let latest = registry.version(subject, None).await?;
+    if latest.id == Some(id) {
+        return Ok(());
+    }
+    let why = format!("{subject}@{} is the latest version, and has another schema", latest.version);
+    Err(Failure::new(Exit::Failed, "the registry has not rolled back", why)
+        .next("upgrade all nodes, or delete the newer versions with walrusctl schema delete"))
+}
+
+fn warn(console: &Console, warnings: &[String]) {
+    for warning in warnings {
+        console.note(format_args!("warning: {}", printable(warning)));
+    }
 }
 
 /// Reads the file, and asks the registry for the version of each reference.
 async fn read(registry: &Registry, args: &SchemaFile) -> Result<SchemaVersion, Failure> {
-    let text = File::open(&args.file)
-        .and_then(settings::verbatim)
-        .map_err(|why| Failure::new(Exit::Usage, args.file.display(), why))?;
+    let schema = file::read(registry, args)?;
     let mut references = Vec::new();
     for (name, Versioned { subject, version }) in args.references.clone() {
         let mut reference = SchemaReference { name, subject, version: 0 };
@@ -110,26 +154,5 @@ async fn read(registry: &Registry, args: &SchemaFile) -> Result<SchemaVersion, F
         reference.version = referenced.version;
         references.push(reference);
     }
-    let format = args.format.unwrap_or_else(|| guess_format(&args.file, &text)).to_string();
-    Ok(SchemaVersion { format, schema: text, references, ..SchemaVersion::default() })
-}
-
-/// The extension `.json` does not decide, because Avro schemas are often saved with it too.
-fn guess_format(file: &Path, text: &str) -> Format {
-    let extension = file.extension().unwrap_or_default().to_string_lossy().to_lowercase();
-    if extension == "avsc" {
-        return Format::Avro;
-    }
-    if is_json_schema(text) {
-        return Format::Json;
-    }
-    let is_json = extension == "json" || text.trim_start().starts_with(['{', '[', '"']);
-    if is_json { Format::Avro } else { Format::Protobuf }
-}
-
-/// An object in an Avro schema names its `type`, and Avro has no type `object`.
-fn is_json_schema(text: &str) -> bool {
-    let json: Value = serde_json::from_str(text).unwrap_or_default();
-    let names_no_type = json.is_object() && !json["type"].is_string();
-    json.get("$schema").is_some() || json["type"] == "object" || names_no_type
+    Ok(SchemaVersion { references, ..schema })
 }

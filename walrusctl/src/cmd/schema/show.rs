@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 use similar::TextDiff;
 use walrus_admin_api::{Kind, escape, printable_lines, schema::SchemaVersion};
-use walrus_schema_client::{Label, Registry};
+use walrus_schema_client::{Label, Located, Registry};
 
 use crate::{
     cli::Versioned,
@@ -178,8 +178,8 @@ struct Side {
 
 impl SubjectVersion {
     async fn read(registry: &Registry, which: &Versioned) -> Result<Self, Failure> {
-        let schema = registry.version(&which.subject, which.version).await?;
-        Ok(Self { subject: which.subject.clone(), schema })
+        let Located { subject, schema } = registry.locate(&which.subject, which.version).await?;
+        Ok(Self { subject, schema })
     }
 
     /// The version before this one. Its number may be smaller by more than 1, after a deletion.
