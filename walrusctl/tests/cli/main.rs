@@ -30,6 +30,7 @@ mod reference;
 mod registry;
 mod restart;
 mod schema;
+mod schema_tools;
 mod search;
 mod settings;
 mod shell;
