@@ -233,6 +233,7 @@ fn records_with_a_schema_are_json_and_hex_shows_their_bytes() {
                 json,
                 schema: label.clone().into(),
                 doubt: None,
+                message: None,
             }))));
         }
         assert_eq!(world.app.update(Message::Read(reading, Ok(page)), world.app.clock()), []);
@@ -256,7 +257,8 @@ fn records_with_a_schema_are_json_and_hex_shows_their_bytes() {
 fn a_record_is_shown_with_its_doubt_whether_it_is_decoded_or_not() {
     let doubt = "two readings".to_owned();
     let schema = Label::default().into();
-    let decoded = Decoded { json: b"{}".to_vec(), schema, doubt: Some(doubt.clone()) };
+    let decoded =
+        Decoded { json: b"{}".to_vec(), schema, doubt: Some(doubt.clone()), message: None };
     for outcome in [Ok(decoded), Err(Undecoded::Ambiguous(doubt))] {
         let mut world = World::new(false);
         let Some(Effect::Read(reading)) = world.press("4/orders/3\nR").pop() else {

@@ -17,6 +17,8 @@ pub(crate) struct Decoders {
     value: Option<Decoder>,
     /// The doubts that have had their note.
     reported: BTreeSet<String>,
+    /// The Protobuf messages that have had their note.
+    messages: BTreeSet<String>,
 }
 
 /// A record, and what schemas make of its key and its value.
@@ -32,7 +34,7 @@ pub(crate) struct DecodedRecord<'a> {
 impl Decoders {
     pub(crate) fn new(registry: &Registry, topic: &str, context: Option<&str>) -> Self {
         let [key, value] = Decoder::both(registry, topic, context);
-        Self { key: Some(key), value: Some(value), reported: BTreeSet::new() }
+        Self { key: Some(key), value: Some(value), ..Self::default() }
     }
 
     /// Adds a note for each doubt about `record` that no earlier record has had.
@@ -52,6 +54,20 @@ impl Decoders {
             if self.reported.len() == DOUBTS_MAX {
                 notes.push("further doubts get no note; --format json has all of them".to_owned());
             }
+        }
+    }
+
+    /// Adds a note for each Protobuf message that `produce` would not choose by itself. Text does
+    /// not show the message, so a copy could silently become another one with the same fields.
+    pub(crate) fn note_message(&mut self, record: &DecodedRecord<'_>, notes: &mut Vec<String>) {
+        let Some(message) = record.message(Part::Value) else { return };
+        if self.messages.len() < DOUBTS_MAX && !self.messages.contains(message) {
+            self.messages.insert(message.to_owned());
+            notes.push(format!(
+                "the value at offset {} is a {message}, which is not the first message of its \
+                 schema; --format json names the message of each record",
+                record.stored.offset
+            ));
         }
     }
 
@@ -80,6 +96,11 @@ impl DecodedRecord<'_> {
             Err(Undecoded::Ambiguous(why)) => Some(why),
             Err(Undecoded::Failed(_)) => None,
         }
+    }
+
+    /// The Protobuf message of the key or the value, unless it is the first of its file.
+    pub(super) fn message(&self, part: Part) -> Option<&str> {
+        self.outcome(part)?.as_ref().ok()?.message.as_deref()
     }
 
     /// Whether the value names a schema and is not decoded.

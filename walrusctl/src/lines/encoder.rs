@@ -39,8 +39,13 @@ impl Encoder {
     /// # Errors
     /// Why `json` does not fit the schema, for the user.
     pub(super) fn encode(&self, json: &[u8]) -> Result<Vec<u8>, String> {
+        self.encode_as(None, json)
+    }
+
+    /// The same for a record that names its Protobuf `message`. The user's choice comes first.
+    pub(super) fn encode_as(&self, message: Option<&str>, json: &[u8]) -> Result<Vec<u8>, String> {
         let json = without_byte_order_mark(json)?;
-        let encoded = self.schema.encode(self.id, self.message.as_deref(), json);
+        let encoded = self.schema.encode(self.id, self.message.as_deref().or(message), json);
         encoded.map_err(|why| format!("{why} (schema {})", self.name))
     }
 }

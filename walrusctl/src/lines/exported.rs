@@ -8,7 +8,8 @@
 //! | `NAME_base64` | other bytes |
 //! | `NAME`, `NAME_schema` and `NAME_base64` | decoded JSON, its schema, and its stored bytes |
 //!
-//! `NAME_doubt` says why the bytes may mean something else than what is shown.
+//! `NAME_doubt` says why the bytes may mean something else than what is shown. `NAME_message`
+//! is the Protobuf message, unless that is the first of its file.
 //!
 //! Each error is a text for the user.
 
@@ -111,7 +112,9 @@ fn part(
         }
         return Ok(None);
     }
-    encoder.encode(texts.get(name).map_or("null", |text| text.get()).as_bytes()).map(Some)
+    let message = record[format!("{name}_message")].as_str();
+    let text = texts.get(name).map_or("null", |text| text.get());
+    encoder.encode_as(message, text.as_bytes()).map(Some)
 }
 
 /// The bytes that the field `name` of a record or of a header had when it was exported.

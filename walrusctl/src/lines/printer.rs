@@ -5,7 +5,11 @@ use std::io::{self, Write as _};
 use tokio::sync::mpsc;
 use walrus_kafka_client::{Page, Record, Uncommitted};
 
-use super::{decoder::Decoders, search::Search, shape::Shape};
+use super::{
+    decoder::Decoders,
+    search::Search,
+    shape::{Format, Shape},
+};
 
 /// Size of the write buffer.
 const WRITE_BYTES: usize = 256 << 10;
@@ -123,6 +127,9 @@ impl Printer {
         }
         if !self.search.wants(page.partition, &record) {
             return;
+        }
+        if matches!(self.shape.format, Format::Text) {
+            self.decoders.note_message(&record, &mut printed.doubts);
         }
         self.shape.write(&page.topic, page.partition, &record, outcome, &mut self.buffer);
         if let Some(outcome) = outcome {

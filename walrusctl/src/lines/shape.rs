@@ -106,6 +106,11 @@ impl Serialize for JsonRecord<'_> {
                 map.serialize_entry(field, doubt)?;
             }
         }
+        for (part, field) in [(Part::Key, "key_message"), (Part::Value, "value_message")] {
+            if let Some(message) = record.message(part) {
+                map.serialize_entry(field, message)?;
+            }
+        }
         let headers: Vec<JsonHeader<'_>> =
             stored.headers().flatten().map(|(name, value)| JsonHeader { name, value }).collect();
         map.serialize_entry("headers", &headers)?;

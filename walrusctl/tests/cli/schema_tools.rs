@@ -79,7 +79,7 @@ fn produce_writes_back_the_bytes_that_consume_has_shown() -> Result<()> {
     let avro_line =
         r#"{"sum":"1234567890123456.78","tags":{"z":9007199254740993,"a":1},"either":{"long":1}}"#;
     let protobuf = "syntax = 'proto3'; message All { uint64 id = 1; double rate = 2; }";
-    let protobuf_line = r#"{"id":"18446744073709551615","rate":0.1}"#;
+    let protobuf_line = r#"{"id":18446744073709551615,"rate":0.1}"#;
     let json_line = r#"{"z":99999999999999999999.99,"a":1.10}"#;
     let world = World::new()?;
     let node = &world.node;
@@ -101,6 +101,25 @@ fn produce_writes_back_the_bytes_that_consume_has_shown() -> Result<()> {
             assert_eq!(stored(node, &copy)?, stored(node, topic)?, "{copy}");
         }
     }
+    Ok(())
+}
+
+#[test]
+fn a_copy_keeps_the_protobuf_message_of_a_record_or_a_note_names_it() -> Result<()> {
+    let world = World::new()?;
+    let node = &world.node;
+    let file =
+        "syntax = 'proto3'; message Opened { int32 id = 1; } message Closed { int32 id = 1; }";
+    register(node, "t-value", file)?;
+    produce(node, "t", "--schema t-value --message Closed", "{\"id\":7}\n")?;
+    expect(node, "consume t", 0, "is a Closed")?;
+    produce(
+        node,
+        "copy",
+        "--schema t-value --format json",
+        &done(node, "consume t --format json")?,
+    )?;
+    assert_eq!(stored(node, "copy")?, stored(node, "t")?);
     Ok(())
 }
 

@@ -211,6 +211,14 @@ impl Parsed {
         Ok(out)
     }
 
+    /// The Protobuf message of a record, unless it is the one that [`Self::encode`] takes by default.
+    pub fn other_message(&self, body: wire::Body<'_>) -> Option<String> {
+        match &self.model {
+            Model::Protobuf(schema) => protobuf::other_message(schema, body),
+            Model::Avro(_) | Model::Json(_) => None,
+        }
+    }
+
     /// The name of the record's type, after which serializers name subjects under
     /// `RecordNameStrategy` and `TopicRecordNameStrategy`.
     pub fn record_name(&self, body: wire::Body<'_>) -> Option<String> {

@@ -43,6 +43,8 @@ pub struct Decoded {
     pub schema: Arc<Label>,
     /// Why the JSON may not be what the producer meant.
     pub doubt: Option<String>,
+    /// The Protobuf message, unless it is the first of its file. The JSON does not show it.
+    pub message: Option<String>,
 }
 
 /// Why a key or value that names a schema is not decoded.
@@ -178,7 +180,12 @@ fn decode_with(candidate: &Candidate, tag: Tag, body: Body<'_>) -> Result<Decode
         .parsed
         .decode(body, &mut json)
         .map_err(|why| Undecoded::Failed(format!("it does not fit {tag}: {why}")))?;
-    Ok(Decoded { json, schema: Arc::clone(&candidate.label), doubt: doubt.map(|doubt| doubt.0) })
+    Ok(Decoded {
+        json,
+        schema: Arc::clone(&candidate.label),
+        doubt: doubt.map(|doubt| doubt.0),
+        message: candidate.parsed.other_message(body),
+    })
 }
 
 fn cannot_get(tag: Tag, why: &Error) -> String {

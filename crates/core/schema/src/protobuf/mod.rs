@@ -30,5 +30,5 @@ pub(crate) use self::{
     descriptor::serialize,
     model::Schema,
     parse::parse,
-    payload::{check, decode, encode, message_name},
+    payload::{check, decode, encode, message_name, other_message},
 };

@@ -12,9 +12,8 @@ use super::{
     validate::validate,
 };
 use crate::{
-    Doubt,
     budget::Budget,
-    fault::{Fault, require},
+    fault::{Doubt, Fault, require},
     wire::Body,
 };
 
@@ -77,6 +76,13 @@ pub(crate) fn message_name(schema: &Schema, body: Body<'_>) -> Option<String> {
         return Some(message.full_name().to_owned());
     }
     Some(indexed.message.full_name().to_owned())
+}
+
+/// The same, unless that is the first message of the file.
+pub(crate) fn other_message(schema: &Schema, body: Body<'_>) -> Option<String> {
+    let name = message_name(schema, body)?;
+    let first = schema.file.messages().next()?;
+    (first.full_name() != name).then_some(name)
 }
 
 /// The most probable message that the payload fits. The fault is that of the most probable one.
