@@ -39,6 +39,11 @@ impl<'a> SubjectName<'a> {
         Self { state, subject: after_alias(state, name), namesakes: OnceCell::new() }
     }
 
+    /// The name of a client that has given its context, so that no other context is searched.
+    pub(crate) fn in_own_context(self) -> Self {
+        Self { namesakes: OnceCell::from(Vec::new()), ..self }
+    }
+
     /// The subject that is meant: the one that the setting `alias` names, or else the name itself.
     pub fn subject(&self) -> &str {
         &self.subject

@@ -161,15 +161,15 @@ impl<'a> Registry<'a> {
         rest: &[&str],
     ) -> Result<Outcome, Error> {
         let number = given.parse().map_err(|_not_a_number| no_schema(given))?;
-        let name = SubjectName::new(self.state, &request.subject_of_id());
+        let name = self.name_of_id(request);
         let (id, place) = match name.meaning(Tag::Id(number)) {
             Meaning::Version(place, id) => (id, Some(place)),
             Meaning::Unrelated(id) => (id, None),
+            // The client may lack the permission to learn the subject that an alias names.
             Meaning::Ambiguous(_) => {
                 return Err(Code::NoSchema.because(format_args!(
                     "Schema {given} not found: the subject has it in several contexts, for different \
-                     schemas; name the context, as in subject=:.NAME:{}",
-                    name.subject()
+                     schemas; name the context, as in subject=:.NAME:SUBJECT"
                 )));
             }
             Meaning::Unknown => return Err(no_schema(given)),
@@ -201,12 +201,18 @@ impl<'a> Registry<'a> {
         }
     }
 
+    /// The subject that decides which schema the id in `request` means.
+    fn name_of_id(self, request: &Request) -> SubjectName<'a> {
+        let name = SubjectName::new(self.state, &request.subject_of_id());
+        if request.names_context_of_id() { name.in_own_context() } else { name }
+    }
+
     /// Whether a request by id is answered in the same way by any newer state. An id never gets
     /// another schema, but a subject can get the id in another context.
     pub fn is_settled(self, request: &Request) -> bool {
         let Some(given) = request.id_or_guid() else { return false };
         let Ok(number) = given.parse() else { return true };
-        let name = SubjectName::new(self.state, &request.subject_of_id());
+        let name = self.name_of_id(request);
         let subject = name.subject();
         !is_subject(subject)
             || self.state.version_with(subject, &SchemaId::new(subject, number)).is_some()

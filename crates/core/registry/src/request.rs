@@ -132,6 +132,12 @@ impl Request {
         qualified(&self.context, self.parameter("subject").unwrap_or(""))
     }
 
+    /// Whether a request by id names a context. [`Self::subject_of_id`] omits the default one.
+    pub(crate) fn names_context_of_id(&self) -> bool {
+        !self.context.is_empty()
+            || self.parameter("subject").is_some_and(|subject| subject.starts_with(":."))
+    }
+
     /// The form that the parameter `format` asks for. An unknown one is ignored.
     pub(crate) fn text_form(&self) -> TextForm {
         match self.parameter("format") {

@@ -52,6 +52,29 @@ fn an_id_that_may_mean_a_foreign_schema_is_not_found() {
 }
 
 #[test]
+fn a_request_that_names_the_default_context_gets_no_schema_of_another() {
+    with_shop().play(
+        &Everything,
+        "
+        GET /schemas/ids/1?subject=:.:orders => int
+        GET /contexts/./schemas/ids/1?subject=orders => int
+        GET /schemas/ids/2?subject=:.:orders => string",
+    );
+}
+
+#[test]
+fn the_error_for_an_ambiguous_id_does_not_name_the_target_of_an_alias() {
+    let mut world = with_shop().play(
+        &Everything,
+        "
+        POST /subjects/:.test:orders/versions bytes => 'id':1
+        PUT /config/renamed {'alias':'orders'} => alias",
+    );
+    let error = world.ask(&Everything, "GET /schemas/ids/1?subject=renamed").to_string();
+    assert!(error.contains("several contexts") && !error.contains("orders"), "{error}");
+}
+
+#[test]
 fn only_an_answer_that_no_newer_state_changes_is_settled() {
     let world = with_shop();
     for (subject, expected) in
