@@ -189,7 +189,10 @@ impl<'a> Judge<'a> {
     fn sample(&self, record: &Record<'_>, verdict: &mut Verdict) {
         let Some(bytes) = self.bytes_of(record) else { return };
         let Some((tag, _)) = self.part.split(bytes, record.headers().flatten()) else { return };
-        if self.topic_subject().meaning(tag) != Meaning::Unknown {
+        // The meaning can take a step for each context, so a known tag is looked up only once.
+        if !verdict.used.contains(&(self.part, tag))
+            && self.topic_subject().meaning(tag) != Meaning::Unknown
+        {
             verdict.used.insert((self.part, tag));
         }
     }
