@@ -77,6 +77,15 @@ fn records_of_each_format_are_written_read_searched_and_copied_as_json() -> Resu
 }
 
 #[test]
+fn a_deletion_does_not_preview_the_version_of_another_context() -> Result<()> {
+    let world = World::new()?;
+    register(&world.node, ":.shop:orders", AVRO)?;
+    let ran = say(&world.node, "schema delete orders@1 --dry-run", "")?;
+    ensure!(ran.status != 0 && ran.err.contains("not found"), "{ran:?}");
+    Ok(())
+}
+
+#[test]
 fn validation_counts_then_refuses_by_id_then_by_payload() -> Result<()> {
     let world = World::new()?;
     let node = &world.node;

@@ -34,7 +34,11 @@ pub(super) async fn run(
     journal: Journal<'_>,
 ) -> Result<(), Failure> {
     let versions = match (schema.version, deletion) {
-        (Some(_), _) => vec![schema.clone()],
+        (Some(_), _) => {
+            // This fails if only another context has the subject, whose version a read would find.
+            show::versions_with_deleted(registry, &schema.subject).await?;
+            vec![schema.clone()]
+        }
         (None, Deletion::Soft) => show::versions(registry, &schema.subject).await?,
         (None, Deletion::Permanent) => {
             show::versions_with_deleted(registry, &schema.subject).await?
