@@ -270,5 +270,6 @@ fn a_record_is_shown_with_its_doubt_whether_it_is_decoded_or_not() {
         }
         assert_eq!(world.app.update(Message::Read(reading, Ok(page)), world.app.clock()), []);
         assert!(world.shows().contains("two readings"));
+        assert!(world.shows().contains("[doubt] "));
     }
 }

@@ -153,6 +153,10 @@ fn progress(app: &App, records: &Records) -> Option<String> {
 fn cells(item: &Item, format: Format, theme: Theme) -> Vec<Cell> {
     let payload = |payload: &Option<Payload>, cells| match payload {
         None => Cell::new("null", theme.dim()),
+        Some(payload) if payload.doubt.is_some() => Cell::new(
+            format!("[doubt] {}", one_line(payload, format, cells)),
+            theme.level(Level::Warn),
+        ),
         Some(payload) => Cell::from(one_line(payload, format, cells)),
     };
     let (date, time) = moment(item.timestamp).unwrap_or_default();
