@@ -45,6 +45,17 @@ pub(super) enum Instruction {
     Register(Operation),
 }
 
+impl Instruction {
+    fn target_mut(&mut self) -> Option<&mut usize> {
+        match self {
+            Self::Fork(target) | Self::Jump(target) | Self::Look { after: target, .. } => {
+                Some(target)
+            }
+            Self::Take(_) | Self::Check(_) | Self::Accept | Self::Register(_) => None,
+        }
+    }
+}
+
 /// An instruction that reads or writes registers. A loop is given by its index.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Operation {
@@ -167,18 +178,41 @@ impl Program {
     fn add_copies(&mut self, count: Count, body: &Term, direction: Direction) {
         let mut exits = Vec::new();
         let mut last_copy = 0;
+        let mut body_size = 0;
         for round in 0..copies(count) {
             if round >= count.min {
                 exits.push(self.push(Instruction::Fork(0)));
             }
-            last_copy = self.instructions.len();
-            self.add(body, direction);
+            let start = self.instructions.len();
+            // The body is translated once, because it can have many terms without instructions.
+            if round == 0 {
+                self.add(body, direction);
+                body_size = self.instructions.len() - start;
+            } else {
+                self.add_again(last_copy..last_copy + body_size);
+            }
+            last_copy = start;
+            if body_size == 0 {
+                break;
+            }
         }
         if count.max.is_none() {
             self.push(Instruction::Fork(last_copy));
         }
         for exit in exits {
             self.point_here(exit);
+        }
+    }
+
+    /// Appends the instructions of a whole term again. Its jumps lead no further than to its end.
+    fn add_again(&mut self, addresses: Range<usize>) {
+        let distance = self.instructions.len() - addresses.start;
+        for address in addresses {
+            let mut instruction = self.instructions[address];
+            if let Some(target) = instruction.target_mut() {
+                *target += distance;
+            }
+            self.instructions.push(instruction);
         }
     }
 
@@ -214,10 +248,7 @@ impl Program {
     /// Makes the instruction at `address` lead to the one that is added next.
     fn point_here(&mut self, address: usize) {
         let here = self.instructions.len();
-        if let Instruction::Fork(target)
-        | Instruction::Jump(target)
-        | Instruction::Look { after: target, .. } = &mut self.instructions[address]
-        {
+        if let Some(target) = self.instructions[address].target_mut() {
             *target = here;
         }
     }

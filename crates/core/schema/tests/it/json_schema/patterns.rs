@@ -89,6 +89,17 @@ fn large_counts_are_checked() {
 }
 
 #[test]
+fn a_repeated_term_is_translated_once() {
+    // A translation for each round would visit billions of empty groups.
+    let empty_groups = "()".repeat(16_000);
+    let only_empty = format!("^(?:{empty_groups}){{90000}}$");
+    assert_eq!(verdict(&only_empty, ""), "");
+    let with_letter = format!("^(?:a{empty_groups}){{45000}}$");
+    assert_eq!(verdict(&with_letter, &"a".repeat(45_000)), "");
+    check(&[(r"^(?:(?!c)(?:a|b+|c)-){2,3}(?:)*$", "a-bb-b-", "a-b-c-")]);
+}
+
+#[test]
 fn no_pattern_takes_unbounded_time_or_memory() {
     let text = "a".repeat(400_000) + "!";
     for (pattern, text, expected) in [
