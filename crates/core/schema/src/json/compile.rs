@@ -1,4 +1,4 @@
-//! Builds the model from the text of a schema. Each node is read once, so this needs no budget.
+//! Builds the model from the text of a schema. Each node is read once.
 //!
 //! A keyword with a value of the wrong form is left out. It is a flaw, so only a schema that was
 //! imported from another registry can have one.
@@ -21,14 +21,25 @@ use super::{
     unchecked::Unchecked,
     value::{Value, text_weight},
 };
-use crate::ordered::Ordered;
+use crate::{
+    TEXT_BYTES_MAX,
+    fault::{Fault, require},
+    ordered::Ordered,
+};
+
+/// The weight of all nodes. No text weighs more than its bytes, but a reference can lead into a
+/// `const` or an `enum`, whose content is then copied for each node around it.
+const WEIGHT_MAX: usize = TEXT_BYTES_MAX;
 
 pub(super) struct Compiled {
     pub(super) schema: Schema,
     pub(super) unchecked: BTreeSet<Unchecked>,
 }
 
-pub(super) fn compile<'a>(root: &'a Ordered, resolution: &Resolution<'a>) -> Compiled {
+pub(super) fn compile<'a>(
+    root: &'a Ordered,
+    resolution: &Resolution<'a>,
+) -> Result<Compiled, Fault> {
     let mut compiler = Compiler {
         resolution,
         sources: vec![&Ordered::Bool(true), root],
@@ -40,8 +51,15 @@ pub(super) fn compile<'a>(root: &'a Ordered, resolution: &Resolution<'a>) -> Com
         has_unevaluated: false,
     };
     let mut nodes = Vec::new();
+    let mut weight = 0;
     while let Some(source) = compiler.sources.get(nodes.len()) {
-        nodes.push(compiler.node(source));
+        let node = compiler.node(source);
+        weight += node.weight;
+        require!(
+            weight <= WEIGHT_MAX,
+            "too many references lead into a const or an enum; move their targets to $defs"
+        );
+        nodes.push(node);
     }
     nodes.shrink_to_fit();
     for index in 0..nodes.len() {
@@ -53,10 +71,10 @@ pub(super) fn compile<'a>(root: &'a Ordered, resolution: &Resolution<'a>) -> Com
     }
     let patterns = compiler.compile_patterns();
     let title = root["title"].as_str().map(str::to_owned);
-    Compiled {
+    Ok(Compiled {
         schema: Schema { title, nodes, patterns, has_unevaluated: compiler.has_unevaluated },
         unchecked: compiler.unchecked,
-    }
+    })
 }
 
 struct Compiler<'a, 'b> {

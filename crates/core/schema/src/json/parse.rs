@@ -27,7 +27,7 @@ pub(crate) fn parse(text: &str, imports: &[Import], budget: &Budget) -> Result<P
         files.push(File { name: &import.name, root });
     }
     let resolution = resolve(&files, budget)?;
-    let mut compiled = compile(&files[0].root, &resolution);
+    let mut compiled = compile(&files[0].root, &resolution)?;
     compiled.unchecked.extend(files.iter().filter_map(File::unknown_dialect));
     Ok(Parsed {
         print,

@@ -92,6 +92,21 @@ fn schemas_that_nest_too_deeply_are_refused() {
 }
 
 #[test]
+fn references_into_a_constant_cannot_multiply_its_size() {
+    let reference = |depth: usize| format!("{{'$ref':'#{}'}}", "/const".repeat(depth));
+    let references: Vec<String> = (1..100).map(reference).collect();
+    let text = format!(
+        "{{'allOf':[{}],'const':{}'{}'{}}}",
+        references.join(","),
+        "{'const':".repeat(100),
+        "a".repeat(1 << 20),
+        "}".repeat(100)
+    );
+    let why = Parsed::new(Json, &json(&text), &[]).err().map(|why| why.to_string());
+    assert!(why.is_some_and(|why| why.starts_with("too many references")));
+}
+
+#[test]
 fn a_small_payload_cannot_cause_much_work() {
     let twice = |n| format!("'{n}':{{'allOf':[{{'$ref':'#/{0}'}},{{'$ref':'#/{0}'}}]}},", n + 1);
     let doubling =
