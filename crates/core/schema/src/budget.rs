@@ -15,6 +15,8 @@ const DEPTH_MAX: usize = 100;
 /// The steps of any walk. A comparison gets one more for each byte of its schemas.
 const STEPS_MAX: usize = 2_000_000;
 const PAYLOAD_BYTES_MAX: usize = 4 << 20;
+/// The size of a record as JSON.
+pub(crate) const JSON_BYTES_MAX: usize = 64 << 20;
 /// The steps that an empty payload gets.
 const PAYLOAD_STEPS_MIN: usize = 2_000;
 /// The steps that each byte of a payload adds, so that a small record cannot cause much work.
@@ -80,6 +82,14 @@ impl Budget {
         let steps_per_byte = STEPS_PER_BYTE + schema_pass.min(SCHEMA_STEPS_PER_BYTE_MAX);
         let steps = PAYLOAD_STEPS_MIN + schema_pass + payload.len() * steps_per_byte;
         Self::run(steps.min(STEPS_MAX), walk)
+    }
+
+    /// Runs another walk with as many steps as this one has in all. Its abort does not end this one.
+    pub(crate) fn run_beside<T>(
+        &self,
+        walk: impl FnOnce(&Self) -> Result<T, Fault>,
+    ) -> Result<T, Fault> {
+        Self::run(self.steps_max, walk)
     }
 
     fn run<T>(steps_max: usize, walk: impl FnOnce(&Self) -> Result<T, Fault>) -> Result<T, Fault> {

@@ -10,8 +10,7 @@ use super::{
     model::{Field, Kind, Schema, Type, TypeIndex},
 };
 use crate::{
-    JSON_BYTES_MAX,
-    budget::Budget,
+    budget::{Budget, JSON_BYTES_MAX},
     fault::{Fault, require},
     wire::{read_zigzag, take},
 };
@@ -28,7 +27,7 @@ pub(crate) fn decode(
 ) -> Result<(), Fault> {
     let mut decoded = None;
     // A spent budget for trials only adds names, so its fault must not replace the result.
-    let trials_result = Budget::for_schema(|trials| {
+    let trials_result = budget.run_beside(|trials| {
         decoded =
             Some(Decoder { schema, rest: payload, budget, trials: Some(trials), out }.payload());
         Ok(())

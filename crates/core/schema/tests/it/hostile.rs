@@ -107,6 +107,22 @@ fn references_into_a_constant_cannot_multiply_its_size() {
 }
 
 #[test]
+fn a_small_payload_gets_names_of_branches_instead_of_a_long_search() {
+    // A and B differ only in their last field, so each level doubles the search for the branch.
+    let schema = parse(
+        Avro,
+        "{'type':'record','name':'A','fields':[{'name':'next','type':['null','A',
+            {'type':'record','name':'B','fields':[
+                {'name':'next','type':['null','A','B']},{'name':'last','type':'string'}]}]},
+            {'name':'last','type':'int'}]}",
+    );
+    let bytes = [PREFIX, &[4; 13], &[0; 15]].concat();
+    let shown = decoded(&schema, &bytes);
+    assert!(shown.starts_with(&json("{'next':{'B':")), "{shown}");
+    assert_eq!(schema.encode(1, None, shown.as_bytes()), Ok(bytes));
+}
+
+#[test]
 fn a_small_payload_cannot_cause_much_work() {
     let twice = |n| format!("'{n}':{{'allOf':[{{'$ref':'#/{0}'}},{{'$ref':'#/{0}'}}]}},", n + 1);
     let doubling =
