@@ -10,6 +10,10 @@ use crate::fault::{Fault, require};
 pub(super) fn bracketed(scanner: &mut Scanner<'_>) -> Result<Set, Fault> {
     let mut set = Set::default();
     set.is_negated = scanner.skip("^");
+    if begins_with_literal_bracket(*scanner) {
+        scanner.take();
+        set.add(literal(']'));
+    }
     while !scanner.skip("]") {
         let first = member(scanner)?;
         if scanner.rest.starts_with("-]") || !scanner.skip("-") {
@@ -30,6 +34,24 @@ pub(super) fn bracketed(scanner: &mut Scanner<'_>) -> Result<Set, Fault> {
         }
     }
     Ok(set)
+}
+
+/// Whether a list is like `[^]a]`. ECMA 262 would end it at once, and leave the last `]` without a
+/// partner, which the flag `u` forbids. In other languages the first `]` is a member.
+fn begins_with_literal_bracket(mut scanner: Scanner<'_>) -> bool {
+    if !scanner.skip("]") {
+        return false;
+    }
+    loop {
+        match scanner.take() {
+            Some(']') => return true,
+            Some('[') | None => return false,
+            Some('\\') => {
+                scanner.take();
+            }
+            Some(_) => {}
+        }
+    }
 }
 
 fn member(scanner: &mut Scanner<'_>) -> Result<Member, Fault> {
@@ -83,6 +105,7 @@ pub(super) fn escape(
             point.map_or(literal('x'), Member::CodePoint)
         }
         'u' => braced(scanner).or_else(|| utf16(scanner)).map_or(literal('u'), Member::CodePoint),
+        'U' => scanner.hexadecimal(8).map_or(literal('U'), Member::CodePoint),
         other => literal(other),
     })
 }

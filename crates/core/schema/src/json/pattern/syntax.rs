@@ -2,8 +2,8 @@
 //!
 //! Patterns match code points and know `\p`, as under the flag `u`, which JSON Schema recommends.
 //! The lenient forms of annex B are accepted too, because many schemas were tested without that flag.
-//! `\A`, `\z`, `\Z`, `\x{…}`, `(?P<name>…)` and `(?i)` mean what they mean in other languages: ECMA 262
-//! rejects them or reads them as plain letters, and no author intends that.
+//! `\A`, `\z`, `\Z`, `\x{…}`, `\U0001F600`, `[^]a]`, `(?P<name>…)` and `(?i)` mean what they mean in
+//! other languages: ECMA 262 rejects them or reads them as plain letters, and no author intends that.
 
 use std::{collections::BTreeMap, ops::Range};
 

@@ -60,6 +60,9 @@ fn common_forms_of_other_languages_keep_their_meaning() {
         (r"(?i)^[a-c]é$", "BÉ", "dé"),
         (r"^(?i:a)b(?s:.)$", "Ab\n", "AB\n"),
         (r"(?m)^b$", "a\nb\nc", "ab"),
+        (r"^\[[^]]+\]$", "[ab]", "[a]]"),
+        (r"^[]a]+$", "a]", "b"),
+        (r"^[\U0001F600-\U0001F64F]$", "😀", "U"),
         (r"\A(?P<name>\x{41})\z", "A", "AAz"),
     ]);
 }
