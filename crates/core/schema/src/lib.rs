@@ -243,7 +243,7 @@ pub fn pretty(text: &str) -> String {
 pub fn compact(format: Format, text: &str) -> Result<String, Fault> {
     match format {
         Format::Avro => ordered::print(&ordered::parse_leniently(text)?),
-        Format::Json => ordered::print(&ordered::parse(text)?),
+        Format::Json => ordered::print(&json::read_file(text)?),
         Format::Protobuf => Ok(text.to_owned()),
     }
 }

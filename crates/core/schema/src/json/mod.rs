@@ -22,5 +22,9 @@ mod validate;
 mod value;
 
 pub(crate) use self::{
-    compare::reads, model::Schema, parse::parse, payload::decode, validate::validate,
+    compare::reads,
+    model::Schema,
+    parse::{parse, read_file},
+    payload::decode,
+    validate::validate,
 };

@@ -40,6 +40,6 @@ pub(crate) fn parse(text: &str, imports: &[Import], budget: &Budget) -> Result<P
 }
 
 /// Editors on Windows begin a file with a byte-order mark.
-fn read_file(text: &str) -> Result<Ordered, Fault> {
+pub(crate) fn read_file(text: &str) -> Result<Ordered, Fault> {
     ordered::parse(text.strip_prefix('\u{feff}').unwrap_or(text))
 }

@@ -136,3 +136,9 @@ fn a_large_schema_does_not_give_a_small_record_all_steps() {
     let steps: usize = why.split(' ').find_map(|word| word.parse().ok()).expect(&why);
     assert!((20_000..40_000).contains(&steps), "{why}");
 }
+
+#[test]
+fn a_file_with_a_byte_order_mark_can_be_compacted() {
+    let compact = walrus_schema::compact(walrus_schema::Format::Json, "\u{feff}{ }");
+    assert_eq!(compact.as_deref(), Ok("{}"));
+}
