@@ -10,7 +10,7 @@ use indexmap::IndexMap;
 use serde::{Serialize, Serializer};
 
 pub(crate) use self::{
-    number::{Exact, Number},
+    number::{Exact, Float, Number},
     reader::{parse, parse_leniently},
 };
 use crate::fault::Fault;

@@ -8,12 +8,12 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use super::{
     logical::{Logical, is_big_decimal},
     model::{Field, Kind, Schema, Type, TypeIndex},
-    numbers::{Float, keeps_digits, nearest, plain_integer, whole_number},
+    numbers::{nearest, plain_integer, whole_number},
 };
 use crate::{
     budget::Budget,
     fault::{Fault, first_success},
-    ordered::{self, Mapping, Number, Ordered},
+    ordered::{self, Float, Mapping, Number, Ordered},
     wire::{write_count, write_zigzag},
 };
 
@@ -302,7 +302,7 @@ impl<'a> Encoder<'a> {
                 word.parse().ok()
             }
             (Ordered::Number(number), Notation::Payload) => {
-                nearest(number).filter(|float| keeps_digits(*float, number))
+                nearest::<F>(number).filter(|float| number.exact().is_kept_by(*float))
             }
             (Ordered::Number(number), Notation::Default) => nearest(number),
             (Ordered::String(text), Notation::Default) if self.forms == Forms::Any => {

@@ -1,17 +1,15 @@
 //! Numbers from their text in JSON. A number that its type cannot hold is rejected, never rounded.
 
-use std::{
-    fmt::{Debug, LowerExp},
-    str::FromStr,
-};
+use std::fmt::Debug;
 
 use prost_reflect::Kind;
 
 use super::model::type_name;
-use crate::{fault::Fault, wire::to_zigzag};
-
-/// The exact value of a double has at most this many significant digits.
-const FLOAT_DIGITS_MAX: usize = 767;
+use crate::{
+    fault::Fault,
+    ordered::{Exact, Float},
+    wire::to_zigzag,
+};
 
 /// The bits or the varint that encode the number `text` as a value of `kind`.
 pub(super) fn encoded(text: &str, kind: &Kind) -> Result<u64, Fault> {
@@ -41,7 +39,7 @@ pub(super) fn encoded(text: &str, kind: &Kind) -> Result<u64, Fault> {
 
 /// The number `text` times ten to the power of `shift`, if that is a whole number.
 pub(super) fn scaled(text: &str, shift: i64) -> Option<i128> {
-    let Decimal { is_negative, digits, exponent } = Decimal::parse(text)?;
+    let Exact { is_negative, digits, exponent } = Exact::of_lenient(text)?;
     if digits.is_empty() {
         return Some(0);
     }
@@ -60,45 +58,11 @@ fn integer<T: TryFrom<i128>>(text: &str) -> Option<T> {
 
 /// Few decimal fractions have an exact binary value. So a text fits if all its digits come back when
 /// the nearest value is printed: 0.1 fits a float, but 16777217 does not.
-fn float<T: FromStr + LowerExp>(text: &str) -> Option<T> {
+fn float<T: Float>(text: &str) -> Option<T> {
     let nearest: T = text.parse().ok()?;
     // What parses without digits is NaN or an infinity.
     if !text.contains(|character: char| character.is_ascii_digit()) {
         return Some(nearest);
     }
-    let given = Decimal::parse(text)?;
-    let precision = given.digits.len().clamp(1, FLOAT_DIGITS_MAX) - 1;
-    let comes_back = |printed: String| Decimal::parse(&printed).as_ref() == Some(&given);
-    let fits = comes_back(format!("{nearest:e}")) || comes_back(format!("{nearest:.precision$e}"));
-    fits.then_some(nearest)
-}
-
-/// The exact value of a number: its digits times ten to the power of its exponent.
-#[derive(PartialEq, Eq)]
-struct Decimal {
-    is_negative: bool,
-    /// They neither begin nor end with 0, so zero has no digits.
-    digits: String,
-    exponent: i64,
-}
-
-impl Decimal {
-    fn parse(text: &str) -> Option<Self> {
-        let is_negative = text.starts_with('-');
-        let unsigned = text.strip_prefix(['-', '+']).unwrap_or(text);
-        let (mantissa, exponent) = unsigned.split_once(['e', 'E']).unwrap_or((unsigned, "0"));
-        let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
-        let all_digits = [whole, fraction].concat();
-        if all_digits.is_empty() || !all_digits.bytes().all(|byte| byte.is_ascii_digit()) {
-            return None;
-        }
-        let exponent = i64::from(exponent.parse::<i32>().ok()?);
-        let digits = all_digits.trim_matches('0').to_owned();
-        if digits.is_empty() {
-            return Some(Self { is_negative, digits, exponent: 0 });
-        }
-        let trailing_zeros = all_digits.len() - all_digits.trim_end_matches('0').len();
-        let shift = i64::try_from(trailing_zeros).ok()? - i64::try_from(fraction.len()).ok()?;
-        Some(Self { is_negative, digits, exponent: exponent + shift })
-    }
+    Exact::of_lenient(text)?.is_kept_by(nearest).then_some(nearest)
 }
