@@ -25,7 +25,7 @@ pub mod wire;
 
 use std::{fmt, str::FromStr};
 
-pub use crate::fault::Fault;
+pub use crate::fault::{Doubt, Fault};
 use crate::{budget::Budget, fault::require};
 
 /// The number of schemas that one schema can refer to, directly or not.
@@ -34,8 +34,6 @@ pub const IMPORTS_MAX: usize = 1_000;
 pub const IMPORTS_DEPTH_MAX: usize = 32;
 /// The size of a schema with all its imports.
 pub const TEXT_BYTES_MAX: usize = 4 << 20;
-/// The size of a record as JSON.
-const JSON_BYTES_MAX: usize = 64 << 20;
 
 /// The language in which a schema is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -107,10 +105,6 @@ pub struct Parsed {
     model: Model,
 }
 
-/// Why a decoded record may not be what its producer meant, as a sentence for people.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Doubt(pub String);
-
 #[derive(Debug)]
 enum Model {
     Avro(avro::Schema),
@@ -130,6 +124,17 @@ impl Parsed {
             Format::Json => json::parse(text, imports, budget),
             Format::Protobuf => protobuf::parse(text, imports, budget),
         })
+    }
+
+    /// An estimate of the memory that the schema keeps, for caches.
+    pub const fn memory_bytes(&self) -> usize {
+        // The factors are those of texts that have only short fields.
+        match &self.model {
+            Model::Avro(_) => self.bytes * 16,
+            Model::Json(_) => self.bytes * 48,
+            // Most of a real file is comments, which are not kept.
+            Model::Protobuf(schema) => self.bytes * 2 + schema.declarations * 1_536,
+        }
     }
 
     /// What a registry stores for the text `given`, from which this schema was parsed.

@@ -8,6 +8,8 @@ pub(crate) struct Schema {
     pub(super) file: FileDescriptor,
     /// Whether the schema was given as text, and not as a descriptor.
     pub(crate) is_from_text: bool,
+    /// The number of messages, fields, enum values and options, with those of the imports.
+    pub(crate) declarations: usize,
 }
 
 impl Schema {

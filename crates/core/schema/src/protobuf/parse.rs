@@ -67,7 +67,7 @@ pub(crate) fn parse(text: &str, imports: &[Import], budget: &Budget) -> Result<P
         require!(from_print.print == print, "the descriptor cannot be written as text");
         flaw = from_print.flaw;
     }
-    let model = Model::Protobuf(Schema { file, is_from_text });
+    let model = Model::Protobuf(Schema { file, is_from_text, declarations: census.declarations });
     Ok(Parsed {
         print,
         normal,

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use parking_lot::Mutex;
 use walrus_metadata::schemas::{SchemaId, Schemas};
-use walrus_schema::{Format, Parsed};
+use walrus_schema::Parsed;
 
 /// The limit for the memory of the cached schemas. Those that were used longest ago make room.
 const MEMORY_BYTES_MAX: usize = 128 << 20;
@@ -57,7 +57,7 @@ impl Cache {
         let entry = walrus_registry::parsed(schemas, &id.context, schema)
             .map(Arc::new)
             .map_err(|why| format!("has schema {id}, which cannot be used: {why}"));
-        let bytes = entry.as_ref().map_or(0, |parsed| memory_bytes(&schema.format, parsed));
+        let bytes = entry.as_ref().map_or(0, |parsed| parsed.memory_bytes());
         let evicted = self.contents.lock().insert(id.clone(), entry.clone(), bytes);
         // Freeing a large schema takes time, for which the other threads need not wait.
         drop(evicted);
@@ -96,17 +96,6 @@ impl Contents {
         self.bytes -= slot.bytes;
         Some(slot)
     }
-}
-
-/// An estimate of the memory that a parsed schema keeps. It is a multiple of its text with the
-/// imports, and the factor is that of a text of the format that has only short fields.
-fn memory_bytes(format: &str, parsed: &Parsed) -> usize {
-    let factor = match format.parse() {
-        Ok(Format::Avro) => 16,
-        Ok(Format::Json) => 48,
-        Ok(Format::Protobuf) | Err(_) => 128,
-    };
-    parsed.bytes * factor
 }
 
 #[cfg(test)]
