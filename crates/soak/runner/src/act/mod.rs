@@ -6,6 +6,7 @@ mod network;
 mod process;
 mod recover;
 mod restore;
+mod retry;
 mod underway;
 mod witnessed;
 

@@ -21,8 +21,9 @@ use walrus_types::TimestampMs;
 
 use super::{
     recover::{cannot, recover},
+    retry::in_time,
     underway::Act,
-    witnessed::{self, in_time},
+    witnessed,
 };
 use crate::{
     admin,

@@ -8,11 +8,10 @@ use walrus_playbook::witnessed::{Step, Transactor};
 use walrus_types::Offset;
 
 use super::{
-    retry::eventually,
     scene::{NONE_UNDECIDED, PARTITION, Scene},
     witness::{Halt, Witness},
 };
-use crate::{admin::bucket_task, error::Error, plans};
+use crate::{act::retry::eventually, admin::bucket_task, error::Error, plans};
 
 const REPLICAS: u8 = 3;
 

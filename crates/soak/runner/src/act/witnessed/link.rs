@@ -7,11 +7,10 @@ use walrus_playbook::witnessed::{Position, Step, Transactor};
 use walrus_types::Offset;
 
 use super::{
-    retry::eventually,
     scene::{PARTITION, Scene},
     witness::{Halt, Witness},
 };
-use crate::{admin::repeated, error::Error, local::Node, mirror};
+use crate::{act::retry::eventually, admin::repeated, error::Error, local::Node, mirror};
 
 /// The link has the name of its topic.
 pub(super) async fn failover(scene: &Scene<'_>) -> Result<(), Halt> {

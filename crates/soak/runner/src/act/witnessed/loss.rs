@@ -13,11 +13,12 @@ use walrus_checker::entry::Undecided;
 use walrus_types::{NodeId, Offset};
 
 use super::{
-    retry::eventually,
     scene::{NONE_UNDECIDED, PARTITION, REASON, Scene, SegmentFiles},
     witness::{Halt, Witness},
 };
-use crate::{admin::run_plan, disks::Disk, error::Error, node_process::ProcessAction};
+use crate::{
+    act::retry::eventually, admin::run_plan, disks::Disk, error::Error, node_process::ProcessAction,
+};
 
 /// A new disk has the fewest segments in use, so it gets one of the first few.
 const ROLLS_MAX: u32 = 10;

@@ -6,7 +6,6 @@
 //! scene.rs     the topic: its segments, their files, its nodes
 //! witness.rs   the client, and the steps that all faults share
 //! program.rs   the process of that client
-//! retry.rs     waits for what the cluster does by itself
 //! bucket.rs    fork, undelete, bucket-skip
 //! loss.rs      unsafe-seal, lose-segment, lose-disk
 //! link.rs      link-failover
@@ -17,14 +16,12 @@ mod bucket;
 mod link;
 mod loss;
 mod program;
-mod retry;
 mod scene;
 mod survival;
 mod witness;
 
 use walrus_playbook::witnessed::{Damaged, Witnessed};
 
-pub(super) use self::retry::in_time;
 use self::{scene::Scene, witness::Halt};
 use super::underway::Act;
 use crate::error::Error;

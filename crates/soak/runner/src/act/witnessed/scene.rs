@@ -14,8 +14,9 @@ use walrus_checker::entry::{Entry, Undecided};
 use walrus_kafka_client::{NewTopic, ResponseError};
 use walrus_types::{NodeId, Offset, PartitionIndex};
 
-use super::{retry::eventually, witness::Halt};
+use super::witness::Halt;
 use crate::{
+    act::retry::eventually,
     act::underway::Act,
     admin::{carry_out, repeated},
     error::Error,

@@ -9,11 +9,11 @@ use walrus_types::{NodeId, Offset};
 
 use super::{
     bucket::make_fork,
-    retry::{eventually, in_time},
     scene::{PARTITION, REASON, Scene},
     witness::{Halt, Witness},
 };
 use crate::{
+    act::retry::{eventually, in_time},
     admin::{self, bucket_task, carry_out},
     error::Error,
     local::files::flip_bit,

@@ -30,7 +30,7 @@ pub(super) async fn eventually<T>(
 }
 
 /// Fails an attempt that takes longer than [`ATTEMPT_MAX`].
-pub(in crate::act) async fn in_time<T>(
+pub(super) async fn in_time<T>(
     attempt: impl Future<Output = Result<T, Error>>,
 ) -> Result<T, Error> {
     within(ATTEMPT_MAX, attempt).await
