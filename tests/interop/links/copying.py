@@ -42,12 +42,15 @@ def shapes(scene):
         new.until(lambda reader=reader, wanted=wanted: wanted <= set(reader.offsets), f"{library} reads")
         same(reader.offsets, sorted(set(reader.offsets)), library)
         reader.end()
-    commit(new, "own", "plain", 4)
+    commit(new, "own", "plain", 12)
+    commit(new, "trial", "plain", 4)
+    new.until(lambda: "trial" in scene.ctl("link status"), "the link has seen the trial")
+    commit(old, "own", "plain", 9)
     for offset in (9, 5):
-        for group in ("own", "copied"):
+        for group in ("trial", "copied"):
             commit(old, group, "plain", offset)
-        new.until(lambda offset=offset: committed(new, "copied") == offset, "a copied offset")
-    same(committed(new, "own"), 4, "a commit that was made here")
+        new.until(lambda offset=offset: committed(new, "copied") == committed(new, "trial") == offset, "copied offsets")
+    same(committed(new, "own"), 12, "a commit that was made here, and that the source has not passed")
     old.admin.create_partitions([NewPartitions("plain", 2)])["plain"].result()
     scene.ctl(f"topic delete-records plain/0 --before 5 --bootstrap {old.bootstrap} --yes")
     new.until(lambda: log(new, "plain")[0][0] == 5, "the log start offset")
