@@ -78,7 +78,13 @@ impl Logical {
                 "a decimal with at most {precision} digits, {scale} of them after the point"
             )),
             Self::Temporal(temporal) => {
-                Some(format!("a number, or a time like {:?}", temporal.format(0)?))
+                let precision = match temporal.unit_ns {
+                    1 => " with a precision of nanoseconds",
+                    1_000 => " with a precision of microseconds",
+                    1_000_000 => " with a precision of milliseconds",
+                    _ => "",
+                };
+                Some(format!("a number, or a time like {:?}{precision}", temporal.format(0)?))
             }
             Self::BigDecimal => Some("the bytes of a big-decimal in base64".to_owned()),
             Self::Uuid | Self::Duration => None,

@@ -94,6 +94,7 @@ fn a_time_is_never_moved_to_a_neighbour() {
     ]);
     check("{'type':'long','logicalType':'timestamp-millis'}", &[
         ("253402300800000", "'+10000-01-01T00:00:00Z'"),
+        ("'2026-01-31T08:00:00.123456Z'", "!with a precision of milliseconds"),
         ("9223372036854775807", "9223372036854775807"),
     ]);
 }
