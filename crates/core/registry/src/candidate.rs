@@ -6,7 +6,7 @@ use walrus_metadata::{
     limits::SCHEMA_BYTES_MAX,
     schemas::{Reference, Schema, context_of, qualified},
 };
-use walrus_schema::{Format, Parsed};
+use walrus_schema::{Format, Parsed, rounding::marked_as_exact};
 
 use crate::{
     attachments::Attachments,
@@ -129,9 +129,12 @@ impl<'a> Registry<'a> {
         let normalizes =
             request.flag("normalize") || self.setting(subject, Key::Normalize) == "true";
         let parsed = parsed(self.state, subject, sent)?;
-        let text = parsed.stored(&sent.text, normalizes).to_owned();
+        let mut text = parsed.stored(&sent.text, normalizes).to_owned();
         // The identity must be that of the stored text, so that an import of that text finds it.
         let stored_print = if text == parsed.normal { &parsed.normal } else { &parsed.print };
+        if sent.format != Format::Protobuf.name() {
+            text = marked_as_exact(&text);
+        }
 
         // A schema without metadata or rules of its own takes those of the latest version.
         let latest = self.latest_schema(subject).map(Attachments::of).unwrap_or_default();

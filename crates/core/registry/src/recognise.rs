@@ -6,7 +6,7 @@
 use std::cell::OnceCell;
 
 use walrus_metadata::schemas::{Schema, SubjectVersion};
-use walrus_schema::Format;
+use walrus_schema::{Format, Parsed, rounding::rounded};
 
 use crate::{
     attachments::Attachments,
@@ -29,6 +29,22 @@ enum Likeness {
     Rounded,
 }
 
+/// The prints of a schema with long numbers, as release 0.3 has made them.
+struct RoundedPrints {
+    print: String,
+    normal: String,
+    normal_digest: PrintDigest,
+}
+
+impl RoundedPrints {
+    /// Returns `None` if no number is rounded, or if that release has rejected one.
+    fn of(schema: &Parsed) -> Option<Self> {
+        let print = rounded(&schema.print).filter(|print| *print != schema.print)?;
+        let normal = rounded(&schema.normal)?;
+        Some(Self { print, normal_digest: PrintDigest::of(&normal), normal })
+    }
+}
+
 /// The schema of a request, ready to be compared with many versions of one subject.
 pub(crate) struct Search<'a> {
     registry: Registry<'a>,
@@ -38,7 +54,7 @@ pub(crate) struct Search<'a> {
     candidate: Option<&'a Candidate>,
     print: OnceCell<PrintDigest>,
     normal: OnceCell<PrintDigest>,
-    rounded: OnceCell<Option<PrintDigest>>,
+    rounded: OnceCell<Option<RoundedPrints>>,
 }
 
 impl<'a> Search<'a> {
@@ -195,14 +211,17 @@ impl<'a> Search<'a> {
                     && parsed(self.registry.state, self.subject, known)
                         .is_ok_and(|theirs| theirs.resolved(true) == Some(&ours.normal))
             }
+            Likeness::Rounded if self.sent.format == Format::Protobuf.name() => false,
             Likeness::Rounded => {
-                let rounded = self.rounded.get_or_init(|| {
-                    let has_long_numbers = self.sent.format != Format::Protobuf.name()
-                        && with_rounded_numbers(&ours.print) != ours.print;
-                    has_long_numbers.then(|| PrintDigest::of(&with_rounded_numbers(&ours.normal)))
-                });
-                rounded.as_ref().is_some_and(|rounded| known.normal == Some(normal_digest(rounded)))
+                let Some(prints) = self.rounded.get_or_init(|| RoundedPrints::of(ours)) else {
+                    return false;
+                };
+                // An import has kept its text, so only its digests are those of rounded numbers.
+                known.normal == Some(normal_digest(&prints.normal_digest))
                     && self.has_same_references(known)
+                    && (known.text == prints.print
+                        || known.text == prints.normal
+                        || self.has_print(known, &ours.print))
             }
         }
     }
@@ -227,30 +246,4 @@ impl<'a> Search<'a> {
     fn is_avro(&self) -> bool {
         self.sent.format == Format::Avro.name()
     }
-}
-
-/// Replaces each number in the JSON `print` by the nearest one of 64 bits.
-fn with_rounded_numbers(print: &str) -> String {
-    let mut rounded = String::with_capacity(print.len());
-    let mut number = String::new();
-    let mut is_in_string = false;
-    let mut is_escaped = false;
-    for character in print.chars() {
-        let begins_number = !is_in_string && matches!(character, '-' | '0'..='9');
-        if begins_number || (!number.is_empty() && matches!(character, '.' | 'e' | 'E' | '+')) {
-            number.push(character);
-            continue;
-        }
-        if !number.is_empty() {
-            let nearest = number.parse::<serde_json::Number>().map(|nearest| nearest.to_string());
-            rounded.push_str(nearest.as_deref().unwrap_or(&number));
-            number.clear();
-        }
-        if character == '"' && !is_escaped {
-            is_in_string = !is_in_string;
-        }
-        is_escaped = character == '\\' && !is_escaped;
-        rounded.push(character);
-    }
-    rounded + &number
 }

@@ -21,6 +21,7 @@ mod fault;
 mod json;
 mod ordered;
 mod protobuf;
+pub mod rounding;
 pub mod wire;
 
 use std::{fmt, str::FromStr};

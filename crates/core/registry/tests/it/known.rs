@@ -116,6 +116,25 @@ fn a_schema_whose_numbers_were_rounded_is_still_found_and_can_be_replaced() {
 }
 
 #[test]
+fn a_long_number_is_not_taken_for_the_round_one_that_this_release_has_stored() {
+    let register = |number: &str| {
+        format!("POST /subjects/a/versions {{'schemaType':'JSON','schema':'{{`const`:{number}}}'}}")
+    };
+    let round = register("100000000000000000000");
+    let above = register("100000000000000000001");
+    let below = register("99999999999999999999.99");
+    let with_exponent = register("1e+20");
+    play(&format!(
+        "
+        PUT /config/a {{'compatibility':'NONE'}} => NONE
+        {round} => 'id':1
+        {above} => 'id':2
+        {below} => 'id':3
+        {with_exponent} => 'id':1"
+    ));
+}
+
+#[test]
 fn a_text_that_could_not_be_parsed_at_its_import_keeps_its_id() {
     stored_earlier("AVRO", r#"/**/"int""#, None).play(
         &Everything,

@@ -14,7 +14,7 @@ use super::{
     model::{ArrayRules, Link, Node, ObjectRules, Reference, Schema, Values},
     sameness::Sameness,
     types::{Type, Types},
-    validate::{Formats, Validator},
+    validate::{Factors, Formats, Validator},
     value::Quoted,
 };
 use crate::{
@@ -148,8 +148,12 @@ impl Comparison<'_> {
 
     /// Tries each value that the writer lists, unless the writer's other keywords exclude it.
     fn covers_values(&self, reader: Link, writer: Written, values: &Values) -> Verdict {
-        let validator =
-            |schema| Validator { schema, formats: Formats::Ignored, budget: self.budget };
+        let validator = |schema| Validator {
+            schema,
+            formats: Formats::Ignored,
+            factors: Factors::Exact,
+            budget: self.budget,
+        };
         self.budget.scan(self.writer_schema[writer.link].weight)?;
         for value in values.sorted.iter().filter(|value| writer.types.has(Type::of(value))) {
             let read = validator(self.reader_schema).check(reader, value);

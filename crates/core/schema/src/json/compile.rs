@@ -72,7 +72,17 @@ pub(super) fn compile<'a>(
     let patterns = compiler.compile_patterns();
     let title = root["title"].as_str().map(str::to_owned);
     Ok(Compiled {
-        schema: Schema { title, nodes, patterns, has_unevaluated: compiler.has_unevaluated },
+        schema: Schema {
+            title,
+            has_factor: nodes
+                .iter()
+                .filter_map(|node| node.numbers.as_ref())
+                .any(|rules| rules.factor.is_some()),
+            nodes,
+            patterns,
+            has_unevaluated: compiler.has_unevaluated,
+            may_be_rounded: false,
+        },
         unchecked: compiler.unchecked,
     })
 }

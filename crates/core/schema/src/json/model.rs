@@ -25,6 +25,10 @@ pub(crate) struct Schema {
     pub(super) patterns: BTreeMap<String, Pattern>,
     /// Whether a node has `unevaluatedItems` or `unevaluatedProperties`.
     pub(super) has_unevaluated: bool,
+    /// Whether a node has `multipleOf`.
+    pub(super) has_factor: bool,
+    /// Whether release 0.3 may have stored all its files, and so have rounded their numbers.
+    pub(super) may_be_rounded: bool,
 }
 
 /// Leads to a node of the same schema.

@@ -10,6 +10,8 @@ use crate::{budget::Budget, fault::Fault, ordered};
 const ZEROS_MAX: usize = 32;
 /// The digits that are divided at one time. They fit in 64 bits.
 const CHUNK_DIGITS: usize = 18;
+/// The most digits with which a program prints a 64-bit float.
+const FLOAT_DIGITS_MAX: usize = 17;
 
 /// A number in the one form that its value has, so that `1.0` and `1` have equal texts.
 ///
@@ -102,6 +104,20 @@ impl<'a> Number<'a> {
             Some(divisor) if divisor != BigUint::ZERO => Ok(divides(&divisor, &digits)),
             _ => Ok(false),
         }
+    }
+
+    /// Whether this may be a multiple of `factor` that was computed in floats, such as 0.1 + 0.2.
+    pub(super) fn is_float_multiple_of(&self, factor: &Number<'_>) -> bool {
+        let is_whole = self.0.parse::<i64>().is_ok() || self.0.parse::<u64>().is_ok();
+        if (is_whole && factor.is_integer())
+            || Parts::of(self).scaled().digits.len() > FLOAT_DIGITS_MAX
+        {
+            return false;
+        }
+        let Ok(number) = self.0.parse::<f64>() else { return false };
+        let Ok(factor) = factor.0.parse::<f64>() else { return false };
+        let quotient = number / factor;
+        (quotient - quotient.round()).abs() <= quotient.abs() * 4.0 * f64::EPSILON
     }
 }
 

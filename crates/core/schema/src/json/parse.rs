@@ -10,6 +10,7 @@ use crate::{
     budget::Budget,
     fault::Fault,
     ordered::{self, Ordered},
+    rounding::may_be_rounded,
     text_bytes,
 };
 
@@ -29,6 +30,8 @@ pub(crate) fn parse(text: &str, imports: &[Import], budget: &Budget) -> Result<P
     let resolution = resolve(&files, budget)?;
     let mut compiled = compile(&files[0].root, &resolution)?;
     compiled.unchecked.extend(files.iter().filter_map(File::unknown_dialect));
+    compiled.schema.may_be_rounded =
+        may_be_rounded(text) && imports.iter().all(|import| may_be_rounded(&import.text));
     Ok(Parsed {
         print,
         normal,

@@ -16,12 +16,44 @@ use super::{
 use crate::{
     budget::Budget,
     fault::{Fault, first_success, require},
+    rounding::rounded,
 };
 
+/// Accepts a payload that fits by all its digits, or as release 0.3 has computed. Otherwise an
+/// upgrade would stop a producer that works.
 pub(crate) fn validate(schema: &Schema, text: &[u8], budget: &Budget) -> Result<(), Fault> {
-    let validator = Validator { schema, formats: Formats::Unknown, budget };
-    validator.check(Link::ROOT, &read_exactly(text)?)?;
-    Ok(())
+    let validator =
+        Validator { schema, formats: Formats::Unknown, factors: Factors::Exact, budget };
+    let Err(fault) = validator.check(Link::ROOT, &read_exactly(text)?) else { return Ok(()) };
+    // A walk that was aborted gets no second one.
+    budget.spend(0)?;
+    if fits_as_floats(schema, text, budget) { Ok(()) } else { Err(fault) }
+}
+
+/// The numbers of the payload are rounded only if those of the schema may be rounded too.
+fn fits_as_floats(schema: &Schema, given: &[u8], budget: &Budget) -> bool {
+    let mut text = Cow::Borrowed(given);
+    if schema.may_be_rounded {
+        let Some(floats) = str::from_utf8(given).ok().and_then(rounded) else { return false };
+        text = Cow::Owned(floats.into_bytes());
+    }
+    if *text == *given && !schema.has_factor {
+        return false;
+    }
+    let verdict = budget.run_beside(|budget| {
+        let validator =
+            Validator { schema, formats: Formats::Unknown, factors: Factors::Tolerant, budget };
+        validator.check(Link::ROOT, &read_exactly(&text)?)
+    });
+    verdict.is_ok()
+}
+
+/// What the keyword `multipleOf` accepts.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Factors {
+    Exact,
+    /// A number may have the error of a computation in floats.
+    Tolerant,
 }
 
 /// What the keyword `format` means for a string.
@@ -45,6 +77,7 @@ enum Choice {
 pub(super) struct Validator<'a> {
     pub(super) schema: &'a Schema,
     pub(super) formats: Formats,
+    pub(super) factors: Factors,
     pub(super) budget: &'a Budget,
 }
 
@@ -205,10 +238,9 @@ impl Validator<'_> {
             require!(bound.admits(number, self.budget)?, "{} is {}", bound.keyword(), bound.limit);
         }
         if let Some(factor) = &rules.factor {
-            require!(
-                number.is_multiple_of(factor, self.budget)?,
-                "it is not a multiple of {factor}"
-            );
+            let is_multiple = number.is_multiple_of(factor, self.budget)?
+                || (self.factors == Factors::Tolerant && number.is_float_multiple_of(factor));
+            require!(is_multiple, "it is not a multiple of {factor}");
         }
         Ok(())
     }

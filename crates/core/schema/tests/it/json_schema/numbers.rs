@@ -37,6 +37,22 @@ fn validation_uses_all_digits() {
 
 #[test]
 #[rustfmt::skip]
+fn a_record_that_an_earlier_release_has_accepted_stays_valid() {
+    let long = "123456789012345678901234567890";
+    validate(&[
+        ("{'enum':[1.2345678901234568e+29]}", long, ""),
+        ("{'enum':[1.2345678901234568E+29]}", long, "expected"),
+        ("{'enum':[1.2345678901234568e+29]}", "123456789012345778901234567890", "expected"),
+        ("{'maximum':0.1}", "0.10000000000000001", ""),
+        ("{'items':{'multipleOf':0.01}}", "[0.30000000000000004,19.990000000000002]", ""),
+        ("{'multipleOf':0.01,'maximum':1E+20}", "19.990000000000002", ""),
+        ("{'multipleOf':0.01}", "19.9900001", "it is not a multiple"),
+        ("{'multipleOf':2}", "9007199254740993", "it is not a multiple"),
+    ]);
+}
+
+#[test]
+#[rustfmt::skip]
 fn comparison_uses_all_digits() {
     compare(&[
         ("{'maximum':1e20}", "{'maximum':99999999999999999999.99}", "the reader's maximum"),
@@ -104,7 +120,7 @@ fn a_difference_in_the_last_digit_is_seen() {
         let random = &mut StdRng::seed_from_u64(seed);
         let digits = format!("{}.{}", random.random_range(0..200), random_digits(random));
         let exponent = random.random_range(-80..80);
-        let number = |last: &str| format!("{digits}{last}e{exponent}");
+        let number = |last: &str| format!("{digits}{last}E{exponent}");
         let schema = parse(Json, &format!("{{'minimum':{0},'maximum':{0}}}", number("1")));
         assert!(rejection(&schema, &number("0")).starts_with("minimum"));
         assert_eq!(rejection(&schema, &number("1000")), "");
