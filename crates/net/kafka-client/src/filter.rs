@@ -2,6 +2,7 @@
 
 mod condition;
 mod numbers;
+mod quoted;
 
 use memchr::memmem::Finder;
 use walrus_wire::records::Record;

@@ -1,17 +1,18 @@
 //! A filter expression of JSONPath (RFC 9535), in which `@` is the value of the record.
 
-use std::{fmt, str::FromStr};
+use std::{borrow::Cow, fmt, str::FromStr};
 
 use serde::de::{Deserializer as _, IgnoredAny, MapAccess, Visitor};
 use serde_json::{Map, Value};
 use serde_json_path::JsonPath;
 
-use super::numbers::Literals;
+use super::{numbers::Literals, quoted::NumericMembers};
 
 #[derive(Debug, Clone)]
 pub struct Condition {
     path: JsonPath,
     literals: Literals,
+    numeric: NumericMembers,
     /// The members of the value that it reads; `None` if it may read any. Building the others
     /// would take most of the time of a search.
     members: Option<Vec<String>>,
@@ -29,7 +30,7 @@ impl FromStr for Condition {
         let literals = Literals::of(given);
         let filter = literals.with_stand_ins(given.trim());
         let path = JsonPath::parse(&format!("$[?{filter}]")).map_err(wrong)?;
-        Ok(Self { path, literals, members: members(given) })
+        Ok(Self { path, literals, numeric: NumericMembers::of(given), members: members(given) })
     }
 }
 
@@ -49,9 +50,15 @@ fn members(condition: &str) -> Option<Vec<String>> {
 
 impl Condition {
     pub(super) fn is_met_by(&self, value: &[u8]) -> bool {
-        let mut json = self.parse(value);
+        let mut value = Cow::Borrowed(value);
+        let mut json = self.parse(&value);
+        if json.as_ref().is_some_and(|json| self.numeric.are_quoted_in(json)) {
+            let unquoted = self.numeric.unquoted(&String::from_utf8_lossy(&value));
+            value = Cow::Owned(unquoted.into_bytes());
+            json = self.parse(&value);
+        }
         if json.as_ref().is_some_and(|json| self.literals.are_close_to(json))
-            && let Ok(text) = str::from_utf8(value)
+            && let Ok(text) = str::from_utf8(&value)
         {
             json = self.parse(self.literals.with_stand_ins(text).as_bytes());
         }
@@ -116,6 +123,23 @@ mod tests {
             let value = format!(r#"{{"n1":{number},"m":1}}"#);
             let found = condition.parse::<Condition>().unwrap().is_met_by(value.as_bytes());
             assert_eq!(found, is_met, "{condition} of {value}");
+        }
+    }
+
+    #[test]
+    fn a_decimal_in_quotes_is_a_number_where_it_is_compared_with_one() {
+        let value = r#"{"sum":"200.00","zip":"10115","line":{"tax": "-0.10000000000000000001"}}"#;
+        for (condition, is_met) in [
+            ("@.sum > 100", true),
+            ("@.sum > 1000", false),
+            ("@.sum != 200", false),
+            ("100<=@['sum'] && @.zip == '10115'", true),
+            ("@.line.tax < -0.1", true),
+            ("length(@.zip) == 5", true),
+            ("@.zip == '10115' || @.zip == 7", true),
+        ] {
+            let found = condition.parse::<Condition>().unwrap().is_met_by(value.as_bytes());
+            assert_eq!(found, is_met, "{condition}");
         }
     }
 

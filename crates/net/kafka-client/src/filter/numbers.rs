@@ -118,7 +118,7 @@ impl Decimal {
 }
 
 /// The places of the numbers in a condition or a JSON text. Digits in strings and names are none.
-fn numbers_in(text: &str) -> Vec<Range<usize>> {
+pub(super) fn numbers_in(text: &str) -> Vec<Range<usize>> {
     let is_of_number = |byte: &u8| byte.is_ascii_digit() || b"+-.eE".contains(byte);
     let is_of_name = |byte: &u8| byte.is_ascii_alphanumeric() || *byte == b'_' || !byte.is_ascii();
     let bytes = text.as_bytes();
