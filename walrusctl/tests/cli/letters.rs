@@ -61,6 +61,7 @@ fn a_record_that_exceeds_the_limits_of_the_dead_letter_topic_blocks_no_letter() 
 fn a_failure_is_resent_once_even_after_a_restart_and_a_reset() -> Result<()> {
     let mut world = World::new()?;
     prepare(&world.node, "--partitions 1")?;
+    expect(&world.node, RESEND, 0, "no dead letters of group g in topic dlq.t")?;
     reject(&world.node, "a\n")?;
     until_letters(&world.node, 1)?;
     expect(&world.node, RESEND, 0, "sent 1 record again")?;

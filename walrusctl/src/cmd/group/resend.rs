@@ -98,6 +98,11 @@ pub(in crate::cmd) async fn resend(
     let letter_topic = dead_letter_topic(client, group).await?;
     let kafka = kafka::connect(client, bootstrap).await?;
     let letters = Box::pin(letters::read(&kafka, &letter_topic, group, since)).await?;
+    if letters.is_empty() {
+        console.note(format_args!(
+            "found no dead letters of group {group} in topic {letter_topic} since that time"
+        ));
+    }
     let overrides = Overrides { again, unverified };
     let sender = Sender { client, kafka: &kafka, group, letters, overrides };
     let mut report = Box::pin(sender.plan()).await?;
@@ -266,7 +271,7 @@ fn doubts(
         } else if rank < foreign_letters {
             doubts.insert(
                 "whether the oldest of these records were sent before: their letters may be from \
-                 another site, or from before the group was deleted",
+                 another site, or from before the group was reset or deleted",
             );
         }
     }
