@@ -13,6 +13,7 @@ use tokio::{signal::ctrl_c, sync::mpsc, time::timeout};
 use walrus_admin_api::Kind;
 use walrus_admin_client::Client;
 use walrus_kafka_client::{Producer, Writing};
+use walrus_schema_client::Part;
 
 use super::kafka::connect;
 use crate::{
@@ -82,7 +83,7 @@ pub(super) async fn run(
         what.partition = index.parse().ok();
         what.topic = topic.to_owned();
     }
-    let encoders = Box::pin(encoders(&what, client)).await?;
+    let encoders = Box::pin(encoders(&what, client, console)).await?;
     let mut blocks = open(what.file.as_deref())?;
     let kafka = connect(client, &what.bootstrap).await?;
     let topic = kafka.topic_or_created(&what.topic).await?;
@@ -117,18 +118,23 @@ pub(super) async fn run(
     }
 }
 
-async fn encoders(what: &Produce, client: &Client) -> Result<Encoders, Failure> {
-    let fetch = async |which: Option<&Versioned>, message| {
+async fn encoders(what: &Produce, client: &Client, console: &Console) -> Result<Encoders, Failure> {
+    let fetch = async |part: Part, which: Option<&Versioned>, message| {
         let Some(which) = which else { return Ok::<_, Failure>(None) };
         let unnamed = || {
             Failure::new(Exit::Usage, "--schema", "with --bootstrap the registry is not known")
                 .next("name it in the context: registry = \"URL\"")
         };
         let registry = super::schema::of_records(client, &what.bootstrap)?.ok_or_else(unnamed)?;
-        Ok(Some(Encoder::fetch(&registry, &which.subject, which.version, message).await?))
+        let encoder = Encoder::fetch(&registry, &which.subject, which.version, message).await?;
+        let subject = format!("{}-{}", what.topic, part.name());
+        if let Some(warning) = encoder.warning(&registry, &subject).await {
+            console.note(format_args!("warning: {warning}"));
+        }
+        Ok(Some(encoder))
     };
-    let key = fetch(what.key_schema.as_ref(), None).await?;
-    let value = fetch(what.schema.as_ref(), what.message.clone()).await?;
+    let key = fetch(Part::Key, what.key_schema.as_ref(), None).await?;
+    let value = fetch(Part::Value, what.schema.as_ref(), what.message.clone()).await?;
     Ok(Encoders { key, value })
 }
 

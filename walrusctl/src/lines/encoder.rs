@@ -1,5 +1,7 @@
 //! Encodes keys and values that are given as JSON, by a schema of the registry.
 
+use walrus_admin_api::schema::SchemaVersion;
+use walrus_metadata::schemas::context_of;
 use walrus_schema_client::{Error, Located, Parsed, Registry};
 
 /// The encoders for the records of one input. A key or a value without one is sent as it is.
@@ -17,6 +19,8 @@ pub(crate) struct Encoder {
     /// The id of the schema, which the encoded bytes begin with.
     id: i32,
     schema: Parsed,
+    /// The version, as the registry has it.
+    located: Located,
     /// The message type to encode, if the user has chosen one of a Protobuf schema.
     message: Option<String>,
 }
@@ -33,7 +37,28 @@ impl Encoder {
         let id = found.id.ok_or_else(|| Error::Unusable(format!("{subject} has no id")))?;
         let name = format!("{subject}@{}", found.version);
         let schema = registry.parsed(&subject, &found).await?;
-        Ok(Self { name, id, schema, message })
+        Ok(Self { name, id, schema, located: Located { subject, schema: found }, message })
+    }
+
+    /// Why readers that look up the id with `subject`, that of their topic, may misread the records.
+    pub(crate) async fn warning(&self, registry: &Registry, subject: &str) -> Option<String> {
+        let Self { name, id, located, .. } = self;
+        if located.subject == subject {
+            return None;
+        }
+        let outcome = match registry.meant_by(*id, subject).await {
+            Ok(meant) if is_same_schema(&meant, located) => return None,
+            Ok(_) => "get another schema",
+            Err(why) if why.is_not_found() => "find no schema",
+            Err(why) => {
+                return Some(format!("cannot check what id {id} means for {subject}: {why}"));
+            }
+        };
+        Some(format!(
+            "readers that use {subject} {outcome} for id {id} of {name}; if the whole topic uses \
+             {0}, run walrusctl schema config {subject} --set alias={0}",
+            located.subject
+        ))
     }
 
     /// # Errors
@@ -48,6 +73,14 @@ impl Encoder {
         let encoded = self.schema.encode(self.id, self.message.as_deref().or(message), json);
         encoded.map_err(|why| format!("{why} (schema {})", self.name))
     }
+}
+
+/// Equal references mean the same only within one context.
+fn is_same_schema(first: &Located, second: &Located) -> bool {
+    let SchemaVersion { format, schema, references, .. } = &first.schema;
+    *format == second.schema.format
+        && *schema == second.schema.schema
+        && (references.is_empty() || context_of(&first.subject) == context_of(&second.subject))
 }
 
 /// Removes the mark that some editors put at the start of a file, because it is not valid JSON.

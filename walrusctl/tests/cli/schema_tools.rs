@@ -71,6 +71,44 @@ fn an_id_of_several_contexts_is_reported_once_until_a_flag_or_an_alias_settles_i
 }
 
 #[test]
+fn the_default_context_does_not_win_an_id_that_a_subject_of_the_same_name_has() -> Result<()> {
+    let world = World::new()?;
+    let node = &world.node;
+    register(node, "o-value", PERSON)?;
+    register(node, ":.shop:o-value", ORDER)?;
+    done(node, "topic create o --partitions 1")?;
+    let ran = say(node, "produce o --schema :.shop:o-value", TEA)?;
+    ensure!(ran.status == 0 && ran.err.contains("get another schema for id 1"), "{ran:?}");
+    expect(node, "consume o", 0, "several contexts have schema 1")?;
+    done(node, "schema config o-value --set alias=:.shop:o-value")?;
+    assert_eq!(done(node, "consume o")?, TEA);
+    let ran = say(node, "produce o --schema :.shop:o-value", TEA)?;
+    ensure!(ran.status == 0 && !ran.err.contains("warning"), "{ran:?}");
+    Ok(())
+}
+
+#[test]
+fn a_plan_names_the_subject_behind_an_alias() -> Result<()> {
+    let world = World::new()?;
+    let node = &world.node;
+    register(node, "real", ORDER)?;
+    done(node, "schema config short --set alias=real")?;
+    expect(node, "schema delete short --dry-run", 0, "delete real, with the ids 1 (short is")?;
+    let ran = say(node, "schema register short -f /dev/stdin --dry-run", ORDER)?;
+    ensure!(ran.printed().contains("register a schema in real (short is"), "{ran:?}");
+    Ok(())
+}
+
+#[test]
+fn a_saved_response_is_not_taken_for_a_json_schema() -> Result<()> {
+    let world = World::new()?;
+    let response = json!({ "subject": "s", "id": 1, "schema": ORDER }).to_string();
+    let ran = say(&world.node, "schema register s -f /dev/stdin", &response)?;
+    ensure!(ran.status == 2 && ran.err.contains("jq -r .schema"), "{ran:?}");
+    register(&world.node, "s --type json", &response).map(drop)
+}
+
+#[test]
 fn produce_writes_back_the_bytes_that_consume_has_shown() -> Result<()> {
     let avro = r#"{"type":"record","name":"All","fields":[
         {"name":"sum","type":{"type":"bytes","logicalType":"decimal","precision":38,"scale":2}},
@@ -155,6 +193,8 @@ fn only_a_rollback_makes_an_old_schema_the_latest_version() -> Result<()> {
     for schema in [ORDER, PERSON, ORDER] {
         register(node, "s", schema)?;
     }
+    let ran = say(node, "schema register s -f /dev/stdin", ORDER)?;
+    ensure!(ran.err.contains("nothing has changed") && ran.err.contains("--rollback"), "{ran:?}");
     expect(node, "schema get s", 0, "Person")?;
     register(node, "s --rollback", ORDER)?;
     expect(node, "schema get s@3", 0, "Order")

@@ -97,20 +97,44 @@ impl Lookup {
         if contexts.is_empty() {
             return self.certain(id, &self.subject).await;
         }
-        let subject = self.after_alias().await?;
-        if subject.starts_with(":.") {
-            return self.certain(id, &subject).await;
+        if let Some(alias) = self.alias().await? {
+            return self.of_alias(id, &alias, contexts).await;
         }
-        let default = self.holder(id, DEFAULT_CONTEXT.to_owned(), &subject).await?;
-        if default.as_ref().is_some_and(|holder| holder.has_subject) {
-            return self.certain(id, &subject).await;
+        self.in_any_context(id, &self.subject, contexts).await
+    }
+
+    /// An alias settles the context, unless it names a subject of the default one that lacks the id.
+    async fn of_alias(
+        &self,
+        id: i32,
+        alias: &str,
+        contexts: Vec<String>,
+    ) -> Result<Candidates, Error> {
+        if alias.starts_with(":.") {
+            return self.certain(id, alias).await;
         }
+        let default = self.holder(id, DEFAULT_CONTEXT.to_owned(), alias).await?;
+        if default.is_some_and(|holder| holder.has_subject) {
+            return self.certain(id, alias).await;
+        }
+        self.in_any_context(id, alias, contexts).await
+    }
+
+    /// The default context has no precedence, because a producer may have used any subject of this
+    /// name. `contexts` are all others.
+    async fn in_any_context(
+        &self,
+        id: i32,
+        subject: &str,
+        contexts: Vec<String>,
+    ) -> Result<Candidates, Error> {
         if contexts.len() > CONTEXTS_MAX {
             let doubt = format!("the registry has more than {CONTEXTS_MAX} contexts; {REMEDY}");
             return Ok(Candidates { schemas: Vec::new(), doubt: Some(doubt) });
         }
+        let default = self.holder(id, DEFAULT_CONTEXT.to_owned(), subject).await?;
         let others: Vec<Option<Holder>> = stream::iter(contexts.clone())
-            .map(|context| self.holder(id, context, &subject))
+            .map(|context| self.holder(id, context, subject))
             .buffered(CONCURRENT_CONTEXTS)
             .try_collect()
             .await?;
@@ -119,7 +143,7 @@ impl Lookup {
             holders.retain(|holder| holder.has_subject);
         } else if !holders.is_empty() {
             // A subject that exists only in other contexts does not mean an id of the default one.
-            let homes = self.homes(&subject, contexts).await?;
+            let homes = self.homes(subject, contexts).await?;
             holders.retain(|holder| homes.is_empty() || homes.contains(&holder.context));
         }
         match &holders[..] {
@@ -140,15 +164,14 @@ impl Lookup {
         Ok(Candidates { schemas: vec![candidate], doubt: (!is_certain).then_some(doubt) })
     }
 
-    /// The subject that the config `alias` names, or else that of the topic.
-    async fn after_alias(&self) -> Result<String, Error> {
-        let alias = match self.registry.config(&self.subject).await {
-            Ok(mut config) => config.remove("alias").filter(|alias| !alias.is_empty()),
+    /// The subject that the config `alias` names in place of that of the topic.
+    async fn alias(&self) -> Result<Option<String>, Error> {
+        match self.registry.alias(&self.subject).await {
+            Ok(alias) => Ok(alias.map(|alias| stored_name(&alias).to_owned())),
             // The permission to read a schema does not include that for the config.
-            Err(Error::Refused { status: 401 | 403, .. }) => None,
-            Err(why) => return Err(why),
-        };
-        Ok(stored_name(alias.as_deref().unwrap_or(&self.subject)).to_owned())
+            Err(Error::Refused { status: 401 | 403, .. }) => Ok(None),
+            Err(why) => Err(why),
+        }
     }
 
     /// Returns `None` if `context` lacks the id.

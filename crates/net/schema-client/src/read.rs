@@ -126,6 +126,16 @@ impl Registry {
         Ok(())
     }
 
+    /// The schema that a deserializer gets for an id in a record of `subject`.
+    pub async fn meant_by(&self, id: i32, subject: &str) -> Result<Located, Error> {
+        self.schema(&format!("/schemas/ids/{id}?subject={}", escape(subject)), subject).await
+    }
+
+    /// The config `alias` of a subject. A name without a context is meant in that of the subject.
+    pub async fn alias(&self, subject: &str) -> Result<Option<String>, Error> {
+        Ok(self.config(subject).await?.remove("alias").filter(|alias| !alias.is_empty()))
+    }
+
     /// The config of a subject, or with the empty name that of the registry. It is empty if the
     /// subject has none of its own. The keys are those with which a request sets it.
     pub async fn config(&self, subject: &str) -> Result<BTreeMap<String, String>, Error> {

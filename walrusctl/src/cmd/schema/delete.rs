@@ -5,7 +5,10 @@ use walrus_admin_api::{escape, plan::Danger, preview::Preview, topic::TopicStatu
 use walrus_admin_client::{Client, Method};
 use walrus_schema_client::Registry;
 
-use super::show::{self, SchemaList};
+use super::{
+    alias::Target,
+    show::{self, SchemaList},
+};
 use crate::{
     cli::{Consent, Versioned},
     consent::Proposal,
@@ -46,7 +49,9 @@ pub(super) async fn run(
     };
     let list = SchemaList::read(registry, console, versions).await?;
     let ids = out::list(list.items.iter().map(|label| label.id));
-    let change = format!("delete {schema}, with the ids {ids}");
+    let target = Target::of(registry, &schema.subject).await?;
+    let deleted = Versioned { subject: target.subject.clone(), version: schema.version };
+    let change = format!("delete {deleted}, with the ids {ids}{}", target.remark());
     let mut preview = match deletion {
         Deletion::Soft => {
             Preview::new(Danger::Moderate, change).effect("Records with these ids stay readable.")
@@ -56,7 +61,10 @@ pub(super) async fn run(
         ),
     };
     preview = preview.unknown("whether a reference or the mode of the subject forbids that");
-    describe_topic(client, &schema.subject, &mut preview).await;
+    describe_topic(client, &target.subject, &mut preview).await;
+    if target.subject != schema.subject {
+        describe_topic(client, &schema.subject, &mut preview).await;
+    }
     let proposal = Proposal::new(consent, journal, preview).document(&list).details(list.text());
     let path = path(schema, deletion);
     let send =

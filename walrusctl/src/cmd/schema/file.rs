@@ -31,6 +31,12 @@ pub(super) fn read(registry: &Registry, args: &SchemaFile) -> Result<SchemaVersi
     let mut text =
         settings::decoded(&bytes).map_err(|why| Failure::new(Exit::Usage, &name, why))?;
     let format = args.format.unwrap_or_else(|| guess_format(&args.file, &text));
+    if args.format.is_none() && format == Format::Json && is_response(&text) {
+        let why = "it looks like a response of a registry, whose field \"schema\" has the schema";
+        return Err(Failure::new(Exit::Usage, &name, why).next(
+            "extract that field, as with jq -r .schema; if the file is a JSON Schema, add --type json",
+        ));
+    }
     if text.len() > VERBATIM_BYTES_MAX {
         text = compact(format, &text).map_err(|why| Failure::new(Exit::Refused, &name, why))?;
     }
@@ -70,6 +76,12 @@ fn guess_format(file: &Path, text: &str) -> Format {
     }
     let is_json = extension == "json" || text.starts_with(['{', '[', '"']);
     if is_json { Format::Avro } else { Format::Protobuf }
+}
+
+/// As a JSON Schema, a response has no known keyword, and so would accept every record.
+fn is_response(text: &str) -> bool {
+    let json: Value = serde_json::from_str(text).unwrap_or_default();
+    json["schema"].is_string() && json.get("$schema").is_none() && json.get("type").is_none()
 }
 
 /// An object in an Avro schema names its `type`, and Avro has no type `object`.

@@ -3,6 +3,7 @@
 //! The commands use the REST API of a schema registry, so they also work with the registry of
 //! another vendor. Only `import` writes through the admin API.
 
+mod alias;
 mod config;
 mod delete;
 mod file;

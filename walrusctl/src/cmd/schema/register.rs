@@ -11,7 +11,7 @@ use walrus_admin_api::{
 use walrus_admin_client::Method;
 use walrus_schema_client::{Label, Registry};
 
-use super::file;
+use super::{alias::Target, file};
 use crate::{
     cli::{Consent, SchemaFile, Versioned},
     consent::{Prompt, Proposal},
@@ -102,7 +102,8 @@ pub(super) async fn run(
         warn(console, &check_compatible(registry, args, &schema).await?.warnings);
     }
     let mut body = schema.body();
-    let mut change = format!("register a schema in {}", args.subject);
+    let target = Target::of(registry, &args.subject).await?;
+    let mut change = format!("register a schema in {}{}", target.subject, target.remark());
     if known == IfKnown::RollBack {
         body["version"] = LATEST.into();
         change += ", as its latest version even if an older version has it";
@@ -120,6 +121,8 @@ pub(super) async fn run(
     let Some(mut registered) = proposal.carry_out(console, send).await? else { return Ok(()) };
     if known == IfKnown::RollBack {
         check_latest(registry, &args.subject, registered.label.id).await?;
+    } else {
+        note_if_older(registry, console, &args.subject, registered.label.id).await;
     }
     // The response need not name the format.
     registered.label.format.clone_from(&schema.format);
@@ -136,6 +139,19 @@ async fn check_latest(registry: &Registry, subject: &str, id: i32) -> Result<(),
     let why = format!("{subject}@{} is the latest version, and has another schema", latest.version);
     Err(Failure::new(Exit::Failed, "the registry has not rolled back", why)
         .next("upgrade all nodes, or delete the newer versions with walrusctl schema delete"))
+}
+
+/// The registration has succeeded, so a failure to read the latest version only costs the note.
+async fn note_if_older(registry: &Registry, console: &Console, subject: &str, id: i32) {
+    if let Ok(latest) = registry.version(subject, None).await
+        && latest.id.is_some_and(|latest_id| latest_id != id)
+    {
+        console.note(format_args!(
+            "nothing has changed: an older version has this schema, and {subject}@{} stays the \
+             latest; --rollback makes this schema the latest",
+            latest.version
+        ));
+    }
 }
 
 fn warn(console: &Console, warnings: &[String]) {
