@@ -169,8 +169,8 @@ async fn planned(client: &Client, wanted: &Wanted, id: Option<PlanId>) -> Result
     Err(failure.next(plan.command))
 }
 
-/// A node that lacks a kind of operation reports only that it cannot parse the request.
-fn not_planned(why: ClientError) -> Failure {
+/// A node that lacks a kind of request reports only that it cannot parse it.
+pub(super) fn not_planned(why: ClientError) -> Failure {
     if why.refusal().is_some_and(|refusal| refusal.message.contains("unknown variant")) {
         let error = ApiError::new(Code::OlderNodes, "the node is too old for this command");
         let hint = "upgrade all nodes, then run walrusctl cluster upgrade finish";

@@ -144,3 +144,58 @@ fn records_in_a_partition_or_topic_that_the_source_gets_after_the_cut_are_found(
     until_alarms(new, &["source_written_after_cut"])?;
     until_said(new, "link status", "source_written_after_cut")
 }
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn a_promotion_copies_the_last_offsets_so_that_the_source_may_stop_at_once() -> Result<()> {
+    let [mut old, new] = pair()?;
+    let b = &new.node;
+    done(&old.node, "group reset g --topic t --to 1 --yes")?;
+    until_said(b, "group get g -o json", "\"committed\": 1")?;
+    expect(b, &format!("{PROMOTE} --dry-run"), 0, "the source still accepts records for t")?;
+    done(&old.node, "group reset g --topic t --to 0 --yes")?;
+    done(&old.node, "link demote * --yes")?;
+    expect(&old.node, "link demote * --yes", 0, "nothing changes")?;
+    done(b, PROMOTE)?;
+    old.node.kill()?;
+    expect(b, "group get g -o json", 0, "\"committed\": 0")?;
+    expect(b, PROMOTE, 0, "nothing changes")?;
+    until_said(b, "link status -o json", "\"offsets\": \"unknown\"")?;
+    expect(b, "link release from-a --yes", 6, "no group waits")
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn a_source_that_is_catching_up_is_no_fault_and_no_reason_for_a_rewind() -> Result<()> {
+    let sites = pair()?;
+    let [a, b] = sites.each_ref().map(|site| &site.node);
+    done(b, "link pause from-a")?;
+    until_said(b, "link status", "is paused")?;
+    write(a, "t", "second")?;
+    done(a, "topic create new --partitions 1")?;
+    expect(a, "link demote * --yes", 6, "name only the other topics")?;
+    done(a, "link demote t --yes")?;
+    until_said(a, "link status", "still catching up")?;
+    expect(a, "link status -o json", 0, "\"state\": \"demoting\"")?;
+    expect(a, "link rewind t --yes", 6, "the only complete copy")?;
+    done(b, "link resume from-a")?;
+    until_values(b, "t", &["first", "second"])
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn the_advice_after_a_new_topic_or_a_failover_names_the_site_that_has_to_follow() -> Result<()> {
+    let sites = pair()?;
+    let [a, b] = sites.each_ref().map(|site| &site.node);
+    done(a, "topic delete t --yes")?;
+    done(a, "topic create t --partitions 1")?;
+    write(a, "t", "again")?;
+    until_said(a, "link status -o json", "at the other site, and not here")?;
+    until_said(b, "link status -o json", "to copy the new topic instead")?;
+    done(b, "topic delete t --yes")?;
+    done(b, "link retry t --yes")?;
+    until_values(b, "t", &["again"])?;
+    done(b, "link failover * --yes")?;
+    write(a, "t", "late")?;
+    until_said(b, "link status -o json", "saves those records in t.diverged")
+}

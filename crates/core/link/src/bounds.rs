@@ -90,6 +90,12 @@ pub fn has_lost_records(writer: SourceWriter, source_end: Offset, mirror_end: Of
     writer != SourceWriter::LinkFromHere && source_end < mirror_end
 }
 
+/// Whether the source is shorter only because it is still copying from here, as in a planned switch.
+/// The mirror here is then the only complete copy.
+pub fn is_catching_up(writer: SourceWriter, source_end: Offset, mirror_end: Offset) -> bool {
+    writer == SourceWriter::LinkFromHere && source_end < mirror_end
+}
+
 /// Whether the source may have removed tombstones and markers that a mirror has not copied.
 ///
 /// Each of `copied_until` is a time up to which the mirror has all that the source has written.

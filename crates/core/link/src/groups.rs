@@ -139,7 +139,8 @@ pub struct Decision {
 /// The result of the last comparison of a whole group.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum LastComparison {
-    /// There was none since the coordinator changed or the link was paused.
+    /// There was none since the coordinator changed or the link was paused, or the group still
+    /// read a mirror then.
     #[default]
     None,
     /// The group could have joined here.
@@ -166,6 +167,18 @@ impl Origin {
         }
         let rewound = chain.linked().and_then(|linked| linked.rewound.as_ref());
         if rewound.is_some_and(|cut| offset > cut.offset) { Self::Rewound } else { Self::Earlier }
+    }
+}
+
+impl LastComparison {
+    /// What a comparison proves. Until its topics are promoted a group belongs at the source, where
+    /// it may work again at any moment.
+    pub const fn of(has_obstacle: bool, reads_mirror: bool) -> Self {
+        match (has_obstacle, reads_mirror) {
+            (true, _) => Self::Blocked,
+            (false, true) => Self::None,
+            (false, false) => Self::Clear,
+        }
     }
 }
 
@@ -309,7 +322,15 @@ impl Decision {
         if !sides.is_reversed {
             let works_at_source = sides.has_members_at_source && sides.source.is_some();
             let has_moved = sides.source < Some(ours) && !works_at_source;
-            self.cause = Some(if has_moved { Cause::Moved } else { Cause::Conflict });
+            // After a demotion the source gets the offset with the last records from here.
+            let is_handed_over = sides.is_mirror
+                && sides.common_end.is_none()
+                && sides.here.is_some_and(|commit| commit.origin == Origin::Earlier);
+            self.cause = Some(match (has_moved, is_handed_over) {
+                (true, true) => Cause::NotSentYet,
+                (true, false) => Cause::Moved,
+                (false, _) => Cause::Conflict,
+            });
             return;
         }
         // Kafka takes a commit from outside only for a group without members.

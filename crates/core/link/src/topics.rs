@@ -46,6 +46,8 @@ pub struct Judgement {
 pub enum Mismatch {
     /// Another topic here has its name.
     NameTaken,
+    /// It was created again here, and the source still has the mirror of the earlier topic.
+    OldMirrorAtSource,
     /// Its mirror was deleted here.
     MirrorDeleted,
     /// It was deleted here, and the source still has its mirror.
@@ -131,19 +133,24 @@ fn after_cut(ours: &Topic, linked: &LinkedTopic, theirs: SourceTopic<'_>) -> Opt
     if theirs.partitions > known {
         return Some(Mismatch::AddedAtSource(known));
     }
-    // After a move the old cluster stays writable until it is retired. After a failover, and in a
-    // pair of sites that take turns, it has to follow.
-    let should_follow = linked.stage == Stage::FailedOver || linked.was_demoted;
-    if theirs.writer == SourceWriter::Clients && should_follow && !linked.is_reversed {
+    if theirs.writer == SourceWriter::Clients && should_source_follow(linked) && !linked.is_reversed
+    {
         return Some(Mismatch::TwoWriters);
     }
     None
 }
 
+/// After a move the old cluster stays writable until it is retired. After a failover, and in a pair
+/// of sites that take turns, it has to follow.
+pub fn should_source_follow(linked: &LinkedTopic) -> bool {
+    linked.stage == Stage::FailedOver || linked.was_demoted
+}
+
 /// The mismatch of a topic that both clusters have, and that does not belong to the link.
 fn of_unlinked(ours: &Topic, theirs: SourceTopic<'_>) -> Option<Mismatch> {
     if theirs.id != Some(ours.id) {
-        return Some(Mismatch::NameTaken);
+        let is_old_mirror = theirs.writer == SourceWriter::LinkFromHere;
+        return Some(if is_old_mirror { Mismatch::OldMirrorAtSource } else { Mismatch::NameTaken });
     }
     let is_mirror = ours.mirrored_by().is_some();
     match theirs.writer {

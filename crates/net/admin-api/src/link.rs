@@ -179,7 +179,7 @@ pub enum LinkAction {
         end: Offset,
     },
     /// Lets groups join although the link holds them back. Without names it is for all of
-    /// those, except the groups that were last seen working at the source.
+    /// those, except the groups whose members the source still reports.
     Release {
         #[serde(default)]
         groups: Vec<String>,

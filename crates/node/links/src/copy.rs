@@ -27,7 +27,7 @@ use walrus_link::{
 };
 use walrus_metadata::{
     Command, Feature, PartitionStep, Prune,
-    link::{LinkedTopic, Stage, Stop, WRITER_CONFIG},
+    link::{LinkedTopic, Stage, Stop},
 };
 use walrus_types::{Epoch, Offset, ProducerId};
 
@@ -166,14 +166,15 @@ impl Copying<'_> {
         let halt = match bounds::check_end(theirs, ours, shorter_for) {
             SourceEnd::CoversMirror => return Ok(()),
             SourceEnd::Shorter => {
+                if bounds::is_catching_up(self.source_writer().await?, theirs, ours) {
+                    return Err(Halt::CatchingUp { theirs, ours });
+                }
                 Halt::Other(format!("the source ends at offset {theirs}, and the mirror at {ours}"))
             }
             SourceEnd::Truncated => {
                 if !self.has_source_lost_records(ours).await? {
                     // The time is not passed on, so the source is asked again after as long.
-                    return Err(Halt::Other(format!(
-                        "the source ends at offset {theirs}, and still copies this cluster up to {ours}"
-                    )));
+                    return Err(Halt::CatchingUp { theirs, ours });
                 }
                 Stop::Diverged(theirs).into()
             }
@@ -184,12 +185,13 @@ impl Copying<'_> {
 
     /// Asks a source that has been shorter for long whether it is still copying from here.
     async fn has_source_lost_records(&self, mirror_end: Offset) -> Result<bool, Halt> {
-        let topic = &*self.located.topic;
-        let writers = self.contact.client.config_of_topics(WRITER_CONFIG, &[topic]).await?;
-        let cluster = self.worker.links.broker.identity.cluster.to_string();
-        let writer = SourceWriter::of(writers.get(topic).map(String::as_str), &cluster);
+        let writer = self.source_writer().await?;
         let source_end = self.source_offset(At::End).await?;
         Ok(bounds::has_lost_records(writer, source_end, mirror_end))
+    }
+
+    async fn source_writer(&self) -> Result<SourceWriter, Halt> {
+        self.contact.writer_of(&self.worker.links.broker, &self.located.topic).await
     }
 
     /// Appends what a response of the source adds to the mirror.

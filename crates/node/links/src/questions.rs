@@ -7,7 +7,7 @@ use walrus_broker::{
 use walrus_types::{Offset, TopicPartition};
 
 use crate::{
-    groups::{self, GetLinkEnds, ReleaseGroups},
+    groups::{self, CompareGroups, GetLinkEnds, ReleaseGroups},
     state::Links,
     topics::{self, IsTopicRemoved},
 };
@@ -18,6 +18,7 @@ requests! {
         LinkEnds(#[serde(skip)] GetLinkEnds) -> Vec<(TopicPartition, Offset)>,
         IsRemoved(IsTopicRemoved) -> bool,
         ReleaseGroups(ReleaseGroups) -> Vec<String>,
+        CompareGroups(CompareGroups) -> Result<(), String>,
     }
 }
 
@@ -30,6 +31,9 @@ pub async fn answer(links: &Links, question: LinkQuestion) -> Reply {
             request.reply(&topics::is_removed(&links.broker, id, version).await)
         }
         LinkQuestion::ReleaseGroups(request) => request.reply(&groups::release(links, &request)),
+        LinkQuestion::CompareGroups(request) => {
+            request.reply(&groups::compare_here(links, &request).await)
+        }
     }
 }
 

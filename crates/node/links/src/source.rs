@@ -19,10 +19,12 @@ use walrus_broker::{
 };
 use walrus_frontend::{Refusal, api::manage, groups::Unready};
 use walrus_kafka_client::{Client, Limits, Located, Purpose, ResponseError, Session};
-use walrus_link::settings::Settings;
+use walrus_link::{settings::Settings, topics::SourceWriter};
 use walrus_metadata::{
-    Command, Feature, FeatureLevel, LinkChange, LinkRefusal, Topic, features, link::Stop,
+    Command, Feature, FeatureLevel, LinkChange, LinkRefusal, Topic, features,
+    link::{Stop, WRITER_CONFIG},
 };
+use walrus_types::Offset;
 
 const LIMITS: Limits = Limits {
     connect: Duration::from_secs(3),
@@ -44,6 +46,11 @@ pub enum Halt {
     Gone,
     #[error("the source has another topic with this name")]
     Recreated,
+    /// This is a step of a planned switch, and no fault.
+    #[error(
+        "the source is still catching up with this cluster: it is at offset {theirs} of {ours}"
+    )]
+    CatchingUp { theirs: Offset, ours: Offset },
     /// The source does not have the offset of a Fetch.
     #[error("at the source: {0}")]
     OutOfRange(walrus_kafka_client::Error),
@@ -232,6 +239,13 @@ impl Contact {
     pub fn topic(&self, ours: &Topic) -> Result<&walrus_kafka_client::Topic, Halt> {
         let theirs = self.topics.get(&*ours.name).ok_or(Halt::Gone)?;
         if theirs.id.is_nil() || theirs.id == ours.id.0 { Ok(theirs) } else { Err(Halt::Recreated) }
+    }
+
+    /// Asks the source who writes a topic there.
+    pub async fn writer_of(&self, broker: &Broker, topic: &str) -> Result<SourceWriter, Halt> {
+        let writers = self.client.config_of_topics(WRITER_CONFIG, &[topic]).await?;
+        let cluster = broker.identity.cluster.to_string();
+        Ok(SourceWriter::of(writers.get(topic).map(String::as_str), &cluster))
     }
 
     /// Whether the source is a Walrus whose compaction keeps markers for `delete.retention.ms`.

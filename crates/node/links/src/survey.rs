@@ -22,6 +22,8 @@ pub struct Survey<'a> {
     pub mirrored: Vec<&'a Topic>,
     /// In the order of their names.
     pub mismatched: Vec<Mismatched>,
+    /// The mirrored topics for which the source says that it accepts records of clients.
+    pub writable: Vec<String>,
 }
 
 /// A topic whose records may not reach both clusters.
@@ -53,6 +55,9 @@ pub async fn survey<'a>(
         let judgement = judge(&metadata, &source.name, &source.settings.topics, theirs);
         if judgement.is_mirrored {
             survey.mirrored.push(topic);
+            if theirs.writer == SourceWriter::Clients {
+                survey.writable.push(name.clone());
+            }
         }
         if let Some(mismatch) = judgement.mismatch {
             survey.mismatched.push(Mismatched {

@@ -64,7 +64,9 @@ pub(super) async fn of_topics(
     let Selection { link, topics } = find::topics(client, &which, &unlinked).await?;
     let request = LinkRequest { link: link.link, action, topics, dry_run: false };
     let consent = &which.consent;
-    let plan = plan(client, &request).await?;
+    let mut plan = plan(client, &request).await?;
+    // A plan without changes is the result of the command.
+    plan.is_done = plan.changes.is_empty() && !consent.dry_run;
     let wanted = if consent.dry_run { None } else { as_operation(client, &request).await };
     let preview = Preview::of_link(&plan, &request.action);
     let note = JournalNote { change: preview.summary(), reason: consent.reason() };
@@ -104,7 +106,7 @@ pub(super) async fn plan(client: &Client, request: &LinkRequest) -> Result<LinkP
 
 /// Sends `request` once. The plan in the response says whether it was carried out.
 pub(super) async fn send(client: &Client, request: &LinkRequest) -> Result<LinkPlan, Failure> {
-    Ok(client.send(ROUTE, request).await?)
+    client.send(ROUTE, request).await.map_err(operation::not_planned)
 }
 
 /// The operation for a request, if the request is a promotion and the cluster has that kind.

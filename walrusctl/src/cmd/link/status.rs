@@ -1,7 +1,7 @@
 //! `walrusctl link status`: the topics, the groups and the problems of links, as text.
 
 use walrus_admin_api::{
-    link::{LinkList, LinkStatus, LinkTopic},
+    link::{LinkList, LinkState, LinkStatus, LinkTopic},
     printable,
 };
 use walrus_admin_client::Client;
@@ -70,8 +70,10 @@ fn link_text(link: &LinkStatus, rows: Rows) -> String {
         }
     }
     // A problem becomes a finding only when it lasts, and the table of topics has no column for it.
+    // A source that is catching up after a demotion never becomes one.
+    let is_demoting = link.topics.iter().any(|topic| topic.sum.state == LinkState::Demoting);
     if rows == Rows::Topics
-        && link.findings.is_empty()
+        && (link.findings.is_empty() || is_demoting)
         && let Some(problem) = first_problem(&link.topics)
     {
         text += &format!("\n{problem}\n");

@@ -236,3 +236,19 @@ fn without_its_source_a_group_joins_only_if_it_is_known_to_have_left() {
         assert_eq!(alone.may_join(), expected, "{alone:?}");
     }
 }
+
+#[test]
+fn a_comparison_from_before_the_promotion_does_not_show_that_a_group_has_left() {
+    for (read_mirror_then, expected) in [(true, false), (false, true)] {
+        let last = LastComparison::of(false, read_mirror_then);
+        let alone = Alone { last, has_worked_here: false, reads_mirror: false };
+        assert_eq!(alone.may_join(), expected, "{alone:?}");
+    }
+}
+
+#[test]
+fn an_idle_group_has_not_moved_while_the_source_catches_up_after_a_demotion() {
+    let sides = of_mirror(Origin::Earlier, Offset(8), Offset(4), Offset(8));
+    let decision = groups::decide(&Sides { common_end: None, ..sides }, None);
+    assert_eq!(decision.cause, Some(groups::Cause::NotSentYet));
+}

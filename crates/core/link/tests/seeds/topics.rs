@@ -83,6 +83,7 @@ fn a_name_that_another_topic_has_here_is_a_mismatch() {
     }
     for (theirs, expected) in [
         (recreated(), Some(Mismatch::NameTaken)),
+        (SourceTopic { writer: LinkFromHere, ..recreated() }, Some(Mismatch::OldMirrorAtSource)),
         (original(Unknown), Some(Mismatch::WrittenHere)),
         (original(Clients), Some(Mismatch::TwoWriters)),
         (original(LinkFromHere), None),

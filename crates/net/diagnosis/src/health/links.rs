@@ -19,7 +19,15 @@ pub fn of_partition(link: &str, topic: &str, partition: &LinkPartition) -> Optio
     }
     let says = |verb| sentence(link, verb, topic, partition);
     match partition.state {
-        LinkState::SourceGone | LinkState::SourceRecreated => {
+        LinkState::SourceRecreated => {
+            let next = format!(
+                "to copy the new topic instead: walrusctl topic delete {topic}, and then walrusctl \
+                 link retry {topic}; {}",
+                fail_over(topic)
+            );
+            Some(warning(FindingCode::LinkSourceGone, topic, says("does not copy")).next(next))
+        }
+        LinkState::SourceGone => {
             let what = says("does not copy");
             Some(warning(FindingCode::LinkSourceGone, topic, what).next(fail_over(topic)))
         }
@@ -89,6 +97,15 @@ fn sentence(link: &str, verb: &str, topic: &str, partition: &LinkPartition) -> S
 
 fn fail_over(topic: &str) -> String {
     format!("to use the mirror as it is: walrusctl link failover {topic}")
+}
+
+/// The next step for records that were written after the cut at a source that is to follow.
+pub fn fail_back(topic: &str) -> String {
+    format!(
+        "stop the producers at the source; with a link back, run there walrusctl link demote \
+         {topic} and walrusctl link rewind {topic}, which saves those records in {topic}.diverged; \
+         without one, produce them here"
+    )
 }
 
 fn paused(link: &str) -> Finding {

@@ -4,6 +4,7 @@
 //! ```text
 //!  round ────── compares all groups at intervals
 //!  admission ── compares a group once more before its first member joins
+//!  promotion ── compares all groups before and after a promotion
 //!  compare ──── reads one group in both clusters, and commits what the rule decides
 //!  report ───── turns the decisions into the status of the group
 //!  configs ──── copies group configs
@@ -16,6 +17,7 @@ mod compare;
 mod configs;
 mod ends;
 mod group;
+mod promotion;
 mod report;
 mod round;
 
@@ -23,4 +25,6 @@ pub(crate) use admission::admit;
 pub use admission::{ReleaseGroups, release};
 pub use configs::copy_last_configs;
 pub(crate) use ends::{GetLinkEnds, all_ends, ends_here};
+pub(crate) use promotion::compare_here;
+pub use promotion::{CompareGroups, compare_everywhere};
 pub(crate) use round::copy_all;

@@ -5,6 +5,7 @@ use walrus_admin_api::link::{
     Agreement, DifferenceCause, GroupObstacle, OffsetDifference, WorksAt,
 };
 use walrus_link::groups::{Cause, Decision, LastComparison, Sides};
+use walrus_metadata::link::Stage;
 use walrus_types::TopicPartition;
 
 use super::group::Group;
@@ -71,11 +72,7 @@ impl Outcome<'_> {
         } else {
             known.differs_since = None;
         }
-        if obstacle.is_some() {
-            known.last = LastComparison::Blocked;
-        } else {
-            known.last = LastComparison::Clear;
-        }
+        known.last = LastComparison::of(obstacle.is_some(), self.reads_mirror());
         // A round does not see an open transaction, so a release stays for the members that wait.
         // One that was given without the source ends when the source responds again.
         let is_needed = obstacle.is_some() || known.wait.is_some();
@@ -91,6 +88,16 @@ impl Outcome<'_> {
         status.differences = differences;
         status.obstacle = obstacle.filter(|_| !self.group.has_members).map(Into::into);
         status.problem = None;
+    }
+
+    /// Whether the group reads a topic whose promotion has not begun.
+    fn reads_mirror(&self) -> bool {
+        let metadata = &self.group.metadata;
+        let mut linked = self
+            .partitions
+            .iter()
+            .filter_map(|compared| metadata.topic(compared.id.topic)?.linked());
+        linked.any(|linked| linked.stage == Stage::Mirror)
     }
 
     const fn works_at(&self) -> WorksAt {

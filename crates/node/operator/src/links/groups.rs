@@ -1,8 +1,15 @@
 //! The groups of a link in plans and in metrics.
 
-use walrus_admin_api::link::{Agreement, LinkGroup, LinkPlan, LinkStatus, WorksAt};
+use walrus_admin_api::{
+    event::Severity,
+    link::{Agreement, LinkGroup, LinkPlan, LinkStatus, WorksAt},
+};
+use walrus_broker::node_events;
 use walrus_config::group::DEAD_LETTER_TOPIC;
-use walrus_links::{groups::copy_last_configs, source::Source};
+use walrus_links::{
+    groups::{compare_everywhere, copy_last_configs},
+    source::Source,
+};
 use walrus_metadata::Metadata;
 
 use crate::{Operator, metrics::LinkGroupFacts};
@@ -50,6 +57,21 @@ pub(super) fn describe_dead_letters(
         ));
     }
     plan.effects.extend(sentences.into_iter().take(SENTENCES_MAX));
+}
+
+/// Copies the offsets of all groups for a promotion. A failure does not hold the promotion up,
+/// because a group that was not compared is compared when it joins, or waits.
+pub(super) async fn copy_offsets(operator: &Operator, link: &str, plan: &mut LinkPlan) {
+    let Err(why) = Box::pin(compare_everywhere(&operator.links, link)).await else { return };
+    let sentence = format!(
+        "the promotion could not compare all groups of link {link} ({why}), so some may have \
+         newer offsets at the source; keep the source running until they have joined here"
+    );
+    if !plan.effects.contains(&sentence) {
+        // An operation shows only the plan from before it began.
+        node_events::add_own(&operator.broker, Severity::Warn, sentence.clone());
+        plan.effects.push(sentence);
+    }
 }
 
 /// Copies the configs of the groups that move with these topics. The promotion waits if that fails.

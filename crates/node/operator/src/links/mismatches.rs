@@ -23,6 +23,16 @@ pub(super) fn finding(link: &str, found: &Mismatched) -> Finding {
                  both apart, add !{name} to the topics of the link"
             ))
         }
+        Mismatch::OldMirrorAtSource => {
+            let what = format!(
+                "the source of link {link} does not copy {name} from here, because it still has \
+                 the mirror of an earlier topic with this name"
+            );
+            warning(FindingCode::LinkTopicStranded, name, what).next(format!(
+                "at the other site, and not here: walrusctl topic delete {topic}, and then \
+                 walrusctl link retry {topic}"
+            ))
+        }
         Mismatch::MirrorDeleted => left_out(link, &format!("{name}, which was deleted here"))
             .next(format!("to copy it again: walrusctl link retry {topic}")),
         Mismatch::OriginalDeleted => left_out(

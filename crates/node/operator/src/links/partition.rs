@@ -37,8 +37,10 @@ impl LedPartition<'_> {
         let is_mirror = chain.is_mirror();
         let has_contact = progress.route.is_some();
 
-        // A promoted partition that sends nothing back has nothing to catch up with.
-        let is_copied = is_mirror || linked.is_reversed;
+        // A promoted partition that sends nothing back has nothing to catch up with, and neither
+        // has a mirror that its source is still copying.
+        let is_ahead = matches!(progress.problem.why(), Some(Halt::CatchingUp { .. }));
+        let is_copied = (is_mirror || linked.is_reversed) && !is_ahead;
         let is_behind = is_copied && (progress.behind.is_some() || !has_contact);
         let lag = match end.zip(progress.source_end) {
             _ if !is_copied => Some(0),
@@ -153,6 +155,7 @@ fn state_after_stop(stop: &Stop) -> LinkState {
 
 fn state_after_halt(halt: &Halt) -> LinkState {
     match halt {
+        Halt::CatchingUp { .. } => LinkState::Demoting,
         Halt::Gone => LinkState::SourceGone,
         Halt::Recreated => LinkState::SourceRecreated,
         _ => LinkState::Failing,

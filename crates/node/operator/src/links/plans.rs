@@ -71,6 +71,10 @@ fn readiness(partition: &LinkPartition, quiet_ms: u64) -> Readiness {
         let may_pass = matches!(state, LinkState::Unknown | LinkState::Failing);
         return if may_pass { Readiness::Waiting(why) } else { Readiness::Blocked(why) };
     }
+    // The source of a demoted partition is still catching up.
+    if let Some(why) = &partition.problem {
+        return Readiness::Waiting(why.clone());
+    }
     if partition.lag_ms > 0 {
         let offsets = count(partition.lag.unwrap_or(0), "offset");
         return Readiness::Waiting(format!("{offsets} are not copied yet"));

@@ -4,7 +4,7 @@
 
 use walrus_admin_api::{
     ApiError, Code,
-    link::{LinkGroup, LinkPlan, LinkRequest, LinkStatus, WorksAt},
+    link::{GroupObstacle, LinkGroup, LinkPlan, LinkRequest, LinkStatus, WorksAt},
     topic::listed,
 };
 use walrus_broker::ask::{self, ANSWER_MAX};
@@ -63,17 +63,25 @@ fn select<'a>(link: &'a LinkStatus, named: &[String]) -> Result<Vec<&'a LinkGrou
         };
         groups.push(group);
     }
-    if named.is_empty() {
-        // A group that is known to work at the source would process records twice.
-        let is_held =
-            |group: &&LinkGroup| group.obstacle.is_some() && group.works_at != WorksAt::Source;
-        groups.extend(link.groups.iter().filter(is_held));
+    if !named.is_empty() {
+        return Ok(groups);
     }
-    if groups.is_empty() {
+    // A group whose members the source still reports would process each record twice.
+    let (working, held): (Vec<_>, Vec<_>) =
+        link.groups.iter().filter(|group| group.obstacle.is_some()).partition(|group| {
+            group.obstacle.as_deref() == Some(GroupObstacle::MembersAtSource.name())
+        });
+    if !held.is_empty() {
+        return Ok(held);
+    }
+    if working.is_empty() {
         let what = format!("no group waits for link {}", link.link);
-        return Err(refusal(what).hint("name a group that was last seen working at the source"));
+        return Err(refusal(what).hint("walrusctl link status"));
     }
-    Ok(groups)
+    let names = listed(working.iter().map(|group| group.group.clone()), "");
+    let what =
+        format!("link {} holds back only groups that work at the source: {names}", link.link);
+    Err(refusal(what).hint("stop their members there, or name the groups to release"))
 }
 
 fn effects(group: &LinkGroup) -> Vec<String> {
@@ -84,6 +92,9 @@ fn effects(group: &LinkGroup) -> Vec<String> {
             "group {name} continues at the offsets that it has here, although {reason}; it may \
              process records twice"
         ));
+    }
+    if group.works_at == WorksAt::Source {
+        effects.push(format!("group {name} was last seen with members at the source; stop them"));
     }
     if group.differing > 0 {
         effects.push(format!("group {name}: {}", group.differences_line(NAMED_MAX)));
@@ -102,4 +113,24 @@ async fn carry_out(operator: &Operator, link: &str, names: &[String]) -> Result<
     }
     let what = format!("no coordinator has confirmed the release of {left}");
     Err(ApiError::new(Code::Unavailable, what).hint("repeat the command"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_group_with_members_at_the_source_is_released_without_its_name_if_the_source_is_down() {
+        for (obstacle, is_released) in
+            [(GroupObstacle::NotCompared, true), (GroupObstacle::MembersAtSource, false)]
+        {
+            let group = LinkGroup {
+                works_at: WorksAt::Source.into(),
+                obstacle: Some(obstacle.into()),
+                ..LinkGroup::default()
+            };
+            let link = LinkStatus { groups: vec![group], ..LinkStatus::default() };
+            assert_eq!(select(&link, &[]).is_ok(), is_released, "{link:?}");
+        }
+    }
 }

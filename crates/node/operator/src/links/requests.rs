@@ -5,12 +5,16 @@ use std::{collections::BTreeMap, ops::Range, sync::Arc};
 use walrus_admin_api::{
     ApiError, Code,
     finding::count,
+    in_shell,
     link::{LinkAction, LinkPlan, LinkRequest, LinkStatus},
     topic::listed,
 };
 use walrus_frontend::{api::manage, plan_lines::differences};
 use walrus_kafka_client::{At, Client, Limits};
-use walrus_link::settings::{self, Settings};
+use walrus_link::{
+    bounds,
+    settings::{self, Settings},
+};
 use walrus_links::{
     schemas,
     source::{Contact, Halt, Source},
@@ -19,7 +23,7 @@ use walrus_links::{
 };
 use walrus_metadata::{
     Chain, Command, Feature, LinkChange, Metadata, PartitionStep, Topic, TopicStep,
-    link::{REGISTRY, WRITER_CONFIG},
+    link::{REGISTRY, Stage, WRITER_CONFIG},
 };
 use walrus_types::{Offset, PartitionIndex, TopicPartition, limits::CHANGES_PER_COMMAND_MAX};
 
@@ -80,6 +84,11 @@ pub async fn change(operator: &Operator, request: &LinkRequest) -> Result<LinkPl
     if let LinkAction::Release { groups } = &request.action {
         return Box::pin(release::run(operator, &metadata, request, groups)).await;
     }
+    let is_repeated = |topic: &String| is_as_asked(&metadata, request, topic);
+    if !request.topics.is_empty() && request.topics.iter().all(is_repeated) {
+        let effects = vec!["nothing changes, because all these topics are as asked already".into()];
+        return Ok(LinkPlan { effects, is_done: !request.dry_run, ..LinkPlan::default() });
+    }
     let mut planner = Planner { operator, metadata: &metadata, request, plan: LinkPlan::default() };
     let change = Box::pin(planner.change()).await?;
     let command = Command::Link(request.link.clone(), Box::new(change));
@@ -90,8 +99,24 @@ pub async fn change(operator: &Operator, request: &LinkRequest) -> Result<LinkPl
     if !request.dry_run && plan.waits_for.is_empty() {
         operator.frontend.carry_out(&command).await.map_err(refused)?;
         plan.is_done = true;
+        if matches!(request.action, LinkAction::Promote { .. }) {
+            // Only a comparison after the promotion shows that a group has left the source.
+            groups::copy_offsets(operator, &request.link, &mut plan).await;
+        }
     }
     Ok(plan)
+}
+
+/// Whether a topic has completed the promotion or the demotion that `request` asks for.
+fn is_as_asked(metadata: &Metadata, request: &LinkRequest, name: &str) -> bool {
+    let stage = match request.action {
+        LinkAction::Promote { .. } => Stage::Promoted,
+        LinkAction::Demote => Stage::Mirror,
+        _ => return false,
+    };
+    let Some(topic) = metadata.topic_named(name) else { return false };
+    topic.linked().is_some_and(|linked| linked.link == request.link && linked.stage == stage)
+        && topic.partitions().iter().all(|(_, chain)| chain.is_mirror() == (stage == Stage::Mirror))
 }
 
 impl<'a> Planner<'a> {
@@ -151,7 +176,11 @@ impl<'a> Planner<'a> {
     /// A step for all topics of the request. The plan says `what` it means for each.
     fn step(&mut self, step: TopicStep, what: &str) -> LinkChange {
         let topics = &self.request.topics;
-        self.plan.changes.extend(topics.iter().map(|topic| format!("{topic}: {what}")));
+        for topic in topics {
+            if !is_as_asked(self.metadata, self.request, topic) {
+                self.plan.changes.push(format!("{topic}: {what}"));
+            }
+        }
         LinkChange::Topics(topics.clone(), step)
     }
 
@@ -241,7 +270,7 @@ impl<'a> Planner<'a> {
     /// Says in the plan which topics of the source become mirrors, and which do not.
     async fn describe_selection(&mut self, source: &Source) -> Result<(), ApiError> {
         let contact = source.contact(&self.operator.broker).await?;
-        let Survey { mirrored, mismatched } =
+        let Survey { mirrored, mismatched, .. } =
             survey(&self.operator.broker, source, &contact).await?;
         let number = count(mirrored.len(), "topic");
         let names = mirrored.iter().map(|topic| topic.name.clone());
@@ -268,7 +297,7 @@ impl<'a> Planner<'a> {
         if !self.request.dry_run {
             self.copy_last_changes(source, &topics).await;
         }
-        let status = self.status().await?;
+        let mut status = self.status().await?;
         for topic in &status.topics {
             let planned =
                 plans::promote(&status, topic, &self.request.topics, quiet_ms, &mut self.plan);
@@ -280,21 +309,37 @@ impl<'a> Planner<'a> {
         if let Err(why) = self.describe_strays(source).await {
             self.plan.waits_for.push(format!("the list of the topics of the source: {why}"));
         }
+        let begins = !self.request.dry_run && self.plan.waits_for.is_empty();
+        if begins {
+            groups::copy_offsets(self.operator, &source.name, &mut self.plan).await;
+            status = self.status().await?;
+        }
         self.describe_groups(&status);
-        if !self.request.dry_run && self.plan.waits_for.is_empty() {
+        if begins {
             let names = &self.request.topics;
             groups::copy_configs(self.operator, source, &status, names, &mut self.plan).await;
         }
         Ok(())
     }
 
-    /// Names the topics of the source that a pattern may seem to promote, but that are no mirrors.
+    /// Names the topics of the source that a pattern may seem to promote, but that are no mirrors,
+    /// and those for which it still accepts records.
     async fn describe_strays(&mut self, source: &Source) -> Result<(), Halt> {
         let contact = source.contact(&self.operator.broker).await?;
-        let Survey { mirrored, mut mismatched } =
+        let Survey { mirrored, mut mismatched, mut writable } =
             survey(&self.operator.broker, source, &contact).await?;
         mismatched.retain(|found| !found.mismatch.is_part_of_switch());
         self.plan.effects.extend(mismatches::effects(&source.name, &mismatched));
+
+        writable.retain(|name| self.request.topics.contains(name));
+        if !writable.is_empty() {
+            self.add_effect(format!(
+                "the source still accepts records for {}, and after the promotion they do not come \
+                 here; stop its producers for good, or with a link back run there first: walrusctl \
+                 link demote TOPIC",
+                listed(writable.into_iter(), "")
+            ));
+        }
 
         let names = mirrored.iter().map(|theirs| theirs.name.clone());
         let new = listed(names.filter(|name| self.metadata.topic_named(name).is_none()), "");
@@ -368,7 +413,7 @@ impl<'a> Planner<'a> {
         let mut is_of_walrus = false;
         for ours in self.topics()? {
             let name = &ours.name;
-            let theirs = contact.topic(ours).map_err(|why| refusal(format!("{name}: {why}")))?;
+            let theirs = contact.topic(ours).map_err(|why| not_at_source(name, &why))?;
             is_of_walrus = topics::configs(&contact, &theirs.name).await?.is_of_walrus;
             let is_reversed = ours.linked().is_some_and(|linked| linked.is_reversed);
             if !is_of_walrus && !is_reversed && !ours.has_mirror() {
@@ -440,6 +485,7 @@ impl<'a> Planner<'a> {
 
         let contact = source.contact(broker).await?;
         let theirs = contact.topic(ours)?;
+        check_source_is_complete(self.operator, &contact, name, index, diverged.end).await?;
         let source_start =
             contact.client.offset(&theirs.name, index, At::Beginning).await.map_err(Halt::from)?;
         if source.settings.keeps && source_start > end {
@@ -463,6 +509,46 @@ impl<'a> Planner<'a> {
         let reported = partitions.find(|partition| partition.partition == index);
         Ok(reported.and_then(|partition| partition.end))
     }
+}
+
+/// Rejects the demotion of a topic that the source cannot take over.
+fn not_at_source(name: &str, why: &Halt) -> ApiError {
+    let topic = in_shell(name);
+    let hint = if matches!(why, Halt::Recreated) {
+        format!(
+            "if that is an old mirror, run there: walrusctl topic delete {topic}, and then \
+             walrusctl link retry {topic}; or name only the other topics"
+        )
+    } else {
+        format!(
+            "repeat the command when walrusctl link status at the source shows {name}, which takes \
+             seconds for a new topic; or name only the other topics"
+        )
+    };
+    refusal(format!("{name}: {why}; no topic was demoted")).hint(hint)
+}
+
+/// Rejects the rewind of a mirror that ends at `end`, if its source is still copying it.
+async fn check_source_is_complete(
+    operator: &Operator,
+    contact: &Contact,
+    name: &str,
+    index: i32,
+    end: Offset,
+) -> Result<(), ApiError> {
+    let writer = contact.writer_of(&operator.broker, name).await?;
+    let source_end = contact.client.offset(name, index, At::End).await.map_err(Halt::from)?;
+    if !bounds::is_catching_up(writer, source_end, end) {
+        return Ok(());
+    }
+    let what = format!(
+        "the source still copies {name}/{index} from here and has reached offset {source_end} of \
+         {end}, so a rewind would remove the only complete copy"
+    );
+    Err(refusal(what).hint(format!(
+        "a planned switch needs no rewind; run at the source: walrusctl link promote {}",
+        in_shell(name)
+    )))
 }
 
 /// Why the records after the cut of a partition cannot get the same offsets at the source.

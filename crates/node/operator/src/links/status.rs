@@ -13,7 +13,7 @@ use walrus_diagnosis::health::{
     link_groups,
     links::{self, FAILING_MS_MAX},
 };
-use walrus_link::settings::Settings;
+use walrus_link::{settings::Settings, topics::should_source_follow};
 use walrus_links::state::Round;
 use walrus_metadata::{
     Metadata, Topic,
@@ -60,7 +60,12 @@ fn part_here(operator: &Operator, metadata: &Metadata, link: &str, settings: &Se
     for (topic, linked) in &linked_topics {
         let partitions = led_partitions(operator, topic, linked, settings);
         if let Some(finding) = gravest_finding(link, &topic.name, &partitions) {
-            findings.push(finding);
+            let is_late = finding.known_code() == Some(FindingCode::SourceWrittenAfterCut);
+            if is_late && should_source_follow(linked) {
+                findings.push(finding.next(links::fail_back(&topic.name)));
+            } else {
+                findings.push(finding);
+            }
         }
         if !partitions.is_empty() {
             topics.insert(topic.name.to_string(), partitions);
