@@ -16,7 +16,7 @@ use walrus_metadata::{
     Chain,
     link::{LinkedTopic, Stage},
 };
-use walrus_types::{Offset, TimestampMs, planted};
+use walrus_types::{Epoch, Offset, TimestampMs, planted};
 
 /// After a promotion, the link learns within this time whether a record at the source is ours.
 const COMPARED_WITHIN_MS: i64 = 15_000;
@@ -160,13 +160,23 @@ pub struct Alone {
 }
 
 impl Origin {
-    /// Classifies a commit that a client made at the time `at`.
-    pub fn of_client(topic: &LinkedTopic, chain: &Chain, offset: Offset, at: TimestampMs) -> Self {
+    /// Classifies a commit that a client made at the time `at`, and in `epoch` if that is known.
+    pub fn of_client(
+        topic: &LinkedTopic,
+        chain: &Chain,
+        offset: Offset,
+        at: TimestampMs,
+        epoch: Option<Epoch>,
+    ) -> Self {
         if !topic.was_demoted || at >= topic.since {
             return Self::Own;
         }
-        let rewound = chain.linked().and_then(|linked| linked.rewound.as_ref());
-        if rewound.is_some_and(|cut| offset > cut.offset) { Self::Rewound } else { Self::Earlier }
+        let Some(cut) = chain.linked().and_then(|linked| linked.rewound.as_ref()) else {
+            return Self::Earlier;
+        };
+        // The chain keeps a rewind for good, and clients may have worked here long after it.
+        let is_after_rewind = epoch.is_some_and(|epoch| epoch >= cut.epochs.end);
+        if offset > cut.offset && !is_after_rewind { Self::Rewound } else { Self::Earlier }
     }
 }
 

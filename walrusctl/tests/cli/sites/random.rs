@@ -57,7 +57,7 @@ struct Drill {
 #[test]
 #[ignore = "has faults: .ci/run runs it"]
 fn two_sites_survive_any_sequence_of_the_documented_commands() {
-    seeds::each(1, |seed| play(seed).unwrap());
+    seeds::each(2, |seed| play(seed).unwrap());
 }
 
 fn play(seed: u64) -> Result<()> {
@@ -153,6 +153,7 @@ impl Drill {
         // The pause stands for the lag of the link at the moment of the failure.
         done(self.standby(), &format!("link pause {link}"))?;
         until_said(self.standby(), "link status", "is paused")?;
+        self.group.pause();
         let lost = format!("lost {}", self.saved.len());
         write(self.writer(), "t", &lost)?;
         self.saved.push(lost);

@@ -1,7 +1,10 @@
 //! The rule for committed offsets, by short histories of one partition.
 
 use walrus_link::groups::{self, Action, Alone, LastComparison, LocalCommit, Origin, Seen, Sides};
+use walrus_metadata::{TopicStep, link::Stage};
 use walrus_types::{Offset, TimestampMs};
+
+use crate::mirror::Mirror;
 
 /// A mirror that ends at `end`, whose source has more records than any offset of these tests.
 pub(crate) fn of_mirror(origin: Origin, ours: Offset, theirs: Offset, end: Offset) -> Sides {
@@ -43,7 +46,7 @@ impl Partition {
             "earlier" => self.commit(offset, Origin::Earlier),
             "queue" => self.commit(offset, Origin::CopiedOrReset),
             "cut" => {
-                self.sides.here.as_mut().expect("a commit").offset = offset.expect("an offset")
+                self.sides.here.as_mut().expect("a commit").offset = offset.expect("an offset");
             }
             "source" => self.sides.source = offset,
             "end" => self.sides.common_end = offset,
@@ -251,4 +254,25 @@ fn an_idle_group_has_not_moved_while_the_source_catches_up_after_a_demotion() {
     let sides = of_mirror(Origin::Earlier, Offset(8), Offset(4), Offset(8));
     let decision = groups::decide(&Sides { common_end: None, ..sides }, None);
     assert_eq!(decision.cause, Some(groups::Cause::NotSentYet));
+}
+
+#[test]
+fn a_rewind_voids_only_the_commits_from_before_it() {
+    let mut mirror = Mirror::new();
+    mirror.begin_switch(TopicStep::Failover, Stage::FailedOver);
+    mirror.roll();
+    let demote = TopicStep::Demote { at: TimestampMs(1), source_drops_markers: false };
+    mirror.begin_switch(demote, Stage::Mirror);
+    mirror.roll();
+    let before = mirror.chain().leader_epoch();
+    mirror.rewind(Offset::ZERO);
+    let after = mirror.chain().leader_epoch();
+
+    let topic = mirror.cluster.metadata.topic_named("t").unwrap().linked().unwrap();
+    for (epoch, expected) in
+        [(Some(before), Origin::Rewound), (None, Origin::Rewound), (Some(after), Origin::Earlier)]
+    {
+        let origin = Origin::of_client(topic, mirror.chain(), Offset(5), TimestampMs(0), epoch);
+        assert_eq!(origin, expected, "{epoch:?}");
+    }
 }

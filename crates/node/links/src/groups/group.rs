@@ -88,7 +88,7 @@ fn as_commit(StoredQueue { stored, .. }: &StoredQueue) -> CommittedOffset {
         metadata: String::new(),
         committed_at: stored.saved.at,
         expires_at: None,
-        committed_in: None,
+        committed_in: Some(stored.saved.epoch),
     }
 }
 
@@ -155,8 +155,13 @@ impl<'a> Group<'a> {
         let Some(id) = self.linked_partition(topic, index) else { return };
         let linked = self.metadata.topic(id.topic).and_then(|topic| topic.linked());
         let Some((linked, chain)) = linked.zip(self.metadata.partition(id)) else { return };
-        let of_client =
-            Origin::of_client(linked, chain, Offset(commit.offset), commit.committed_at);
+        let of_client = Origin::of_client(
+            linked,
+            chain,
+            Offset(commit.offset),
+            commit.committed_at,
+            commit.epoch(),
+        );
         self.offsets.insert(id, LocalOffset { origin: origin.unwrap_or(of_client), commit });
     }
 
