@@ -4,9 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use walrus_admin_api::link::GroupObstacle;
 use walrus_kafka_client::{At, GroupOffset};
-use walrus_link::groups::{self, Action, Alone, Cause, LastComparison, Seen, Sides};
+use walrus_link::{
+    groups::{self, Action, Alone, Cause, LastComparison, Seen, Sides},
+    topics::SourceWriter,
+};
 use walrus_metadata::Topic;
-use walrus_types::{Offset, TopicPartition};
+use walrus_types::{Offset, TopicId, TopicPartition};
 
 use super::{
     configs,
@@ -41,6 +44,8 @@ struct Pair<'a> {
     group: &'a Group<'a>,
     theirs: SourceOffsets<'a>,
     has_members_at_source: bool,
+    /// The topics that have failed over, and that the source has begun to mirror from here.
+    failed_back: BTreeSet<TopicId>,
 }
 
 /// Compares a group, copies what can be copied, and updates its status. Returns why no member may
@@ -60,7 +65,8 @@ pub(super) async fn compare(
     let at_source = contact.client.group_offsets(name).await?;
     let group = Group::find(links, source, name).await?;
     let theirs = group.of_link(contact, &at_source);
-    let pair = Pair { links, contact, group: &group, theirs, has_members_at_source };
+    let failed_back = failed_back(links, contact, &group, &theirs).await?;
+    let pair = Pair { links, contact, group: &group, theirs, has_members_at_source, failed_back };
 
     let known_groups = links.groups_of(&source.name);
     let known = known_groups.get(name);
@@ -95,6 +101,26 @@ pub(super) async fn compare(
     let outcome = Outcome { group: &group, partitions: &partitions, has_members_at_source };
     known_groups.update(name, |known| outcome.write_to(known));
     Ok(outcome.obstacle())
+}
+
+/// Asks the source whether it follows the topics of a group that have failed over. The watch of a
+/// partition learns that only seconds later, and a group may move here before.
+async fn failed_back(
+    links: &Links,
+    contact: &Contact,
+    group: &Group<'_>,
+    theirs: &SourceOffsets<'_>,
+) -> Result<BTreeSet<TopicId>, Halt> {
+    let ids: BTreeSet<TopicId> = theirs.keys().map(|id| id.topic).collect();
+    let mut failed_back = BTreeSet::new();
+    for topic in ids.into_iter().filter_map(|id| group.metadata.topic(id)) {
+        if !group::is_followed(topic, group.link)
+            && contact.writer_of(&links.broker, &topic.name).await? == SourceWriter::LinkFromHere
+        {
+            failed_back.insert(topic.id);
+        }
+    }
+    Ok(failed_back)
 }
 
 /// Records that a group could not be compared. Returns why no member may join it here.
@@ -173,7 +199,8 @@ impl Pair<'_> {
         let chain = self.group.metadata.partition(id);
         let cut = chain.and_then(|chain| chain.link_cut());
         let common_end = ends.get(&id).copied().or(cut);
-        let is_followed = groups::is_followed(linked, self.group.link);
+        let is_followed =
+            groups::is_followed(linked, self.group.link) || self.failed_back.contains(&id.topic);
         if !is_followed && !groups::is_source_following(common_end, cut) {
             return None;
         }
