@@ -313,7 +313,11 @@ impl Decision {
         let may_come = sides.is_mirror || unchanged_ms < COMPARED_WITHIN_MS;
         self.cause = Some(if may_come { Cause::NotCopiedYet } else { Cause::AfterCut });
 
-        let Some(end) = sides.common_end.filter(|_| sides.source_end.is_some()) else { return };
+        // Without the end of the source, its offset may be beyond that end.
+        if sides.source_end.is_none() {
+            return;
+        }
+        let Some(end) = sides.common_end else { return };
         let is_nearer = match sides.here {
             None => true,
             // A mirror that was rewound ends before its copy, and a failover must not find that.

@@ -22,7 +22,7 @@ pub(crate) enum Order {
     Sorted,
 }
 
-/// The entries of an object. Their order does not count when two objects are compared.
+/// The entries of an object. A comparison of two objects ignores the order of the entries.
 pub(crate) type Mapping = IndexMap<String, Ordered>;
 
 #[derive(Debug, Clone, PartialEq, Eq)]

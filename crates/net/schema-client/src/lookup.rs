@@ -237,7 +237,8 @@ impl Lookup {
                 return Ok(undecided);
             }
         }
-        Ok(Candidates { doubt: undecided.doubt.filter(|_| schemas.len() > 1), schemas })
+        let doubt = if schemas.len() > 1 { undecided.doubt } else { None };
+        Ok(Candidates { schemas, doubt })
     }
 
     async fn certain(&self, id: i32, scope: &str) -> Result<Candidates, Error> {

@@ -88,9 +88,10 @@ impl Definitions<'_> {
 
     /// The full name of the record, enum or fixed that `given` defines.
     fn defined_name(&self, given: &Ordered, namespace: &str) -> Result<Option<String>, Fault> {
-        let is_named =
-            matches!(given["type"].as_str(), Some("record" | "error" | "enum" | "fixed"));
-        let Some(name) = given["name"].as_str().filter(|_| is_named) else { return Ok(None) };
+        if !matches!(given["type"].as_str(), Some("record" | "error" | "enum" | "fixed")) {
+            return Ok(None);
+        }
+        let Some(name) = given["name"].as_str() else { return Ok(None) };
         full_name(name, given["namespace"].as_str().unwrap_or(namespace), self.budget).map(Some)
     }
 }

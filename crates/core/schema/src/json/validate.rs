@@ -274,7 +274,7 @@ impl Validator<'_> {
         self.budget.spend(items.len() / 64)?;
         let mut earlier_items = BTreeSet::new();
         for (position, item) in items.iter().enumerate() {
-            let unevaluated = rules.unevaluated.filter(|_| !fit.is_evaluated(position));
+            let unevaluated = if fit.is_evaluated(position) { None } else { rules.unevaluated };
             if let Some(link) = rules.item(position).or(unevaluated) {
                 let item_fit = self.check(link, item).map_err(|fault| fault.at(position))?;
                 fit.is_certain &= item_fit.is_certain;

@@ -8,7 +8,7 @@ use std::{borrow::Cow, fmt};
 use super::number::Number;
 use crate::{budget::SCANNED_PER_STEP, ordered::Ordered};
 
-/// Two values are equal if JSON Schema calls them equal. Their order only serves for searches.
+/// Two values are equal if JSON Schema calls them equal. Values are sorted only for searches.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Value<'a> {
     Null,

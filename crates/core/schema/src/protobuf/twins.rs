@@ -181,7 +181,7 @@ fn declared_json_name(field: &FieldDescriptorProto) -> String {
 }
 
 /// Removes the suffix that `compiled_name` has from `text`. A JSON name may contain the mark, so
-/// only the name tells whether there is a suffix.
+/// only the name shows whether there is a suffix.
 fn without_suffix<'a>(text: &'a str, compiled_name: &str) -> &'a str {
     let Some(start) = compiled_name.find(MARK) else { return text };
     text.strip_suffix(&compiled_name[start..]).unwrap_or(text)

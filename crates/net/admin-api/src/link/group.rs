@@ -185,7 +185,8 @@ impl OffsetDifference {
         let Some(here) = self.here else {
             return "a start here follows auto.offset.reset".to_owned();
         };
-        let Some(source) = self.source.filter(|_| self.cause != DifferenceCause::PastEnd) else {
+        let usable = if self.cause == DifferenceCause::PastEnd { None } else { self.source };
+        let Some(source) = usable else {
             return format!(
                 "a start here continues at {here}, and a start at the source follows \
                 auto.offset.reset"

@@ -17,7 +17,9 @@ pub fn linked_group(name: &str, mut found: Option<Why>, links: &[LinkStatus]) ->
         let at_both = (group.works_at == WorksAt::Both).then(|| group_at_both(link, name));
         let lesser = at_both.or_else(|| link_groups::differs(link, group));
         let has_warning = found.as_ref().is_some_and(|why| why.cause.severity > Severity::Note);
-        if let Some(cause) = wait.or_else(|| lesser.filter(|_| !has_warning)) {
+        // A wait is always the answer. The other findings do not replace a warning.
+        let cause = if has_warning { wait } else { wait.or(lesser) };
+        if let Some(cause) = cause {
             found = Some(Why::new(cause, found.map(|why| why.evidence).unwrap_or_default()));
         }
         let Some(why) = &mut found else { continue };

@@ -49,7 +49,8 @@ pub(crate) async fn admit(links: &Links, name: &str) -> Result<(), Refusal> {
         }
         let obstacle = find_obstacle(links, &source, &group).await;
         let is_released = known_groups.get(name).is_some_and(|known| known.is_released);
-        let Some(obstacle) = obstacle.filter(|_| !is_released) else {
+        let in_force = if is_released { None } else { obstacle };
+        let Some(obstacle) = in_force else {
             known_groups.update_if_known(name, |known| known.wait = None);
             continue;
         };

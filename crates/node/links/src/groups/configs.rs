@@ -116,7 +116,7 @@ impl Differences {
     fn between(ours: &BTreeMap<String, String>, theirs: &[Config]) -> Self {
         let mut differences = Self::default();
         for Config { name, value, is_set } in theirs {
-            let set = value.as_deref().filter(|_| *is_set);
+            let set = if *is_set { value.as_deref() } else { None };
             match set.map(|value| check(name, value)).transpose() {
                 Ok(stored) if stored.as_ref() == ours.get(name) => {}
                 Ok(stored) => differences.changes.push((name.clone(), stored)),

@@ -41,7 +41,7 @@ pub(super) fn write_failure(
     obstacle: Option<GroupObstacle>,
 ) {
     known.set_unknown(why.to_string());
-    known.status.obstacle = obstacle.filter(|_| !group.has_members).map(Into::into);
+    known.status.obstacle = if group.has_members { None } else { obstacle.map(Into::into) };
     if group.has_members {
         known.status.works_at = WorksAt::Here.into();
     } else if known.status.works_at != WorksAt::Source {
@@ -86,7 +86,7 @@ impl Outcome<'_> {
         status.differing = differences.len() as u64;
         differences.truncate(DIFFERENCES_MAX);
         status.differences = differences;
-        status.obstacle = obstacle.filter(|_| !self.group.has_members).map(Into::into);
+        status.obstacle = if self.group.has_members { None } else { obstacle.map(Into::into) };
         status.problem = None;
     }
 

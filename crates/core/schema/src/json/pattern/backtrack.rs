@@ -1,5 +1,5 @@
 //! Tries the paths through a program one after the other, in the order that ECMA 262 prescribes.
-//! Their number can be exponential, so the budget may end the search.
+//! The number of paths can be exponential, so the budget may end the search.
 
 use std::mem;
 

@@ -267,10 +267,12 @@ fn node_entry(of: node_configs::OtherNodeConfig, synonyms: Vec<Synonym>) -> Conf
 /// Who writes a topic. It has no value for a mirror whose link has not reached its source yet.
 pub(super) fn writer(metadata: &Metadata, topic: &Topic) -> ConfigView {
     // During a promotion the link writes each partition until that has caught up.
-    let catching_up = topic.linked().filter(|_| topic.has_mirror()).map(|linked| &*linked.link);
-    let value = match topic.mirrored_by().or(catching_up) {
-        Some(link) => metadata.link(link).and_then(|link| link.cluster.clone()),
-        None => Some(CLIENTS.to_owned()),
+    let is_written_by_link = topic.mirrored_by().is_some() || topic.has_mirror();
+    let value = match topic.linked() {
+        Some(linked) if is_written_by_link => {
+            metadata.link(&linked.link).and_then(|link| link.cluster.clone())
+        }
+        _ => Some(CLIENTS.to_owned()),
     };
     let doc = "Who writes the topic: clients, or a link from the cluster with this id";
     ConfigView {

@@ -161,7 +161,7 @@ pub async fn redeliver(
     let id = TopicPartition { topic: view.id(), partition: *partition };
     let leader = leader_of(frontend, id)?;
     // A response without `resend` shows that the letters are not remembered.
-    let resend = redelivery.resend.clone().filter(|_| remembers_letters(frontend));
+    let resend = if remembers_letters(frontend) { redelivery.resend.clone() } else { None };
     let skipped = if let Some(resend) = resend.clone() {
         ask(frontend, leader, ResendLetters { group: group.into(), id, resend }).await?
     } else {
