@@ -134,7 +134,7 @@ impl KnownGroup {
         self.wait = Some(Wait { since, rejected_at: now, obstacle });
     }
 
-    fn current_wait(&self) -> Option<Wait> {
+    pub(crate) fn current_wait(&self) -> Option<Wait> {
         self.wait.filter(|wait| wait.rejected_at.elapsed() < RETRY_WITHIN)
     }
 

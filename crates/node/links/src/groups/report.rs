@@ -75,9 +75,13 @@ impl Outcome<'_> {
         known.last = LastComparison::of(obstacle.is_some(), self.reads_mirror());
         // A round does not see an open transaction, so a release stays for the members that wait.
         // One that was given without the source ends when the source responds again.
-        let is_needed = obstacle.is_some() || known.wait.is_some();
+        let is_needed = obstacle.is_some() || known.current_wait().is_some();
         let last_obstacle = known.status.obstacle.as_deref().and_then(GroupObstacle::find);
         known.is_released &= is_needed && last_obstacle != Some(GroupObstacle::NotCompared);
+        // Members that have started at the source since then would process each record twice.
+        if obstacle == Some(GroupObstacle::MembersAtSource) && last_obstacle != obstacle {
+            known.is_released = false;
+        }
 
         let status = &mut known.status;
         status.works_at = self.works_at().into();

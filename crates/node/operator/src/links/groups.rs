@@ -87,10 +87,16 @@ pub(super) async fn copy_configs(
         metadata.topic_named(name).is_some_and(|topic| topic.mirrored_by().is_some())
     };
     let mirrors: Vec<String> = topics.iter().filter(is_mirror).cloned().collect();
+    let is_promoted = |name: &String| {
+        let topic = metadata.topic_named(name);
+        topic.is_some_and(|topic| topic.linked().is_some() && topic.mirrored_by().is_none())
+    };
     let mut names = Vec::new();
     for group in &link.groups {
         let has_moved = group.offsets == Agreement::Moved || group.works_at == WorksAt::Here;
-        if !has_moved && reads_any(group, &mirrors) {
+        // Since the promotion of its first topic, the configs of a group are decided here.
+        let reads_promoted = group.topics.iter().any(is_promoted);
+        if !has_moved && !reads_promoted && reads_any(group, &mirrors) {
             names.push(group.group.as_str());
         }
     }
