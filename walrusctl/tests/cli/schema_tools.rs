@@ -197,7 +197,11 @@ fn only_a_rollback_makes_an_old_schema_the_latest_version() -> Result<()> {
     ensure!(ran.err.contains("nothing has changed") && ran.err.contains("--rollback"), "{ran:?}");
     expect(node, "schema get s", 0, "Person")?;
     register(node, "s --rollback", ORDER)?;
-    expect(node, "schema get s@3", 0, "Order")
+    expect(node, "schema get s@3", 0, "Order")?;
+    done(node, "schema config --set compatibility=BACKWARD")?;
+    let ran = say(node, "schema register s -f /dev/stdin --rollback --dry-run", PERSON)?;
+    ensure!(ran.status == 6 && ran.err.contains("incompatible"), "{ran:?}");
+    Ok(())
 }
 
 #[test]

@@ -70,7 +70,8 @@ pub(super) async fn check(
     console: &Console,
     args: &SchemaFile,
 ) -> Result<(), Failure> {
-    let result = check_compatible(registry, args, &read(registry, args).await?).await?;
+    let schema = read(registry, args).await?;
+    let result = check_compatible(registry, args, schema.body()).await?;
     warn(console, &result.warnings);
     console.show(&result, |_| format!("compatible with {}\n", printable(&args.subject)))
 }
@@ -78,10 +79,10 @@ pub(super) async fn check(
 async fn check_compatible(
     registry: &Registry,
     args: &SchemaFile,
-    schema: &SchemaVersion,
+    body: serde_json::Value,
 ) -> Result<Compatibility, Failure> {
     let path = format!("/compatibility/subjects/{}/versions?verbose=true", escape(&args.subject));
-    let result: Compatibility = registry.send(Method::POST, &path, Some(schema.body())).await?;
+    let result: Compatibility = registry.send(Method::POST, &path, Some(body)).await?;
     if !result.is_compatible {
         return Err(Failure::new(Exit::Refused, args.file.display(), result.messages.join("; ")));
     }
@@ -98,15 +99,15 @@ pub(super) async fn run(
     journal: Journal<'_>,
 ) -> Result<(), Failure> {
     let schema = read(registry, args).await?;
-    if consent.dry_run {
-        warn(console, &check_compatible(registry, args, &schema).await?.warnings);
-    }
     let mut body = schema.body();
     let target = Target::of(registry, &args.subject).await?;
     let mut change = format!("register a schema in {}{}", target.subject, target.remark());
     if known == IfKnown::RollBack {
         body["version"] = LATEST.into();
         change += ", as its latest version even if an older version has it";
+    }
+    if consent.dry_run {
+        warn(console, &check_compatible(registry, args, body.clone()).await?.warnings);
     }
     let preview = Preview::new(Danger::Low, change)
         .unknown("whether the subject has the schema already, and whether its mode allows changes");
