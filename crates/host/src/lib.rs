@@ -1,0 +1,3 @@
+//! The way of a node to its machine.
+
+pub mod machine;
