@@ -1,0 +1,61 @@
+//! What the clients of a run have seen, for the checker of the playbooks.
+
+use std::cell::{Cell, RefCell};
+
+use walrus_checker::{
+    check::{Checker, Limits},
+    entry::Entry,
+    verdict::Seen,
+};
+
+use crate::outcome::{Failure, Rule};
+
+#[derive(Debug, Default)]
+pub(crate) struct History {
+    /// Entries that the checker needs before all others of their topic.
+    preface: RefCell<Vec<Entry>>,
+    entries: RefCell<Vec<Entry>>,
+    last_id: Cell<u64>,
+}
+
+impl History {
+    /// A number for a writer, a reader or a transaction.
+    pub(crate) fn new_id(&self) -> u64 {
+        self.last_id.set(self.last_id.get() + 1);
+        self.last_id.get()
+    }
+
+    pub(crate) fn record(&self, entry: Entry) {
+        tracing::trace!(?entry);
+        self.entries.borrow_mut().push(entry);
+    }
+
+    /// Records an entry that has to come before earlier ones, such as a cut.
+    pub(crate) fn record_first(&self, entry: Entry) {
+        tracing::trace!(?entry);
+        self.preface.borrow_mut().push(entry);
+    }
+
+    /// Looks at the entries of [`History::record`] so far, oldest first.
+    pub(crate) fn look<T>(&self, look: impl FnOnce(&[Entry]) -> T) -> T {
+        look(&self.entries.borrow())
+    }
+
+    /// Checks all entries, and returns how much they contain.
+    pub(crate) fn judge(&self) -> Result<Seen, Failure> {
+        let unusable = |why| Rule::History.broken(format!("the history is not valid: {why}"));
+        let mut checker = Checker::new(&Limits::default());
+        for entry in self.preface.take().into_iter().chain(self.entries.take()) {
+            checker.push(entry).map_err(unusable)?;
+        }
+        let verdict = checker.finish().map_err(unusable)?;
+        let mut lines = Vec::new();
+        for anomaly in &verdict.anomalies {
+            lines.push(format!("{} times {:?}", anomaly.count, anomaly.kind));
+            for example in &anomaly.examples {
+                lines.push(format!("  {}/{}: {}", example.topic, example.partition, example.what));
+            }
+        }
+        if lines.is_empty() { Ok(verdict.seen) } else { Err(Rule::History.broken(lines.join("\n"))) }
+    }
+}

@@ -1,0 +1,33 @@
+//! `walrus-simulation`: clusters of real nodes on the simulated machines of `walrus-machines`.
+//!
+//! ```text
+//!  seed ──> scenario ──> course ──> outcome
+//!                          │
+//!           cluster, node  │  the shipped node, started on machines
+//!           clients        │  produce and consume with Kafka's protocol, and write the history
+//!           faults         │  kill, pause, cut and damage
+//!           operator       │  drains, removes and cuts through the admin API
+//!           checks         │  judge, while the run lasts and after it
+//! ```
+//!
+//! Each run has a process of its own: `search` starts them, and shrinks a scenario that fails.
+//! Read next: `course.rs`, and `docs/internals/simulation.md`.
+
+mod checks;
+mod cli;
+mod clients;
+mod cluster;
+mod course;
+mod faults;
+mod history;
+mod logs;
+mod node;
+mod operator;
+mod outcome;
+mod run;
+mod scenario;
+mod search;
+
+fn main() -> std::process::ExitCode {
+    cli::main()
+}

@@ -1,0 +1,127 @@
+//! Draws a scenario from a seed.
+//!
+//! Each seed uses only some kinds of faults and features. If every run had all of them, each would
+//! be too rare to meet itself again, and some would hide others.
+
+use std::collections::BTreeMap;
+
+use walrus_types::chance::Chance;
+
+use super::{Action, ClusterPlan, Event, Scenario, Topic};
+use crate::{clients, faults::Fault, operator::Operation};
+
+/// Each node has these. They shorten waits of minutes to what a run can see.
+const SETTINGS: [(&str, &str); 10] = [
+    ("storage.wal-ring-bytes", "64MiB"),
+    ("storage.hot-tail-bytes", "16MiB"),
+    ("segments.check-ms", "500"),
+    ("topics.auto-create", "false"),
+    ("groups.initial-delay-ms", "0"),
+    ("groups.consumer-session-ms", "10000"),
+    ("groups.consumer-heartbeat-ms", "1000"),
+    ("groups.dead-letter-auto-create", "true"),
+    ("bucket.cache-bytes", "128MiB"),
+    ("bucket.sample-ms", "10000"),
+];
+
+/// The seed picks one value of each of these settings.
+const DRAWN_SETTINGS: [(&str, &[&str]); 10] = [
+    ("groups.offsets-partitions", &["1", "2", "3"]),
+    ("transactions.partitions", &["1", "2", "3"]),
+    ("groups.spent-records-max", &["100", "100000"]),
+    ("transactions.spent-records-max", &["100", "100000"]),
+    ("segments.pruned-keep-ms", &["0", "5000", "86400000"]),
+    ("failover.lease-ms", &["1000", "1000", "2000"]),
+    ("repair.delay-ms", &["2000", "10000", "600000"]),
+    ("storage.direct-writes", &["true", "true", "false"]),
+    ("bucket.tail-ms", &["500", "2000", "10000"]),
+    ("bucket.snapshot-ms", &["1000", "5000", "60000"]),
+];
+
+impl Scenario {
+    pub(crate) fn of_seed(seed: u64) -> Self {
+        // Neighbouring seeds of this generator would share most of their numbers with the machines.
+        let random = &mut Chance::seeded(!Chance::seeded(seed).draw());
+        let cluster = draw_cluster(random);
+        let names = &["orders", "payments"][..=random.index(2)];
+        let topics: Vec<_> = names.iter().map(|name| draw_topic(random, name, &cluster)).collect();
+        let mut scenario = Self {
+            seed,
+            lasts_ms: 1000 * random.between(15, 45),
+            cluster,
+            topics,
+            workloads: Vec::new(),
+            events: Vec::new(),
+        };
+        scenario.workloads = clients::draw(random, &scenario);
+        scenario.events = draw_events(random, &scenario);
+        scenario
+    }
+}
+
+fn pick<T: Copy>(random: &mut Chance, choices: &[T]) -> T {
+    choices[random.index(choices.len())]
+}
+
+fn draw_cluster(random: &mut Chance) -> ClusterPlan {
+    let nodes = pick(random, &[1, 3, 3, 3, 3, 3, 4, 4, 5, 6]);
+    let racks: &[&str] = if nodes >= 3 && random.one_in(2) { &["a", "b", "c"] } else { &[] };
+    let drawn = DRAWN_SETTINGS.map(|(key, values)| (key, pick(random, values)));
+    let settings = SETTINGS.into_iter().chain(drawn);
+    ClusterPlan {
+        nodes,
+        racks: racks.iter().copied().map(str::to_owned).collect(),
+        workers: pick(random, &[1, 1, 2]),
+        wal_ring_kib: pick(random, &[8 << 10, 16 << 10]),
+        bucket: random.one_in(3),
+        settings: settings.map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
+    }
+}
+
+fn draw_topic(random: &mut Chance, name: &str, cluster: &ClusterPlan) -> Topic {
+    let mut config = BTreeMap::from([("retention.ms", "-1")]);
+    match random.below(4) {
+        0 => config.extend([("segment.bytes", "4096")]),
+        1 => config.extend([("segment.ms", "2000")]),
+        2 => config.extend([("segment.bytes", "32768"), ("segment.ms", "5000")]),
+        _ => {}
+    }
+    if cluster.bucket && random.one_in(2) {
+        config.extend([("remote.storage.enable", "true"), ("local.retention.ms", "1")]);
+    } else if random.one_in(3) {
+        config.extend([("cleanup.policy", "compact"), ("min.cleanable.dirty.ratio", "0.01")]);
+        config.insert("delete.retention.ms", pick(random, &["10000", "86400000"]));
+        config.entry("segment.ms").or_insert("2000");
+    }
+    if random.one_in(2) {
+        config.insert("walrus.rollover.leader", pick(random, &["rotate", "keep"]));
+    }
+    let replicas = pick(random, &[2, 3, 3, 3]).min(i16::from(cluster.nodes));
+    if replicas == 3 && random.one_in(3) {
+        config.insert("min.insync.replicas", "2");
+    }
+    Topic {
+        name: name.to_owned(),
+        partitions: pick(random, &[1, 2, 3]),
+        replicas,
+        config: config.into_iter().map(|(key, value)| (key.into(), value.into())).collect(),
+    }
+}
+
+fn draw_events(random: &mut Chance, scenario: &Scenario) -> Vec<Event> {
+    let faults = Fault::draw_some(random, scenario).into_iter().map(Action::Fault);
+    let operations = Operation::draw_some(random, scenario).into_iter().map(Action::Operation);
+    let mut events: Vec<Event> = Vec::new();
+    for action in faults.chain(operations) {
+        // Most faults of real clusters are found by a second one during the recovery from a first.
+        let at_ms = if !events.is_empty() && random.one_in(2) {
+            let gap_max = pick(random, &[20, 500, 3000]);
+            events[random.index(events.len())].at_ms + random.below(gap_max)
+        } else {
+            random.below(scenario.lasts_ms)
+        };
+        events.push(Event { at_ms, action });
+    }
+    events.sort_by_key(|event| event.at_ms);
+    events
+}

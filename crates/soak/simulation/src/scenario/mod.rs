@@ -1,0 +1,82 @@
+//! What happens in a run: the cluster, its topics, the clients and the events.
+//!
+//! A seed draws a scenario (`draw.rs`). A scenario is also a YAML file, so that one which has
+//! failed can be shrunk, kept as a test, and edited.
+
+mod draw;
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use walrus_types::NodeId;
+
+use crate::{clients::Workload, faults::Fault, operator::Operation};
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub(crate) struct Scenario {
+    /// Decides all that the scenario leaves open: delays, the order of threads, torn writes.
+    pub(crate) seed: u64,
+    /// The clients work for at least this time, and until all events have ended.
+    pub(crate) lasts_ms: u64,
+    pub(crate) cluster: ClusterPlan,
+    pub(crate) topics: Vec<Topic>,
+    pub(crate) workloads: Vec<Workload>,
+    pub(crate) events: Vec<Event>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub(crate) struct ClusterPlan {
+    pub(crate) nodes: u8,
+    /// The nodes take these in turn. None means that they have no racks.
+    pub(crate) racks: Vec<String>,
+    /// The threads of each node's runtime.
+    pub(crate) workers: usize,
+    pub(crate) wal_ring_kib: u64,
+    pub(crate) bucket: bool,
+    /// Settings of `walrusd`, such as `segments.check-ms`.
+    pub(crate) settings: BTreeMap<String, String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub(crate) struct Topic {
+    pub(crate) name: String,
+    pub(crate) partitions: i32,
+    pub(crate) replicas: i16,
+    pub(crate) config: BTreeMap<String, String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) struct Event {
+    /// Since the clients began.
+    pub(crate) at_ms: u64,
+    #[serde(flatten)]
+    pub(crate) action: Action,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Action {
+    Fault(Fault),
+    Operation(Operation),
+}
+
+impl ClusterPlan {
+    pub(crate) fn rack_of(&self, node: NodeId) -> Option<String> {
+        let at = usize::try_from(node.0 - 1).ok()?.checked_rem(self.racks.len())?;
+        Some(self.racks[at].clone())
+    }
+}
+
+impl Topic {
+    pub(crate) fn is_compacted(&self) -> bool {
+        self.config.get("cleanup.policy").is_some_and(|policy| policy.contains("compact"))
+    }
+
+    pub(crate) fn is_tiered(&self) -> bool {
+        self.config.get("remote.storage.enable").is_some_and(|value| value == "true")
+    }
+}
