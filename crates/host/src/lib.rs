@@ -1,3 +1,20 @@
 //! The way of a node to its machine.
+//!
+//! Each function uses the real machine, or the [`machine::Machine`] that a simulation has installed.
+//! No other crate knows which. `crates/node/clippy.toml` forbids the functions that these replace.
+//!
+//! Threads, locks, `Instant` and timers are those of the standard library and of tokio. They reach
+//! the kernel through the C library, whose functions the simulation defines itself. Sockets, files
+//! and the calls of rustix cannot be replaced there, and neither can the state in a `static`.
+//!
+//! Three things stay real in a simulation: files of settings, certificates and keys, the log file of
+//! the process, and the download of OAuth key sets.
 
+pub mod bucket;
+pub mod clock;
+pub mod fs;
 pub mod machine;
+mod per_process;
+pub mod random;
+
+pub use per_process::PerProcess;

@@ -33,6 +33,13 @@ pub(crate) fn simulated() -> Option<&'static dyn Machine> {
     SIMULATED.get().copied()
 }
 
+/// A socket, file or signal of either kind of machine.
+#[derive(Debug)]
+pub(crate) enum Either<Real, Simulated> {
+    Real(Real),
+    Simulated(Simulated),
+}
+
 /// A simulated machine.
 pub trait Machine: Send + Sync {
     /// No two processes of a simulation have the same id.
@@ -107,7 +114,7 @@ pub trait Connection: fmt::Debug + Send + Sync {
         pieces: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>>;
 
-    /// Tells the other end that no more bytes will come.
+    /// Closes the direction from this end to the other.
     fn shut_down(&self);
 
     /// Ends the connection when the other machine has been out of reach for this time.
