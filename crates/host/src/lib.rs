@@ -14,7 +14,11 @@ pub mod bucket;
 pub mod clock;
 pub mod fs;
 pub mod machine;
+pub mod net;
 mod per_process;
+pub mod process;
 pub mod random;
+mod threads;
 
 pub use per_process::PerProcess;
+pub use threads::{local_runtime, runtime, spawn_blocking, spawn_blocking_in};

@@ -1,0 +1,13 @@
+//! TCP, with the names that tokio uses.
+
+mod address;
+mod close_watch;
+mod listener;
+mod low_watermark;
+mod stream;
+
+pub use address::{ToSocketAddrs, lookup_host, lookup_host_blocking};
+pub use close_watch::CloseWatch;
+pub use listener::{TcpListener, listen};
+pub use low_watermark::LowWatermark;
+pub use stream::{OwnedReadHalf, OwnedWriteHalf, TcpStream};

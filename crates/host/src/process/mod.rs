@@ -1,0 +1,15 @@
+//! This process: its surroundings, its use of resources and its signals.
+//!
+//! A simulated process gets fixed values or none. A real value could reach a message between nodes,
+//! and then a seed would not repeat its run.
+
+mod facts;
+mod signals;
+mod surroundings;
+
+pub use facts::{ProcessFacts, raise_open_files};
+pub use signals::{Hangup, Signal, hangup};
+pub use surroundings::{
+    add_niceness, boot_id, control_groups, cores, exit, host_name, id, is_terminal, set_niceness,
+    stderr, stdout, var, var_os, vars_os,
+};
