@@ -1,14 +1,10 @@
 //! The text on standard output when the node is ready: addresses, durability and a first command.
 //! Scripts may wait for its first line.
 
-use std::{
-    io::{self, Write as _},
-    net::SocketAddr,
-    path::{Path, absolute},
-    time::Duration,
-};
+use std::{io::Write as _, net::SocketAddr, path::Path, time::Duration};
 
 use walrus_config::{ClientListener, Config, Durability, Tls};
+use walrus_host::{fs::absolute, process};
 use walrus_types::{BrokerEpoch, ClusterId};
 
 /// The state of the started node.
@@ -34,7 +30,7 @@ pub struct Started<'a> {
 
 /// Prints the text. An error is ignored: standard output may be closed.
 pub fn show(config: &Config, started: &Started<'_>) {
-    let mut out = io::stdout().lock();
+    let mut out = process::stdout();
     drop(out.write_all(text(config, started).as_bytes()).and_then(|()| out.flush()));
 }
 

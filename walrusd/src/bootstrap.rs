@@ -26,12 +26,12 @@ use std::{
 
 use futures::future::join_all;
 use tracing::{info, warn};
-use uuid::Uuid;
 use walrus_broker::{
     peer::{GreetError, HelloRefusal, PeerIdentity, Peers},
     peer_node::join,
 };
 use walrus_config::{ClusterConfig, HostPort};
+use walrus_host::random;
 use walrus_metadata::FeatureLevel;
 use walrus_raft::{MetadataNode, RaftPeer, Start};
 use walrus_types::{ClusterId, NodeId};
@@ -172,7 +172,7 @@ pub async fn form(
                 format!("no node of --peers belongs to cluster {ours}, which this node was joining")
             }
             (Look::Founds(level), _) => {
-                let cluster = ClusterId(Uuid::new_v4());
+                let cluster = ClusterId(random::uuid());
                 info!(%cluster, feature_level = %level, "creating a new cluster");
                 return Ok(Bootstrapped { cluster, start: Start::Bootstrap(me.clone()), level });
             }

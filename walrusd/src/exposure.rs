@@ -65,7 +65,7 @@ mod tests {
 
     fn config(text: &str) -> Config {
         let file = tempfile::NamedTempFile::new().unwrap();
-        std::fs::write(file.path(), text).unwrap();
+        walrus_host::fs::write(file.path(), text).unwrap();
         let flags = Flags { config: Some(file.path().into()), ..Flags::default() };
         Config::load(&flags, &BTreeMap::new()).unwrap()
     }

@@ -4,11 +4,9 @@
 //! data directory for that id. It would create a new cluster beside the old one, and clients would
 //! write there.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
+use walrus_host::fs;
 use walrus_types::{ClusterId, NodeId};
 
 use crate::data_dir::{self, DataDirError, Identity};
@@ -114,7 +112,7 @@ mod tests {
         assert_eq!(refusal(root, 1), "");
         let why = refusal(root, 2);
         assert!(why.contains("node_1") && why.contains("--node-id 1;"), "{why}");
-        assert!(!root.join("node_2").try_exists().unwrap(), "nothing is made");
+        assert!(!fs::try_exists(root.join("node_2")).unwrap(), "nothing is made");
         // A data directory that never had a cluster prevents nothing.
         drop(DataDir::open(root, NodeId(3), None).unwrap());
         assert!(refusal(root, 3).contains("node_1"));

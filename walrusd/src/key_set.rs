@@ -101,6 +101,7 @@ impl Reader {
         let client = Client::builder()
             .user_agent(concat!("walrusd/", env!("CARGO_PKG_VERSION")))
             .redirect(Policy::none());
+        #[expect(clippy::disallowed_methods, reason = "certificates are real files")]
         let of_system = || SYSTEM_CAS.map(Path::new).into_iter().find(|at| at.is_file());
         let trusted = self.config.ca.as_deref().or_else(of_system).context(
             "this machine has no list of trusted CAs; next: install ca-certificates, or set oauth.ca",

@@ -3,10 +3,13 @@
 
 use std::{io, net::SocketAddr};
 
-use tokio::{net::TcpListener, task::spawn_blocking};
 use tracing::warn;
 use walrus_config::{CLIENT, Config, HostPort, Source};
 use walrus_frontend::net::{listener, local_endpoint::ListenerId};
+use walrus_host::{
+    net::{TcpListener, listen},
+    spawn_blocking,
+};
 use walrus_metadata::{Address, Addresses};
 use walrus_raft::RaftPeer;
 
@@ -43,7 +46,7 @@ impl Listeners {
     pub async fn open(config: &Config) -> Result<Self, ListenError> {
         let clients = ClientListeners::take(config).await?;
         let at = config.raft.listen();
-        let bound = resolve(&at).await.and_then(|address| listener::listen(address, BACKLOG));
+        let bound = resolve(&at).await.and_then(|address| listen(address, BACKLOG));
         let peers = bound.map_err(|error| ListenError::Peers { at, error });
         let is_chosen = *config.source("raft.port") != Source::Default;
         match peers {
@@ -231,7 +234,7 @@ mod tests {
             let mut addresses = open.iter().filter(|(listener, _)| *listener == id);
             let (_, first) = addresses.next().unwrap();
             let at = SocketAddr::from(([127, 0, 0, 1], first.local_addr().unwrap().port()));
-            assert!(tokio::net::TcpStream::connect(at).await.is_ok(), "{id:?}");
+            assert!(walrus_host::net::TcpStream::connect(at).await.is_ok(), "{id:?}");
             for (_, other) in addresses {
                 assert_eq!(
                     other.local_addr().unwrap(),
@@ -262,8 +265,8 @@ mod tests {
         config.cluster.join = Some("127.0.0.1:1".parse().unwrap());
         let ports = Listeners::open(&config).await.unwrap();
         let at = ports.clients.address(ListenerId(0));
-        assert!(tokio::net::TcpStream::connect(at).await.is_err());
+        assert!(walrus_host::net::TcpStream::connect(at).await.is_err());
         let _open = ports.clients.open().unwrap();
-        assert!(tokio::net::TcpStream::connect(at).await.is_ok());
+        assert!(walrus_host::net::TcpStream::connect(at).await.is_ok());
     }
 }

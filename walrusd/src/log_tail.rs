@@ -6,9 +6,11 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
+use walrus_host::PerProcess;
+
 const BYTES_MAX: usize = 512 << 10;
 
-static TAIL: Mutex<VecDeque<u8>> = Mutex::new(VecDeque::new());
+static TAIL: PerProcess<Mutex<VecDeque<u8>>> = PerProcess::new(Mutex::default);
 
 pub(crate) struct Writer;
 

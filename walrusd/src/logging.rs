@@ -3,6 +3,8 @@
 //! Data of clients is never logged: no record, no key, no frame. The log file is opened for append,
 //! and reopened at SIGHUP, so log rotation works by copying or by renaming.
 
+#![expect(clippy::disallowed_types, reason = "the log file belongs to the real process")]
+
 use std::{
     fmt,
     fs::{File, OpenOptions},
@@ -27,6 +29,7 @@ use tracing_subscriber::{
 };
 use walrus_admin_api::printable;
 use walrus_config::{LogConfig, LogFilter, LogFormat};
+use walrus_host::PerProcess;
 use walrus_metadata::Metadata;
 use walrus_types::{ClusterId, TopicId};
 
@@ -82,7 +85,8 @@ pub fn start(config: &LogConfig) -> Result<(), LoggingError> {
             (write_to(file.clone(), false, *format, filter)?, Some((path.clone(), file)))
         }
         None => {
-            let colour = io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none();
+            let colour =
+                io::stderr().is_terminal() && walrus_host::process::var_os("NO_COLOR").is_none();
             (write_to(io::stderr, colour, *format, filter)?, None)
         }
     };
@@ -152,7 +156,10 @@ where
 
 /// Writes a field of a text line. Any field may contain names that clients chose, so control
 /// characters are escaped and a line stays one line.
-fn write_field(writer: &mut Writer<'_>, field: &Field, value: &dyn fmt::Debug) -> fmt::Result {
+///
+/// # Errors
+/// The writer has failed.
+pub fn write_field(writer: &mut Writer<'_>, field: &Field, value: &dyn fmt::Debug) -> fmt::Result {
     let value = format!("{value:?}");
     let is_id = matches!(field.name(), "topic" | "partition" | "segment");
     let value = is_id.then(|| with_topic_name(&value)).flatten().unwrap_or(value);
@@ -178,7 +185,8 @@ fn log_panics() {
 }
 
 /// Where the names of topics come from.
-static METADATA: Mutex<Option<watch::Receiver<Arc<Metadata>>>> = Mutex::new(None);
+static METADATA: PerProcess<Mutex<Option<watch::Receiver<Arc<Metadata>>>>> =
+    PerProcess::new(Mutex::default);
 
 /// From now on text logs have names in place of the ids of topics, which is all that storage and
 /// replication know.

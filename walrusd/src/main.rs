@@ -57,7 +57,7 @@ fn ended(result: anyhow::Result<()>) -> ExitCode {
 }
 
 fn with_config(flags: &walrus_config::Flags, then: impl FnOnce(Config) -> ExitCode) -> ExitCode {
-    let env: BTreeMap<_, _> = std::env::vars_os().collect();
+    let env: BTreeMap<_, _> = walrus_host::process::vars_os().collect();
     match Config::load(flags, &env) {
         Ok(config) => then(config),
         Err(error) => {

@@ -5,7 +5,6 @@
 //! `NAME=value`.
 
 use std::{
-    env,
     ffi::OsStr,
     io,
     os::{
@@ -24,6 +23,7 @@ use std::{
 
 use rustix::time::{ClockId, clock_gettime};
 use tracing::warn;
+use walrus_host::process;
 
 /// systemd reads its socket at once; a node must not wait longer for one that does not.
 const SEND_MAX: Duration = Duration::from_secs(1);
@@ -45,13 +45,13 @@ struct Manager {
 impl Systemd {
     /// The systemd that started this process, if one did and waits for messages.
     pub fn from_env() -> Self {
-        let Some(socket) = env::var_os("NOTIFY_SOCKET").filter(|socket| !socket.is_empty()) else {
+        let Some(socket) = process::var_os("NOTIFY_SOCKET").filter(|socket| !socket.is_empty())
+        else {
             return Self::default();
         };
-        let variable = |name| env::var(name).ok();
-        let pid = std::process::id().to_string();
-        let is_for_this = variable("WATCHDOG_PID").is_none_or(|other| other == pid);
-        let watchdog = if is_for_this { variable("WATCHDOG_USEC") } else { None };
+        let pid = process::id().to_string();
+        let is_for_this = process::var("WATCHDOG_PID").is_none_or(|other| other == pid);
+        let watchdog = if is_for_this { process::var("WATCHDOG_USEC") } else { None };
         Self::connect(&socket, watchdog.as_deref()).unwrap_or_else(|why| {
             warn!(?socket, %why, "systemd cannot be notified: NOTIFY_SOCKET cannot be used");
             Self::default()
@@ -95,6 +95,7 @@ impl Systemd {
     pub fn reloading(&self, reload: impl FnOnce()) {
         let started = self.0.as_ref().is_some_and(|manager| manager.started.load(Relaxed));
         if started {
+            #[expect(clippy::disallowed_methods, reason = "only a real process has a systemd")]
             let now = clock_gettime(ClockId::Monotonic);
             let micros = now.tv_sec * 1_000_000 + now.tv_nsec / 1_000;
             self.send(&format!("RELOADING=1\nMONOTONIC_USEC={micros}"));
@@ -208,7 +209,7 @@ mod tests {
 
     #[test]
     fn an_address_that_begins_with_an_at_sign_is_abstract() {
-        let name = format!("walrus-notify-{}", std::process::id());
+        let name = format!("walrus-notify-{}", process::id());
         let address = SocketAddr::from_abstract_name(&name).unwrap();
         let received = Received(UnixDatagram::bind_addr(&address).unwrap());
         Systemd::connect(OsStr::new(&format!("@{name}")), None).unwrap().starting("so");

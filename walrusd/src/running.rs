@@ -8,7 +8,6 @@ use std::{
 
 use anyhow::{Context as _, Result};
 use futures::future::join_all;
-use tokio::net::TcpListener;
 use tracing::{error, info, warn};
 use walrus_broker::{
     Broker,
@@ -19,6 +18,7 @@ use walrus_frontend::{
     Frontend, connection,
     net::{listener, local_endpoint::ListenerId},
 };
+use walrus_host::net::TcpListener;
 use walrus_metadata::NodeState;
 use walrus_operator::{Operator, State, metrics_source::MetricsSource, transactions};
 

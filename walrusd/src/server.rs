@@ -19,13 +19,13 @@ use walrus_broker::{
     clock::{Clock, Timekeeper},
     counters::Metrics,
     peer::PeerIdentity,
-    process,
     tasks::Tasks,
 };
 use walrus_config::Config;
 use walrus_frontend::login::Provider;
+use walrus_host::process;
 use walrus_metadata::FeatureLevel;
-use walrus_operator::certificates::Certificates;
+use walrus_operator::{Operator, certificates::Certificates};
 use walrus_types::planted;
 
 use crate::{
@@ -56,7 +56,6 @@ const TELL_WHY: Duration = Duration::from_secs(2);
 /// # Errors
 /// The node could not start, or its log or metadata failed.
 pub fn run(config: Config) -> Result<()> {
-    let begun = Instant::now();
     logging::start(&config.log)?;
     for warning in &config.warnings {
         warn!("{warning}");
@@ -73,8 +72,8 @@ pub fn run(config: Config) -> Result<()> {
             wanted, "the limit of open files (ulimit -n) is lower than the settings may need"
         );
     }
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    let ended = runtime.block_on(lives(Arc::new(config), begun));
+    let runtime = walrus_host::runtime().build()?;
+    let ended = runtime.block_on(live(Arc::new(config), |_operator| {}));
     // A read that hangs on a failing disk must not keep the process alive.
     runtime.shutdown_timeout(BLOCKED_MAX);
     ended
@@ -82,7 +81,16 @@ pub fn run(config: Config) -> Result<()> {
 
 /// Runs the node until it is stopped. A node that the controller fenced must not write any more
 /// with its broker epoch, so it restarts inside the process with a new one.
-async fn lives(config: Arc<Config>, begun: Instant) -> Result<()> {
+///
+/// `observer` is called each time the node has been assembled, before it serves.
+///
+/// # Errors
+/// As [`run`].
+pub async fn live(
+    config: Arc<Config>,
+    observer: impl Fn(&Arc<Operator>) + Send + Sync + 'static,
+) -> Result<()> {
+    let mut begun = Instant::now();
     let systemd = Systemd::from_env();
     tokio::spawn(systemd.clone().feed_watchdog());
     let certificates = Certificates::load(&config)?;
@@ -91,15 +99,19 @@ async fn lives(config: Arc<Config>, begun: Instant) -> Result<()> {
     let signals = Signals::install().and_then(|all| all.with_hangup(reloader));
     let mut signals = signals.context("cannot install signal handlers")?;
     let metrics = Metrics::default();
-    let mut begun = begun;
     exposure::warn_of(&config);
     if let Some(certificates) = certificates.clone() {
         tokio::spawn(certificates.follow());
     }
-    while serve(&config, &metrics, certificates.as_ref(), &provider, &systemd, begun, &mut signals)
-        .await?
-        == Ended::Fenced
-    {
+    let lasting = Lasting {
+        config: &config,
+        metrics: &metrics,
+        certificates: certificates.as_ref(),
+        provider: &provider,
+        systemd: &systemd,
+        observer: &observer,
+    };
+    while serve(lasting, begun, &mut signals).await? == Ended::Fenced {
         info!("restarting within the process, with a new broker epoch");
         begun = Instant::now();
     }
@@ -115,15 +127,19 @@ pub(crate) enum Ended {
     Fenced,
 }
 
-async fn serve(
-    config: &Arc<Config>,
-    metrics: &Metrics,
-    certificates: Option<&Certificates>,
-    provider: &Arc<Provider>,
-    systemd: &Systemd,
-    begun: Instant,
-    signals: &mut Signals,
-) -> Result<Ended> {
+/// What outlasts a restart within the process.
+#[derive(Clone, Copy)]
+struct Lasting<'a> {
+    config: &'a Arc<Config>,
+    metrics: &'a Metrics,
+    certificates: Option<&'a Certificates>,
+    provider: &'a Arc<Provider>,
+    systemd: &'a Systemd,
+    observer: &'a (dyn Fn(&Arc<Operator>) + Sync),
+}
+
+async fn serve(lasting: Lasting<'_>, begun: Instant, signals: &mut Signals) -> Result<Ended> {
+    let Lasting { config, metrics, certificates, provider, systemd, observer } = lasting;
     if !config.cluster.expects_others() && !config.cluster.new {
         founding::check(&config.node.data_dir, config.node.id)?;
     }
@@ -172,6 +188,7 @@ async fn serve(
             let process =
                 Process { config, metrics, tasks: &tasks, admin_port, certificates, provider };
             let (operator, scheduled) = assemble(process, clock, time, opened, &peer_port);
+            observer(&operator);
             let running = Running { operator, scheduled, data_dir, health, tasks, begun };
             running.serve(ports.clients, &peer_port, &admin, signals).await
         }

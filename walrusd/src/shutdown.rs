@@ -5,8 +5,8 @@
 
 use std::{io, sync::Arc};
 
-use tokio::signal::unix::{Signal, SignalKind, signal};
-use walrus_broker::process::{self, Hangup};
+use tokio::signal::unix::SignalKind;
+use walrus_host::process::{self, Hangup, Signal};
 
 use crate::reload::Reloader;
 
@@ -37,8 +37,8 @@ impl Signals {
     /// The system rejects them.
     pub fn install() -> io::Result<Self> {
         Ok(Self {
-            terminate: signal(SignalKind::terminate())?,
-            interrupt: signal(SignalKind::interrupt())?,
+            terminate: Signal::install(SignalKind::terminate())?,
+            interrupt: Signal::install(SignalKind::interrupt())?,
             hangup: None,
         })
     }
@@ -53,7 +53,7 @@ impl Signals {
             Hangup::OfTerminal => OnHangup::Stop,
             Hangup::OfOperator => OnHangup::Reload(reloader),
         };
-        Ok(Self { hangup: Some((signal(SignalKind::hangup())?, on_hangup)), ..self })
+        Ok(Self { hangup: Some((Signal::install(SignalKind::hangup())?, on_hangup)), ..self })
     }
 
     /// Waits for a signal that stops the process and returns its name. Cancel safe: no signal is
@@ -88,7 +88,7 @@ impl Signals {
                 signal,
                 "second signal: ending the process at once, without a clean stop"
             );
-            std::process::exit(EXIT_AT_ONCE);
+            process::exit(EXIT_AT_ONCE);
         });
     }
 }

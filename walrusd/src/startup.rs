@@ -12,7 +12,6 @@
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, Result, bail};
-use tokio::{net::TcpListener, task::spawn_blocking};
 use tracing::info;
 use walrus_broker::{
     Identity,
@@ -23,6 +22,7 @@ use walrus_broker::{
     tasks::Tasks,
 };
 use walrus_config::Config;
+use walrus_host::{net::TcpListener, spawn_blocking};
 use walrus_metadata::{Feature, NodeState, Register, RegisterRefusal};
 use walrus_raft::{MetadataNode, RaftConfig, RaftPeer, Transport};
 use walrus_storage::disk::Disk;

@@ -4,8 +4,8 @@ use std::{fmt::Display, io, net::SocketAddr, path::Path, time::Duration};
 
 use serde::Serialize;
 use tokio::{
-    io::{AsyncReadExt as _, AsyncWriteExt as _},
-    net::{TcpListener, TcpStream},
+    io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _},
+    net::TcpListener,
     task::JoinSet,
     time::timeout,
 };
@@ -132,12 +132,12 @@ pub(super) fn join(folder: &Path, token_file: &Path) -> Result<(), Failure> {
 }
 
 /// Each side sends one message, and then closes its direction.
-async fn send(stream: &mut TcpStream, message: &[u8]) -> io::Result<()> {
+async fn send(stream: &mut (impl AsyncWrite + Unpin), message: &[u8]) -> io::Result<()> {
     timeout(STEP_MAX, stream.write_all(message)).await??;
     stream.shutdown().await
 }
 
-async fn receive(stream: &mut TcpStream) -> io::Result<Vec<u8>> {
+async fn receive(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Vec<u8>> {
     let mut message = Vec::new();
     timeout(STEP_MAX, stream.take(MESSAGE_BYTES_MAX).read_to_end(&mut message)).await??;
     Ok(message)

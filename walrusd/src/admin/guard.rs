@@ -57,7 +57,7 @@ impl Policy {
         let advertised = advertised.map(|at| at.host);
         let own = [config.admin.host.clone(), config.raft.advertised().host];
         let hosts = own.into_iter().chain(advertised).chain(config.admin.hosts.iter().cloned());
-        let hostname = rustix::system::uname().nodename().to_string_lossy().into_owned();
+        let hostname = walrus_host::process::host_name();
         Self {
             tls: Some(config.security.tls()),
             hosts: hosts.map(|host| host.as_str().to_owned()).chain([hostname]).collect(),

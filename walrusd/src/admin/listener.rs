@@ -8,7 +8,7 @@ use std::{
     io,
     net::SocketAddr,
     pin::Pin,
-    sync::{Arc, LazyLock},
+    sync::Arc,
     task::{Context, Poll},
     time::Duration,
 };
@@ -16,12 +16,15 @@ use std::{
 use futures::{StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
-    net::{TcpListener, TcpStream},
     sync::{OwnedSemaphorePermit, Semaphore},
     time::{Instant, Sleep, sleep, timeout},
 };
 use walrus_broker::clock::Clock;
 use walrus_frontend::{log_limit::LogLimit, login::Identity};
+use walrus_host::{
+    PerProcess,
+    net::{TcpListener, TcpStream},
+};
 use walrus_metadata::security::PrincipalRules;
 use walrus_tls::{Acceptor, FIRST_BYTE, Stream};
 
@@ -37,8 +40,8 @@ const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 /// The longest time for a TLS handshake.
 const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
 
-static FAILED_HANDSHAKES: LazyLock<(LogLimit, Clock)> =
-    LazyLock::new(|| (LogLimit::default(), Clock::start()));
+static FAILED_HANDSHAKES: PerProcess<(LogLimit, Clock)> =
+    PerProcess::new(|| (LogLimit::default(), Clock::start()));
 
 /// Accepts connections up to the limit, with TLS if there is a certificate.
 pub(super) struct Bounded {

@@ -11,8 +11,8 @@ use axum::{
     routing::get,
 };
 use serde_json::json;
-use tokio::task::spawn_blocking;
 use walrus_admin_api::{ApiError, Code};
+use walrus_host::{PerProcess, spawn_blocking};
 use walrus_operator::{
     impact, lag,
     metrics::{self, Format, NodeFacts},
@@ -76,7 +76,8 @@ async fn stopz(
     ConnectInfo(caller): ConnectInfo<Caller>,
 ) -> Response {
     /// Each check reads all chains.
-    static ONE_AT_A_TIME: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+    static ONE_AT_A_TIME: PerProcess<tokio::sync::Mutex<()>> =
+        PerProcess::new(tokio::sync::Mutex::default);
     if !caller.address.ip().to_canonical().is_loopback() {
         let error =
             ApiError::new(Code::Forbidden, "only programs on the machine of the node may ask this");

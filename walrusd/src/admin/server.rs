@@ -2,10 +2,10 @@
 
 use std::{io, net::SocketAddr, sync::Arc};
 
-use tokio::{net::TcpListener, sync::watch, task::JoinSet};
+use tokio::{sync::watch, task::JoinSet};
 use walrus_broker::counters::Metrics;
 use walrus_config::{AdminConfig, Config, HostPort};
-use walrus_frontend::net::listener;
+use walrus_host::net::{TcpListener, listen};
 use walrus_operator::{Operator, metrics::Facts};
 use walrus_tls::Acceptor;
 
@@ -143,7 +143,7 @@ impl AdminServer {
 
 /// The first address of the host name counts.
 fn bind(port: &'static str, at: HostPort) -> Result<(TcpListener, SocketAddr), AdminError> {
-    let bound = at.resolve().and_then(|address| listener::listen(address, BACKLOG));
+    let bound = at.resolve().and_then(|address| listen(address, BACKLOG));
     bound
         .and_then(|listener| listener.local_addr().map(|address| (listener, address)))
         .map_err(|error| AdminError { port, at, error })
@@ -153,10 +153,8 @@ fn bind(port: &'static str, at: HostPort) -> Result<(TcpListener, SocketAddr), A
 mod tests {
     use std::time::Duration;
 
-    use tokio::{
-        io::{AsyncReadExt as _, AsyncWriteExt as _},
-        net::TcpStream,
-    };
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use walrus_host::net::TcpStream;
     use walrus_operator::metrics::NodeFacts;
 
     use super::*;

@@ -2,8 +2,8 @@
 
 use std::sync::{Arc, Mutex};
 
-use tokio::net::TcpListener;
 use walrus_broker::{peer::server, peer_node::PeerNode, tasks::Tasks};
+use walrus_host::net::TcpListener;
 use walrus_raft::RaftConfig;
 use walrus_storage::disk::{Disk, SimDisk};
 use walrus_types::{BrokerEpoch, StorageId};

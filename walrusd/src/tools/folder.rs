@@ -1,22 +1,17 @@
 //! The data directory of a stopped node, opened so that nothing in it can change.
 
-use std::{
-    collections::BTreeSet,
-    fs::{self, File},
-    path::PathBuf,
-    sync::Arc,
-};
+use std::{collections::BTreeSet, path::PathBuf, sync::Arc};
 
 use anyhow::{Context as _, Result, bail};
-use rustix::fs::FlockOperation;
 use walrus_broker::disks::{
     list::{Entry, List},
     store_settings,
 };
 use walrus_config::Config;
+use walrus_host::fs::{self, File, Lock};
 use walrus_raft::{OpenError, Stored};
 use walrus_storage::{
-    disk::{Backend, RealDisk, UntouchedDisk},
+    disk::{Backend, UntouchedDisk},
     store::{Store, StoreConfig, StoreDriver, StoreOpened, Stores},
 };
 use walrus_types::SegmentId;
@@ -54,7 +49,7 @@ impl Folder {
                     dir.display()
                 )
             })?;
-            let disk = UntouchedDisk::new(Arc::new(RealDisk::new(Backend::Blocking)));
+            let disk = UntouchedDisk::new(fs::disk(Backend::Blocking));
             let settings = store_settings(&config.storage);
             return Ok(Self { dir, identity, disk, settings, lock });
         }
@@ -67,7 +62,7 @@ impl Folder {
 
     /// Keeps other tools out as well, before something is written.
     pub(super) fn lock_alone(&self) -> Result<()> {
-        let alone = |lock| rustix::fs::flock(lock, FlockOperation::NonBlockingLockExclusive);
+        let alone = |lock: &File| lock.try_lock(Lock::Exclusive);
         self.lock.as_ref().map_or(Ok(()), alone).context("another command reads this folder")
     }
 

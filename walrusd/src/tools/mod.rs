@@ -8,13 +8,14 @@ mod selftest;
 
 use std::{
     fmt::Display,
-    io::{self, IsTerminal as _, Write as _},
+    io::{self, Write as _},
     time::{Duration, Instant},
 };
 
 use anyhow::Result;
 use serde::Serialize;
 use walrus_config::{Config, StorageCommand, StorageOutput};
+use walrus_host::process;
 
 use self::folder::Folder;
 
@@ -78,12 +79,12 @@ struct Progress {
 
 impl Progress {
     fn new() -> Self {
-        Self { is_terminal: io::stderr().is_terminal(), shown: Instant::now() }
+        Self { is_terminal: process::is_terminal(&io::stderr()), shown: Instant::now() }
     }
 
     fn now(&mut self, what: impl Display) {
         let (before, after) = if self.is_terminal { ("\r\x1b[K", "") } else { ("", "\n") };
-        drop(write!(io::stderr(), "{before}{what}{after}"));
+        drop(write!(process::stderr(), "{before}{what}{after}"));
         self.shown = Instant::now();
     }
 

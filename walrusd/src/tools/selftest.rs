@@ -13,8 +13,9 @@ use std::{
 use anyhow::{Context as _, Result, ensure};
 use serde::Serialize;
 use walrus_config::Config;
+use walrus_host::{fs, process};
 use walrus_storage::{
-    disk::{Backend, Disk, RealDisk},
+    disk::Backend,
     selftest::{Limits, Load, Measured, Selftest, WAL_BYTES},
     store::DirectWrites,
 };
@@ -74,10 +75,10 @@ fn row(what: &'static str, measured: Measured) -> Row {
 
 pub(super) fn run(config: &Config, time: Duration, bytes_max: u64) -> Result<Report> {
     // The directory may not exist before the first start.
-    let folder = std::path::absolute(&config.node.data_dir)?;
-    let folder = folder.ancestors().find(|dir| dir.is_dir()).unwrap_or(&folder).to_path_buf();
+    let folder = fs::absolute(&config.node.data_dir)?;
+    let folder = folder.ancestors().find(|dir| fs::is_dir(dir)).unwrap_or(&folder).to_path_buf();
     let backend = if config.storage.disable_io_uring { Backend::Blocking } else { Backend::Auto };
-    let disk: Arc<dyn Disk> = Arc::new(RealDisk::new(backend));
+    let disk = fs::disk(backend);
     let free =
         disk.free_bytes(&folder).with_context(|| format!("cannot use {}", folder.display()))?;
     let needed = WAL_BYTES + config.storage.disk_reserve_bytes;
@@ -106,7 +107,7 @@ pub(super) fn run(config: &Config, time: Duration, bytes_max: u64) -> Result<Rep
     step(1, "creating a write-ahead log")?;
     let direct =
         if config.storage.direct_writes { DirectWrites::WhenCheaper } else { DirectWrites::Never };
-    let dir = folder.join(format!("walrus-selftest-{}", std::process::id()));
+    let dir = folder.join(format!("walrus-selftest-{}", process::id()));
     let mut test = Selftest::begin(disk, &dir, direct).with_context(failed)?;
     let mut appends = Vec::new();
     for (number, (what, load)) in (2..).zip(LOADS) {
@@ -134,7 +135,7 @@ pub(super) fn run(config: &Config, time: Duration, bytes_max: u64) -> Result<Rep
 
 /// The first signal ends the test after the current measurement, so that its files are deleted.
 fn stop_on_signal() -> Result<Arc<AtomicBool>> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let runtime = walrus_host::local_runtime().build()?;
     let mut signals = runtime.block_on(async { Signals::install() })?;
     let stop = Arc::new(AtomicBool::new(false));
     let stops = Arc::clone(&stop);
@@ -150,6 +151,7 @@ fn stop_on_signal() -> Result<Arc<AtomicBool>> {
 }
 
 /// The name of a directory's file system, and whether it copies on write.
+#[expect(clippy::disallowed_methods, reason = "the self-test measures only real disks")]
 fn file_system(dir: &Path) -> (&'static str, bool) {
     match rustix::fs::statfs(dir).ok().and_then(|found| u64::try_from(found.f_type).ok()) {
         Some(0xEF53) => ("ext4", false),

@@ -3,7 +3,7 @@
 use std::{io, path::Path, process::Command, sync::Arc};
 
 use serde::{Deserialize, Serialize};
-use tokio::net::TcpStream;
+use walrus_host::net::TcpStream;
 use walrus_login::{Secret, plain};
 use walrus_tls::{Connector, Files, Stream, TlsError, folder};
 

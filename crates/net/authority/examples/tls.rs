@@ -13,11 +13,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use tokio::{
-    io::{AsyncReadExt as _, AsyncWriteExt as _},
-    net::{TcpListener, TcpStream},
-};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use walrus_authority::{Purpose, Wanted, hosts_of, make_authorities};
+use walrus_host::net::{TcpListener, TcpStream};
 use walrus_tls::{Acceptor, Clients, Connector, Stream, folder};
 
 type Failed = Box<dyn Error>;

@@ -5,10 +5,10 @@ use std::{fs, io, net::Ipv4Addr, path::Path, time::Duration};
 
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
-    net::{TcpListener, TcpStream},
     time::timeout,
 };
 use walrus_authority::{Authority, Purpose, Wanted, client_files, hosts_of, make_authorities};
+use walrus_host::net::{TcpListener, TcpStream};
 use walrus_tls::{
     Acceptor, Certificate, Clients, Connector, Files, ReadHalf, Stream, WriteHalf, folder,
 };

@@ -1,6 +1,6 @@
 //! Computes the new offset of each partition in a reset.
 
-use std::{collections::BTreeMap, str::FromStr, time::SystemTime};
+use std::{collections::BTreeMap, str::FromStr};
 
 use serde::Serialize;
 use walrus_admin_api::{kind, printable};
@@ -37,7 +37,9 @@ impl FromStr for Position {
             return given.parse().map(Self::Shift).map_err(|_not_a_number| refuse());
         }
         let ago = |ms| {
-            TimestampMs(TimestampMs::from(SystemTime::now()).0.saturating_sub_unsigned(ms).max(0))
+            TimestampMs(
+                TimestampMs::from(walrus_host::clock::wall()).0.saturating_sub_unsigned(ms).max(0),
+            )
         };
         match (given, given.parse()) {
             ("beginning" | "start" | "earliest", _) => Ok(Self::Earliest),

@@ -8,7 +8,7 @@ use std::{
     },
 };
 
-use tokio::net::TcpStream;
+use walrus_host::net::TcpStream;
 use walrus_login::{Mechanism, Secret};
 use walrus_tls::{Connector, Stream};
 

@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use walrus_host::random;
 use walrus_types::TopicId;
 use walrus_wire::{
     kafka_protocol::messages::{
@@ -54,7 +55,7 @@ impl StreamsMember {
             group: group.to_owned(),
             topic: topic.to_owned(),
             // A member chooses its own id, in the form in which Kafka writes all UUIDs.
-            id: TopicId(uuid::Uuid::new_v4()).to_string(),
+            id: TopicId(random::uuid()).to_string(),
             epoch: JOIN_EPOCH,
             interval: FIRST_INTERVAL,
         }

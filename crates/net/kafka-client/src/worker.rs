@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, ops::Range, time::Duration};
 
 use bytes::Bytes;
 use tokio::{sync::watch, task::JoinHandle, time::sleep};
+use walrus_host::random;
 use walrus_queues::Verdict;
 use walrus_types::{Offset, TopicId};
 use walrus_wire::{
@@ -86,7 +87,7 @@ impl Worker {
     pub async fn join(client: &Client, group: &str, topic: &str) -> Result<Self, Error> {
         let topic_id = TopicId(client.topic(topic).await?.id);
         // A member chooses its own id, in the form in which Kafka writes all UUIDs.
-        let member_id = TopicId(uuid::Uuid::new_v4()).to_string();
+        let member_id = TopicId(random::uuid()).to_string();
         let heartbeat = ShareGroupHeartbeatRequest::default()
             .with_group_id(GroupId(group.to_owned().into()))
             .with_member_id(member_id.into())

@@ -16,11 +16,11 @@ use p12_keystore::{Certificate, KeyStore, KeyStoreEntry, PrivateKey, PrivateKeyC
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
-    net::TcpListener,
     task::JoinSet,
     time::{Instant, sleep},
 };
 use walrus_authority::{Wanted, client_files, make_authorities};
+use walrus_host::net::TcpListener;
 use walrus_kafka_client::{Client, Limits, Purpose, ResponseError};
 use walrus_tls::{Acceptor, Clients, Stream, folder};
 use walrus_wire::{

@@ -8,7 +8,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use tokio::runtime;
 use walrus_schema::wire::{Body, Part, Tag};
 use walrus_wire::records::Record;
 
@@ -132,7 +131,7 @@ impl Decoder {
     /// then it cannot start a second one.
     fn fetch_blocking(&self, tag: Tag) -> Result<Candidates, Error> {
         let fetch = || {
-            let runtime = runtime::Builder::new_current_thread().enable_all().build();
+            let runtime = walrus_host::local_runtime().build();
             let runtime = runtime.map_err(|why| Error::Unusable(why.to_string()))?;
             runtime.block_on(Box::pin(self.lookup.candidates(tag)))
         };

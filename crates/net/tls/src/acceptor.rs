@@ -9,8 +9,9 @@ use rustls::{
     server::{NoServerSessionStorage, ProducesTickets},
     sign::{CertifiedKey, SingleCertAndKey},
 };
-use tokio::{net::TcpStream, sync::watch};
+use tokio::sync::watch;
 use tokio_rustls::{TlsAcceptor, TlsStream};
+use walrus_host::net::TcpStream;
 
 use crate::{
     Certificate, Clients, Connector, Failure, Files, Flaw, Socket, Stream, TlsError,

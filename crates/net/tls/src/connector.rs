@@ -8,8 +8,8 @@ use rustls::{
     pki_types::ServerName,
     sign::{CertifiedKey, SingleCertAndKey},
 };
-use tokio::net::TcpStream;
 use tokio_rustls::{TlsConnector, TlsStream};
+use walrus_host::net::TcpStream;
 
 use crate::{
     Files, Socket, Stream, TlsError, files, identity, provider::provider, words::explained,

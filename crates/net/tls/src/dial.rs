@@ -3,10 +3,8 @@
 use std::{io, time::Duration};
 
 use futures::{StreamExt as _, stream::FuturesUnordered};
-use tokio::{
-    net::{TcpStream, ToSocketAddrs, lookup_host},
-    time::timeout,
-};
+use tokio::time::timeout;
+use walrus_host::net::{TcpStream, ToSocketAddrs, lookup_host};
 
 /// After this time without a response the next address is tried as well (RFC 8305).
 const HEAD_START: Duration = Duration::from_millis(250);
@@ -32,7 +30,8 @@ pub async fn dial(to: impl ToSocketAddrs) -> io::Result<TcpStream> {
 
 #[cfg(test)]
 mod tests {
-    use tokio::net::{TcpListener, TcpSocket};
+    use tokio::net::TcpSocket;
+    use walrus_host::net::TcpListener;
 
     use super::*;
 

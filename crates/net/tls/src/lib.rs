@@ -19,7 +19,6 @@ mod flaws;
 pub mod folder;
 mod foreign;
 mod identity;
-mod low_watermark;
 mod provider;
 mod socket;
 mod stream;

@@ -9,10 +9,8 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-use tokio::{
-    io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf},
-    net::TcpStream,
-};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
+use walrus_host::net::TcpStream;
 
 use crate::trust::Admitted;
 
@@ -102,7 +100,8 @@ impl AsyncWrite for Socket {
 
 #[cfg(test)]
 mod tests {
-    use tokio::{io::AsyncWriteExt as _, net::TcpListener};
+    use tokio::io::AsyncWriteExt as _;
+    use walrus_host::net::TcpListener;
 
     use super::*;
 

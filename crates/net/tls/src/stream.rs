@@ -9,15 +9,12 @@ use std::{
 
 use tokio::{
     io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadBuf},
-    net::{
-        TcpStream,
-        tcp::{OwnedReadHalf, OwnedWriteHalf},
-    },
     time::timeout,
 };
 use tokio_rustls::TlsStream;
+use walrus_host::net::{LowWatermark, OwnedReadHalf, OwnedWriteHalf, TcpStream};
 
-use crate::{Certificate, Socket, low_watermark::LowWatermark, words::explained};
+use crate::{Certificate, Socket, words::explained};
 
 /// A connection.
 #[derive(Debug)]
@@ -78,7 +75,7 @@ impl From<TlsStream<Socket>> for Stream {
 
 impl From<OwnedReadHalf> for ReadHalf {
     fn from(half: OwnedReadHalf) -> Self {
-        let low_watermark = LowWatermark::of(half.as_ref(), false);
+        let low_watermark = LowWatermark::of_plain(&half);
         Self { half: Half::Plain(half), low_watermark, expected: 0 }
     }
 }
@@ -117,7 +114,7 @@ impl Stream {
                 (read.into(), WriteHalf::Plain(write))
             }
             Self::Tls(stream) => {
-                let low_watermark = LowWatermark::of(&stream.get_ref().0.tcp, true);
+                let low_watermark = LowWatermark::of_encrypted(&stream.get_ref().0.tcp);
                 let (read, write) = tokio::io::split(stream);
                 (
                     ReadHalf { half: Half::Tls(read), low_watermark, expected: 0 },

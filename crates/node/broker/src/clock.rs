@@ -6,15 +6,15 @@
 //! to be wrong.
 
 use std::{
-    fs, io,
+    io,
     path::{Path, PathBuf},
     sync::atomic::{AtomicI64, AtomicU64, Ordering},
-    time::{Duration, SystemTime, UNIX_EPOCH},
+    time::{Duration, UNIX_EPOCH},
 };
 
 use parking_lot::Mutex;
-use rustix::time::{ClockId, Timespec, clock_gettime};
 use walrus_controller::retention::clock::{Change, Pause, RetentionClock, believed};
+use walrus_host::{PerProcess, fs};
 use walrus_replication::UptimeMs;
 use walrus_types::TimestampMs;
 
@@ -24,7 +24,7 @@ const FILE: &str = "clock";
 pub const SAVE_EVERY_MS: u64 = 60_000;
 
 /// What the wall clock should show.
-static EXPECTED: Expected = Expected::nothing();
+static EXPECTED: PerProcess<Expected> = PerProcess::new(Expected::nothing);
 /// Stands for "not known yet".
 const NOTHING: i64 = i64::MIN;
 
@@ -110,16 +110,16 @@ impl Steady {
 
 /// The system's wall clock; before 1970 it returns 1970.
 fn wall() -> TimestampMs {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let since = walrus_host::clock::wall().duration_since(UNIX_EPOCH).unwrap_or_default();
     let now_ms = i64::try_from(since.as_millis()).unwrap_or(i64::MAX);
     TimestampMs(now_ms.saturating_add(WRONG.ahead_ms()).max(0))
 }
 
 /// Error of the wall clock that a test injects. Only test hooks set it.
-pub static WRONG: Wrong = Wrong { ahead_ms: AtomicI64::new(0), until_ms: AtomicU64::new(0) };
+pub static WRONG: PerProcess<Wrong> = PerProcess::new(Wrong::default);
 
 /// See [`WRONG`].
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Wrong {
     ahead_ms: AtomicI64,
     /// Milliseconds since boot.
@@ -145,9 +145,7 @@ impl Wrong {
 }
 
 fn since_boot_ms() -> u64 {
-    let Timespec { tv_sec, tv_nsec } = clock_gettime(ClockId::Boottime);
-    let ms = tv_sec.saturating_mul(1_000).saturating_add(tv_nsec / 1_000_000);
-    u64::try_from(ms).unwrap_or(0)
+    u64::try_from(walrus_host::clock::since_boot().as_millis()).unwrap_or(0)
 }
 
 /// Compares the wall clock with the monotonic clock, and saves the time for the next start.

@@ -22,17 +22,17 @@ mod error;
 pub(crate) mod file;
 
 use std::{
-    fs::{self, File, OpenOptions},
     io::{self, Read as _, Write as _},
     net::SocketAddr,
-    os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _},
     path::{Path, PathBuf},
-    time::{Duration, SystemTime, UNIX_EPOCH},
+    time::{Duration, UNIX_EPOCH},
 };
 
-use rustix::fs::FlockOperation;
 use serde::{Deserialize, Serialize};
-use uuid::Uuid;
+use walrus_host::{
+    fs::{self, File, Lock, OpenOptions},
+    process, random,
+};
 use walrus_metadata::FeatureLevel;
 use walrus_types::{BrokerEpoch, ClusterId, NodeId, StorageId};
 
@@ -283,9 +283,12 @@ pub fn identity_in(dir: &Path) -> Result<Option<Identity>, DataDirError> {
 
 /// Whether a process uses a data directory. Holds the lock for a moment, which [`hold`] allows for.
 pub fn is_in_use(dir: &Path) -> bool {
-    let locked = File::open(dir.join(LOCK))
-        .map(|lock| rustix::fs::flock(&lock, FlockOperation::NonBlockingLockShared));
-    matches!(locked, Ok(Err(rustix::io::Errno::WOULDBLOCK)))
+    let locked = File::open(dir.join(LOCK)).map(|lock| lock.try_lock(Lock::Shared));
+    locked.is_ok_and(|locked| is_held_by_another(&locked))
+}
+
+fn is_held_by_another(locked: &io::Result<()>) -> bool {
+    locked.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock)
 }
 
 /// Keeps a node from starting in a data directory until the file is dropped. `None` for a copy
@@ -295,17 +298,16 @@ pub fn is_in_use(dir: &Path) -> bool {
 /// A process uses the data directory.
 pub fn lock_for_reading(dir: &Path) -> io::Result<Option<File>> {
     let Ok(lock) = File::open(dir.join(LOCK)) else { return Ok(None) };
-    rustix::fs::flock(&lock, FlockOperation::NonBlockingLockShared)?;
+    lock.try_lock(Lock::Shared)?;
     Ok(Some(lock))
 }
 
 /// Removes permissions for other users, which a copied data directory may have.
 fn restrict(dir: &Path) -> Result<(), DataDirError> {
-    let mode = fs::metadata(dir).map_err(failed("look at", dir))?.permissions().mode();
-    if mode & 0o777 == 0o700 {
+    if fs::metadata(dir).map_err(failed("look at", dir))?.mode == 0o700 {
         return Ok(());
     }
-    fs::set_permissions(dir, fs::Permissions::from_mode(0o700)).map_err(failed("restrict", dir))
+    fs::set_mode(dir, 0o700).map_err(failed("restrict", dir))
 }
 
 /// Creates the identity of a new data directory.
@@ -323,13 +325,18 @@ fn found(dir: &Path, node: NodeId, cluster: Option<ClusterId>) -> Result<Identit
     }
     // The broker epoch is saved first. So a data directory with an identity always has one, and its
     // loss is detected.
-    let none = Run { format: FORMAT, incarnation: BrokerEpoch(0), boot_id: boot_id(), clean: true };
+    let none = Run {
+        format: FORMAT,
+        incarnation: BrokerEpoch(0),
+        boot_id: process::boot_id(),
+        clean: true,
+    };
     replace(dir, RUN, &none)?;
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let since = walrus_host::clock::wall().duration_since(UNIX_EPOCH).unwrap_or_default();
     let identity = Identity {
         format: FORMAT,
         node_id: node,
-        storage_id: StorageId(Uuid::new_v4()),
+        storage_id: StorageId(random::uuid()),
         cluster_id: cluster,
         registered: false,
         created_ms: u64::try_from(since.as_millis()).unwrap_or(u64::MAX),
@@ -345,7 +352,7 @@ fn count_start(dir: &Path) -> Result<(Run, Option<PreviousRun>), DataDirError> {
         path: path.clone(),
         why: "it is missing, but has the broker epoch of this node".into(),
     })?;
-    let boot_id = boot_id();
+    let boot_id = process::boot_id();
     let previous = (last.incarnation.0 > 0).then(|| PreviousRun {
         incarnation: last.incarnation,
         clean: last.clean,
@@ -355,11 +362,6 @@ fn count_start(dir: &Path) -> Result<(Run, Option<PreviousRun>), DataDirError> {
     let run = Run { format: FORMAT, incarnation, boot_id, clean: false };
     replace(dir, RUN, &run)?;
     Ok((run, previous))
-}
-
-/// The kernel's id of this boot; empty if there is none.
-fn boot_id() -> String {
-    fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default().trim().into()
 }
 
 /// Takes the lock, or returns the process that has it.
@@ -373,10 +375,10 @@ pub(crate) fn hold(dir: &Path) -> Result<File, DataDirError> {
         .mode(0o600)
         .open(&path)
         .map_err(failed("open", &path))?;
-    let take = || rustix::fs::flock(&lock, FlockOperation::NonBlockingLockExclusive);
+    let take = || lock.try_lock(Lock::Exclusive);
     let mut taken = take();
     for _ in 0..LOCK_RETRIES {
-        if taken != Err(rustix::io::Errno::WOULDBLOCK) {
+        if !is_held_by_another(&taken) {
             break;
         }
         std::thread::sleep(LOCK_RETRY);
@@ -384,16 +386,16 @@ pub(crate) fn hold(dir: &Path) -> Result<File, DataDirError> {
     }
     match taken {
         Ok(()) => {}
-        Err(rustix::io::Errno::WOULDBLOCK) => {
+        Err(_) if is_held_by_another(&taken) => {
             let mut text = String::new();
-            let read = (&lock).take(32).read_to_string(&mut text);
+            let read = lock.take(32).read_to_string(&mut text);
             let pid = read.ok().and_then(|_| text.trim().parse().ok());
             return Err(DataDirError::InUse { dir: dir.into(), pid });
         }
-        Err(error) => return Err(failed("lock", &path)(error.into())),
+        Err(error) => return Err(failed("lock", &path)(error)),
     }
     lock.set_len(0)
-        .and_then(|()| writeln!(lock, "{}", std::process::id()))
+        .and_then(|()| writeln!(lock, "{}", process::id()))
         .map_err(failed("write", &path))?;
     Ok(lock)
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use walrus_admin_api::disk::DISKS_MAX;
 use walrus_controller::placement::Fullness;
+use walrus_host::{PerProcess, fs};
 use walrus_storage::{disk::DiskFaults, store::Member};
 
 use crate::broker::Broker;
@@ -26,13 +27,13 @@ impl Space {
 }
 
 /// The faults that a test injects, by the number of the disk. Only test hooks set them.
-pub static DISK_FAULTS: [DiskFaults; DISKS_MAX] = [const { DiskFaults::none() }; DISKS_MAX];
+pub static DISK_FAULTS: PerProcess<[DiskFaults; DISKS_MAX]> =
+    PerProcess::new(|| [const { DiskFaults::none() }; DISKS_MAX]);
 
 /// Total and free space of one disk; `None` when the system does not report it.
 pub fn space_of(disk: &Member) -> Option<Space> {
-    let stat = rustix::fs::statvfs(&disk.path).ok()?;
-    let bytes = |blocks: u64| blocks.saturating_mul(stat.f_frsize);
-    let real = Space::of(bytes(stat.f_blocks), bytes(stat.f_bfree), bytes(stat.f_bavail));
+    let found = fs::file_system(&disk.path).ok()?;
+    let real = Space::of(found.size_bytes, found.unused_bytes, found.free_bytes);
     Some(Space { free_bytes: disk.store.free_bytes().ok()?, ..real })
 }
 
@@ -42,7 +43,7 @@ pub fn space(broker: &Broker) -> Option<Space> {
     if disks.iter().any(|disk| !disk.drains) {
         disks.retain(|disk| !disk.drains);
     }
-    let of = |disk: &Member| Some((rustix::fs::stat(&disk.path).ok()?.st_dev, space_of(disk)?));
+    let of = |disk: &Member| Some((fs::file_system(&disk.path).ok()?.device, space_of(disk)?));
     let by_device: BTreeMap<_, _> = disks.iter().rev().filter_map(of).collect();
     by_device.into_values().reduce(|sum, device| Space {
         total_bytes: sum.total_bytes.saturating_add(device.total_bytes),

@@ -207,10 +207,8 @@ impl FrameReader {
 
 #[cfg(test)]
 mod tests {
-    use tokio::{
-        io::AsyncWriteExt as _,
-        net::{TcpListener, TcpStream},
-    };
+    use tokio::io::AsyncWriteExt as _;
+    use walrus_host::net::{TcpListener, TcpStream};
 
     use super::*;
 

@@ -38,7 +38,6 @@ pub mod own_flush;
 pub mod partition;
 pub mod peer;
 pub mod peer_node;
-pub mod process;
 pub mod replica;
 mod retention_stats;
 pub mod rpc;

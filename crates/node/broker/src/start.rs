@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use tokio::task::spawn_blocking;
 use tracing::warn;
+use walrus_host::spawn_blocking;
 
 use crate::{
     Broker, backup, compaction, confirm,

@@ -139,7 +139,7 @@ impl Stopping {
 
 #[cfg(test)]
 mod tests {
-    use tokio::net::TcpListener;
+    use walrus_host::net::TcpListener;
 
     use super::*;
 

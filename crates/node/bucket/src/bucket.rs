@@ -3,7 +3,7 @@
 use std::{
     ops::Range,
     sync::{
-        Arc, LazyLock,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
 };
@@ -14,7 +14,8 @@ use object_store::{
     Error, GetOptions, GetRange, MultipartUpload, ObjectMeta, ObjectStore as _,
     ObjectStoreExt as _, PutMode, PutPayload, path::Path,
 };
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::Runtime;
+use walrus_host::{PerProcess, fs};
 use walrus_types::TimestampMs;
 
 use crate::{
@@ -29,8 +30,8 @@ const PART_BYTES: usize = 16 << 20;
 const CREATE_ATTEMPTS: usize = 3;
 
 /// Starts with the first request.
-static THREADS: LazyLock<std::io::Result<Runtime>> = LazyLock::new(|| {
-    Builder::new_multi_thread().worker_threads(2).thread_name("walrus-bucket").enable_all().build()
+static THREADS: PerProcess<std::io::Result<Runtime>> = PerProcess::new(|| {
+    walrus_host::runtime().worker_threads(2).thread_name("walrus-bucket").build()
 });
 
 /// The requests of a process, without their retries.
@@ -89,7 +90,7 @@ impl Bucket {
         if !url.is_folder() {
             return Ok(());
         }
-        let created = std::fs::create_dir_all(format!("/{}", url.prefix));
+        let created = fs::create_dir_all(format!("/{}", url.prefix));
         created.map_err(|why| BucketError::Setup(format!("{url} cannot be created: {why}")))
     }
 

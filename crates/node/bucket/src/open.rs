@@ -8,8 +8,8 @@ use object_store::{
     azure::MicrosoftAzureBuilder,
     client::HttpConnector as _,
     gcp::GoogleCloudStorageBuilder,
-    local::LocalFileSystem,
 };
+use walrus_host::{bucket, fs};
 
 use crate::{
     BucketError,
@@ -104,6 +104,7 @@ impl Access {
             let unusable = |why: &dyn fmt::Display| {
                 BucketError::Setup(format!("cannot use {path} as {name}: {why}"))
             };
+            #[expect(clippy::disallowed_methods, reason = "certificates are real files")]
             let pem = std::fs::read(path).map_err(|why| unusable(&why))?;
             let pem = pem.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&pem);
             let trusted = Certificate::from_pem_bundle(pem).unwrap_or_default();
@@ -141,6 +142,9 @@ impl Access {
         if url.scheme != Scheme::S3 {
             return Err(BucketError::Setup("Walrus reads only those of S3".into()));
         }
+        if bucket::provided(&url.bucket).is_some() {
+            return Ok(Vec::new());
+        }
         let store = self.s3(url)?;
         let client = self.connector()?.connect(&default_options())?;
         let region = store.get_config_value(&AmazonS3ConfigKey::Region);
@@ -163,16 +167,13 @@ impl Access {
         let store: Arc<dyn ObjectStore> = match url.scheme {
             Scheme::Folder => {
                 let path = Path::new("/").join(&url.prefix);
-                if let Err(why) = std::fs::read_dir(&path) {
+                if let Err(why) = fs::read_dir(&path) {
                     let what = format!("the folder {} cannot be read: {why}", path.display());
                     return Err(BucketError::Setup(what));
                 }
-                let folder = LocalFileSystem::new_with_prefix(path).map_err(invalid)?;
-                return Ok(Prefixed::new(
-                    Arc::new(folder.with_fsync(true).with_automatic_cleanup(false)),
-                    "",
-                ));
+                return Ok(Prefixed::new(bucket::in_dir(&path).map_err(invalid)?, ""));
             }
+            _ if let Some(provided) = bucket::provided(&url.bucket) => provided,
             Scheme::S3 => Arc::new(self.s3(url)?.with_retry(retry).build().map_err(invalid)?),
             Scheme::Gcs => {
                 let options = self.options("GOOGLE_", GCS_CREDENTIALS)?.into_iter();

@@ -2,10 +2,11 @@
 
 use std::{
     fmt, io,
-    net::{IpAddr, SocketAddr, ToSocketAddrs as _},
+    net::{IpAddr, SocketAddr},
     str::FromStr,
 };
 
+use walrus_host::net::lookup_host_blocking;
 use walrus_types::limits::{BATCH_BYTES_MAX, FRAME_BYTES_MAX};
 
 use super::{
@@ -85,7 +86,7 @@ impl HostPort {
     /// # Errors
     /// The host has no address, or the resolver failed.
     pub fn resolve(&self) -> io::Result<SocketAddr> {
-        let found = (self.host.as_str(), self.port).to_socket_addrs()?;
+        let found = lookup_host_blocking(self.host.as_str(), self.port)?;
         let preferred = if self.host.is_localhost() {
             // Most clients of this machine connect to 127.0.0.1.
             found.min_by_key(SocketAddr::is_ipv6)

@@ -3,10 +3,9 @@
 //! The kernel kills a process that exceeds its limit. So records, requests and responses together
 //! get [`SHARE`] of the limit. Values that are configured do not change.
 
-use std::{
-    fs,
-    path::{Component, Path},
-};
+use std::path::{Component, Path};
+
+use walrus_host::{fs, process};
 
 use super::{Config, Source, storage::ANSWERS_BYTES_MAX};
 
@@ -22,7 +21,7 @@ const NO_LIMIT: u64 = 1 << 62;
 
 /// The memory limit of this process in bytes; `None` if there is none.
 pub(super) fn of_process() -> Option<u64> {
-    smallest(&fs::read_to_string("/proc/self/cgroup").ok()?, Path::new(GROUPS))
+    smallest(&process::control_groups()?, Path::new(GROUPS))
 }
 
 /// The smallest limit of the control groups in `own`, the text of `/proc/self/cgroup`, and of their

@@ -380,7 +380,7 @@ mod tests {
             ),
         ] {
             let file = tempfile::NamedTempFile::new().unwrap();
-            std::fs::write(file.path(), format!("security: {given}\n")).unwrap();
+            walrus_host::fs::write(file.path(), format!("security: {given}\n")).unwrap();
             let flags = Flags { config: Some(file.path().into()), ..Flags::default() };
             let config = Config::load(&flags, &BTreeMap::new()).unwrap();
             assert_eq!((config.security.tls(), config.rules()), (tls, rules), "{given}");
@@ -400,7 +400,7 @@ mod tests {
             (&format!("{bearer}\n{oauth}"), None),
         ] {
             let file = tempfile::NamedTempFile::new().unwrap();
-            std::fs::write(file.path(), given).unwrap();
+            walrus_host::fs::write(file.path(), given).unwrap();
             let flags = Flags { config: Some(file.path().into()), ..Flags::default() };
             let why = Config::load(&flags, &BTreeMap::new()).err().map(|why| why.to_string());
             assert_eq!(why.is_some(), expected.is_some(), "{given}: {why:?}");

@@ -5,7 +5,6 @@
 //! that repeat are one line a minute with their count.
 
 use std::{
-    fs::{self, File, OpenOptions},
     io::{self, Write as _},
     net::IpAddr,
     path::{Path, PathBuf},
@@ -19,6 +18,7 @@ use std::{
 use serde::Serialize;
 use tracing::warn;
 use walrus_config::AuditConfig;
+use walrus_host::fs::{self, File, OpenOptions};
 use walrus_types::{NodeId, TimestampMs, time::Utc};
 
 /// Events that wait to be written.
@@ -159,7 +159,7 @@ impl Files {
         }
         if self.open.is_none() {
             let file = OpenOptions::new().append(true).create(true).open(&self.path)?;
-            let bytes = file.metadata()?.len();
+            let bytes = file.metadata()?.bytes;
             self.open = Some((file, bytes));
         }
         let (file, bytes) = self.open.as_mut().expect("it was opened a line above");
@@ -238,7 +238,7 @@ mod tests {
         names.sort();
         assert_eq!(names, ["audit.log", "audit.log.1", "audit.log.2"]);
         for name in names {
-            assert!(fs::metadata(folder.path().join(name)).unwrap().len() <= 500);
+            assert!(fs::metadata(folder.path().join(name)).unwrap().bytes <= 500);
         }
         assert!(fs::read_to_string(file).unwrap().contains("99\\n"));
     }

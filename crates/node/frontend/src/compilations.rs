@@ -3,16 +3,14 @@
 //! Requests to the registry, plans and links share one queue. Validation parses one schema at a
 //! time by itself (`validation/cache.rs`), so that no producer waits behind a long import.
 
-use tokio::{
-    sync::Semaphore,
-    task::{JoinError, spawn_blocking},
-};
+use tokio::{sync::Semaphore, task::JoinError};
+use walrus_host::{PerProcess, spawn_blocking};
 
 const RUNNING_MAX: usize = 2;
 /// The number of jobs that run or wait. Further ones are rejected.
 const ADMITTED_MAX: usize = 1_024;
 
-static QUEUE: Queue = Queue::new(RUNNING_MAX, ADMITTED_MAX);
+static QUEUE: PerProcess<Queue> = PerProcess::new(|| Queue::new(RUNNING_MAX, ADMITTED_MAX));
 
 /// Why a job has no result.
 #[derive(Debug, thiserror::Error)]

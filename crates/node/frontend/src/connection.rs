@@ -10,7 +10,6 @@ use std::{
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use tokio::{
-    net::{TcpListener, TcpStream},
     sync::mpsc,
     time::{Instant, sleep, timeout, timeout_at},
 };
@@ -20,6 +19,7 @@ use walrus_broker::{
     own_flush::with_own_flush,
     tasks::Tasks,
 };
+use walrus_host::net::{TcpListener, TcpStream};
 use walrus_types::limits;
 use walrus_wire::{
     frame::{self, FrameLimits, LENGTH_BYTES, Measure},

@@ -7,11 +7,9 @@ use std::{
     time::Duration,
 };
 
-use tokio::{
-    task::spawn_blocking,
-    time::{Instant, sleep},
-};
+use tokio::time::{Instant, sleep};
 use walrus_broker::disk;
+use walrus_host::spawn_blocking;
 
 use crate::{
     groups, markers, schemas,

@@ -4,12 +4,13 @@
 use std::path::Path;
 
 use serde::de::IgnoredAny;
-use tokio::{task::spawn_blocking, time::Instant};
+use tokio::time::Instant;
 use walrus_admin_api::schema::{self, Subjects};
 use walrus_frontend::{
     compilations,
     schema_edits::{planned, subjects},
 };
+use walrus_host::spawn_blocking;
 use walrus_link::settings::Settings;
 use walrus_metadata::schemas::{SchemaChange, Schemas};
 use walrus_registry::{Request, settings};

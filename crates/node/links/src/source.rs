@@ -11,13 +11,14 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use tokio::{task::spawn_blocking, time::Instant};
+use tokio::time::Instant;
 use walrus_admin_api::{ApiError, Code};
 use walrus_broker::{
     Broker, INTERNAL_TOPICS,
     partition::{AppendFailure, read::FetchFailure, registry::Unavailable},
 };
 use walrus_frontend::{Refusal, api::manage, groups::Unready};
+use walrus_host::spawn_blocking;
 use walrus_kafka_client::{Client, Limits, Located, Purpose, ResponseError, Session};
 use walrus_link::{settings::Settings, topics::SourceWriter};
 use walrus_metadata::{

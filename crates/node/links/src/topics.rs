@@ -3,12 +3,12 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use serde::{Deserialize, Serialize};
-use tokio::task::spawn_blocking;
 use walrus_broker::{
     Broker,
     ask::{self, ANSWER_MAX},
 };
 use walrus_config::topic::copied::{Copied, is_copied};
+use walrus_host::{random, spawn_blocking};
 use walrus_kafka_client::{At, Config};
 use walrus_link::settings::Settings;
 use walrus_metadata::{LinkChange, NewMirror, NewTopic, Topic};
@@ -165,7 +165,7 @@ async fn id_of_new_mirror(
     theirs: &walrus_kafka_client::Topic,
 ) -> Result<TopicId, Halt> {
     if theirs.id.is_nil() {
-        return Ok(TopicId(uuid::Uuid::new_v4()));
+        return Ok(TopicId(random::uuid()));
     }
     let id = TopicId(theirs.id);
     check_unused(broker, id, &theirs.name).await?;

@@ -200,7 +200,9 @@ impl Certificates {
 }
 
 fn days_left(certificate: &Certificate) -> u64 {
-    certificate.days_left(SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default())
+    certificate.days_left(
+        walrus_host::clock::wall().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default(),
+    )
 }
 
 fn peer_names() -> [String; 1] {

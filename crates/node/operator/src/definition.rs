@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use tokio::task::spawn_blocking;
 use walrus_admin_api::{
     definition::{Definition, Quota, SettingList, SettingValue, TopicDefinition, UserDefinition},
     finding::count,
@@ -14,6 +13,7 @@ use walrus_config::{
     dynamic::{self, Overrides},
 };
 use walrus_frontend::schema_edits as schemas;
+use walrus_host::spawn_blocking;
 use walrus_metadata::{Metadata, NodeState, OWN_CONFIGS, SETTINGS_CONFIG, Topic};
 use walrus_types::NodeId;
 

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, path::Path, sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
-use tokio::{task::spawn_blocking, time::timeout};
+use tokio::time::timeout;
 use tracing::{info, warn};
 use walrus_admin_api::{
     ApiError, Code,
@@ -19,6 +19,7 @@ use walrus_broker::{
     node_events,
 };
 use walrus_diagnosis::health::reported;
+use walrus_host::spawn_blocking;
 use walrus_metadata::{Command, EndOperation, Feature, Metadata, NodeState, Outcome, Steer, Work};
 use walrus_types::{NodeId, OperationId};
 

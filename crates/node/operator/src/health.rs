@@ -2,9 +2,9 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tokio::task::spawn_blocking;
 use walrus_admin_api::{ApiError, Code, health::ClusterHealth};
 use walrus_broker::ask::ANSWER_MAX;
+use walrus_host::spawn_blocking;
 
 use crate::{Operator, node_stats::others, views::snapshot::Look};
 

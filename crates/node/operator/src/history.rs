@@ -2,10 +2,7 @@
 
 use std::{io, sync::Arc, time::Duration};
 
-use tokio::{
-    task::spawn_blocking,
-    time::{sleep, timeout},
-};
+use tokio::time::{sleep, timeout};
 use walrus_admin_api::{
     connection::ClientList,
     event::{EVENTS_PAGE_MAX, Event},
@@ -13,6 +10,7 @@ use walrus_admin_api::{
     snapshot::Snapshot,
 };
 use walrus_broker::ask;
+use walrus_host::spawn_blocking;
 use walrus_recording::{Recorder, data::Update};
 use walrus_types::UptimeMs;
 

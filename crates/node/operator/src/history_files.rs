@@ -2,13 +2,13 @@
 //! each playable alone. They are not flushed; after a crash the last one may end early.
 
 use std::{
-    fs::{self, File},
     io::{self, Write as _},
     path::PathBuf,
 };
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+use walrus_host::fs::{self, File};
 use walrus_recording::{Record, format};
 use walrus_types::TimestampMs;
 
@@ -71,12 +71,12 @@ impl HistoryFiles {
         let room = PART_BYTES.min(self.bytes_max / PARTS_MIN);
         let mut bytes = room;
         for part in self.parts()?.into_iter().rev() {
-            bytes += fs::metadata(self.path(part))?.len();
+            bytes += fs::metadata(self.path(part))?.bytes;
             if bytes > self.bytes_max || part.0.saturating_add_unsigned(PART_MS) < now.0 - KEPT_MS {
                 fs::remove_file(self.path(part))?;
             }
         }
-        if !self.folder.try_exists()? {
+        if !fs::try_exists(&self.folder)? {
             fs::create_dir(&self.folder)?;
         }
         let mut file = File::create(self.path(now))?;

@@ -5,11 +5,11 @@ use std::{
     sync::Arc,
 };
 
-use tokio::task::spawn_blocking;
 use walrus_admin_api::{
     ApiError, cluster::ProcessState, finding::count, impact::NodeImpact, topic::listed,
 };
 use walrus_broker::ask;
+use walrus_host::spawn_blocking;
 use walrus_metadata::{Chain, Metadata, NodeState, ReplicaId, Topic};
 use walrus_types::NodeId;
 

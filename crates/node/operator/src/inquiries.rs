@@ -5,7 +5,6 @@
 
 use std::sync::Arc;
 
-use tokio::task::spawn_blocking;
 use walrus_admin_api::{
     definition::SettingList,
     snapshot::NodeStats,
@@ -16,6 +15,7 @@ use walrus_broker::{
     ask::{Reply, Request as _, Service},
     requests,
 };
+use walrus_host::spawn_blocking;
 use walrus_links::questions::LinkQuestion;
 
 use crate::{

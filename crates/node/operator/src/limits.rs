@@ -4,8 +4,8 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::time::timeout;
 use walrus_admin_api::finding::Finding;
-use walrus_broker::process::ProcessFacts;
 use walrus_diagnosis::health::limits::Limit;
+use walrus_host::process::ProcessFacts;
 use walrus_metadata::limits::{
     NODES_MAX, REGISTRY_BYTES_MAX, SCHEMA_VERSIONS_MAX, snapshot_bytes_max,
 };

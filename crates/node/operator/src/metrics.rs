@@ -18,7 +18,8 @@ pub use facts::{
 };
 pub use format::Format;
 
-use walrus_broker::{counters::Counts, process::ProcessFacts};
+use walrus_broker::counters::Counts;
+use walrus_host::process::ProcessFacts;
 
 use self::family::Scrape;
 use crate::State;

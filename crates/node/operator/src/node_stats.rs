@@ -4,8 +4,6 @@ mod cache;
 pub mod others;
 pub mod status;
 
-use std::sync::LazyLock;
-
 use walrus_admin_api::{
     snapshot::{
         BUSIEST_MAX, Busy, DiskView, LeaseView, NodeStats, RaftView, SecurityView, StoreView,
@@ -13,7 +11,11 @@ use walrus_admin_api::{
     },
     usage::Latencies,
 };
-use walrus_broker::{disk, gc, process::ProcessFacts};
+use walrus_broker::{disk, gc};
+use walrus_host::{
+    PerProcess,
+    process::{self, ProcessFacts},
+};
 use walrus_storage::{
     store::{PrunedHeld, StoreStats},
     wal::WalStats,
@@ -131,8 +133,7 @@ fn wal(stats: &StoreStats, now: &Latencies, hot_tail_max_bytes: u64) -> WalView 
 }
 
 fn writes(operator: &Operator, stats: &StoreStats) -> WritesView {
-    static CORES: LazyLock<usize> =
-        LazyLock::new(|| std::thread::available_parallelism().map_or(1, usize::from));
+    static CORES: PerProcess<usize> = PerProcess::new(process::cores);
     let led = operator.broker.partitions().all();
     let waiting = led.iter().map(|led| {
         led.with_leader(|leader| leader.cursors().uncommitted_at(operator.broker.identity.node))

@@ -4,12 +4,13 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use serde::{Deserialize, Serialize};
-use tokio::{task::spawn_blocking, time::timeout};
+use tokio::time::timeout;
 use walrus_admin_api::{
     topic::{PartitionStatus, TopicList, TopicStatus},
     usage::Flow,
 };
 use walrus_broker::{ask, controller::monitor};
+use walrus_host::spawn_blocking;
 use walrus_metadata::{Chain, Topic};
 use walrus_types::{TimestampMs, TopicId, TopicPartition};
 

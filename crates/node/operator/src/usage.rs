@@ -4,12 +4,12 @@
 use std::{sync::Arc, time::Duration};
 
 use serde::{Deserialize, Serialize};
-use tokio::task::spawn_blocking;
 use walrus_admin_api::{
     group::Missing,
     usage::{CLIENTS_MAX, ClientUsage, Flow},
 };
 use walrus_broker::{ask, disk};
+use walrus_host::spawn_blocking;
 
 use crate::{
     Operator,

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use walrus_admin_api::{ApiError, Code};
 use walrus_frontend::login;
+use walrus_host::random;
 use walrus_metadata::security::{
     self, Change, Credential, Mechanism, Revoked, Role, Security, one_spelling,
 };
@@ -26,7 +27,7 @@ pub fn check_name(name: &str) -> Result<(), ApiError> {
 
 /// Gives a user a password that nobody knows.
 pub(crate) fn unknown_password(user: &str) -> Change {
-    let [salt, stored_key, server_key] = rand::random::<[[u8; 32]; 3]>().map(Vec::from);
+    let [salt, stored_key, server_key] = random::any::<[[u8; 32]; 3]>().map(Vec::from);
     let credential = Credential { salt, iterations: 4096, stored_key, server_key };
     Change::SetCredential { user: user.to_owned(), mechanism: Mechanism::ScramSha256, credential }
 }

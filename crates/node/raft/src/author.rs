@@ -1,8 +1,6 @@
 //! Who asks for the commands that a task proposes. The port that takes a request says it once, so
 //! that no handler can forget it.
 
-use std::time::SystemTime;
-
 use walrus_metadata::journal::Author;
 
 tokio::task_local! {
@@ -16,5 +14,8 @@ pub fn on_behalf_of<F: Future>(name: String, work: F) -> impl Future<Output = F:
 
 /// Who has asked for the work of this task.
 pub fn current() -> Author {
-    Author { name: NAME.try_with(String::clone).unwrap_or_default(), at: SystemTime::now().into() }
+    Author {
+        name: NAME.try_with(String::clone).unwrap_or_default(),
+        at: walrus_host::clock::wall().into(),
+    }
 }

@@ -19,6 +19,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use walrus_host::spawn_blocking;
 use walrus_storage::disk::{Disk, OpenMode};
 use walrus_types::batch::crc32c;
 
@@ -170,7 +171,7 @@ pub(crate) fn series(
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
-    match tokio::task::spawn_blocking(work).await {
+    match spawn_blocking(work).await {
         Ok(result) => result,
         Err(error) => Err(io::Error::other(error)),
     }

@@ -12,6 +12,7 @@ use futures::future::BoxFuture;
 use openraft::{Config, Raft, ServerState, SnapshotPolicy, async_runtime::WatchReceiver as _};
 use parking_lot::Mutex;
 use tokio::{sync::watch, task::JoinHandle};
+use walrus_host::spawn_blocking;
 use walrus_metadata::{Command, Metadata, Reply};
 use walrus_storage::{disk::Disk, wal::WalStats};
 
@@ -133,7 +134,7 @@ impl MetadataNode {
             let started = Instant::now();
             let for_files = config.clone();
             let files = move || open_files(disk, &folder, identity, &for_files);
-            let opening = tokio::task::spawn_blocking(files).await;
+            let opening = spawn_blocking(files).await;
             let files = opening.map_err(|error| OpenError::Raft(error.to_string()))??;
             let Files { log, snapshots, entries, wal_bytes } = files;
 
@@ -325,7 +326,7 @@ impl MetadataNode {
             tracing::warn!(%error, "Raft did not stop cleanly; the next start replays its log");
         }
         let log = self.log.clone();
-        if let Err(error) = tokio::task::spawn_blocking(move || log.close()).await {
+        if let Err(error) = spawn_blocking(move || log.close()).await {
             tracing::warn!(%error, "the metadata log was not closed; the next start replays it");
         }
     }

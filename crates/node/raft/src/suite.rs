@@ -8,7 +8,7 @@ use openraft::{
     type_config::TypeConfigExt as _,
 };
 use tempfile::TempDir;
-use walrus_storage::disk::{Backend, Disk, RealDisk, SimDisk};
+use walrus_storage::disk::{Backend, Disk, SimDisk};
 
 use crate::{
     config::RaftConfig, log::LogStore, machine::Machine, snapshots::Snapshots, types::TypeConfig,
@@ -26,7 +26,7 @@ impl StoreBuilder<TypeConfig, LogStore, Machine, Option<TempDir>> for Where {
         match self {
             Self::Real => {
                 let folder = tempfile::tempdir().unwrap();
-                let (log, machine) = open(Arc::new(RealDisk::new(Backend::Auto)), folder.path());
+                let (log, machine) = open(walrus_host::fs::disk(Backend::Auto), folder.path());
                 Ok((Some(folder), log, machine))
             }
             Self::Simulated => {

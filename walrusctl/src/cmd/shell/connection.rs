@@ -234,9 +234,7 @@ pub(super) fn other_protocol() -> Failure {
 async fn is_open(stream: &Stream) -> bool {
     // Lets the runtime poll its sockets.
     tokio::task::yield_now().await;
-    let mut first = [std::mem::MaybeUninit::uninit()];
-    let peeked = socket2::SockRef::from(stream.tcp()).peek(&mut first);
-    match peeked {
+    match stream.tcp().try_peek_byte() {
         Err(why) => why.kind() == io::ErrorKind::WouldBlock,
         // No reply is due, so a readable socket means that the node closed it. With TLS there may
         // still be messages of the handshake.

@@ -4,11 +4,11 @@ use axum::{
     extract::{Path, rejection::PathRejection},
     http::Uri,
 };
-use tokio::task::spawn_blocking;
 use walrus_admin_api::{
     ApiError, Code,
     bucket::{BucketStatus, BucketTask, TaskRequest},
 };
+use walrus_host::spawn_blocking;
 use walrus_operator::{bucket, node_stats, operations::refusal::broken_off};
 
 use super::answer::{Answer, Live, Reply, Sent, parameters};

@@ -6,7 +6,6 @@ use axum::{
     extract::{Path, State as Extract, rejection::PathRejection},
     http::Uri,
 };
-use tokio::task::spawn_blocking;
 use walrus_admin_api::{
     ApiError, Code,
     cluster::{BootstrapRequest, ClusterStatus, FormAnswer, JoinRequest, SelfStatus},
@@ -16,6 +15,7 @@ use walrus_admin_api::{
     why::Why,
 };
 use walrus_config::HostPort;
+use walrus_host::spawn_blocking;
 use walrus_operator::{Operator, node_stats::status, operations::refusal::broken_off};
 
 use super::answer::{Answer, Live, Reply, Sent, live, named, parameters};

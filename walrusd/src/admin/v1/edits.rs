@@ -1,13 +1,13 @@
 //! What operators have configured, edits of it, and the impact of an outage.
 
 use axum::http::Uri;
-use tokio::task::spawn_blocking;
 use walrus_admin_api::{
     ApiError, Code,
     definition::{Definition, SettingList},
     edit::{EditPlan, EditRequest, Edited},
     impact::NodeImpact,
 };
+use walrus_host::spawn_blocking;
 use walrus_operator::{definition, edits, impact, operations::refusal::broken_off};
 
 use super::answer::{Answer, Live, Reply, Sent, node_id, parameter, parameters};

@@ -1,7 +1,6 @@
 //! Segment deletion on every node, and resuming time-based retention.
 
 use axum::http::Uri;
-use tokio::task::spawn_blocking;
 use tracing::info;
 use walrus_admin_api::{
     event::Severity,
@@ -9,6 +8,7 @@ use walrus_admin_api::{
     snapshot::NodeStats,
 };
 use walrus_broker::{gc, node_events};
+use walrus_host::spawn_blocking;
 use walrus_metadata::NodeState;
 use walrus_operator::{Operator, node_stats, node_stats::of_self, operations::refusal::broken_off};
 use walrus_types::NodeId;

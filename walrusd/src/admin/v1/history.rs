@@ -7,12 +7,12 @@ use axum::{
     http::Uri,
 };
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use tokio::task::spawn_blocking;
 use walrus_admin_api::{
     ApiError, Code,
     history::{Diagnostics, History, HistoryPart},
 };
 use walrus_config::Output;
+use walrus_host::{fs, spawn_blocking};
 use walrus_operator::history;
 use walrus_types::TimestampMs;
 
@@ -32,7 +32,7 @@ pub(super) async fn part(
 ) -> Answer<HistoryPart> {
     parameters(&uri, &[])?;
     let path = operator.history.path(TimestampMs(named(part)?));
-    read(move || Ok(HistoryPart { recording_base64: BASE64_STANDARD.encode(std::fs::read(path)?) }))
+    read(move || Ok(HistoryPart { recording_base64: BASE64_STANDARD.encode(fs::read(path)?) }))
         .await
 }
 

@@ -6,11 +6,11 @@ use axum::{
     extract::{Path, rejection::PathRejection},
     http::Uri,
 };
-use tokio::task::spawn_blocking;
 use walrus_admin_api::{
     ApiError, Code,
     partition::{self, Chain, Loss, PAGE_MAX, PartitionList},
 };
+use walrus_host::spawn_blocking;
 use walrus_metadata::{Metadata, Segment, Topic};
 use walrus_operator::{node_stats, operations::refusal::broken_off};
 use walrus_types::{Epoch, NodeId, PartitionIndex, TimestampMs, TopicPartition};

@@ -1,8 +1,8 @@
 //! Snapshots of the whole cluster, for consoles.
 
 use axum::{http::Uri, response::Response};
-use tokio::task::spawn_blocking;
 use walrus_admin_api::snapshot::NodeStats;
+use walrus_host::spawn_blocking;
 use walrus_operator::{
     node_stats,
     node_stats::of_self,

@@ -7,8 +7,7 @@ mod plan;
 mod survivor;
 
 use std::{
-    io::{self, IsTerminal as _, Write as _},
-    sync::Arc,
+    io::{self, Write as _},
     time::Duration,
 };
 
@@ -17,8 +16,9 @@ use futures::future::join_all;
 use tokio::time::timeout;
 use walrus_broker::{TRANSACTIONS_TOPIC, clock::Clock};
 use walrus_config::{Config, RecoverCommand};
+use walrus_host::{fs, process};
 use walrus_metadata::{Address, Command, Metadata, NodeState};
-use walrus_storage::disk::{Backend, RealDisk};
+use walrus_storage::disk::Backend;
 use walrus_types::NodeId;
 
 use self::{effects::Disks, plan::Plan, survivor::Survivor};
@@ -41,7 +41,11 @@ pub fn run(command: &RecoverCommand, config: &Config, out: &mut dyn io::Write) -
     if let Some(path) = &command.export {
         own.write(path)?;
         let next = "copy it to the survivor that recovers, and name it there with --with";
-        return Ok(writeln!(io::stderr(), "{path:?} lists what {} has\n  next: {next}", me.node)?);
+        return Ok(writeln!(
+            process::stderr(),
+            "{path:?} lists what {} has\n  next: {next}",
+            me.node
+        )?);
     }
     let all = with_others(own, command)?;
     let mut old = stored.metadata;
@@ -54,7 +58,7 @@ pub fn run(command: &RecoverCommand, config: &Config, out: &mut dyn io::Write) -
     let recovery = old.recover(me, &disks.collect(), now)?;
     let cuts = Disks { me, store: &folder.store()?.store }.cuts(&old, &recovery);
     let mut plan = Plan::of(&old, &all, &recovery, cuts);
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let runtime = walrus_host::local_runtime().build()?;
     if let Some(known) = old.bucket() {
         let restorable = if command.skip_bucket {
             Err(anyhow!("--skip-bucket is given"))
@@ -74,13 +78,13 @@ pub fn run(command: &RecoverCommand, config: &Config, out: &mut dyn io::Write) -
     }
     confirm(me.node, command.confirm)?;
     folder.lock_alone()?;
-    let disk = Arc::new(RealDisk::new(Backend::Blocking));
+    let disk = fs::disk(Backend::Blocking);
     let dir = folder.dir.join("raft_meta");
     let identity = walrus_raft::Identity { storage: me.storage, cluster };
     runtime.block_on(walrus_raft::recover(disk, &dir, identity, &recovery.metadata))?;
     let next =
         "start it, then any other survivors as they are, then new nodes empty and with --join";
-    Ok(writeln!(io::stderr(), "{} is recovered\n  next: {next}", me.node)?)
+    Ok(writeln!(process::stderr(), "{} is recovered\n  next: {next}", me.node)?)
 }
 
 /// This survivor, then those of `--with`.
@@ -123,8 +127,8 @@ async fn check_stopped(metadata: &Metadata, me: NodeId) -> Result<()> {
 }
 
 fn confirm(me: NodeId, mut given: Option<NodeId>) -> Result<()> {
-    if given.is_none() && io::stdin().is_terminal() {
-        write!(io::stderr(), "This cannot be undone. Type {} to recover {me}: ", me.0)?;
+    if given.is_none() && process::is_terminal(&io::stdin()) {
+        write!(process::stderr(), "This cannot be undone. Type {} to recover {me}: ", me.0)?;
         given = io::stdin().lines().next().transpose()?.and_then(|line| line.trim().parse().ok());
     }
     let next = format!("to recover {me}, repeat the command with --confirm={}", me.0);

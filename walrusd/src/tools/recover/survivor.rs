@@ -1,9 +1,10 @@
 //! What a stopped node has: the file of `--export` and `--with`.
 
-use std::{fs, path::Path};
+use std::path::Path;
 
 use anyhow::{Context as _, Result};
 use serde::{Deserialize, Serialize};
+use walrus_host::fs;
 use walrus_metadata::SealedAt;
 use walrus_raft::Stored;
 use walrus_types::{ClusterId, ReplicaId, SegmentId, TimestampMs};
@@ -28,7 +29,7 @@ impl Survivor {
     pub(super) fn of(folder: &Folder, stored: &Stored, now: TimestampMs) -> Result<Self> {
         // What a killed node has left in the page cache counts, so it must be durable.
         for dir in folder.disks()?.into_iter().flatten().flat_map(<[_; 2]>::from) {
-            rustix::fs::syncfs(fs::File::open(dir)?).context("cannot flush the disk")?;
+            fs::sync_file_system(&dir).context("cannot flush the disk")?;
         }
         let opened = folder.store()?;
         let store = &opened.store;

@@ -9,6 +9,7 @@ use tokio::{
     sync::{Mutex, MutexGuard},
     time::Instant,
 };
+use walrus_host::random;
 use walrus_login::scram::ClientExchange;
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
@@ -108,7 +109,7 @@ impl Exchange<'_> {
                 self.send(format!("\0{user}\0{}", password.expose()).into()).await?
             }
             Login::Scram(mechanism, user, password) => {
-                let nonce = uuid::Uuid::new_v4().simple().to_string();
+                let nonce = random::uuid().simple().to_string();
                 let (first, scram) =
                     ClientExchange::begin(*mechanism, user, password.clone(), &nonce);
                 let challenge = self.send(first).await?.auth_bytes;

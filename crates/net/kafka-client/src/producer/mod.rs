@@ -11,6 +11,7 @@ use std::{
 };
 
 use tokio::sync::{Notify, Semaphore, mpsc};
+use walrus_host::process;
 use walrus_types::batch::{Codec, HEADER_BYTES};
 use walrus_wire::{
     kafka_protocol::{error::ResponseError, messages::InitProducerIdRequest},
@@ -138,7 +139,7 @@ impl Producer {
             failure: Notify::new(),
         };
         let batch_bytes = batch_bytes(client, &topic.name).await;
-        let sticky = usize::from(std::process::id().to_le_bytes()[0]) % topic.partitions.len();
+        let sticky = usize::from(process::id().to_le_bytes()[0]) % topic.partitions.len();
         Ok(Self {
             shared: Arc::new(shared),
             topic,

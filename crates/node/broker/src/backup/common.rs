@@ -3,8 +3,9 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use tokio::{task::spawn_blocking, time::Instant};
+use tokio::time::Instant;
 use walrus_bucket::Bucket;
+use walrus_host::{random, spawn_blocking};
 use walrus_metadata::{BucketChange, Command, Feature, Reply};
 use walrus_types::{Offset, SegmentId, TopicPartition, planted};
 
@@ -73,7 +74,7 @@ pub async fn propose(broker: &Broker, change: BucketChange) -> Result<(), Bucket
             walrus_raft::ProposeError::NotFinalised { needs: change.needs().since() }.into()
         );
     }
-    for part in change.in_parts(rand::random(), PART_BYTES) {
+    for part in change.in_parts(random::any(), PART_BYTES) {
         match broker.raft.propose(&Command::Bucket(Box::new(part))).await? {
             Reply::BucketChanged(result) => result?,
             other => return Err(BucketFailure::local(format_args!("unexpected reply {other:?}"))),

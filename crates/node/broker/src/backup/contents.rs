@@ -2,13 +2,13 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use tokio::task::spawn_blocking;
 use walrus_backup::{
     footer::{self, Damage},
     names::{Area, ObjectName, last_part},
     tail::Piece,
 };
 use walrus_bucket::{Bucket, Listed, Part};
+use walrus_host::spawn_blocking;
 use walrus_metadata::{Metadata, SnapshotError};
 use walrus_types::{ClusterId, TopicId};
 

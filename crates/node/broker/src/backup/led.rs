@@ -3,11 +3,12 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use tokio::{task::spawn_blocking, time::sleep};
+use tokio::time::sleep;
 use tracing::debug;
 use walrus_admin_api::bucket::{EXPOSED_MAX, Exposed};
 use walrus_backup::exposure::Exposure;
 use walrus_controller::retention::{self, Keep};
+use walrus_host::spawn_blocking;
 use walrus_metadata::{BucketChange, Chain, Command, Prune};
 use walrus_replication::RollReason;
 use walrus_types::{SegmentId, TimestampMs, TopicPartition};

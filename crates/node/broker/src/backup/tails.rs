@@ -3,16 +3,14 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use tokio::{
-    task::spawn_blocking,
-    time::{MissedTickBehavior, interval},
-};
+use tokio::time::{MissedTickBehavior, interval};
 use tracing::debug;
 use walrus_backup::{
     footer,
     names::Area,
     tail::{Piece, TAIL_BYTES_MAX},
 };
+use walrus_host::{random, spawn_blocking};
 use walrus_storage::segment::{CHUNK_BYTES_MAX, ReadError, Segment};
 use walrus_types::{NodeId, Offset};
 
@@ -55,7 +53,7 @@ async fn upload(backup: &Backup<'_>) -> Result<(), BucketFailure> {
     }
     bytes.push(footer::encode(&pieces).into());
     let area = Area::Tails.of(identity.cluster);
-    let unique = rand::random::<u32>();
+    let unique = random::any::<u32>();
     bucket.put(&format!("{area}/{}.{node}.{unique:08x}", clock.now().0), bytes).await?;
     backup.sent.lock().extend(sent.into_iter().map(|sent| (sent.segment.partition, sent)));
     Ok(())

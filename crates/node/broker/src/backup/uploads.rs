@@ -7,11 +7,11 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use futures::{StreamExt as _, stream};
 use tokio::{
     sync::Mutex,
-    task::spawn_blocking,
     time::{Instant, sleep},
 };
 use tracing::{debug, warn};
 use walrus_backup::{names::ObjectName, object::Summary, upload};
+use walrus_host::spawn_blocking;
 use walrus_metadata::{Archived, BucketChange, Digest, Metadata, Sealed};
 use walrus_storage::segment::{CHUNK_BYTES_MAX, Chunk, Held, Purpose};
 use walrus_types::{Offset, SegmentId, planted};

@@ -22,6 +22,7 @@ use walrus_admin_api::bucket::BucketView;
 use walrus_backup::names::ObjectName;
 use walrus_bucket::{Access, Bucket, Counts, Url};
 use walrus_config::Config;
+use walrus_host::process;
 use walrus_metadata::{Archived, Metadata};
 use walrus_types::{Offset, TopicPartition};
 
@@ -36,7 +37,7 @@ pub use self::{
 /// Takes the credentials from the environment of the process.
 fn access(config: &Config) -> Access {
     let text = |word: std::ffi::OsString| word.into_string().ok();
-    let environment = std::env::vars_os().filter_map(|(name, value)| text(name).zip(text(value)));
+    let environment = process::vars_os().filter_map(|(name, value)| text(name).zip(text(value)));
     Access::new(environment, config.bucket.instance_credentials)
 }
 

@@ -2,9 +2,8 @@
 //! read. While the disk is full, a few chunks are kept in memory instead.
 
 use std::{
-    fs, io,
+    io,
     ops::Range,
-    os::unix::fs::FileExt as _,
     path::PathBuf,
     sync::{
         Arc,
@@ -14,13 +13,14 @@ use std::{
 
 use bytes::Bytes;
 use futures::FutureExt as _;
-use tokio::{sync::Semaphore, task::spawn_blocking, time::Instant};
+use tokio::{sync::Semaphore, time::Instant};
 use walrus_backup::{
     footer::{self as format, Damage},
     names::{Object, ObjectName},
     object::{self, Footer, INDEX_INTERVAL_BYTES, Index, Located},
 };
 use walrus_bucket::{Bucket, Part};
+use walrus_host::{fs, random, spawn_blocking};
 use walrus_storage::segment::{CHUNK_BYTES_MAX, Chunk};
 use walrus_types::{Offset, TimestampMs, planted};
 
@@ -210,7 +210,7 @@ impl Reader {
                     return Ok(Arc::new(Kept::Memory(bytes)));
                 }
                 let written = spawn_blocking(move || {
-                    let path = folder.join(format!("{:016x}", rand::random::<u64>()));
+                    let path = folder.join(format!("{:016x}", random::any::<u64>()));
                     let kept = Arc::new(Kept::File(path.clone()));
                     fs::create_dir_all(folder).and_then(|()| fs::write(path, bytes)).map(|()| kept)
                 });

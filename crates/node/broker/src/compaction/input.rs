@@ -1,7 +1,6 @@
 //! Reads the segments of a run, from this disk or from another replica.
 
 use std::{
-    fs,
     io::{self, Read, Seek, SeekFrom, Write},
     path::PathBuf,
     sync::Arc,
@@ -9,6 +8,7 @@ use std::{
 
 use bytes::Bytes;
 use walrus_compaction::{NewScratch, Scratch};
+use walrus_host::fs;
 use walrus_metadata::{Sealed, SegmentKey};
 use walrus_storage::segment::Purpose;
 use walrus_types::{Offset, TopicPartition};

@@ -3,11 +3,11 @@
 use std::{io, ops::Range, sync::Arc, thread};
 
 use bytes::Bytes;
-use rustix::{process::setpriority_process, thread::gettid};
 use tokio::{sync::oneshot, time::Instant};
 use walrus_compaction::{
     CompactionError, Joining, Marked, Marking, Plan, RECORDS_PER_RUN_MAX, Rewriting, groups,
 };
+use walrus_host::process;
 use walrus_metadata::{
     Chain, Command, Compact, CompactRefusal, CompactStep, ReplicaId, Reply, Sealed, SegmentKey,
 };
@@ -298,7 +298,7 @@ async fn compute<T: Send + 'static>(
     let (done, result) = oneshot::channel();
     let started = thread::Builder::new().name("compaction".into()).spawn(move || {
         // If the process is nicer already, this fails and nothing is lost.
-        let _lowered = setpriority_process(Some(gettid()), NICE);
+        let _lowered = process::set_niceness(NICE);
         drop(done.send(work()));
     });
     started.map_err(RunError::Thread)?;

@@ -5,8 +5,8 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use tokio::task::spawn_blocking;
 use tracing::{debug, info, warn};
+use walrus_host::spawn_blocking;
 use walrus_metadata::{
     Chain, Difference, Metadata, NodeState, ReplicaId, Segment as Link, SegmentKey, Topic,
 };

@@ -3,7 +3,6 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tokio::task::spawn_blocking;
 use tracing::{error, info, warn};
 use walrus_admin_api::{event::Severity, gc::DueSegment};
 use walrus_config::topic::TopicConfig;
@@ -11,6 +10,7 @@ use walrus_controller::retention::{
     self, Why,
     clock::{Change, Pause},
 };
+use walrus_host::spawn_blocking;
 use walrus_metadata::{Chain, Command, Metadata, Prune, Reply, Sealed, SegmentKey, Topic, link};
 use walrus_replication::RollReason;
 use walrus_types::{

@@ -1,14 +1,12 @@
 //! Reads and writes the files of a data directory, durably and with a checksum.
 
 use std::{
-    fs::{self, DirBuilder, File, OpenOptions},
     io::{self, Read as _, Write as _},
-    os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _},
     path::Path,
 };
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use walrus_storage::disk;
+use walrus_host::fs::{self, File, OpenOptions};
 use walrus_types::batch::crc32c;
 
 use super::{DataDirError, FORMAT};
@@ -25,22 +23,22 @@ pub(super) fn failed<'p>(
 
 /// Creates a directory and its missing parents, for the owner only and durably.
 pub(crate) fn make_dir(path: &Path) -> Result<(), DataDirError> {
-    if path.is_dir() {
+    if fs::is_dir(path) {
         return Ok(());
     }
     let parent = path.parent().filter(|parent| *parent != Path::new("")).unwrap_or(Path::new("."));
     make_dir(parent)?;
-    match DirBuilder::new().mode(0o700).create(path) {
+    match fs::create_dir_with_mode(path, 0o700) {
         Ok(()) => {}
         // Another process created it at the same time. If it is not a directory, later steps fail.
-        Err(error) if error.kind() == io::ErrorKind::AlreadyExists && path.is_dir() => {}
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists && fs::is_dir(path) => {}
         Err(error) => return Err(failed("make the folder", path)(error)),
     }
     sync_dir(parent)
 }
 
 fn sync_dir(path: &Path) -> Result<(), DataDirError> {
-    disk::sync_dir(path).map_err(failed("flush the folder", path))
+    fs::sync_dir(path).map_err(failed("flush the folder", path))
 }
 
 /// The contents of a file, with a checksum of their compact JSON.

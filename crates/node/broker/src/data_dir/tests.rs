@@ -66,7 +66,7 @@ fn a_folder_in_use_is_refused_with_the_pid_of_its_holder() {
     let held = open(root.path()).unwrap();
     let error = open(root.path()).unwrap_err();
     assert!(
-        matches!(error, DataDirError::InUse { pid: Some(pid), .. } if pid == std::process::id()),
+        matches!(error, DataDirError::InUse { pid: Some(pid), .. } if pid == walrus_host::process::id()),
         "{error}"
     );
     drop(held);

@@ -7,6 +7,7 @@ use walrus_admin_api::{
     disk::{DiskChange, DiskRequest},
     topic::listed,
 };
+use walrus_host::fs;
 use walrus_metadata::{Feature, Metadata};
 use walrus_types::ReplicaId;
 
@@ -136,7 +137,7 @@ impl Disks {
     ) -> Result<String, ApiError> {
         let DiskRequest { node, path: name, change, dry_run, .. } = request;
         match change {
-            DiskChange::Add if !path.is_dir() => {
+            DiskChange::Add if !fs::is_dir(path) => {
                 Err(refused(format!("{name} is no folder on {node}"))
                     .hint("mount the disk there, and let the user of walrusd write to it"))
             }

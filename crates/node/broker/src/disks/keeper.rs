@@ -5,8 +5,9 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
-use tokio::{task::spawn_blocking, time::sleep};
+use tokio::time::sleep;
 use tracing::warn;
+use walrus_host::spawn_blocking;
 use walrus_metadata::Segment as Link;
 use walrus_replication::RollReason;
 use walrus_storage::{

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
+use walrus_host::fs;
 use walrus_storage::store::WAL_FOLDER;
 use walrus_types::{NodeId, SegmentId, StorageId};
 
@@ -125,7 +126,7 @@ pub(super) fn id_in(folder: &Path) -> Result<Option<Uuid>, DataDirError> {
 }
 
 pub(super) fn absolute(path: &Path) -> PathBuf {
-    std::path::absolute(path).unwrap_or_else(|_| path.into()).components().collect()
+    fs::absolute(path).unwrap_or_else(|_| path.into()).components().collect()
 }
 
 /// An error without its next step, which is about `--data-dir`.

@@ -15,7 +15,6 @@ mod open;
 
 use std::{
     collections::BTreeMap,
-    fs::File,
     path::{Path, PathBuf},
     sync::{
         Arc,
@@ -26,6 +25,7 @@ use std::{
 use parking_lot::Mutex;
 use walrus_admin_api::disk::{DiskState, NodeDisk};
 use walrus_config::Config;
+use walrus_host::fs::File;
 use walrus_storage::store::{Member, StoreConfig, Stores};
 
 use self::list::List;

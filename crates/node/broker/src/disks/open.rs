@@ -2,7 +2,6 @@
 
 use std::{
     collections::BTreeSet,
-    fs::{self, File},
     io,
     path::{Path, PathBuf},
     sync::{Arc, mpsc},
@@ -12,12 +11,15 @@ use std::{
 
 use parking_lot::Mutex;
 use tracing::{error, info, warn};
-use uuid::Uuid;
 use walrus_admin_api::disk::DISKS_MAX;
 use walrus_config::{Config, StorageConfig};
+use walrus_host::{
+    fs::{self, File, is_same},
+    random,
+};
 use walrus_metadata::{Feature, FeatureLevel};
 use walrus_storage::{
-    disk::{Backend, Disk, FaultyDisk, RealDisk},
+    disk::{Backend, Disk, FaultyDisk},
     store::{Member, Store, StoreConfig, StoreOpened, Stores, WAL_FOLDER},
     wal::WalConfig,
 };
@@ -128,13 +130,13 @@ impl Disks {
         let number = (1..DISKS_MAX).find(is_free);
         let number =
             number.ok_or_else(|| DiskError(format!("a node has {DISKS_MAX} disks at most")))?;
-        let mut entry = Entry::new(number, Uuid::new_v4(), path.into());
+        let mut entry = Entry::new(number, random::uuid(), path.into());
         let (own, wal) = self.site.folders(&entry);
         make_dir(&own)?;
         let lock = data_dir::hold(&own)?;
         // A disk that was never in the list has no log yet.
         let mut inside = fs::read_dir(&own).map_err(failed("list", &own))?;
-        if inside.any(|entry| entry.map_or(true, |entry| entry.path().is_dir())) {
+        if inside.any(|entry| entry.map_or(true, |entry| fs::is_dir(entry.path()))) {
             return Err(DiskError(format!(
                 "{} has data of another disk or cluster; delete it if nobody needs it",
                 own.display()
@@ -274,13 +276,6 @@ impl Site {
     }
 }
 
-/// Whether two paths name one directory, perhaps through a link or a second mount.
-fn is_same(one: &Path, other: &Path) -> bool {
-    use std::os::unix::fs::MetadataExt as _;
-    let inode_of = |path: &Path| path.metadata().ok().map(|file| (file.dev(), file.ino()));
-    one == other || inode_of(one).is_some_and(|inode| Some(inode) == inode_of(other))
-}
-
 /// Removes a directory with its contents, if it exists.
 fn remove_dir(dir: &Path) -> io::Result<()> {
     match fs::remove_dir_all(dir) {
@@ -303,13 +298,13 @@ fn failed<'a>(what: &'a str, path: &'a Path) -> impl Fn(io::Error) -> DiskError 
 /// The file system of the disk with this number, with the faults that tests inject.
 pub fn device(config: &Config, number: usize) -> Arc<dyn Disk> {
     let backend = if config.storage.disable_io_uring { Backend::Blocking } else { Backend::Auto };
-    let real = Arc::new(RealDisk::new(backend));
+    let disk = fs::disk(backend);
     if config.node.test_hooks
         && let Some(faults) = DISK_FAULTS.get(number)
     {
-        return Arc::new(FaultyDisk::new(real, faults));
+        return Arc::new(FaultyDisk::new(disk, faults));
     }
-    real
+    disk
 }
 
 /// The settings of one of `disks` stores.

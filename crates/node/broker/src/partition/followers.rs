@@ -7,9 +7,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tokio::task::spawn_blocking;
 use tracing::{debug, warn};
 use walrus_controller::liveness::PartitionLease;
+use walrus_host::spawn_blocking;
 use walrus_replication::{
     Advance, Append, Effect, OpenSegment, PartitionLeader, ReplicaId, Senders, UptimeMs,
 };

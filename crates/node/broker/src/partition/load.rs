@@ -7,9 +7,9 @@
 
 use std::sync::Arc;
 
-use tokio::task::spawn_blocking;
 use tracing::{debug, error, warn};
 use walrus_controller::placement::Occasion;
+use walrus_host::spawn_blocking;
 use walrus_metadata::{Coverage, Reason, Roll, SealedAt};
 use walrus_replication::{PartitionLeader, ProducerTable};
 use walrus_storage::{

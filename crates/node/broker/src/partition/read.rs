@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tokio::task::spawn_blocking;
+use walrus_host::spawn_blocking;
 use walrus_metadata::{Chain, ReplicaId, Segment as Link};
 use walrus_storage::{
     segment::{Chunk, Held, HeldFor, Purpose, ReadError},

@@ -7,12 +7,10 @@
 use std::{ops::Range, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use tokio::{
-    sync::mpsc,
-    task::{JoinHandle, spawn_blocking},
-};
+use tokio::{sync::mpsc, task::JoinHandle};
 use tracing::{debug, error, warn};
 use walrus_controller::placement::{self, Occasion};
+use walrus_host::spawn_blocking;
 use walrus_metadata::{Command, Coverage, Metadata, Placement, Reason, Reply, Roll, SealedAt};
 use walrus_raft::ProposeError;
 use walrus_replication::{Proposal, RollReason};

@@ -10,12 +10,11 @@ use std::{
 };
 
 use bytes::{Buf as _, BufMut as _, Bytes};
-use socket2::{SockRef, TcpKeepalive};
 use tokio::{
     io::{AsyncWrite as _, AsyncWriteExt as _},
-    net::TcpStream,
     sync::{OwnedSemaphorePermit, Semaphore, mpsc},
 };
+use walrus_host::net::TcpStream;
 use walrus_raft::Lane;
 use walrus_tls::{ReadHalf, WriteHalf};
 use walrus_types::limits::BATCH_BYTES_MAX;
@@ -221,10 +220,7 @@ impl Outgoing {
 /// failed host.
 pub(crate) fn prepare(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
-    let probes = TcpKeepalive::new().with_time(PROBE_AFTER).with_interval(PROBE_AFTER);
-    let socket = SockRef::from(stream);
-    socket.set_tcp_keepalive(&probes)?;
-    socket.set_tcp_user_timeout(Some(UNCONFIRMED_MAX))
+    stream.give_up_after(UNCONFIRMED_MAX, PROBE_AFTER)
 }
 
 /// The receiving side of a connection.
@@ -362,7 +358,8 @@ fn write_some(
 #[cfg(test)]
 mod tests {
     use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
-    use tokio::{io::AsyncReadExt as _, net::TcpListener};
+    use tokio::io::AsyncReadExt as _;
+    use walrus_host::net::TcpListener;
 
     use super::*;
 

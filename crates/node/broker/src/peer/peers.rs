@@ -4,7 +4,6 @@
 use std::{
     collections::{BTreeMap, HashMap},
     io,
-    os::fd::{AsFd as _, OwnedFd},
     sync::{
         Arc, Weak,
         atomic::{AtomicU16, AtomicU64, Ordering},
@@ -16,12 +15,12 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::{
-    net::{TcpStream, lookup_host},
     sync::{Mutex as AsyncMutex, Semaphore, mpsc, oneshot, watch},
     task::AbortHandle,
     time::{Instant, timeout, timeout_at},
 };
 use tracing::debug;
+use walrus_host::net::{CloseWatch, TcpStream, lookup_host};
 use walrus_metadata::{FeatureLevel, Node};
 use walrus_raft::{CallError, Destination, Lane, Transport};
 use walrus_tls::WriteHalf;
@@ -358,7 +357,7 @@ pub(super) struct Opened {
     pub(super) reader: PeerReader,
     pub(super) half: WriteHalf,
     /// Shows whether the other side has closed the connection.
-    pub(super) socket: OwnedFd,
+    pub(super) socket: CloseWatch,
 }
 
 async fn connect(
@@ -378,7 +377,7 @@ async fn connect(
         Some(tls) => tls.connect(dial().await?, dial()).await?,
         None => dial().await?.into(),
     };
-    let socket = stream.tcp().as_fd().try_clone_to_owned()?;
+    let socket = stream.tcp().watch_close()?;
     let (read_half, mut half) = stream.into_split();
     let hello = Hello { protocol: PROTOCOL, from: me, lane }.encode();
     let mut first = vec![Outgoing::new(Kind::Hello, 0, None, hello)];

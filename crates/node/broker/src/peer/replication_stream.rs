@@ -19,18 +19,17 @@ mod queue;
 use std::{
     collections::BTreeMap,
     io,
-    os::fd::OwnedFd,
     sync::{Arc, Weak},
     time::Duration,
 };
 
 use parking_lot::{Mutex, RwLock};
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use tokio::{
     sync::{Notify, watch},
     time::{Instant, sleep},
 };
 use tracing::{debug, warn};
+use walrus_host::net::CloseWatch;
 use walrus_raft::Lane;
 use walrus_replication::{ReplicaId, Writer};
 use walrus_types::{NodeId, StorageId};
@@ -101,7 +100,7 @@ struct ReplicationStream {
     reconnect: Notify,
     queue: Queue,
     /// The socket while connected.
-    socket: Mutex<Weak<OwnedFd>>,
+    socket: Mutex<Weak<CloseWatch>>,
 }
 
 impl std::fmt::Debug for ReplicationStreams {
@@ -222,21 +221,15 @@ impl ReplicationStreams {
     /// Brokers that closed their connection, even if its task has not noticed yet: clients of a
     /// failed broker may ask here before that task runs.
     pub fn closed(&self) -> Vec<NodeId> {
-        let open: Vec<(NodeId, Arc<OwnedFd>)> = self
+        let open: Vec<(NodeId, Arc<CloseWatch>)> = self
             .streams
             .read()
             .values()
             .filter_map(|stream| Some((stream.node, stream.socket.lock().upgrade()?)))
             .collect();
-        let flags = PollFlags::RDHUP;
-        let mut sockets: Vec<PollFd<'_>> =
-            open.iter().map(|(_, socket)| PollFd::new(&**socket, flags)).collect();
-        if poll(&mut sockets, Some(&Timespec::default())).unwrap_or(0) == 0 {
-            return Vec::new();
-        }
-        let ended = PollFlags::RDHUP | PollFlags::HUP | PollFlags::ERR;
-        let closed = open.iter().zip(&sockets).filter(|(_, at)| at.revents().intersects(ended));
-        closed.map(|((node, _), _)| *node).collect()
+        let sockets: Vec<&CloseWatch> = open.iter().map(|(_, socket)| &**socket).collect();
+        let judged = open.iter().zip(CloseWatch::are_closed(&sockets));
+        judged.filter(|(_, is_closed)| *is_closed).map(|((node, _), _)| *node).collect()
     }
 
     /// Closes all connections and reports each as [`FollowerEvents::disconnected`].

@@ -7,11 +7,11 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::{
     io::AsyncWriteExt as _,
-    net::{TcpListener, TcpStream},
     sync::{Notify, Semaphore, mpsc},
     task::JoinSet,
 };
 use tracing::{debug, warn};
+use walrus_host::net::TcpListener;
 use walrus_raft::Lane;
 use walrus_tls::{Stream, WriteHalf};
 
@@ -25,7 +25,7 @@ use super::{
     misdirected_clients::{FIRST_BYTES, MisdirectedClients},
     tls::PeerTls,
 };
-use crate::{own_flush::with_own_flush, process::close_first, tasks::Tasks};
+use crate::{own_flush::with_own_flush, tasks::Tasks};
 
 /// Connections from other brokers; a cluster of a hundred brokers needs a few hundred.
 const CONNECTIONS_MAX: usize = 4096;
@@ -174,8 +174,7 @@ async fn accept_all(
         match listener.accept().await {
             Ok((stream, address)) => {
                 // When this process is killed, other brokers notice it before its clients do.
-                let high = close_first(&stream).and_then(|high| TcpStream::from_std(high.into()));
-                let stream = match high {
+                let stream = match stream.close_first() {
                     Ok(stream) => stream,
                     Err(error) => {
                         warn!(%error, "cannot set up a broker connection");

@@ -3,8 +3,9 @@
 
 use std::{io, net::SocketAddr, path::Path, time::Duration};
 
-use tokio::{net::TcpStream, time::timeout};
+use tokio::time::timeout;
 use tracing::warn;
+use walrus_host::net::TcpStream;
 use walrus_tls::{
     Acceptor, Clients, FIRST_BYTE, Stream, TlsError,
     folder::{self, PEER_NAME},

@@ -2,8 +2,8 @@
 
 use std::{path::PathBuf, time::Instant};
 
-use tokio::net::TcpListener;
 use uuid::Uuid;
+use walrus_host::net::TcpListener;
 use walrus_metadata::{Address, Addresses, Command, NodeChange, Register, Reply, SetNodeState};
 use walrus_raft::{Identity, MetadataNode, RaftConfig, Start, Transport};
 use walrus_storage::disk::{Disk, SimDisk};

@@ -7,9 +7,10 @@ use parking_lot::Mutex;
 use tokio::{
     runtime::Handle,
     sync::{OwnedSemaphorePermit, Semaphore},
-    task::{JoinSet, spawn_blocking},
+    task::JoinSet,
 };
 use tracing::error;
+use walrus_host::spawn_blocking;
 
 use crate::peer::PeerError;
 

@@ -2,6 +2,7 @@
 //! subscription and the time of its next request.
 
 use uuid::Uuid;
+use walrus_host::random;
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -24,7 +25,7 @@ const CODECS: [i8; 4] = [4, 3, 1, 2];
 
 /// Returns the empty subscription.
 pub(super) fn subscriptions(head: Head, request: &GetTelemetrySubscriptionsRequest) -> Reply {
-    Reply::Unawaited(head.frames(&subscribed(request.client_instance_id, Uuid::new_v4)))
+    Reply::Unawaited(head.frames(&subscribed(request.client_instance_id, random::uuid)))
 }
 
 fn subscribed(known: Uuid, new: impl FnOnce() -> Uuid) -> GetTelemetrySubscriptionsResponse {

@@ -1,6 +1,7 @@
 //! The messages of one login.
 
-use tokio::{sync::Semaphore, task::spawn_blocking};
+use tokio::sync::Semaphore;
+use walrus_host::{PerProcess, random, spawn_blocking};
 use walrus_login::{
     Mechanism, Secret, credential,
     oauth::{Bearer, TokenError},
@@ -15,7 +16,7 @@ use super::Users;
 const NO_USER: &str = "there is no such user";
 /// Passwords that are checked at once. Each takes milliseconds of a processor, and nobody who is
 /// logged in may wait for that.
-static CHECKS: Semaphore = Semaphore::const_new(2);
+static CHECKS: PerProcess<Semaphore> = PerProcess::new(|| Semaphore::new(2));
 
 /// Why a login fails. The text is for the client: it is the same for a wrong password and an unknown
 /// user.
@@ -139,7 +140,7 @@ impl Exchange {
                     let ClusterId(secret) = users.cluster;
                     credential::of_nobody(mechanism, opening.user(), secret.as_bytes())
                 });
-                let nonce = uuid::Uuid::new_v4().simple().to_string();
+                let nonce = random::uuid().simple().to_string();
                 let (answer, challenge) = opening.challenge(stored, &nonce);
                 Ok(Step::Answer(Self::Challenged(mechanism, Box::new(challenge), named), answer))
             }

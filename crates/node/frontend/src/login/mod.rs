@@ -9,7 +9,7 @@ mod session;
 
 use std::sync::Arc;
 
-use tokio::task::spawn_blocking;
+use walrus_host::{random, spawn_blocking};
 use walrus_login::{Mechanism, Secret, credential};
 use walrus_security::{Change, Security};
 use walrus_types::{ClusterId, TimestampMs};
@@ -48,7 +48,7 @@ pub fn basic(encoded: &str) -> Option<(String, Secret)> {
 
 /// A new random secret: 32 bytes as hexadecimal digits.
 pub fn new_secret() -> String {
-    let bytes: [u8; 32] = rand::random();
+    let bytes: [u8; 32] = random::any();
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
@@ -64,7 +64,7 @@ pub async fn new_credentials(
     let password = Secret::new(password);
     let made = spawn_blocking(move || {
         let credential_for = |mechanism| {
-            let salt: [u8; credential::SALT_BYTES] = rand::random();
+            let salt: [u8; credential::SALT_BYTES] = random::any();
             let iterations = credential::ITERATIONS_DEFAULT;
             let credential =
                 credential::of_password(mechanism, password.expose(), salt.to_vec(), iterations);

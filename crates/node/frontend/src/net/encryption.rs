@@ -2,9 +2,10 @@
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
-use tokio::{net::TcpStream, time::timeout};
+use tokio::time::timeout;
 use tracing::info;
 use walrus_config::{ClientAuth, Tls};
+use walrus_host::net::TcpStream;
 use walrus_tls::{Acceptor, Certificate, Clients, FIRST_BYTE, Stream};
 
 use crate::{

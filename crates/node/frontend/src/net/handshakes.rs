@@ -5,19 +5,14 @@
 //! client occupies no thread, so slow clients delay nobody. `client.connections-max` limits their
 //! number.
 
-use std::{
-    io,
-    num::NonZero,
-    sync::{Arc, LazyLock},
-    thread,
-};
+use std::{io, sync::Arc};
 
 use tokio::{
-    net::TcpStream,
-    runtime::{Builder, Handle, Runtime},
+    runtime::{Handle, Runtime},
     task::JoinSet,
 };
 use tracing::warn;
+use walrus_host::{PerProcess, net::TcpStream, process};
 use walrus_tls::{Acceptor, Certificate, Clients, Stream};
 
 /// There is one thread for this number of cores.
@@ -26,14 +21,12 @@ const CORES_PER_THREAD: usize = 4;
 const NICENESS: i32 = 5;
 
 /// Started by the first handshake. The sockets stay registered with the runtime of the node.
-static THREADS: LazyLock<Option<Runtime>> = LazyLock::new(|| {
-    let cores = thread::available_parallelism().map_or(1, NonZero::get);
-    Builder::new_multi_thread()
-        .worker_threads(cores.div_ceil(CORES_PER_THREAD))
+static THREADS: PerProcess<Option<Runtime>> = PerProcess::new(|| {
+    walrus_host::runtime()
+        .worker_threads(process::cores().div_ceil(CORES_PER_THREAD))
         .thread_name("tls-handshakes")
         .on_thread_start(|| {
-            // Linux applies it to this thread alone.
-            if let Err(error) = rustix::process::nice(NICENESS) {
+            if let Err(error) = process::add_niceness(NICENESS) {
                 warn!(%error, "TLS handshakes keep the priority of requests; next: allow the system call setpriority");
             }
         })

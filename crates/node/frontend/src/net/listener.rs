@@ -9,30 +9,16 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use socket2::{Domain, Protocol, Socket, Type};
-use tokio::net::{TcpListener, TcpStream};
 use tracing::{debug, warn};
 use walrus_broker::counters::Metrics;
 use walrus_config::{CLIENT, Live};
+use walrus_host::net::{TcpListener, TcpStream, listen};
 
 /// Connections that wait in the kernel to be accepted.
 const BACKLOG: i32 = 1024;
 /// The pause after an error of `accept`, which usually means that the process has no free file
 /// descriptor.
 const ACCEPT_RETRY: Duration = Duration::from_millis(100);
-
-/// Listens on `address`, even if another process closed it a moment ago.
-///
-/// # Errors
-/// The address is in use, or not an address of this machine.
-pub fn listen(address: SocketAddr, backlog: i32) -> io::Result<TcpListener> {
-    let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
-    socket.set_reuse_address(true)?;
-    socket.set_nonblocking(true)?;
-    socket.bind(&address.into())?;
-    socket.listen(backlog)?;
-    TcpListener::from_std(socket.into())
-}
 
 /// Opens the port of a client listener.
 ///
@@ -218,7 +204,7 @@ mod tests {
         let there = IpAddr::from([127, 0, 0, 2]);
         let file = tempfile::NamedTempFile::new().unwrap();
         let limits = "client:\n  connections-max: 3\n  connections-per-ip-max: 2\n";
-        std::fs::write(file.path(), limits).unwrap();
+        walrus_host::fs::write(file.path(), limits).unwrap();
         let flags = Flags { config: Some(file.path().into()), ..Flags::default() };
         let config = Config::load(&flags, &BTreeMap::new()).unwrap();
         let admission = Admission::new(Arc::clone(&config.live));

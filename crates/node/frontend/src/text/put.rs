@@ -15,6 +15,7 @@ use walrus_broker::{
     partition::{AppendFailure, Outcome, Prepared, Receipt, registry::Unavailable},
     rpc::{self, NodeRequest, RequestError},
 };
+use walrus_host::PerProcess;
 use walrus_replication::Acks;
 use walrus_types::{PartitionIndex, TopicPartition, batch::BatchHeader};
 use walrus_wire::records::{NewRecord, build_batch};
@@ -41,7 +42,7 @@ pub(super) struct Put {
 impl Put {
     /// Chooses the partition: round robin over all connections.
     pub(super) fn new(topic: TopicView, payload: Bytes) -> Self {
-        static TURN: AtomicUsize = AtomicUsize::new(0);
+        static TURN: PerProcess<AtomicUsize> = PerProcess::new(|| AtomicUsize::new(0));
         let partitions = topic.topic.partitions().len().max(1);
         let index = TURN.fetch_add(1, Ordering::Relaxed) % partitions;
         let partition = i32::try_from(index).expect("a topic has few partitions");

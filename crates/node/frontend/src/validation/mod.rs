@@ -12,9 +12,10 @@ use std::sync::{
 };
 
 use bytes::Bytes;
-use tokio::{sync::Semaphore, task::spawn_blocking};
+use tokio::sync::Semaphore;
 use walrus_broker::TopicView;
 use walrus_config::topic::validation::Depth;
+use walrus_host::{PerProcess, spawn_blocking};
 use walrus_metadata::{Metadata, schemas::Schemas};
 use walrus_registry::SubjectName;
 use walrus_types::batch::{BatchHeader, Codec};
@@ -27,7 +28,7 @@ use self::{
 use crate::{Frontend, Refusal, log_limit::LogLimit, net::tally::Tally};
 
 /// Limits the batches that are decompressed or decoded at once, and with that their memory.
-static COSTLY_WALKS: Semaphore = Semaphore::const_new(4);
+static COSTLY_WALKS: PerProcess<Semaphore> = PerProcess::new(|| Semaphore::new(4));
 
 /// What the validation of all topics shares on a node.
 #[derive(Debug, Default)]

@@ -3,9 +3,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs::{self, File},
     io::Write as _,
-    os::unix::fs::FileExt as _,
     sync::Arc,
 };
 
@@ -28,6 +26,7 @@ use walrus_broker::{
     bucket::BucketFailure,
 };
 use walrus_bucket::{BucketError, Part};
+use walrus_host::fs::{self, File};
 use walrus_metadata::{AdoptedTopic, Archived, BucketChange, Feature, Reason, Topic};
 use walrus_replication::ProducerTable;
 use walrus_types::{Offset, SegmentId, TopicId, TopicPartition, batch, time::believed};
@@ -136,9 +135,12 @@ impl<'a> Adopter<'a> {
         let path = broker.config.node.data_dir.join(format!(".restore-{}", broker.identity.node));
         let file = Arc::new(
             blocking(move || {
-                let mut options = File::options();
-                let file =
-                    options.read(true).write(true).create(true).truncate(true).open(&path)?;
+                let file = File::options()
+                    .read(true)
+                    .write(true)
+                    .create(true)
+                    .truncate(true)
+                    .open(&path)?;
                 fs::remove_file(&path).map(|()| file)
             })
             .await?,

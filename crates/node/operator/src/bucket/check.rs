@@ -14,6 +14,7 @@ use walrus_broker::{
     node_events,
 };
 use walrus_bucket::{Bucket, BucketError, Part, Url};
+use walrus_host::random;
 use walrus_metadata::{BucketChange, BucketRefusal};
 use walrus_types::time::Span;
 
@@ -91,7 +92,7 @@ pub(super) async fn check(
 }
 
 fn probe_name(operator: &Operator) -> String {
-    format!("{}/probe/{:016x}", operator.broker.identity.cluster, rand::random::<u64>())
+    format!("{}/probe/{:016x}", operator.broker.identity.cluster, random::any::<u64>())
 }
 
 pub(super) async fn try_all(

@@ -13,6 +13,7 @@ use walrus_broker::{
     },
     bucket::{BucketFailure, claims},
 };
+use walrus_host::random;
 use walrus_metadata::{BucketChange, Feature, Metadata, Topic};
 use walrus_types::{TimestampMs, TopicId};
 
@@ -90,7 +91,7 @@ pub(super) async fn run(
         return Ok(adopt::only_plan(broker, task, &survey, &copy).await?);
     }
     // A new id also for an undelete: nodes may still be removing the files of the old one.
-    let new = (TopicId(uuid::Uuid::new_v4()), name);
+    let new = (TopicId(random::uuid()), name);
     let how = (Adoption { restore: 0, jumps: 0 }, known.own_number());
     for topic in adopt(broker, task, (survey, &copy), how, |_| new.clone()).await? {
         let change = match old_id {

@@ -12,6 +12,7 @@ use walrus_broker::{
     bucket::{BucketFailure, Unreadable, entry_at},
 };
 use walrus_bucket::Listed;
+use walrus_host::random;
 use walrus_metadata::BucketChange;
 use walrus_types::{Offset, SegmentId};
 
@@ -58,11 +59,11 @@ async fn sample(broker: &Broker) -> Option<()> {
     let led = metadata.led_by(|leader| leader.node == broker.identity.node);
     let uploaded = led
         .filter(|(_, chain)| chain.sealed().first().is_some_and(|(_, oldest)| oldest.folder > 0));
-    let (id, _) = uploaded.choose(&mut rand::rng())?;
+    let (id, _) = uploaded.choose(&mut random::rng())?;
     let chain = metadata.partition(id)?;
     let start = chain.log_start();
     let end = chain.bucket_end();
-    for offset in [start, Offset(rand::random_range(start.0..end.0.max(start.0 + 1)))] {
+    for offset in [start, Offset(random::range(start.0..end.0.max(start.0 + 1)))] {
         let chain = broker.bucket.unfolded(id, chain, entry_at(offset)).await.ok()?;
         let object = Object::at(&metadata, id, &chain, offset)?;
         let read = touch(&bucket, object).await;

@@ -10,6 +10,7 @@ use walrus_admin_api::{
 };
 use walrus_broker::bucket::BucketFailure;
 use walrus_bucket::BucketError;
+use walrus_host::random;
 use walrus_metadata::BucketRefusal;
 use walrus_raft::ProposeError;
 
@@ -32,7 +33,7 @@ impl BucketTasks {
             let ended = all.iter().position(|task| task.0.lock().ended).ok_or_else(busy)?;
             all.remove(ended);
         }
-        let id = rand::random();
+        let id = random::any();
         let step = "waiting for other tasks".into();
         let task = Task(Arc::new(Mutex::new(BucketTask { id, step, ..BucketTask::default() })));
         all.push_back(task.clone());

@@ -7,6 +7,7 @@ use tokio::time::Instant;
 use walrus_admin_api::Code;
 use walrus_backup::names::Object;
 use walrus_broker::{Broker, backup::common::propose, bucket::BucketFailure};
+use walrus_host::random;
 use walrus_metadata::{BucketChange, BucketRefusal, Chain, Metadata};
 use walrus_types::{SegmentId, TopicPartition, size::Size, time::Span};
 
@@ -37,7 +38,7 @@ pub(super) async fn run(broker: &Arc<Broker>, task: &Task, all: bool) -> Result<
     }
     let every = if all { 1 } else { total.div_ceil(SAMPLE_MAX).max(1) };
     let reader = Reader::new(task, &bucket);
-    let first = rand::random_range(0..every);
+    let first = random::range(0..every);
     let check = Check { broker, reader, metadata: &metadata, every };
     task.step("comparing segments with their digests", total);
     let found =

@@ -13,6 +13,7 @@ use tokio::time::sleep;
 use tracing::{debug, warn};
 use walrus_admin_api::{ApiError, Code, cut::PlannedCut};
 use walrus_broker::disks::only_here;
+use walrus_host::random;
 use walrus_metadata::{BeginOperation, Command, Feature, Reply, SegmentKey, Steer, Work};
 use walrus_storage::store::Loss;
 use walrus_types::{PlanId, SegmentId, TopicPartition};
@@ -98,7 +99,7 @@ async fn cut(
         if segments > 0 {
             let begin = BeginOperation {
                 work: Work::Steer(Steer::GiveUp(give_up)),
-                plan: PlanId::of(rand::random()),
+                plan: PlanId::of(random::any()),
                 actor: broker.identity.node.to_string(),
                 reason: "an operator has given up the disk that had the only replicas".to_owned(),
                 segments,

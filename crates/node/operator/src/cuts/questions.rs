@@ -3,12 +3,13 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use serde::{Deserialize, Serialize};
-use tokio::{task::spawn_blocking, time::timeout};
+use tokio::time::timeout;
 use walrus_broker::{
     ask::{self, Reply, Request, Service},
     replica::Remains,
 };
 use walrus_groups::GroupPosition;
+use walrus_host::spawn_blocking;
 use walrus_replication::DividedTransaction;
 use walrus_types::{NodeId, Offset, SegmentId};
 

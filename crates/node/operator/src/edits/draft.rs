@@ -20,6 +20,7 @@ use walrus_frontend::{
     plan_lines::differences,
     schema_edits as schemas,
 };
+use walrus_host::random;
 use walrus_metadata::{
     Command, LinkChange, Metadata, Topic, schemas::SchemaChange, security::Change,
 };
@@ -133,7 +134,7 @@ impl Draft {
             Edit::DeleteRecords { topic, before } => self.delete_records(topic, before),
             Edit::Link { link, settings } => {
                 let settings = links::requests::checked(settings)?;
-                self.link(link, LinkChange::Set { settings, random: rand::random() })
+                self.link(link, LinkChange::Set { settings, random: random::any() })
             }
             Edit::DeleteLink { link } if self.after.link(link).is_none() => Ok(Vec::new()),
             Edit::DeleteLink { link } => self.link(link, LinkChange::Delete),

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use tokio::task::spawn_blocking;
 use walrus_broker::partition::remote_read::read_committed;
+use walrus_host::spawn_blocking;
 use walrus_storage::segment::{Chunk, HeldFor};
 use walrus_types::{Offset, TopicId, batch::batches};
 use walrus_wire::records::Records;

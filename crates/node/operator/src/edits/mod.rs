@@ -15,7 +15,6 @@ mod unchecked;
 
 use std::sync::Arc;
 
-use tokio::task::spawn_blocking;
 use walrus_admin_api::{
     ApiError, Code,
     edit::{Edit, EditPlan, Edited},
@@ -26,6 +25,7 @@ use walrus_config::{
     dynamic::{KEYS, Reach, magnitude},
 };
 use walrus_frontend::compilations::{self, NotCompiled};
+use walrus_host::spawn_blocking;
 
 use self::{
     draft::{Action, Draft},

@@ -15,13 +15,11 @@ mod views;
 
 use std::{sync::Arc, time::Duration};
 
-use tokio::{
-    task::spawn_blocking,
-    time::{Instant, sleep, sleep_until},
-};
+use tokio::time::{Instant, sleep, sleep_until};
 use walrus_admin_api::event::{Event, Folded, Seen, Severity};
 use walrus_broker::controller::monitor;
 use walrus_diagnosis::changes::elected;
+use walrus_host::spawn_blocking;
 use walrus_metadata::{Metadata, Topic};
 use walrus_types::NodeId;
 

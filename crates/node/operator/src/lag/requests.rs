@@ -5,13 +5,13 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use futures::{FutureExt as _, StreamExt as _, future::BoxFuture, stream};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use tokio::task::spawn_blocking;
 use walrus_admin_api::group::{GroupList, GroupStatus};
 use walrus_broker::{
     ask::{self, Reply, Request, Service},
     requests,
 };
 use walrus_controller::consumer_lag::Known;
+use walrus_host::spawn_blocking;
 use walrus_metadata::features::Feature;
 use walrus_storage::segment::Purpose;
 use walrus_types::{NodeId, Offset, SegmentId, TimestampMs, TopicPartition, batch::BatchHeader};

@@ -10,6 +10,7 @@ use walrus_admin_api::{
     topic::listed,
 };
 use walrus_frontend::{api::manage, plan_lines::differences};
+use walrus_host::random;
 use walrus_kafka_client::{At, Client, Limits};
 use walrus_link::{
     bounds,
@@ -264,7 +265,7 @@ impl<'a> Planner<'a> {
         if Settings::of(old).keeps && !source.settings.keeps {
             self.add_effect("the mirrors delete all records that the source has deleted");
         }
-        Ok(LinkChange::Set { settings: new, random: rand::random() })
+        Ok(LinkChange::Set { settings: new, random: random::any() })
     }
 
     /// Says in the plan which topics of the source become mirrors, and which do not.

@@ -2,7 +2,8 @@
 
 use std::borrow::Cow;
 
-use walrus_broker::{counters::Counts, process::ProcessFacts};
+use walrus_broker::counters::Counts;
+use walrus_host::process::ProcessFacts;
 
 use super::{NodeFacts, format::Samples};
 use crate::State;

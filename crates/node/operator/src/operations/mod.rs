@@ -34,8 +34,8 @@ mod tally;
 
 use std::sync::Arc;
 
-use tokio::task::spawn_blocking;
 use walrus_admin_api::{ApiError, disk::NodeDisks};
+use walrus_host::spawn_blocking;
 use walrus_metadata::{Metadata, Topic};
 use walrus_raft::{QuorumMember, RaftId};
 

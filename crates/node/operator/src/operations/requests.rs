@@ -14,6 +14,7 @@ use walrus_broker::{
     requests,
     rpc::RequestError,
 };
+use walrus_host::random;
 use walrus_metadata::{
     BeginOperation, Command, EndOperation, Metadata, Outcome, Reply, Work, security::Role,
 };
@@ -195,7 +196,7 @@ async fn make(operator: &Arc<Operator>, wanted: Wanted) -> Result<PlanResponse, 
     let cuts = cuts::describe(operator, &sketches).await;
     // Not warnings: a plan cannot be run after a warning has changed, and positions change all the time.
     judged.effects.extend(walrus_admin_api::cut::sentences(&cuts));
-    let id = PlanId::of(rand::random());
+    let id = PlanId::of(random::any());
     let now = operator.broker.clock.now();
     let Judged {
         changes, effects, warnings, refusals, impact, work, segments, only_copies, ..

@@ -6,7 +6,6 @@ use std::time::Duration;
 use anyhow::{Result, bail, ensure};
 use rdkafka::ClientConfig;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::timeout;
 use walrus_admin_api::Endpoint;
@@ -71,7 +70,7 @@ impl Link {
     }
 
     async fn open(&self, at: &Endpoint) -> Result<Stream> {
-        let stream = TcpStream::connect((at.host(), at.port())).await?;
+        let stream = walrus_tls::dial((at.host(), at.port())).await?;
         stream.set_nodelay(true)?;
         let mut stream = match &self.tls {
             Some(tls) => tls.connect(at.host(), stream).await?,

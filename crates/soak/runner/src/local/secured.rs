@@ -10,11 +10,7 @@ use std::{
     time::Duration,
 };
 
-use tokio::{
-    net::{TcpListener, TcpStream},
-    task::JoinSet,
-    time::sleep,
-};
+use tokio::{net::TcpListener, task::JoinSet, time::sleep};
 use walrus_admin_api::security::{User, UserRequest};
 use walrus_admin_client::{Client, Credentials, LoginSettings};
 use walrus_authority::{Purpose, Wanted, hosts_of, make_authorities};
@@ -131,7 +127,7 @@ async fn tunnel(listener: TcpListener, node: SocketAddr, connector: Connector) {
         let connector = connector.clone();
         // After an error the connection closes, which the client sees.
         connections.spawn(async move {
-            let stream = TcpStream::connect(node).await?;
+            let stream = walrus_tls::dial(node).await?;
             stream.set_nodelay(true).and(client.set_nodelay(true))?;
             let mut node = connector.connect(&node.ip().to_string(), stream).await?;
             tokio::io::copy_bidirectional(&mut client, &mut node).await

@@ -8,6 +8,7 @@ use utoipa::{
     openapi::{RefOr, schema::Schema},
 };
 use walrus_admin_api::{API_VERSION, Code, ErrorDocument, Kind};
+use walrus_host::fs;
 use walrus_testing::docs;
 
 use crate::admin::v1::described_routes;
@@ -321,7 +322,7 @@ fn what_is_served_is_what_the_models_say() {
     let now = description();
     if std::env::var_os("WALRUS_OPENAPI").is_some_and(|what| what == "write") {
         let path = docs::package().join("openapi.json");
-        std::fs::write(path, &now).expect("the checkout can be written to");
+        fs::write(path, &now).expect("the checkout can be written to");
         return;
     }
     let served = super::DESCRIPTION;

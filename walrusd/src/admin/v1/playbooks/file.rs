@@ -1,7 +1,6 @@
 //! `playbooks.json` in the data directory: the known playbook runs.
 
 use std::{
-    fs::{self, File},
     io::{self, Read as _},
     path::{Path, PathBuf},
 };
@@ -9,6 +8,7 @@ use std::{
 use parking_lot::Mutex;
 use tracing::warn;
 use walrus_admin_api::playbook::PlaybookRun;
+use walrus_host::fs::{self, File};
 
 const NAME: &str = "playbooks.json";
 /// Much more than the kept runs need.

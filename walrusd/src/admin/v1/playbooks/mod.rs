@@ -14,13 +14,14 @@ use axum::{
     http::Uri,
 };
 use parking_lot::Mutex;
-use tokio::{sync::OnceCell, task::spawn_blocking};
+use tokio::sync::OnceCell;
 use walrus_admin_api::{
     ApiError, Code,
     event::{Seen, playbook::reported},
     playbook::{PlaybookList, PlaybookRun, StopRequest, StopWanted},
 };
 use walrus_broker::node_events;
+use walrus_host::spawn_blocking;
 use walrus_operator::Operator;
 
 use self::{file::RunsFile, runs::Runs};

@@ -6,6 +6,7 @@ use std::{sync::Arc, time::Duration};
 use tokio::time::timeout;
 use tracing::{debug, info};
 use walrus_controller::placement::Move;
+use walrus_host::spawn_blocking_in;
 use walrus_replication::UptimeMs;
 
 use super::{BALANCE_EACH_MS, Cluster, ControllerTerm, Event, REPAIR_EACH_MS};
@@ -30,7 +31,7 @@ impl<C: Cluster> ControllerTerm<C> {
         let cluster = Arc::clone(&self.cluster);
         let terms = move |topic: &_| cluster.terms_of(topic);
         let plan = self.balance.look(metadata, nodes, self.state.partition_loads(), terms, now);
-        self.under_way.spawn_blocking(move || Event::Planned(plan()));
+        spawn_blocking_in(&mut self.under_way, move || Event::Planned(plan()));
     }
 
     /// Asks the leaders for these rolls.
@@ -61,7 +62,7 @@ impl<C: Cluster> ControllerTerm<C> {
         }
         self.repair_at = None;
         let survey = self.repair.survey(&*self.cluster, &self.state);
-        self.under_way.spawn_blocking(move || Event::Surveyed(survey()));
+        spawn_blocking_in(&mut self.under_way, move || Event::Surveyed(survey()));
     }
 
     pub(super) fn surveyed(&mut self, Survey { backlog, sets, arrived }: Survey) {

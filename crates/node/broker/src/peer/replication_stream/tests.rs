@@ -6,11 +6,11 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 use tokio::{
-    net::TcpListener,
     sync::{Semaphore, mpsc},
     time::timeout,
 };
 use uuid::Uuid;
+use walrus_host::net::TcpListener;
 use walrus_replication::{Append, Position, UptimeMs};
 use walrus_tls::WriteHalf;
 use walrus_types::{

@@ -5,6 +5,8 @@ use walrus_raft::CallError;
 use walrus_replication::Refusal;
 use walrus_types::{BrokerEpoch, ClusterId, Epoch, NodeId, StorageId, TopicPartition};
 
+use walrus_host::net::TcpStream;
+
 use super::*;
 use crate::peer::{AppendAnswer, HelloRefusal, Peers, append::decode_answers};
 

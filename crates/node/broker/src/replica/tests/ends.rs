@@ -1,3 +1,4 @@
+use walrus_host::fs;
 use walrus_metadata::{Command, Coverage, Prune, Reason};
 use walrus_replication::Refusal;
 use walrus_storage::{
@@ -90,7 +91,7 @@ async fn a_start_opens_only_the_newest_segment_and_those_that_lack_a_file() {
     let dir = world.path(2).join(format!("{}/0", TOPIC.0));
     let file = |id: SegmentId, kind| dir.join(format!("{:020}.{}.{kind}", id.base.0, id.epoch.0));
     for id in all {
-        std::fs::write(file(id, "index"), "").unwrap();
+        fs::write(file(id, "index"), "").unwrap();
     }
     std::fs::remove_file(file(all[1], "state")).unwrap();
     let (store, _) = walrus_storage::store::Store::open(

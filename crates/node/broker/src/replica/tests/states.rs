@@ -1,5 +1,4 @@
-use std::fs;
-
+use walrus_host::fs;
 use walrus_metadata::{
     Command, Compact, CompactStep, ConfigResource, FeatureLevel, Replace, Reply, SetConfigs,
     features::CONFIG,

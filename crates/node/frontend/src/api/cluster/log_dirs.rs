@@ -10,10 +10,10 @@ use std::{
     sync::Arc,
 };
 
-use tokio::task::spawn_blocking;
 use tracing::warn;
 use walrus_admin_api::disk::{DiskState, NodeDisk};
 use walrus_broker::{Broker, disk};
+use walrus_host::spawn_blocking;
 use walrus_metadata::{Chain, Metadata, Topic};
 use walrus_types::{PartitionIndex, ReplicaId, SegmentId, TopicPartition};
 use walrus_wire::kafka_protocol::{

@@ -11,6 +11,7 @@ pub(crate) mod sessions;
 
 use std::{sync::Arc, time::Instant};
 
+use walrus_host::random;
 use walrus_types::Offset;
 use walrus_wire::{
     fetch::{FetchReply, Fetched},
@@ -46,7 +47,7 @@ pub(crate) fn begin(
     let by_id = head.version >= TOPIC_IDS_SINCE;
     let wanted = wanted(&request, by_id);
     let forgotten = forgotten(&request, by_id);
-    let id_new = rand::random_range(1..i32::MAX);
+    let id_new = random::range(1..i32::MAX);
     // Versions before 7 have no sessions; their requests decode as "no session".
     match frontend.sessions.scope(
         request.session_id,

@@ -4,6 +4,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use walrus_groups::{Answer, Assignor, Heartbeat, Reconciled};
+use walrus_host::random;
 use walrus_metadata::Feature;
 use walrus_types::{PartitionIndex, TopicId, TopicPartition};
 use walrus_wire::kafka_protocol::{
@@ -94,7 +95,7 @@ fn heartbeat(
         request.member_id.is_empty() && request.member_epoch == 0 && head.version < OWN_ID_SINCE;
     Ok(Heartbeat {
         group: kept(&request.group_id),
-        member: if needs_id { uuid::Uuid::new_v4().to_string() } else { kept(&request.member_id) },
+        member: if needs_id { random::uuid().to_string() } else { kept(&request.member_id) },
         epoch: request.member_epoch,
         instance: kept_if(request.instance_id.as_ref()),
         rack: kept_if(request.rack_id.as_ref()),

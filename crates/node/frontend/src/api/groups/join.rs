@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use uuid::Uuid;
 use walrus_groups::{Answer, GroupError, Join, JoinRefusal, Joined, Protocol};
+use walrus_host::random;
 use walrus_types::{hash::hash_64, limits::CLIENT_ID_BYTES_MAX};
 use walrus_wire::kafka_protocol::{
     messages::{JoinGroupRequest, JoinGroupResponse, join_group_response::JoinGroupResponseMember},
@@ -96,7 +96,7 @@ fn wanted(
         protocols: protocols.collect(),
         id_required: version >= ID_REQUIRED_SINCE,
         can_skip_assignment: version >= SKIPS_SINCE,
-        random: Uuid::new_v4().to_string(),
+        random: random::uuid().to_string(),
     }
 }
 

@@ -6,8 +6,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tokio::{sync::Semaphore, task::spawn_blocking};
+use tokio::sync::Semaphore;
 use walrus_config::topic::{TimestampType, TopicConfig};
+use walrus_host::{PerProcess, spawn_blocking};
 use walrus_types::{
     Offset, TimestampMs,
     batch::{self, BatchError, BatchHeader, Codec},
@@ -27,7 +28,7 @@ const ZSTD: i16 = 7;
 /// Most batches that are decompressed at once, because each needs memory for its decompressor.
 const LOOKS_MAX: usize = 4;
 
-static LOOKS: Semaphore = Semaphore::const_new(LOOKS_MAX);
+static LOOKS: PerProcess<Semaphore> = PerProcess::new(|| Semaphore::new(LOOKS_MAX));
 
 /// A valid batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

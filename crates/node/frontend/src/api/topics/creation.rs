@@ -6,6 +6,7 @@ use uuid::Uuid;
 use walrus_broker::{Broker, TopicView};
 use walrus_config::topic::TopicConfig;
 use walrus_controller::placement::Nodes;
+use walrus_host::random;
 use walrus_metadata::{Command, CreateRefusal, NewTopic, Placement, Reply, TopicCreated};
 use walrus_raft::ProposeError;
 use walrus_types::{TimestampMs, TopicId};
@@ -97,7 +98,7 @@ pub(crate) async fn create(
         match planned {
             Ok(planned) => {
                 let nodes = nodes.get_or_insert_with(|| broker.nodes());
-                creation.add(nodes, TopicId(Uuid::new_v4()), planned);
+                creation.add(nodes, TopicId(random::uuid()), planned);
             }
             Err(refusal) => creation.outcomes.push(Err(refusal)),
         }

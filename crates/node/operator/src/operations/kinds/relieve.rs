@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use tokio::task::spawn_blocking;
 use walrus_admin_api::{ApiError, Code};
 use walrus_broker::controller::repair;
+use walrus_host::spawn_blocking;
 use walrus_metadata::{Metadata, Operation, Outcome, Steer};
 use walrus_types::{NodeId, TimestampMs, size::Size};
 

@@ -9,6 +9,7 @@ use walrus_broker::{
     partition::{Acks, Partition, Prepared},
 };
 use walrus_groups::{Answer, QueueChange};
+use walrus_host::random;
 use walrus_queues::{Now, Queue, Refused, Saved, Skipped};
 use walrus_types::{TopicPartition, batch};
 
@@ -62,7 +63,7 @@ async fn claim(frontend: &Arc<Frontend>, request: ClaimQueue) -> Result<Option<C
     let ClaimQueue { group, id, epoch, initial } = request;
     let view = frontend.broker.topic_by_id(id.topic).ok_or_else(Refusal::unknown_topic_id)?;
     let topic = view.topic.name.to_string();
-    let number = rand::random();
+    let number = random::any();
     let change = QueueChange::Claim { id, topic, number, epoch, first: initial };
     let saved = change_queues(frontend, &group, change).await?;
     Ok(saved.map(|saved| Claim { number, saved }))
