@@ -14,6 +14,8 @@
 //!
 //! Read next: [`server`] for start and stop, [`admin`] for what operators use.
 
+#![cfg_attr(test, expect(clippy::disallowed_methods, reason = "`tokio::test` builds a runtime"))]
+
 pub mod admin;
 mod assembly;
 pub mod banner;

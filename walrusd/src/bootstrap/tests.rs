@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
+use uuid::Uuid;
 use walrus_broker::{peer::server, peer_node::PeerNode, tasks::Tasks};
 use walrus_host::net::TcpListener;
 use walrus_raft::RaftConfig;

@@ -1,5 +1,11 @@
 //! The real `walrusd`: its settings, its start and its stop.
 
+#![expect(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "these tests start real processes"
+)]
+
 #[cfg(test)]
 mod daemon_config;
 #[cfg(test)]

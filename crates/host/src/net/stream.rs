@@ -71,6 +71,14 @@ impl TcpStream {
         }
     }
 
+    /// Limits the bytes that wait in the kernel to be sent.
+    pub fn set_send_buffer_size(&self, bytes: usize) -> io::Result<()> {
+        match &self.0 {
+            Either::Real(stream) => SockRef::from(stream).set_send_buffer_size(bytes),
+            Either::Simulated(_) => Ok(()),
+        }
+    }
+
     /// Ends the connection when the other machine has acknowledged nothing for `silence`. An idle
     /// connection is probed at the interval `probe_every`.
     pub fn give_up_after(&self, silence: Duration, probe_every: Duration) -> io::Result<()> {

@@ -6,6 +6,11 @@
 //! - `old_cluster node RAFT_META PARTITIONS SEGMENTS_OF_EACH` adds local segments without files to
 //!   the metadata of a stopped cluster of one.
 
+#![expect(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "it writes a real directory"
+)]
 #![expect(clippy::unwrap_used, reason = "a benchmark panics")]
 
 use std::{

@@ -16,6 +16,8 @@
 //! This crate does not know clients or operators. Start reading at [`Broker`], which names the
 //! parts, and at [`start`] for what runs by itself.
 
+#![cfg_attr(test, expect(clippy::disallowed_methods, reason = "`tokio::test` builds a runtime"))]
+
 pub mod ask;
 pub mod backup;
 mod broker;

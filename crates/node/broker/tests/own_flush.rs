@@ -1,6 +1,7 @@
 //! A task that flushes its own batches blocks its worker, but not the runtime.
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
+#![expect(clippy::disallowed_methods, reason = "`tokio::test` builds a runtime")]
 
 use std::{
     pin::pin,

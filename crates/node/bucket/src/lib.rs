@@ -5,6 +5,8 @@
 //! `http.rs` has the connections. Requests run on threads of their own, so that signatures and TLS
 //! never delay a client of the broker.
 
+#![cfg_attr(test, expect(clippy::disallowed_methods, reason = "`tokio::test` builds a runtime"))]
+
 mod bucket;
 mod error;
 mod http;

@@ -8,6 +8,8 @@
 //!
 //! Start with `connection.rs`, which reads requests, and [`Frontend`], their shared state.
 
+#![cfg_attr(test, expect(clippy::disallowed_methods, reason = "`tokio::test` builds a runtime"))]
+
 mod access;
 pub mod api;
 pub mod audit;

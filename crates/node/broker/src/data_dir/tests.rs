@@ -1,3 +1,5 @@
+use uuid::Uuid;
+
 use super::{
     file::{Sealed, checksum},
     *,
@@ -16,8 +18,8 @@ fn a_folder_keeps_its_identity_and_counts_its_starts() {
     let mut first = open(root).unwrap();
     let identity = first.identity().clone();
     assert_eq!((first.broker_epoch(), first.previous_run()), (BrokerEpoch(1), None));
-    assert!(first.user_data().is_dir() && first.raft_meta().is_dir());
-    let mode = fs::metadata(first.path()).unwrap().permissions().mode();
+    assert!(fs::is_dir(first.user_data()) && fs::is_dir(first.raft_meta()));
+    let mode = fs::metadata(first.path()).unwrap().mode;
     assert_eq!(mode & 0o777, 0o700);
     first.mark_clean().unwrap();
     drop(first);

@@ -378,7 +378,7 @@ mod tests {
         let seed = walrus_testing::seeds::one();
         let random = &mut StdRng::seed_from_u64(seed);
         let (here, mut there) = pair().await;
-        SockRef::from(&here).set_send_buffer_size(4 << 10).unwrap();
+        here.set_send_buffer_size(4 << 10).unwrap();
         let (_read, half) = here.into_split();
         let mut half = half.into();
         let mut frames = Vec::new();

@@ -1,6 +1,12 @@
 //! The metadata quorum on real disks and on simulated ones that lose power, alone and with links
 //! that are cut.
 
+#![expect(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "these tests run on the real machine"
+)]
+
 #[cfg(test)]
 mod bench;
 #[cfg(test)]

@@ -320,7 +320,7 @@ fn every_route_has_an_operation_id_of_its_own() {
 #[test]
 fn what_is_served_is_what_the_models_say() {
     let now = description();
-    if std::env::var_os("WALRUS_OPENAPI").is_some_and(|what| what == "write") {
+    if walrus_host::process::var_os("WALRUS_OPENAPI").is_some_and(|what| what == "write") {
         let path = docs::package().join("openapi.json");
         fs::write(path, &now).expect("the checkout can be written to");
         return;

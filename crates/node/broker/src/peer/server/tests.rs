@@ -1,11 +1,10 @@
 //! Client and server over loopback.
 
 use uuid::Uuid;
+use walrus_host::net::TcpStream;
 use walrus_raft::CallError;
 use walrus_replication::Refusal;
 use walrus_types::{BrokerEpoch, ClusterId, Epoch, NodeId, StorageId, TopicPartition};
-
-use walrus_host::net::TcpStream;
 
 use super::*;
 use crate::peer::{AppendAnswer, HelloRefusal, Peers, append::decode_answers};

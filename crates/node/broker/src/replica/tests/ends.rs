@@ -1,10 +1,7 @@
 use walrus_host::fs;
 use walrus_metadata::{Command, Coverage, Prune, Reason};
 use walrus_replication::Refusal;
-use walrus_storage::{
-    disk::{Backend, RealDisk},
-    store::Loss,
-};
+use walrus_storage::{disk::Backend, store::Loss};
 use walrus_types::ProducerId;
 
 use super::{super::*, world::*};
@@ -93,9 +90,9 @@ async fn a_start_opens_only_the_newest_segment_and_those_that_lack_a_file() {
     for id in all {
         fs::write(file(id, "index"), "").unwrap();
     }
-    std::fs::remove_file(file(all[1], "state")).unwrap();
+    walrus_host::fs::remove_file(file(all[1], "state")).unwrap();
     let (store, _) = walrus_storage::store::Store::open(
-        Arc::new(RealDisk::new(Backend::Auto)),
+        walrus_host::fs::disk(Backend::Auto),
         &world.path(2),
         config(),
     )

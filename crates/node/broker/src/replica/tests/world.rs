@@ -13,7 +13,7 @@ use walrus_metadata::{
 };
 use walrus_replication::{Append, Position, Refusal, UptimeMs};
 use walrus_storage::{
-    disk::{Backend, RealDisk},
+    disk::Backend,
     store::{Store, StoreConfig},
     wal::WalConfig,
 };
@@ -197,7 +197,7 @@ impl World {
     }
 
     pub(super) fn start_with(&mut self, number: i32, me: ReplicaId) {
-        let disk = Arc::new(RealDisk::new(Backend::Auto));
+        let disk = walrus_host::fs::disk(Backend::Auto);
         let (store, _) = Store::open(disk, &self.path(number), config()).unwrap();
         let replicas = Replicas::open(Parts {
             store: Stores::new("data".into(), store.clone()),

@@ -5,11 +5,7 @@ use std::sync::mpsc;
 use bytes::Bytes;
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 use walrus_metadata::{Command, Prune};
-use walrus_storage::{
-    disk::{Backend, RealDisk},
-    store::StoreConfig,
-    wal::WalConfig,
-};
+use walrus_storage::{disk::Backend, store::StoreConfig, wal::WalConfig};
 use walrus_testing::cluster::TestCluster;
 use walrus_types::{
     Epoch,
@@ -211,7 +207,7 @@ fn the_search_finds_the_same_record_as_a_full_scan() {
         index_interval_bytes: 1024,
         ..StoreConfig::default()
     };
-    let disk = Arc::new(RealDisk::new(Backend::Auto));
+    let disk = walrus_host::fs::disk(Backend::Auto);
     let (store, _) = Store::open(disk, folder.path(), config).unwrap();
     let world = TestCluster::with_topics(&[("t", 1)]);
     let mut written = Written { world, store, times: Vec::new(), seed };
