@@ -32,7 +32,7 @@ pub(crate) use direct::WakeFlag;
 pub use faulty::{DiskFault, DiskFaults, FaultyDisk};
 pub use flush::sync_dir;
 pub use real::{Backend, RealDisk};
-pub use sim::{SimDisk, SimFaults};
+pub use sim::{SimDisk, SimFaults, SimOpenFile};
 pub use untouched::UntouchedDisk;
 
 /// How a file is opened.

@@ -7,41 +7,27 @@
 //!
 //! One thing is simpler than on a real disk: directories are durable at once.
 //!
-//! `sim_file.rs` has the rules for the bytes of one file, `sim/writer.rs` the group writes.
+//! `sim_file.rs` has the rules for the bytes of one file, `sim/state.rs` those for names and space,
+//! `sim/open.rs` the flushes, and `sim/writer.rs` the order of group writes.
 
+mod open;
+mod state;
 mod writer;
 
 use std::{
-    collections::BTreeMap,
     fmt, io,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
 use parking_lot::Mutex;
-use walrus_types::chance::Chance;
 
-use self::writer::SimWriter;
-use super::{DirEntry, Disk, DiskFile, GroupWriter, OpenMode, sim_file::SimFile};
-
-/// The faults of a [`SimDisk`]. Shares are between 0.0 and 1.0.
-#[derive(Debug, Clone, Copy, PartialEq, Default)]
-pub struct SimFaults {
-    /// The share of writes that fail after any part was written.
-    pub write_fails: f64,
-    /// The share of flushes that fail, those of group writes included.
-    pub sync_fails: f64,
-    /// The write that fails, counting from 1.
-    pub write_fails_at: Option<u64>,
-    /// The flush that fails, counting from 1.
-    pub sync_fails_at: Option<u64>,
-    /// The capacity of the disk.
-    pub bytes_max: Option<u64>,
-    /// A group write completes after up to this many additional waits.
-    pub waits_max: u32,
-    /// The share of [`DiskFile::read_at_cached`] calls that return `None`.
-    pub cold_reads: f64,
-}
+pub use self::{open::SimOpenFile, state::SimFaults};
+use self::{
+    state::{Change, State, not_found},
+    writer::SimWriter,
+};
+use super::{DirEntry, Disk, DiskFile, GroupWriter, OpenMode};
 
 /// A simulated disk in memory. Clones share its files.
 #[derive(Clone)]
@@ -49,72 +35,11 @@ pub struct SimDisk {
     state: Arc<Mutex<State>>,
 }
 
-struct State {
-    random: Chance,
-    faults: SimFaults,
-    writes: u64,
-    bytes_written: u64,
-    syncs: u64,
-    dirs: BTreeMap<PathBuf, ()>,
-    /// The files that the running system sees.
-    names: BTreeMap<PathBuf, usize>,
-    /// The files that certainly exist after a power cut.
-    names_durable: BTreeMap<PathBuf, usize>,
-    /// Creations, renames and removals that were not synced, oldest first.
-    changes: Vec<Change>,
-    files: Vec<SimFile>,
-}
-
-/// A creation, removal or rename.
-#[derive(Debug, Clone)]
-enum Change {
-    Link(PathBuf, usize),
-    Unlink(PathBuf),
-    Rename(PathBuf, PathBuf, usize),
-}
-
-impl Change {
-    fn touches(&self, dir: &Path) -> bool {
-        let in_dir = |path: &Path| path.parent() == Some(dir);
-        match self {
-            Self::Link(path, _) | Self::Unlink(path) => in_dir(path),
-            Self::Rename(from, to, _) => in_dir(from) || in_dir(to),
-        }
-    }
-
-    fn apply(self, names: &mut BTreeMap<PathBuf, usize>) {
-        match self {
-            Self::Link(path, file) => {
-                names.insert(path, file);
-            }
-            Self::Unlink(path) => {
-                names.remove(&path);
-            }
-            Self::Rename(from, to, file) => {
-                names.remove(&from);
-                names.insert(to, file);
-            }
-        }
-    }
-}
-
 impl SimDisk {
     /// An empty disk without faults.
     #[must_use]
     pub fn new(seed: u64) -> Self {
-        let state = State {
-            random: Chance::seeded(seed),
-            faults: SimFaults::default(),
-            writes: 0,
-            bytes_written: 0,
-            syncs: 0,
-            dirs: BTreeMap::new(),
-            names: BTreeMap::new(),
-            names_durable: BTreeMap::new(),
-            changes: Vec::new(),
-            files: Vec::new(),
-        };
-        Self { state: Arc::new(Mutex::new(state)) }
+        Self { state: Arc::new(Mutex::new(State::new(seed))) }
     }
 
     /// Sets the faults and resets the counters of writes and flushes.
@@ -148,29 +73,7 @@ impl SimDisk {
     /// working for those who still use it.
     #[must_use]
     pub fn power_cut(&self) -> Self {
-        let mut state = self.state.lock();
-        let seed = state.random.draw();
-        let mut random = Chance::seeded(state.random.draw());
-        let mut names = state.names_durable.clone();
-        for change in &state.changes {
-            if random.one_in(2) {
-                change.clone().apply(&mut names);
-            }
-        }
-        let files: Vec<_> = state.files.iter().map(|file| file.after_cut(&mut random)).collect();
-        let state = State {
-            random: Chance::seeded(seed),
-            faults: SimFaults::default(),
-            writes: 0,
-            bytes_written: 0,
-            syncs: 0,
-            dirs: state.dirs.clone(),
-            names_durable: names.clone(),
-            names,
-            changes: Vec::new(),
-            files,
-        };
-        Self { state: Arc::new(Mutex::new(state)) }
+        Self { state: Arc::new(Mutex::new(self.state.lock().after_cut())) }
     }
 
     /// Flips the bits `mask` of a stored byte, on the disk and in the cache.
@@ -180,7 +83,7 @@ impl SimDisk {
     pub fn flip(&self, path: &Path, at: u64, mask: u8) -> io::Result<()> {
         let mut state = self.state.lock();
         let file = state.find(path)?;
-        state.files[file].flip(at, mask).ok_or_else(|| not_found(path))
+        state.edit(&file, |file| file.flip(at, mask)).ok_or_else(|| not_found(path))
     }
 
     /// All of a file's bytes.
@@ -189,87 +92,82 @@ impl SimDisk {
     /// `NotFound` when there is no such file.
     pub fn content(&self, path: &Path) -> io::Result<Vec<u8>> {
         let state = self.state.lock();
-        Ok(state.files[state.find(path)?].bytes().to_vec())
-    }
-}
-
-impl State {
-    fn find(&self, path: &Path) -> io::Result<usize> {
-        self.names.get(path).copied().ok_or_else(|| not_found(path))
+        Ok(state.file(&state.find(path)?).content())
     }
 
-    fn change(&mut self, change: Change) {
-        change.clone().apply(&mut self.names);
-        self.changes.push(change);
+    /// The paths of all files in their order, each with its length.
+    #[must_use]
+    pub fn files(&self) -> Vec<(PathBuf, u64)> {
+        let state = self.state.lock();
+        let names = state.names().iter();
+        names.map(|(path, file)| (path.clone(), state.file(file).len_bytes())).collect()
     }
 
-    fn bytes_left(&self) -> u64 {
-        let used: u64 =
-            self.names.values().map(|file| self.files[*file].bytes().len() as u64).sum();
-        self.faults.bytes_max.unwrap_or(1 << 40).saturating_sub(used)
+    /// The sum of the lengths of all files.
+    #[must_use]
+    pub fn bytes_used(&self) -> u64 {
+        self.state.lock().bytes_used()
     }
 
-    /// Counts a write and decides whether it fails.
-    fn write_is_fine(&mut self) -> io::Result<()> {
-        self.writes += 1;
-        let fails = self.faults.write_fails_at == Some(self.writes)
-            || self.random.share(self.faults.write_fails);
-        if fails { Err(broken("write")) } else { Ok(()) }
+    /// Whether a file or directory has this path.
+    #[must_use]
+    pub fn contains(&self, path: &Path) -> bool {
+        let state = self.state.lock();
+        state.dirs.contains(path) || state.names().contains_key(path)
     }
 
-    /// Counts a flush and decides whether it fails.
-    fn sync_is_fine(&mut self) -> io::Result<()> {
-        self.syncs += 1;
-        let fails = self.faults.sync_fails_at == Some(self.syncs)
-            || self.random.share(self.faults.sync_fails);
-        if fails { Err(broken("flush")) } else { Ok(()) }
+    /// As [`Disk::open`], for a caller that decides when flushes end.
+    ///
+    /// # Errors
+    /// `NotFound` when the file must exist and does not, or when its directory does not exist.
+    pub fn open_file(&self, path: &Path, mode: OpenMode) -> io::Result<SimOpenFile> {
+        let mut state = self.state.lock();
+        let id = match state.find(path) {
+            Err(_) if mode == OpenMode::Create => state.create(path)?,
+            found => found?,
+        };
+        Ok(SimOpenFile { state: Arc::clone(&self.state), id })
     }
 
-    fn write(&mut self, file: usize, bytes: &[u8], at: u64) -> io::Result<()> {
-        let end = at + bytes.len() as u64;
-        let grows = end.saturating_sub(self.files[file].bytes().len() as u64);
-        if self.faults.bytes_max.is_some() && grows > self.bytes_left() {
-            return Err(full());
-        }
-        if let Err(failed) = self.write_is_fine() {
-            let written = self.random.below(bytes.len() as u64 + 1);
-            let written = usize::try_from(written).expect("it is at most the slice's length");
-            self.files[file].write(&bytes[..written], at);
-            return Err(failed);
-        }
-        self.bytes_written += bytes.len() as u64;
-        self.files[file].write(bytes, at);
+    /// As [`Disk::sync_dir`]. `wait` runs without a lock between the start of the flush and its end,
+    /// and names that change during it stay unsynced.
+    ///
+    /// # Errors
+    /// That of `wait`, `NotFound` when there is no such directory, or a simulated one.
+    pub fn sync_dir_after(
+        &self,
+        dir: &Path,
+        wait: impl FnOnce() -> io::Result<()>,
+    ) -> io::Result<()> {
+        self.state.lock().find_dir(dir)?;
+        let changes = self.state.lock().changes_made();
+        wait()?;
+        let mut state = self.state.lock();
+        state.sync_is_fine()?;
+        state.sync_names(changes, |path| path.parent() == Some(dir));
         Ok(())
     }
 
-    fn sync(&mut self, file: usize) -> io::Result<()> {
-        let fine = self.sync_is_fine();
-        match &fine {
-            Ok(()) => self.files[file].flush_all(),
-            Err(_) => self.files[file].forget_all(),
-        }
-        fine
+    /// Makes all creations, renames and removals below a directory durable, even if the directory
+    /// was removed. This never fails, and does not count as a flush.
+    pub fn sync_names_below(&self, dir: &Path) {
+        self.state.lock().sync_names(u64::MAX, |path| path.starts_with(dir));
     }
 }
 
 impl Disk for SimDisk {
     fn create_dir_all(&self, dir: &Path) -> io::Result<()> {
-        let mut state = self.state.lock();
-        for dir in dir.ancestors() {
-            state.dirs.insert(dir.to_path_buf(), ());
-        }
+        self.state.lock().dirs.extend(dir.ancestors().map(Path::to_path_buf));
         Ok(())
     }
 
     fn list(&self, dir: &Path) -> io::Result<Vec<DirEntry>> {
         let state = self.state.lock();
-        if !state.dirs.contains_key(dir) {
-            return Err(not_found(dir));
-        }
+        state.find_dir(dir)?;
         let name = |path: &Path| Some(path.file_name()?.to_str()?.to_owned());
         let inside = |path: &&PathBuf| path.parent() == Some(dir);
-        let files = state.names.keys().filter(inside).filter_map(|path| name(path));
-        let dirs = state.dirs.keys().filter(inside).filter_map(|path| name(path));
+        let files = state.names_below(dir).filter(inside).filter_map(|path| name(path));
+        let dirs = state.dirs_below(dir).filter(inside).filter_map(|path| name(path));
         let mut entries: Vec<_> = files
             .map(|name| DirEntry { name, is_dir: false })
             .chain(dirs.map(|name| DirEntry { name, is_dir: true }))
@@ -279,20 +177,7 @@ impl Disk for SimDisk {
     }
 
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
-        let mut state = self.state.lock();
-        let file = match state.find(path) {
-            Err(_) if mode == OpenMode::Create => {
-                if !path.parent().is_some_and(|dir| state.dirs.contains_key(dir)) {
-                    return Err(not_found(path));
-                }
-                state.files.push(SimFile::default());
-                let file = state.files.len() - 1;
-                state.change(Change::Link(path.to_path_buf(), file));
-                file
-            }
-            found => found?,
-        };
-        Ok(Arc::new(OpenFile { disk: self.clone(), file }))
+        Ok(Arc::new(self.open_file(path, mode)?))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -311,32 +196,17 @@ impl Disk for SimDisk {
 
     fn remove_dir_all(&self, dir: &Path) -> io::Result<()> {
         let mut state = self.state.lock();
-        if !state.dirs.contains_key(dir) {
-            return Err(not_found(dir));
-        }
-        let files: Vec<_> =
-            state.names.keys().filter(|path| path.starts_with(dir)).cloned().collect();
+        state.find_dir(dir)?;
+        let files: Vec<_> = state.names_below(dir).cloned().collect();
         for path in files {
             state.change(Change::Unlink(path));
         }
-        state.dirs.retain(|path, ()| !path.starts_with(dir));
+        state.dirs.retain(|path| !path.starts_with(dir));
         Ok(())
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        let mut state = self.state.lock();
-        if !state.dirs.contains_key(dir) {
-            return Err(not_found(dir));
-        }
-        state.sync_is_fine()?;
-        let (synced, rest) =
-            std::mem::take(&mut state.changes).into_iter().partition(|change| change.touches(dir));
-        state.changes = rest;
-        let synced: Vec<Change> = synced;
-        for change in synced {
-            change.apply(&mut state.names_durable);
-        }
-        Ok(())
+        self.sync_dir_after(dir, || Ok(()))
     }
 
     fn sync_files(&self, files: &[Arc<dyn DiskFile>]) -> io::Result<()> {
@@ -348,27 +218,11 @@ impl Disk for SimDisk {
     }
 
     fn fill(&self, path: &Path, bytes: u64, zeroed: u64) -> io::Result<u64> {
-        let file = self.open(path, OpenMode::Create)?;
-        file.set_len_bytes(0)?;
-        if bytes > self.state.lock().bytes_left() {
-            return Err(full());
-        }
-        file.set_len_bytes(bytes)?;
-        file.write_at(&zeros(zeroed), 0)?;
-        file.sync()?;
-        Ok(zeroed)
+        self.open_file(path, OpenMode::Create)?.fill_after(bytes, zeroed, || Ok(()))
     }
 
     fn zero(&self, path: &Path, from: u64, to: u64) -> io::Result<()> {
-        let mut state = self.state.lock();
-        let file = state.find(path)?;
-        state.write(file, &zeros(to - from), from)?;
-        let fine = state.sync_is_fine();
-        match &fine {
-            Ok(()) => state.files[file].flush(from, to - from),
-            Err(_) => state.files[file].forget(from, to - from),
-        }
-        fine
+        self.open_file(path, OpenMode::ReadWrite)?.zero_after(from, to, || Ok(()))
     }
 
     fn group_writer(&self, files: &[PathBuf], depth: usize) -> io::Result<Box<dyn GroupWriter>> {
@@ -378,61 +232,8 @@ impl Disk for SimDisk {
 
 impl fmt::Debug for SimDisk {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("SimDisk").field("files", &self.state.lock().names).finish_non_exhaustive()
+        f.debug_struct("SimDisk").field("files", self.state.lock().names()).finish_non_exhaustive()
     }
-}
-
-/// An open file. It stays readable after it was removed.
-#[derive(Debug)]
-struct OpenFile {
-    disk: SimDisk,
-    file: usize,
-}
-
-impl DiskFile for OpenFile {
-    fn read_at(&self, buf: &mut [u8], at: u64) -> io::Result<usize> {
-        Ok(self.disk.state.lock().files[self.file].read(buf, at))
-    }
-
-    fn read_at_cached(&self, buf: &mut [u8], at: u64) -> io::Result<Option<usize>> {
-        let mut state = self.disk.state.lock();
-        let cold = state.faults.cold_reads;
-        let is_cold = state.random.share(cold);
-        Ok((!is_cold).then(|| state.files[self.file].read(buf, at)))
-    }
-
-    fn write_at(&self, buf: &[u8], at: u64) -> io::Result<()> {
-        self.disk.state.lock().write(self.file, buf, at)
-    }
-
-    fn sync(&self) -> io::Result<()> {
-        self.disk.state.lock().sync(self.file)
-    }
-
-    fn len_bytes(&self) -> io::Result<u64> {
-        Ok(self.disk.state.lock().files[self.file].bytes().len() as u64)
-    }
-
-    fn set_len_bytes(&self, bytes: u64) -> io::Result<()> {
-        self.disk.state.lock().files[self.file].set_len(bytes);
-        Ok(())
-    }
-}
-
-fn not_found(path: &Path) -> io::Error {
-    io::Error::new(io::ErrorKind::NotFound, format!("{} does not exist", path.display()))
-}
-
-fn full() -> io::Error {
-    io::Error::new(io::ErrorKind::StorageFull, "the simulated disk is full")
-}
-
-fn zeros(bytes: u64) -> Vec<u8> {
-    vec![0; usize::try_from(bytes).expect("a simulated file fits in memory")]
-}
-
-fn broken(what: &str) -> io::Error {
-    io::Error::other(format!("a simulated {what} failed"))
 }
 
 #[cfg(test)]

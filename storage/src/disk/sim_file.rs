@@ -2,9 +2,14 @@
 //!
 //! After a power cut a sector that was not flushed is old, new, or new up to some byte.
 
-use std::{collections::BTreeSet, ops::Range};
+mod pages;
+mod sectors;
+
+use std::ops::Range;
 
 use walrus_types::chance::Chance;
+
+use self::{pages::Pages, sectors::Sectors};
 
 /// The unit that a power cut loses, keeps or tears.
 const SECTOR_BYTES: u64 = 512;
@@ -13,132 +18,143 @@ const SECTOR_BYTES: u64 = 512;
 #[derive(Debug, Clone, Default)]
 pub(super) struct SimFile {
     /// The bytes that a read returns.
-    bytes: Vec<u8>,
+    bytes: Pages,
     /// The flushed bytes.
-    durable: Vec<u8>,
+    durable: Pages,
     /// Sectors that were written and not flushed.
-    unflushed: BTreeSet<u64>,
+    unflushed: Sectors,
 }
 
 impl SimFile {
-    pub(super) fn bytes(&self) -> &[u8] {
-        &self.bytes
+    pub(super) const fn len_bytes(&self) -> u64 {
+        self.bytes.len_bytes()
+    }
+
+    pub(super) fn content(&self) -> Vec<u8> {
+        self.bytes.to_vec()
     }
 
     pub(super) fn read(&self, buf: &mut [u8], at: u64) -> usize {
-        let start = index(at).min(self.bytes.len());
-        let read = buf.len().min(self.bytes.len() - start);
-        buf[..read].copy_from_slice(&self.bytes[start..start + read]);
-        read
+        self.bytes.read(buf, at)
     }
 
     pub(super) fn write(&mut self, bytes: &[u8], at: u64) {
-        if bytes.is_empty() {
+        self.prepare_write(at..at + bytes.len() as u64);
+        self.bytes.write(bytes, at);
+    }
+
+    pub(super) fn write_zeros(&mut self, range: Range<u64>) {
+        self.prepare_write(range.clone());
+        self.bytes.zero(range);
+    }
+
+    fn prepare_write(&mut self, range: Range<u64>) {
+        if range.is_empty() {
             return;
         }
-        let end = at + bytes.len() as u64;
-        if end > self.bytes.len() as u64 {
-            self.set_len(end);
+        if range.end > self.len_bytes() {
+            self.set_len(range.end);
         }
-        self.bytes[index(at)..index(end)].copy_from_slice(bytes);
-        self.unflushed.extend(sectors(at..end));
+        self.unflushed.insert(sectors_of(range));
     }
 
     pub(super) fn set_len(&mut self, bytes: u64) {
-        let old = self.bytes.len() as u64;
-        self.bytes.resize(index(bytes), 0);
-        self.unflushed.extend(sectors(old.min(bytes)..old.max(bytes)));
+        let old = self.len_bytes();
+        self.bytes.set_len(bytes);
+        self.unflushed.insert(sectors_of(old.min(bytes)..old.max(bytes)));
     }
 
-    pub(super) fn flush_all(&mut self) {
-        self.durable.resize(self.bytes.len(), 0);
-        for sector in std::mem::take(&mut self.unflushed) {
-            let range = self.range(sector);
-            self.durable[range.clone()].copy_from_slice(&self.bytes[range]);
+    /// The sectors that a flush has to write if it begins now.
+    pub(super) fn unflushed(&self) -> Sectors {
+        self.unflushed.clone()
+    }
+
+    /// Ends a flush of the whole file, which has begun when `due` was not flushed.
+    pub(super) fn flush_all(&mut self, due: &Sectors) {
+        self.durable.set_len(self.len_bytes());
+        for sectors in due.ranges() {
+            self.flush_sectors(sectors);
         }
     }
 
     /// Flushes the range of one group write. Group writes never change the file's length.
     pub(super) fn flush(&mut self, at: u64, bytes: u64) {
-        if self.durable.len() < self.bytes.len() {
-            self.durable.resize(self.bytes.len(), 0);
+        if self.durable.len_bytes() < self.len_bytes() {
+            self.durable.set_len(self.len_bytes());
         }
-        for sector in sectors(at..at + bytes) {
-            let range = self.range(sector);
-            self.durable[range.clone()].copy_from_slice(&self.bytes[range]);
-            self.unflushed.remove(&sector);
-        }
+        self.flush_sectors(sectors_of(at..at + bytes));
+    }
+
+    fn flush_sectors(&mut self, sectors: Range<u64>) {
+        let end = self.len_bytes().min(sectors.end * SECTOR_BYTES);
+        self.durable.copy_from(&self.bytes, sectors.start * SECTOR_BYTES..end);
+        self.unflushed.remove(sectors);
     }
 
     /// After a failed flush the kernel treats the pages as clean: they can be read, no later flush
     /// writes them, and a power cut loses them.
     pub(super) fn forget(&mut self, at: u64, bytes: u64) {
-        for sector in sectors(at..at + bytes) {
-            self.unflushed.remove(&sector);
-        }
+        self.unflushed.remove(sectors_of(at..at + bytes));
     }
 
     pub(super) fn forget_all(&mut self) {
-        self.unflushed.clear();
+        self.unflushed = Sectors::default();
     }
 
     pub(super) fn flip(&mut self, at: u64, mask: u8) -> Option<()> {
-        *self.bytes.get_mut(index(at))? ^= mask;
-        if let Some(byte) = self.durable.get_mut(index(at)) {
-            *byte ^= mask;
-        }
+        self.bytes.flip(at, mask)?;
+        self.durable.flip(at, mask);
         Some(())
+    }
+
+    /// Frees the bytes of a file that nobody can read again. A power cut still draws the same random
+    /// numbers for it, so the moment of this call does not change what a seed does.
+    pub(super) fn discard(&mut self) {
+        self.bytes.discard();
+        self.durable.discard();
     }
 
     /// The file as it is after a power cut.
     pub(super) fn after_cut(&self, random: &mut Chance) -> Self {
         let mut found = self.durable.clone();
-        if found.len() != self.bytes.len() && random.one_in(2) {
-            found.resize(self.bytes.len(), 0);
+        if found.len_bytes() != self.len_bytes() && random.one_in(2) {
+            found.set_len(self.len_bytes());
         }
-        for sector in &self.unflushed {
-            let range = self.range(*sector);
-            let range = range.start..range.end.min(found.len());
-            if range.is_empty() {
-                continue;
+        let end = found.len_bytes().min(self.len_bytes());
+        for sector in self.unflushed.ranges().flatten() {
+            let start = sector * SECTOR_BYTES;
+            if start >= end {
+                break;
             }
+            let bytes = SECTOR_BYTES.min(end - start);
             let written = match random.below(3) {
                 0 => 0,
-                1 => range.len(),
-                _ => index(random.below(range.len() as u64)),
+                1 => bytes,
+                _ => random.below(bytes),
             };
-            let kept = range.start..range.start + written;
-            found[kept.clone()].copy_from_slice(&self.bytes[kept]);
+            found.copy_from(&self.bytes, start..start + written);
         }
-        Self { bytes: found.clone(), durable: found, unflushed: BTreeSet::new() }
-    }
-
-    /// The range of a sector; the last one may be short.
-    fn range(&self, sector: u64) -> Range<usize> {
-        let end = index((sector + 1) * SECTOR_BYTES).min(self.bytes.len());
-        index(sector * SECTOR_BYTES).min(end)..end
+        Self { bytes: found.clone(), durable: found, unflushed: Sectors::default() }
     }
 }
 
-fn sectors(bytes: Range<u64>) -> Range<u64> {
+fn sectors_of(bytes: Range<u64>) -> Range<u64> {
     bytes.start / SECTOR_BYTES..bytes.end.div_ceil(SECTOR_BYTES)
-}
-
-fn index(at: u64) -> usize {
-    usize::try_from(at).expect("a simulated file fits in memory")
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::*;
 
     /// Flushes 4 sectors of 1, overwrites them with 2, and cuts the power.
     fn cut(seed: u64) -> Vec<u8> {
         let mut file = SimFile::default();
         file.write(&[1; 2048], 0);
-        file.flush_all();
+        file.flush_all(&file.unflushed());
         file.write(&[2; 2048], 0);
-        file.after_cut(&mut Chance::seeded(seed)).bytes
+        file.after_cut(&mut Chance::seeded(seed)).content()
     }
 
     #[test]
@@ -162,12 +178,12 @@ mod tests {
     fn what_was_flushed_survives() {
         let mut file = SimFile::default();
         file.write(&[1; 3000], 0);
-        file.flush_all();
+        file.flush_all(&file.unflushed());
         file.write(&[2; 600], 1024);
         file.flush(1024, 600);
         for seed in 0..20 {
-            let found = file.after_cut(&mut Chance::seeded(seed)).bytes;
-            assert_eq!(found, file.bytes, "seed {seed}");
+            let found = file.after_cut(&mut Chance::seeded(seed)).content();
+            assert_eq!(found, file.content(), "seed {seed}");
         }
     }
 
@@ -175,11 +191,11 @@ mod tests {
     fn what_a_failed_flush_left_can_be_read_until_the_power_goes() {
         let mut file = SimFile::default();
         file.write(&[1; 512], 0);
-        file.flush_all();
+        file.flush_all(&file.unflushed());
         file.write(&[2; 512], 0);
         file.forget_all();
-        file.flush_all();
-        assert_eq!(file.bytes, [2; 512]);
-        assert_eq!(file.after_cut(&mut Chance::seeded(1)).bytes, [1; 512]);
+        file.flush_all(&file.unflushed());
+        assert_eq!(file.content(), [2; 512]);
+        assert_eq!(file.after_cut(&mut Chance::seeded(1)).content(), [1; 512]);
     }
 }

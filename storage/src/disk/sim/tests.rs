@@ -137,3 +137,40 @@ fn a_flipped_byte_is_flipped_on_the_disk_too() {
     assert_eq!(disk.power_cut().content(&Path::new(DIR).join("a")).unwrap(), expected);
     disk.flip(&Path::new(DIR).join("a"), 10, 1).unwrap_err();
 }
+
+#[test]
+fn what_is_written_during_a_flush_may_be_lost() {
+    let path = Path::new(DIR).join("a");
+    let mut lost_bytes = 0;
+    let mut lost_names = 0;
+    for seed in 0..30 {
+        let disk = disk(seed);
+        let file = disk.open_file(&path, OpenMode::Create).unwrap();
+        disk.sync_dir_after(Path::new(DIR), || write(&disk, "late", b"1")).unwrap();
+        file.write_at(&[1; 512], 0).unwrap();
+        file.sync_after(|| file.write_at(&[2; 512], 512)).unwrap();
+        let after = disk.power_cut();
+        let found = after.content(&path).unwrap();
+        assert_eq!(found[..512], [1; 512], "seed {seed}");
+        lost_bytes += usize::from(found[512..] != [2; 512]);
+        lost_names += usize::from(names(&after) == ["a"]);
+        file.sync().unwrap();
+        assert_eq!(disk.power_cut().content(&path).unwrap()[512..], [2; 512], "seed {seed}");
+    }
+    assert!(lost_bytes > 0 && lost_names > 0, "{lost_bytes} and {lost_names} of 30");
+}
+
+#[test]
+fn a_removed_file_is_readable_while_it_is_open_and_takes_no_space() {
+    let disk = disk(1);
+    let path = Path::new(DIR).join("a");
+    write(&disk, "a", b"123").unwrap();
+    let file = disk.open(&path, OpenMode::Read).unwrap();
+    assert_eq!(disk.bytes_used(), 3);
+    disk.remove_file(&path).unwrap();
+    disk.sync_dir(Path::new(DIR)).unwrap();
+    let mut read = [0; 3];
+    file.read_at(&mut read, 0).unwrap();
+    assert_eq!(&read, b"123");
+    assert_eq!(disk.bytes_used(), 0);
+}

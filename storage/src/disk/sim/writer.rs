@@ -7,17 +7,14 @@ use std::{
     time::Duration,
 };
 
-use super::SimDisk;
-use crate::{
-    disk::{AlignedBuffer, GroupWriter, GroupWritten, Waker, direct::WakeFlag},
-    planted,
-};
+use super::{SimDisk, SimOpenFile};
+use crate::disk::{AlignedBuffer, GroupWriter, GroupWritten, OpenMode, Waker, direct::WakeFlag};
 
 /// Completes group writes in a seeded order.
 #[derive(Debug)]
 pub(super) struct SimWriter {
     disk: SimDisk,
-    files: Vec<usize>,
+    files: Vec<SimOpenFile>,
     depth: usize,
     in_flight: Vec<InFlight>,
     wake_flag: Arc<WakeFlag>,
@@ -46,7 +43,7 @@ impl SimWriter {
 
 impl GroupWriter for SimWriter {
     fn add_file(&mut self, path: &Path) -> io::Result<()> {
-        self.files.push(self.disk.state.lock().find(path)?);
+        self.files.push(self.disk.open_file(path, OpenMode::ReadWrite)?);
         Ok(())
     }
 
@@ -59,11 +56,8 @@ impl GroupWriter for SimWriter {
         at: u64,
     ) -> io::Result<()> {
         assert!(self.in_flight.len() < self.depth, "more than {} writes at once", self.depth);
-        let file = self.files[file];
+        self.files[file].begin_group(&buffer[..bytes], at);
         let mut state = self.disk.state.lock();
-        // From now on a power cut may keep any of the sectors.
-        state.files[file].write(&buffer[..bytes], at);
-        state.bytes_written += bytes as u64;
         let waits_max = u64::from(state.faults.waits_max);
         let waits = state.random.below(waits_max + 1);
         self.in_flight.push(InFlight { ticket, file, buffer, bytes, at, waits });
@@ -91,12 +85,8 @@ impl GroupWriter for SimWriter {
         let place = usize::try_from(state.random.below(ready.len() as u64)).expect("it is small");
         let InFlight { ticket, file, buffer, bytes, at, .. } =
             self.in_flight.swap_remove(ready[place]);
-        let result = state.write_is_fine().and_then(|()| state.sync_is_fine());
-        match &result {
-            Ok(()) if planted::is("flush-skipped") => {}
-            Ok(()) => state.files[file].flush(at, bytes as u64),
-            Err(_) => state.files[file].forget(at, bytes as u64),
-        }
+        drop(state);
+        let result = self.files[file].end_group(at, bytes as u64);
         finished.push(GroupWritten { ticket, buffer, result });
         Ok(())
     }
