@@ -17,7 +17,7 @@ use walrus_host::machine::{HeldLock, Lock};
 use crate::{Drive, Process, World, disks::Mounts, schedule::ProcessId};
 
 /// What a correct wall clock shows when a simulation begins: 2027-01-01, 00:00 UTC.
-const WALL_CLOCK_START: Duration = Duration::from_secs(1_798_761_600);
+pub(crate) const WALL_CLOCK_START: Duration = Duration::from_secs(1_798_761_600);
 
 /// A simulated machine. Clones share it.
 #[derive(Clone)]
