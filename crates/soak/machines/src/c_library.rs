@@ -118,8 +118,10 @@ unsafe fn futex(thread: &Thread, address: usize, flags: u32, value: u32, timeout
         other => panic!("the simulation has no futex operation {other}"),
     };
     match thread.wait(address, until) {
-        Waited::Woken => 0,
-        Waited::TimedOut => fail(libc::ETIMEDOUT),
+        Waited::TimedOut if until.is_some() => fail(libc::ETIMEDOUT),
+        // The thread of the network can be made due while it waits for a lock. Without a time-out,
+        // callers expect that to look like a spurious wake-up.
+        Waited::Woken | Waited::TimedOut => 0,
     }
 }
 
