@@ -1,9 +1,9 @@
 //! Types that every other crate uses: ids, offsets, epochs, the record batch header and limits.
 //!
-//! Owns no I/O, no clock and no state. Where to read next: [`batch`] draws the one byte format that
-//! crosses all layers, [`limits`] has the bounds of requests and topics, [`planted`] lists the bugs
-//! that tests plant, [`chance`] is their seeded random generator, [`time`] formats timestamps and
-//! recognises impossible ones, [`hash`] the hash of digests.
+//! Owns no I/O, no clock and no state but the counters of [`rare`] branches. Where to read next:
+//! [`batch`] draws the one byte format that crosses all layers, [`limits`] has the bounds of requests
+//! and topics, [`planted`] lists the bugs that tests plant, [`chance`] is their seeded random
+//! generator, [`time`] formats timestamps and recognises impossible ones, [`hash`] the hash of digests.
 
 mod acl_name;
 pub mod batch;
@@ -15,6 +15,7 @@ pub mod limits;
 pub mod marker;
 mod offset;
 pub mod planted;
+pub mod rare;
 pub mod size;
 pub mod time;
 pub mod units;
