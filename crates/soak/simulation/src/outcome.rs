@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, fmt};
 
 use serde::{Deserialize, Serialize};
+use walrus_types::rare::Branch;
 
 /// What a run has found, and how much has happened in it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -16,6 +17,8 @@ pub(crate) struct Outcome {
     pub(crate) events: BTreeMap<String, u64>,
     /// What the clients and the checks have done. A rule that nothing has exercised is not proven.
     pub(crate) counts: BTreeMap<String, u64>,
+    /// How often the nodes have reached each [`Branch`], by its name. The others are left out.
+    pub(crate) rare: BTreeMap<String, u64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,6 +42,51 @@ pub(crate) enum Rule {
     OperationsEnd,
     HealthIsTrue,
     BucketRestores,
+    RunEnds,
+    RunRepeats,
+}
+
+impl Outcome {
+    /// Adds the rare branches that this process has reached. A process plays only one run.
+    pub(crate) fn with_rare_branches(mut self) -> Self {
+        for branch in Branch::ALL.iter().filter(|branch| branch.count() > 0) {
+            self.rare.insert(branch.name().to_owned(), branch.count());
+        }
+        self
+    }
+
+    /// The fields in which two outcomes differ, one line for each.
+    pub(crate) fn differences(&self, other: &Self) -> Vec<String> {
+        let Self { failure, hash, simulated_ms, events, counts, rare } = self;
+        let mut lines = Vec::new();
+        if *hash != other.hash {
+            lines.push(format!("hash: {hash:016x} and {:016x}", other.hash));
+        }
+        if *simulated_ms != other.simulated_ms {
+            lines.push(format!("simulated time: {simulated_ms} ms and {} ms", other.simulated_ms));
+        }
+        if *failure != other.failure {
+            lines.push(format!("failure: {failure:?} and {:?}", other.failure));
+        }
+        let tables = [(events, &other.events), (counts, &other.counts), (rare, &other.rare)];
+        for (first, second) in tables {
+            let only_second = second.keys().filter(|name| !first.contains_key(*name));
+            for name in first.keys().chain(only_second) {
+                if first.get(name) != second.get(name) {
+                    lines.push(format!("{name}: {:?} and {:?}", first.get(name), second.get(name)));
+                }
+            }
+        }
+        lines
+    }
+}
+
+impl Failure {
+    /// Whether both break the same rule. Panics also need the same place, because any bug may panic.
+    pub(crate) fn is_like(&self, other: &Self) -> bool {
+        let is_same_place = self.what.split(": ").next() == other.what.split(": ").next();
+        self.rule == other.rule && (self.rule != Rule::NoPanic || is_same_place)
+    }
 }
 
 impl Rule {
@@ -62,6 +110,8 @@ impl fmt::Display for Rule {
             Self::OperationsEnd => "an operator's command does what it says",
             Self::HealthIsTrue => "health is true",
             Self::BucketRestores => "the bucket restores at any moment",
+            Self::RunEnds => "a run ends with an outcome",
+            Self::RunRepeats => "a seed decides everything",
         })
     }
 }
@@ -69,5 +119,27 @@ impl fmt::Display for Rule {
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "the rule \"{}\" is broken: {}", self.rule, self.what)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn outcomes_with_one_hash_differ_if_a_count_does() {
+        let first = Outcome { hash: 7, ..Outcome::default() };
+        let second = Outcome { counts: [("commits".to_owned(), 3)].into(), ..first.clone() };
+        assert!(first.differences(&first).is_empty());
+        assert_eq!(first.differences(&second), ["commits: None and Some(3)"]);
+    }
+
+    #[test]
+    fn failures_are_alike_by_their_rule_and_panics_by_their_place() {
+        let panic = Rule::NoPanic.broken("log.rs:1:1: offset 5");
+        assert!(panic.is_like(&Rule::NoPanic.broken("log.rs:1:1: offset 9")));
+        assert!(!panic.is_like(&Rule::NoPanic.broken("log.rs:2:1: offset 5")));
+        assert!(Rule::History.broken("lost").is_like(&Rule::History.broken("duplicated")));
+        assert!(!Rule::History.broken("lost").is_like(&Rule::Recovery.broken("lost")));
     }
 }

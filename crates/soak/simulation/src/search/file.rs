@@ -1,0 +1,157 @@
+//! Scenarios as YAML files, and the rules that make one valid.
+
+use std::{
+    collections::BTreeSet,
+    fs::{self, File},
+    io::Read as _,
+    path::{Path, PathBuf},
+};
+
+use anyhow::{Context as _, Result, ensure};
+use serde_yaml::{Value, with::singleton_map_recursive};
+
+use crate::scenario::Scenario;
+
+const FILE_BYTES_MAX: u64 = 1 << 20;
+const NODES_MAX: u8 = 32;
+const WORKERS_MAX: usize = 16;
+
+/// Variants are written as maps, because serde cannot read YAML's tags inside a flattened field.
+pub(crate) fn to_yaml(scenario: &Scenario) -> Result<String> {
+    let mut yaml = Vec::new();
+    singleton_map_recursive::serialize(scenario, &mut serde_yaml::Serializer::new(&mut yaml))?;
+    Ok(String::from_utf8(yaml)?)
+}
+
+pub(crate) fn read(path: &Path) -> Result<Scenario> {
+    let mut bytes = Vec::new();
+    File::open(path)
+        .and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes))
+        .with_context(|| format!("cannot read {}", path.display()))?;
+    parse(&bytes).with_context(|| format!("{} is not a valid scenario", path.display()))
+}
+
+/// These files, and the YAML files in these directories. Each has been read, so that a mistake
+/// shows before the first run.
+pub(crate) fn find(paths: &[PathBuf]) -> Result<Vec<PathBuf>> {
+    let mut files = Vec::new();
+    for path in paths {
+        if path.is_dir() {
+            let found = list(path).with_context(|| format!("cannot list {}", path.display()))?;
+            ensure!(!found.is_empty(), "{} has no .yaml file", path.display());
+            files.extend(found);
+        } else {
+            files.push(path.clone());
+        }
+    }
+    for file in &files {
+        read(file)?;
+    }
+    Ok(files)
+}
+
+fn list(directory: &Path) -> Result<BTreeSet<PathBuf>> {
+    let mut files = BTreeSet::new();
+    for entry in fs::read_dir(directory)? {
+        let path = entry?.path();
+        if path.extension().is_some_and(|extension| extension == "yaml" || extension == "yml") {
+            files.insert(path);
+        }
+    }
+    Ok(files)
+}
+
+fn parse(bytes: &[u8]) -> Result<Scenario> {
+    ensure!(u64::try_from(bytes.len())? <= FILE_BYTES_MAX, "it is larger than 1 MiB");
+    let text = str::from_utf8(bytes).context("it has another encoding; save it as UTF-8")?;
+    // Editors on Windows add a byte order mark. YAML itself accepts their line endings.
+    let text = text.trim_start_matches('\u{feff}');
+    ensure!(!text.trim().is_empty(), "it is empty; `show --seed 1` prints an example");
+    let scenario: Scenario =
+        singleton_map_recursive::deserialize(serde_yaml::Deserializer::from_str(text))?;
+    check_event_fields(&serde_yaml::from_str(text)?)?;
+    check(&scenario)?;
+    Ok(scenario)
+}
+
+/// An event has a flattened field, and beside such a field serde ignores unknown ones.
+fn check_event_fields(scenario: &Value) -> Result<()> {
+    let events = scenario.get("events").and_then(Value::as_sequence);
+    for (index, event) in events.into_iter().flatten().enumerate() {
+        let keys = event.as_mapping().into_iter().flat_map(|fields| fields.keys());
+        let names: Vec<&str> = keys.filter_map(Value::as_str).collect();
+        ensure!(
+            names.len() == 2,
+            "events[{index}] has the fields {}; expected at-ms, and either fault or operation",
+            names.join(", ")
+        );
+    }
+    Ok(())
+}
+
+/// Rejects a scenario that would break a rule although the nodes do nothing wrong.
+pub(crate) fn check(scenario: &Scenario) -> Result<()> {
+    let cluster = &scenario.cluster;
+    let nodes = cluster.nodes;
+    ensure!((1..=NODES_MAX).contains(&nodes), "cluster.nodes must be 1 to {NODES_MAX}");
+    ensure!(
+        (1..=WORKERS_MAX).contains(&cluster.workers),
+        "cluster.workers must be 1 to {WORKERS_MAX}"
+    );
+    ensure!(!scenario.topics.is_empty(), "it needs at least one topic");
+    let mut topics = BTreeSet::new();
+    for topic in &scenario.topics {
+        let name = topic.name.as_str();
+        ensure!(topics.insert(name), "two topics are called {name}");
+        ensure!(topic.partitions > 0, "the topic {name} needs at least one partition");
+        ensure!(
+            (1..=i16::from(nodes)).contains(&topic.replicas),
+            "the topic {name} must have 1 to {nodes} replicas, because of cluster.nodes"
+        );
+        ensure!(
+            cluster.bucket || !topic.is_tiered(),
+            "the topic {name} is tiered, so cluster.bucket must be true"
+        );
+    }
+    let mut workloads = BTreeSet::new();
+    for workload in &scenario.workloads {
+        let name = &workload.name;
+        ensure!(workloads.insert(name), "two workloads are called {name}");
+        ensure!(
+            scenario.topics.iter().any(|topic| topic.name == workload.topic()),
+            "the workload {name} uses the unknown topic {}; the topics are {topics:?}",
+            workload.topic()
+        );
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_scenario_of_a_seed_is_valid_and_survives_its_file() {
+        for seed in 0..300 {
+            let scenario = Scenario::of_seed(seed);
+            let yaml = to_yaml(&scenario).unwrap();
+            assert_eq!(parse(yaml.as_bytes()).unwrap(), scenario, "seed {seed}");
+        }
+    }
+
+    #[test]
+    fn a_byte_order_mark_and_windows_line_endings_change_nothing() {
+        let scenario = Scenario::of_seed(1);
+        let yaml = format!("\u{feff}{}", to_yaml(&scenario).unwrap().replace('\n', "\r\n"));
+        assert_eq!(parse(yaml.as_bytes()).unwrap(), scenario);
+    }
+
+    #[test]
+    fn an_unknown_field_of_an_event_is_named() {
+        let scenario = (0..100).map(Scenario::of_seed).find(|drawn| !drawn.events.is_empty());
+        let yaml = to_yaml(&scenario.unwrap()).unwrap();
+        let yaml = yaml.replace("\n- at-ms:", "\n- colour: red\n  at-ms:");
+        let error = parse(yaml.as_bytes()).unwrap_err().to_string();
+        assert!(error.contains("events[0] has the fields colour, at-ms"), "{error}");
+    }
+}

@@ -1,0 +1,50 @@
+//! Where the scenario of a run comes from.
+
+use std::{fmt, path::PathBuf};
+
+use anyhow::Result;
+
+use super::file;
+use crate::scenario::Scenario;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Source {
+    Seed(u64),
+    File(PathBuf),
+}
+
+impl Source {
+    pub(crate) fn scenario(&self) -> Result<Scenario> {
+        match self {
+            Self::Seed(seed) => Ok(Scenario::of_seed(*seed)),
+            Self::File(path) => file::read(path),
+        }
+    }
+
+    /// The command that repeats the run with its logs.
+    pub(crate) fn replay(&self) -> String {
+        match self {
+            Self::Seed(seed) => format!("make simulate SEED={seed} LOGS=1"),
+            Self::File(path) => format!("make simulate SCENARIO='{}' LOGS=1", path.display()),
+        }
+    }
+
+    /// The name of the file for its shrunken scenario. It differs from the name of the original.
+    pub(crate) fn shrunken_name(&self) -> String {
+        match self {
+            Self::Seed(seed) => format!("seed-{seed}.yaml"),
+            Self::File(path) => {
+                format!("{}-shrunken.yaml", path.file_stem().unwrap_or_default().display())
+            }
+        }
+    }
+}
+
+impl fmt::Display for Source {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Seed(seed) => write!(f, "seed {seed}"),
+            Self::File(path) => write!(f, "{}", path.display()),
+        }
+    }
+}
