@@ -1,0 +1,20 @@
+//! Many runs, each in a process of its own: to find a failure, and to make its scenario small.
+//!
+//! `many.rs` searches and `shrinking.rs` shrinks, as `shrinker.rs` decides. Both hand their runs to
+//! `workers.rs`, whose threads start the processes of `child.rs`.
+
+pub(crate) mod child;
+pub(crate) mod file;
+mod many;
+pub(crate) mod report;
+mod shrinker;
+mod shrinking;
+mod source;
+mod totals;
+mod workers;
+
+pub(crate) use many::{Search, Work};
+pub(crate) use report::note;
+pub(crate) use shrinking::Shrinking;
+pub(crate) use source::Source;
+pub(crate) use workers::Workers;
