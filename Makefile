@@ -69,12 +69,19 @@ PLAYBOOKS ?= smoke logs rollover resilience recovery stress multi-topic groups f
 # Seconds that soak-test-long puts the cluster under load and faults.
 SOAK_LONG_DURATION_SEC ?= 1200
 
+SIMULATION = $(CARGO) run --profile simulation --locked -q -p walrus-simulation --
+# LOGS=1 takes the default filter. A run with logs is a replay, so its failure is not shrunk again.
+WITH_LOGS = $(if $(filter-out 0,$(LOGS)),--no-shrink --logs$(if $(filter-out 1,$(LOGS)),='$(LOGS)'))
+# The program rejects two of these together, and logs in a search.
+SIMULATE = $(strip $(if $(SEED),--seed '$(SEED)') $(if $(SCENARIO),'$(SCENARIO)') \
+	$(if $(FOR),--for '$(FOR)') $(if $(SEEDS),--seeds '$(SEEDS)'))
+
 # Crates whose tests hold pages of docs/ against the code.
 DOCUMENTED = walrus-config walrus-wire walrus-admin-api walrus-frontend walrus-operator walrus-playbook \
 	walrusd walrusctl walrus-tui
 
-.PHONY: help test docs all-tests soak-tests soak-test-long cluster-bootstrap cluster-up cluster-down \
-	cluster-restart cluster-logs cluster-clean cluster-status cluster-hotjoin cluster-hotleave \
+.PHONY: help test docs simulate all-tests soak-tests soak-test-long cluster-bootstrap cluster-up \
+	cluster-down cluster-restart cluster-logs cluster-clean cluster-status cluster-hotjoin cluster-hotleave \
 	cluster-test cluster-test-logs cluster-test-rollover cluster-test-resilience \
 	cluster-test-recovery cluster-test-stress cluster-test-multi-topic
 
@@ -86,6 +93,18 @@ test: ## Run all tests
 
 docs: ## Write the tables of docs/ that are made from the code
 	WALRUS_DOCS=write WALRUS_OPENAPI=write $(CARGO) test --locked -q $(DOCUMENTED:%=-p %) -- the_docs openapi
+
+simulate: ## Simulate clusters under faults: SEED=7, SCENARIO=file, SEEDS=1..100 or FOR=10m; LOGS=1
+ifeq ($(SIMULATE),)
+	@echo "Trying new seeds for a minute. Other ways to simulate:" >&2
+	@echo "  make simulate FOR=10m          new seeds on all cores" >&2
+	@echo "  make simulate SEEDS=1..100     these seeds on all cores" >&2
+	@echo "  make simulate SEED=7           one seed; add LOGS=1 or LOGS=debug for the logs" >&2
+	@echo "  make simulate SCENARIO=a.yaml  one scenario file, also with LOGS" >&2
+	@$(SIMULATION) search --for 1m $(WITH_LOGS)
+else
+	@$(SIMULATION) $(if $(FOR)$(SEEDS),search,run) $(SIMULATE) $(WITH_LOGS)
+endif
 
 soak-tests: ## Run the playbooks: load, faults and a verdict, about 45 minutes
 	$(call PLAY,$(PLAYBOOKS))
