@@ -229,6 +229,7 @@ impl<'a> Replay<'a> {
         let from = spot;
         let to = segment.end;
         if let ReplayedBody::Damaged { .. } = body {
+            walrus_types::rare::Branch::ReplayDamagedBatch.reached();
             let why = "its entry in the write-ahead log is damaged";
             segment.gaps.push(Gap { from: Some(from), to, why });
             self.write_out(id)?;
@@ -262,6 +263,7 @@ impl<'a> Replay<'a> {
             segment.batches_at -= in_file(rest.len());
             segment.batches.push(Bytes::copy_from_slice(rest));
         }
+        walrus_types::rare::Branch::ReplayDirectBatch.reached();
         match segment.gaps.last_mut() {
             Some(last) if last.why == DIRECT && last.to == spot => last.to = end,
             _ => segment.gaps.push(Gap { from: Some(spot), to: end, why: DIRECT }),
@@ -281,10 +283,12 @@ impl<'a> Replay<'a> {
         }
         let segment = self.segment(id, spot);
         if spot.position < end.position {
+            walrus_types::rare::Branch::ReplayTruncationLost.reached();
             // The entry of a truncation was lost.
             segment.index.cut(spot.position);
             segment.was_cut = true;
         } else {
+            walrus_types::rare::Branch::ReplayEntriesMissing.reached();
             let why = "entries are missing in the write-ahead log";
             segment.gaps.push(Gap { from: Some(end), to: spot, why });
         }
@@ -417,6 +421,7 @@ impl<'a> Replay<'a> {
             let file = self.log(id)?;
             let bytes = file.len_bytes()?;
             if file_bytes.unwrap_or(bytes) < first.position {
+                walrus_types::rare::Branch::ReplayFileTooShort.reached();
                 let why = "the segment's file is shorter than the part that was flushed";
                 gaps.push(Gap { from: None, to: first, why });
             }

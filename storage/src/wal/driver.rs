@@ -357,6 +357,7 @@ impl Driver {
         self.core.failed();
         let failed = self.shared.refuse(fault);
         if self.failed.is_none() {
+            walrus_types::rare::Branch::WalFailed.reached();
             tracing::error!(error = %failed, "the write-ahead log failed");
         }
         self.failed = Some(failed.clone());

@@ -143,6 +143,7 @@ fn mend(disk: &dyn Disk, dir: &Path, ring: &Ring) -> Result<u32, WalOpenError> {
     for index in &ring.headers_damaged {
         let path = path_of(dir, *index);
         let file = path.display();
+        walrus_types::rare::Branch::WalHeaderRepaired.reached();
         tracing::warn!(%file, "repaired the damaged header of a write-ahead log file");
         write_header(disk, &path, &ring.shape, *index).map_err(failed("mending", &path))?;
     }
@@ -152,6 +153,7 @@ fn mend(disk: &dyn Disk, dir: &Path, ring: &Ring) -> Result<u32, WalOpenError> {
         if file.is_none() {
             let path = path_of(dir, index);
             let file = path.display();
+            walrus_types::rare::Branch::WalFileMissing.reached();
             tracing::warn!(%file, "a write-ahead log file was missing: created it again, empty");
             make_file(disk, dir, &ring.shape, index).map_err(failed("making", &path))?;
         }

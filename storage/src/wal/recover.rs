@@ -401,6 +401,7 @@ impl Walk<'_> {
         at: u64,
         replay: &mut Replay<'_>,
     ) -> Result<(), WalOpenError> {
+        walrus_types::rare::Branch::WalGroupDamaged.reached();
         let mut damage = Damage {
             first: lost.first,
             last,

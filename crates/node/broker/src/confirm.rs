@@ -73,6 +73,7 @@ async fn confirm(broker: &Broker, copies: Vec<(SegmentId, u64)>) -> usize {
         }
     }
     if confirmed > 0 {
+        walrus_types::rare::Branch::CopiesConfirmed.reached();
         info!(
             segments = confirmed,
             "copies from before a forced seal are complete, and count again"

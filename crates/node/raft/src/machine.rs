@@ -104,8 +104,13 @@ impl RaftStateMachine<TypeConfig> for Machine {
                 .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
             // At a restart, openraft installs the snapshot that it has just read from here.
             match snapshots.newest() {
-                Ok(Some(newest)) if newest.meta == to_write => {}
-                _ => snapshots.write(&to_write, &state)?,
+                Ok(Some(newest)) if newest.meta == to_write => {
+                    walrus_types::rare::Branch::RaftSnapshotLoaded.reached();
+                }
+                _ => {
+                    walrus_types::rare::Branch::RaftSnapshotReceived.reached();
+                    snapshots.write(&to_write, &state)?;
+                }
             }
             Ok(metadata)
         })
@@ -147,6 +152,7 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
         let metadata = self.metadata.clone();
         let snapshots = self.snapshots.clone();
         blocking(move || {
+            walrus_types::rare::Branch::RaftSnapshotBuilt.reached();
             let state = Bytes::from(metadata.encode());
             snapshots.write(&meta, &state)?;
             Ok(Snapshot { meta, snapshot: state })

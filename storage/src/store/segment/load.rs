@@ -67,6 +67,7 @@ impl Segment {
 
     /// The error for a segment whose last bytes are damaged.
     pub(super) fn damaged_end(&self, known: &Known) -> ReadError {
+        walrus_types::rare::Branch::SegmentEndDamaged.reached();
         self.shared.note_damage(self.id);
         let from = known.end.offset;
         ReadError::Damaged { segment: self.id, from, to: from }
@@ -188,6 +189,7 @@ impl Segment {
             work.index = index;
             return Ok(scanned);
         }
+        walrus_types::rare::Branch::IndexWrong.reached();
         // The log has no batch where the index has one: the index is wrong.
         work.index = Index::new(0, interval);
         work.index_file = IndexFile::Stale;

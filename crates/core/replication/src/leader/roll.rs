@@ -137,6 +137,7 @@ impl PartitionLeader {
     pub fn into_follower(self, writer: Writer) -> ReplicaSegment {
         assert_eq!(self.phase, Phase::Fenced, "only a fenced leader becomes a follower");
         assert_eq!(writer.node, self.me.node, "this node wrote the segment");
+        walrus_types::rare::Branch::LeaderBecomesFollower.reached();
         let cursors = self.cursors;
         let sum = self.tally.all();
         let durable = cursors.durable_end(self.me).expect("the leader is one of the replicas");
@@ -179,6 +180,9 @@ impl PartitionLeader {
         self.first_append = (end < log_end).then_some(now);
         self.phase = Phase::Open;
         self.check();
+        if end < log_end {
+            walrus_types::rare::Branch::RollCarriesRecords.reached();
+        }
         Rolled::Leads { carry: end..log_end }
     }
 }

@@ -112,6 +112,7 @@ impl Transactions {
             && marker.coordinator_epoch < last.coordinator_epoch
             && !planted::is("old-coordinator-accepted")
         {
+            walrus_types::rare::Branch::MarkerOfOldCoordinator.reached();
             let given = marker.coordinator_epoch;
             let current = last.coordinator_epoch;
             return Err(SequenceError::CoordinatorFenced { given, current });
@@ -192,6 +193,7 @@ impl Transactions {
     /// Removes the batches and markers from `end` on.
     pub(super) fn undo_from(&mut self, end: Offset) {
         while let Some(undo) = self.undo.pop_back_if(|undo| undo.marker >= end) {
+            walrus_types::rare::Branch::MarkerUndone.reached();
             restore(&mut self.open, undo.producer, undo.open);
             restore(&mut self.markers, undo.producer, undo.last);
         }

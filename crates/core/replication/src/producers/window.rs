@@ -134,10 +134,12 @@ impl Window {
         };
         let expected = last.next_sequence();
         if let Some(original) = self.batches.iter().rev().find(same) {
+            walrus_types::rare::Branch::DuplicateBatch.reached();
             Ok(Verdict::Duplicate(*original))
         } else if given == expected {
             Ok(Verdict::Fresh)
         } else if self.has_forgotten(epoch, given, records) {
+            walrus_types::rare::Branch::DuplicateForgotten.reached();
             Err(SequenceError::DuplicateOld { given })
         } else {
             Err(SequenceError::OutOfOrder { expected, given })
@@ -191,6 +193,7 @@ impl Window {
                 last.base,
                 last.end
             );
+            walrus_types::rare::Branch::SequenceUndone.reached();
             self.batches.pop_back();
         }
         !self.batches.is_empty()

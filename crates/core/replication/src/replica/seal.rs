@@ -19,6 +19,7 @@ impl ReplicaSegment {
         let known = self.me.storage;
         let named = self.named;
         if known != named && !planted::is("lost-disk-votes") {
+            walrus_types::rare::Branch::FenceOnLostDisk.reached();
             return Ok(FenceAnswer::LostDisk { known, named });
         }
         if self.failed {
@@ -31,6 +32,7 @@ impl ReplicaSegment {
                 return Err(NoAnswer::NotFenced);
             }
             if durable < end {
+                walrus_types::rare::Branch::FenceBeforeFlush.reached();
                 return Err(NoAnswer::NotDurable { durable, end });
             }
         }
@@ -99,6 +101,7 @@ impl ReplicaSegment {
             }
         }
         if self.named != self.me.storage {
+            walrus_types::rare::Branch::SealOnNewDisk.reached();
             // The controller's repair copies the segment to this new disk.
             return Sealing::default();
         }

@@ -32,6 +32,7 @@ pub(super) async fn check(
         Err(BucketError::NotFound(_)) => return Err(BucketFailure::NoClaim),
         other => other?,
     };
+    walrus_types::rare::Branch::BucketClaimLost.reached();
     tracing::warn!(%folder, "the bucket has lost a claim; next: look for lifecycle rules with walrusctl bucket check");
     take(broker, bucket, folder).await
 }

@@ -102,6 +102,7 @@ async fn sweep(broker: &Broker, bucket: &Bucket) -> Result<usize, BucketFailure>
     let old = sweeper.window.old_snapshots(&written).into_iter();
     sweeper.delete(me, old.map(|index| sweeper.snapshots[index].name.clone()).collect()).await?;
     if deleted > 0 {
+        walrus_types::rare::Branch::BucketSwept.reached();
         info!(objects = deleted, "deleted segments from the bucket");
     }
     Ok(deleted)

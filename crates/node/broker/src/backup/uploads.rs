@@ -127,12 +127,14 @@ async fn upload_all(
             Ok(()) => continue,
             Err(why @ (BucketFailure::Store(_) | BucketFailure::TakenOver(_))) => return Err(why),
             Err(BucketFailure::Damaged { damage, .. }) => {
+                walrus_types::rare::Branch::UploadFindsDamage.reached();
                 warn!(segment = %id, %damage, "a damaged replica is not uploaded; the scrubber heals it");
                 backup.broker.scrubs.suspect(id);
                 damage.to_string()
             }
             Err(why) => why.to_string(),
         };
+        walrus_types::rare::Branch::UploadRepeated.reached();
         debug!(segment = %id, why, "cannot upload a segment now; will retry");
         if let Some(upload) = waiting.get_mut(&id) {
             upload.again = Instant::now() + upload.seen.elapsed().clamp(backup.tick(), PAUSE_MAX);

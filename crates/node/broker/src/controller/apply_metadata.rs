@@ -313,6 +313,7 @@ pub(crate) fn sweep(broker: &Broker) {
         let metadata = broker.metadata();
         let removed = match metadata.topic(id) {
             None => {
+                walrus_types::rare::Branch::StartRemovesTopic.reached();
                 info!(%id, "removing the remaining files of a deleted topic");
                 broker.store.remove_topic(id)
             }
@@ -359,6 +360,7 @@ fn sweep_topic(broker: &Broker, metadata: &Metadata, topic: &Topic) -> Result<()
             // A segment that was opened after the metadata was read has a greater epoch.
             if segment.epoch <= newest && !kept.contains(&segment) && !is_upcoming(chain, segment) {
                 let Some(_going) = broker.replicas.begin_removal(segment) else { continue };
+                walrus_types::rare::Branch::StartRemovesSegment.reached();
                 info!(%segment, "removing a segment that this node no longer stores");
                 // Retention removed it while this broker was down.
                 let is_pruned = segment.base < chain.log_start()

@@ -176,6 +176,7 @@ impl<C: Cluster> Seal<C> {
             match sealed {
                 Ok(effects) => {
                     let UnsafePlan { end, seen, .. } = plan;
+                    walrus_types::rare::Branch::UnsafeSeal.reached();
                     warn!(%segment, %end, ?seen, "unsafe seal ordered by an operator: acknowledged records may be lost");
                     self.by_hand.insert(segment, ByHand { seen });
                     self.carry_out(effects);
@@ -313,6 +314,7 @@ impl<C: Cluster> Seal<C> {
             let held = match copied.await {
                 Ok(Ok(held)) => held,
                 Ok(Err(why)) => {
+                    walrus_types::rare::Branch::SealCopyFailed.reached();
                     warn!(%segment, to = %to_member.node, %why, "cannot copy missing records between replicas");
                     None
                 }
@@ -377,6 +379,7 @@ impl<C: Cluster> Seal<C> {
 
     fn tell_blocked(&self, blocked: Vec<Blocked>) {
         if let Some(first) = blocked.first() {
+            walrus_types::rare::Branch::SealBlocked.reached();
             warn!(
                 leader = %self.leader.node, segments = blocked.len(), segment = %first.segment,
                 why = %first, "segments cannot be sealed: their partitions accept no writes until enough replicas return"
@@ -388,6 +391,7 @@ impl<C: Cluster> Seal<C> {
     }
 
     fn tell_refused(&mut self, segment: SegmentId, why: &str) {
+        walrus_types::rare::Branch::SealRefused.reached();
         let now = self.cluster.uptime();
         if self.told.is_none_or(|told| now.since(told) >= TELL_AGAIN_MS) {
             self.told = Some(now);

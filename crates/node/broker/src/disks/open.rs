@@ -118,6 +118,7 @@ impl Disks {
     /// Logs why a disk could not be opened, and keeps the reason for its status.
     fn note(&self, path: &Path, opened: Result<(), DiskError>) {
         if let Err(why) = opened {
+            walrus_types::rare::Branch::StartWithoutDisk.reached();
             error!(disk = %path.display(), %why, "the node goes on without a disk; see walrusctl disk list");
             self.set_problem(path, Some(why.0));
         }

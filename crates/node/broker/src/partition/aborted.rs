@@ -89,6 +89,7 @@ pub async fn sealed_state(
         Err(why) if id.revision > 0 => return Err(unreadable(id, &why)),
         Err(why) => {
             let table = rebuilt(broker, id, &sealed).await?;
+            walrus_types::rare::Branch::StateRebuiltForFetch.reached();
             info!(segment = %id, %why, "rebuilt the producer state of a segment from its batches");
             table
         }

@@ -215,6 +215,7 @@ impl Partition {
         if core.closed.is_some() {
             return;
         }
+        walrus_types::rare::Branch::RollCarryFailed.reached();
         error!(partition = %self.id(), %why, "cannot copy uncommitted records to the next segment");
         core.leader.fenced();
         self.close_locked(core, &AppendFailure::NotLeader);

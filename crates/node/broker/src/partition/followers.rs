@@ -219,6 +219,7 @@ impl Partition {
                 });
             }
             Effect::ReplicaGone(member) => {
+                walrus_types::rare::Branch::FollowerDiskReplaced.reached();
                 warn!(partition = %self.id(), node = %member.node, storage = %member.storage,
                     "follower has a different disk: it no longer counts as a replica of this segment");
                 core.leader.set_live(member, false);

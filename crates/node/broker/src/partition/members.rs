@@ -35,6 +35,7 @@ impl Broker {
         if !core.leader.has_quorum()
             && partition.begin_roll_locked(&mut core, RollReason::QuorumLost, now)
         {
+            walrus_types::rare::Branch::RollWithoutQuorum.reached();
             info!(partition = %partition.id(), "segment lost its write quorum: rolling to a new one");
         }
         drop(core);

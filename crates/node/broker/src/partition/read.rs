@@ -138,6 +138,7 @@ impl From<ReadError> for FetchFailure {
         let text: Arc<str> = error.to_string().into();
         match error {
             ReadError::Damaged { .. } => {
+                walrus_types::rare::Branch::FetchFindsDamage.reached();
                 tracing::error!(why = %text, "corrupt data on disk; it is not served to consumers");
                 Self::Damaged(text)
             }

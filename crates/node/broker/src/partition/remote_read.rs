@@ -173,6 +173,7 @@ pub async fn search_start(
 fn from_bucket(why: BucketFailure) -> FetchFailure {
     let text = format!("a segment cannot be read from the bucket: {why}").into();
     if matches!(why, BucketFailure::Damaged { .. }) {
+        walrus_types::rare::Branch::BucketReadFindsDamage.reached();
         tracing::error!(%why, "corrupt data in the bucket; it is not served to consumers");
         return FetchFailure::Damaged(text);
     }

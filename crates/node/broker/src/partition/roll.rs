@@ -63,6 +63,7 @@ impl RollWorker {
                     Err(why) => {
                         let partition = order.partition();
                         if logged.is_new(partition, &why, broker.clock.uptime()) {
+                            walrus_types::rare::Branch::RollUnplaced.reached();
                             warn!(%partition, %why, "no broker can store the partition's next segment; will retry");
                         }
                         again.extend(order.again());
@@ -109,6 +110,7 @@ async fn propose(broker: &Broker, command: &Command) -> Option<Reply> {
             error!(%why, "cannot roll segments: the metadata quorum has stopped");
             return None;
         }
+        walrus_types::rare::Branch::RollRepeated.reached();
         warn!(%why, %command, "cannot roll segments now; will retry");
         tokio::time::sleep(REPEAT_AFTER).await;
     }
@@ -178,6 +180,7 @@ impl Order {
                     return None;
                 }
                 let why = answer.err().map(|refusal| refusal.to_string());
+                walrus_types::rare::Branch::RollRefused.reached();
                 warn!(partition = %partition.id(), why, "roll refused; will retry");
                 Some((partition, proposal))
             }

@@ -224,6 +224,7 @@ impl Replicas {
 
     async fn cut(&self, replica: &Arc<Replica>, end: Offset) {
         let segment = Arc::clone(replica.segment());
+        walrus_types::rare::Branch::SealTruncates.reached();
         info!(segment = %replica.id(), %end, "truncating records that were never committed");
         self.metrics.cut();
         self.store_until_done(replica, "truncate", move || {
@@ -250,6 +251,7 @@ impl Replicas {
             match pulled {
                 Ok(()) => pause = PULL_PAUSE_MIN,
                 Err(why) => {
+                    walrus_types::rare::Branch::SealPullFailed.reached();
                     debug!(segment = %replica.id(), %why, "cannot copy missing records from another replica; will retry");
                     tokio::time::sleep(pause).await;
                     pause = (pause * 2).min(PULL_PAUSE_MAX);

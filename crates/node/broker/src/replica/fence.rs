@@ -160,6 +160,7 @@ impl Replicas {
             Ok(replica) => replica,
             Err(OpenError::NotReplica | OpenError::Led) => return Report::NoReplica,
             Err(OpenError::Unreadable(why)) => {
+                walrus_types::rare::Branch::FenceUnreadable.reached();
                 error!(segment = %id, %why, "cannot read a segment: this broker does not vote on where it ends");
                 return Report::Error;
             }

@@ -103,6 +103,7 @@ impl Replicas {
         let target = OpenReplica { replicas: self, replica, to: gap.to };
         let filled = self.store_batches(&target, &batches.slice(stored_bytes..), gap.to).await;
         filled.map_err(|why| why.with_source(self.me.node))?;
+        walrus_types::rare::Branch::GapFilled.reached();
         info!(segment = %replica.id(), from = %gap.from, to = %gap.to, "consumers pass the offsets that an operator has given up");
         Ok(())
     }

@@ -141,6 +141,7 @@ impl Replicas {
             }
             drop(ordered);
             if let Err(why) = &outcome {
+                walrus_types::rare::Branch::RepairCopyFailed.reached();
                 warn!(segment = %id, %why, "copying a sealed segment failed");
             }
             tell.send_replace(Some(outcome));
@@ -166,6 +167,7 @@ impl Replicas {
             Ok(_sealed) => {
                 let is_promised = copies.making.contains_key(&id) || copies.reported.contains(&id);
                 if is_promised || self.is_member(id) {
+                    walrus_types::rare::Branch::RepairKeepsCopy.reached();
                     debug!(segment = %id, "keeping a segment copy that is needed again");
                     return None;
                 }
@@ -308,6 +310,7 @@ impl Replicas {
                 }
             }
         }
+        walrus_types::rare::Branch::RepairWithoutState.reached();
         warn!(segment = %order.segment, why = failed, "copied a segment without its producer state; it is rebuilt when needed");
         None
     }

@@ -250,6 +250,7 @@ async fn check(
 fn heal_index(segment: &Arc<Segment>, digest: u128) -> Result<(), ReadError> {
     let index = segment.side_files().map_or(SideFile::Damaged, |(index, _)| index);
     if index == SideFile::Damaged {
+        walrus_types::rare::Branch::ScrubHealsIndex.reached();
         tracing::warn!(segment = %segment.id(), "the index of a segment is damaged; writing it again");
     }
     if index != SideFile::Intact || segment.load()?.digest != Some(digest) {

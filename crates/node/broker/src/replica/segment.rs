@@ -330,6 +330,7 @@ impl Replica {
             return false;
         }
         if is_lossy && core.decider.readable_end() > end {
+            walrus_types::rare::Branch::UnsafeSealLoses.reached();
             error!(
                 segment = %self.id, %end, served = %core.decider.readable_end(),
                 "committed records were lost by an operator's unsafe seal"

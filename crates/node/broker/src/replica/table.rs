@@ -250,6 +250,7 @@ impl Replicas {
             Err(why) => {
                 let table = self.table_from_batches(id, end).await;
                 if table.is_none() {
+                    walrus_types::rare::Branch::SealWithoutState.reached();
                     // A broker that needs it asks one that has it.
                     debug!(segment = %replica.id(), %why, "sealed a segment without its producer state; it is fetched when needed");
                 }
@@ -388,6 +389,7 @@ pub fn read_state(segment: &Segment, end: Offset) -> Option<ProducerTable> {
     match ProducerTable::decode(&state) {
         Ok(table) if table.end() == end => Some(table),
         Ok(_) => {
+            walrus_types::rare::Branch::StateFileMismatch.reached();
             warn!(segment = %segment.id(), "producer state file does not match the segment; it is healed");
             None
         }

@@ -175,6 +175,7 @@ impl Scrubber<'_> {
                     "offsets {from} to {last} of {topic}/{partition} were damaged on the disk of \
                      {node} and were healed from {source}"
                 );
+                walrus_types::rare::Branch::ScrubHealsRecords.reached();
                 warn!(segment = %id, "{what}; if this happens again, replace the disk");
                 node_events::add_own(broker, Severity::Warn, what);
             }

@@ -83,6 +83,7 @@ fn report(broker: &Arc<Broker>, id: SegmentId, place: &str, healed: HealedState)
     if healed.origin != StateOrigin::Empty {
         broker.scrubs.count(|view| view.healed += 1);
     }
+    walrus_types::rare::Branch::ScrubHealsState.reached();
     warn!(segment = %id, "{what}; if this happens again, replace the disk");
     node_events::add_own(broker, Severity::Warn, what);
 }
