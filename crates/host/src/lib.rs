@@ -7,7 +7,7 @@
 //! the kernel through the C library, whose functions the simulation defines itself. Sockets, files
 //! and the calls of rustix cannot be replaced there, and neither can the state in a `static`.
 //!
-//! Three things stay real in a simulation: files of settings, certificates and keys, the log file of
+//! Three things stay real in a simulation: files of certificates and keys, the log file of
 //! the process, and the download of OAuth key sets.
 
 pub mod bucket;

@@ -37,7 +37,15 @@ pub enum NotText {
 /// # Errors
 /// An I/O error, [`NotText`], or a file longer than [`FILE_BYTES_MAX`].
 pub fn read(path: &Path) -> io::Result<String> {
-    Ok(verbatim(File::open(path)?)?.replace(is_no_break, " "))
+    read_from(File::open(path)?)
+}
+
+/// As [`read`], of a file that is open.
+///
+/// # Errors
+/// As [`read`].
+pub fn read_from(file: impl io::Read) -> io::Result<String> {
+    Ok(verbatim(file)?.replace(is_no_break, " "))
 }
 
 /// Reads a text in which every character counts, such as a password.

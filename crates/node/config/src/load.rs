@@ -369,7 +369,8 @@ impl Config {
     }
 
     fn put_file(&mut self, path: &Path, problems: &mut Vec<Problem>) -> Result<(), ConfigError> {
-        let text = settings::read(path)
+        let text = walrus_host::fs::File::open(path)
+            .and_then(settings::read_from)
             .map_err(|error| ConfigError::Unreadable { path: path.into(), error })?;
         let path: Arc<Path> = path.into();
         let (listeners, leaves): (Vec<_>, Vec<_>) =
