@@ -28,6 +28,44 @@ pub const OF_NODES: [(&str, &str); 11] = [
     ("store-error-is-no-data", "a Fetch returns no records and no error when the store fails"),
 ];
 
+/// Faults that Walrus once had. Each name undoes the fix, and all later guards against that fault.
+const ONCE_REAL: [(&str, &str); 12] = [
+    ("state-without-aborts-used", "an empty segment hides the aborts of the segment before it"),
+    ("carried-batches-lost", "a roll after a lost write quorum closes the partition"),
+    ("seal-at-start-missed", "a replica stays incomplete if it is sealed while its node starts"),
+    ("raft-ring-overfilled", "a node that catches up fills its metadata log and is never ready"),
+    ("empty-state-invented", "a node that has given up a disk serves aborted records"),
+    ("returned-copy-ignored", "the copy of a node that was absent at a seal does not count"),
+    ("lost-segment-blocks", "a lost sealed segment closes its partition, and no command helps"),
+    ("fork-joins-transactions", "a commit in a fork includes a transaction from before the fork"),
+    ("seal-loses-abort", "a commit after an unsafe seal includes an aborted transaction"),
+    ("newest-revision-restored", "a restore takes compacted segments after uncompacted ones"),
+    ("footer-read-from-manifest", "a restore fails if a tail follows a manifest"),
+    ("state-from-compacted-batches", "a damaged state file reopens a committed transaction"),
+];
+
+/// The further bugs that `walrus-sim` catches in code which real nodes run.
+const OF_COMPONENTS: [(&str, &str); 15] = [
+    ("first-end", "a segment is sealed at the first end that a replica reports"),
+    ("shortest-end", "a segment is sealed at the end of its shortest replica"),
+    ("seal-without-copies", "a segment is sealed before a write quorum has its records"),
+    ("append-after-proposal", "a leader appends to a segment whose roll it has proposed"),
+    ("lost-disk-votes", "a replica that has lost its disk votes on the end of a segment"),
+    ("answer-before-flush", "a replica answers a seal before it has flushed"),
+    ("tail-sequences-kept", "the sequence numbers of truncated batches stay known"),
+    ("lease-after-proposal", "a node gets a lease after its fence was proposed"),
+    ("late-roll-accepted", "the metadata accepts the roll of a segment that is already sealed"),
+    ("gap-accepted", "a replica accepts a batch that does not follow its last one"),
+    ("unknown-called-not-stored", "a batch with an unknown outcome is reported as not stored"),
+    ("gap-judged", "a batch is judged although an earlier one of its producer was rejected"),
+    ("failed-log-goes-on", "a leader continues after its log has failed"),
+    ("released-before-flush", "the write-ahead log is released before segment files are flushed"),
+    ("control-record-lost", "a fence is lost when the write-ahead log is released"),
+];
+
+/// The planted bugs that `walrus-simulation planted` must find, in groups, each with its effect.
+pub const OF_SIMULATION: [&[(&str, &str)]; 3] = [&ONCE_REAL, &OF_NODES, &OF_COMPONENTS];
+
 /// `WALRUS_PLANTED` names a bug that nodes cannot have.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(

@@ -39,12 +39,17 @@ impl<'a> Revisions<'a> {
         // revision which is lost or was never uploaded: only a chain can.
         let was_written = next.revision <= revision_at(self.known, next.base);
         let limit = if was_written { self.least_replaced } else { self.least };
-        next.revision <= limit || planted::is("revisions-mixed")
+        next.revision <= limit
+            || planted::is("revisions-mixed")
+            || planted::is("newest-revision-restored")
     }
 
     /// The candidate with the least rank is taken.
     pub(crate) fn rank(&self, next: SegmentKey) -> (bool, u32) {
         let known = revision_at(self.known, next.base);
+        if planted::is("newest-revision-restored") && next.base > self.known.open().key.base {
+            return (false, u32::MAX - next.revision);
+        }
         match self.preference {
             Preference::Known => (next.revision > known, next.revision.abs_diff(known)),
             Preference::Oldest => (false, next.revision),

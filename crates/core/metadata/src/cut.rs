@@ -6,7 +6,7 @@
 
 use std::ops::Range;
 
-use walrus_types::{Epoch, Offset};
+use walrus_types::{Epoch, Offset, planted};
 
 use crate::{partition::Chain, segment::Reason};
 
@@ -75,7 +75,10 @@ impl Chain {
 
     /// The offset before which every open transaction is divided by a cut; 0 without a cut.
     pub fn divided_before(&self) -> Offset {
-        self.cuts().iter().map(|cut| cut.divides).max().unwrap_or(Offset::ZERO)
+        let mut cuts = self.cuts();
+        cuts.retain(|cut| cut.cause != CutCause::Fork || !planted::is("fork-joins-transactions"));
+        cuts.retain(|cut| cut.cause != CutCause::LossySeal || !planted::is("seal-loses-abort"));
+        cuts.iter().map(|cut| cut.divides).max().unwrap_or(Offset::ZERO)
     }
 
     fn add_lossy_seals(&self, cuts: &mut Vec<Cut>) {

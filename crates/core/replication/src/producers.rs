@@ -20,12 +20,10 @@ pub use format::DecodeError;
 pub use transactions::{Aborted, DividedTransaction, LastMarker, OpenTransaction, Transactions};
 use walrus_types::{
     Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs, batch::BatchHeader,
-    limits::PRODUCERS_PER_PARTITION_MAX,
+    limits::PRODUCERS_PER_PARTITION_MAX, planted,
 };
 pub use window::Remembered;
 use window::Window;
-
-use crate::planted;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
@@ -236,7 +234,7 @@ impl ProducerTable {
     /// not.
     #[must_use]
     pub fn has_aborted_from(&self, from: Offset) -> bool {
-        self.transactions.aborted_since <= from
+        self.transactions.aborted_since <= from || planted::is("state-without-aborts-used")
     }
 
     #[must_use]

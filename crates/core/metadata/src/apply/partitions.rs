@@ -57,7 +57,10 @@ impl Metadata {
         let partition = self.partition_mut(of).expect("it was looked up above");
         let sealed_key = partition.open.key;
         let stays = partition.roll(roll.sealed, &roll.coverage, next);
-        if keeps_absent {
+        if keeps_absent
+            && !planted::is("returned-copy-ignored")
+            && !planted::is("lost-segment-blocks")
+        {
             partition.keep_absent(sealed_key, &stored);
         }
         if let Some(before) = before {

@@ -11,7 +11,7 @@ use walrus_metadata::{
     Chain, Difference, Metadata, NodeState, ReplicaId, Segment as Link, SegmentKey, Topic,
 };
 use walrus_storage::store::{Leftover, Removal, RemoveError};
-use walrus_types::{NodeId, SegmentId, TopicPartition};
+use walrus_types::{NodeId, SegmentId, TopicPartition, planted};
 
 use crate::{
     Broker, INTERNAL_TOPICS, gc,
@@ -22,7 +22,9 @@ use crate::{
 pub(crate) async fn run(broker: Arc<Broker>) {
     let mut views = broker.raft.watch();
     let mut seen = views.borrow_and_update().clone();
-    broker.replicas.catch_up(&seen);
+    if !planted::is("seal-at-start-missed") {
+        broker.replicas.catch_up(&seen);
+    }
     look_at_nodes(&broker, &seen);
     name_internal_topics(&broker, &seen);
     loop {
@@ -86,6 +88,9 @@ fn carry(broker: &Arc<Broker>, old: &Metadata, new: &Metadata, difference: Diffe
             let gone = old.map(|old| gone_since(broker, new, id, old, chain)).unwrap_or_default();
             if !chain.all_unconfirmed().is_empty() {
                 broker.unconfirmed.notify_one();
+            }
+            if planted::is("carried-batches-lost") {
+                prune(broker, gone.clone());
             }
             let led = broker.partitions().loaded(id);
             if let Some(partition) = &led

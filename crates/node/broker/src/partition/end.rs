@@ -15,7 +15,7 @@ use walrus_replication::{
     Rolled, UptimeMs, WrittenBy,
 };
 use walrus_storage::segment::{AppendError, Segment};
-use walrus_types::{Epoch, Offset, batch, batch::BatchHeader};
+use walrus_types::{Epoch, Offset, batch, batch::BatchHeader, planted};
 
 use super::{
     Partition,
@@ -218,6 +218,9 @@ impl Partition {
         walrus_types::rare::Branch::RollCarryFailed.reached();
         error!(partition = %self.id(), %why, "cannot copy uncommitted records to the next segment");
         core.leader.fenced();
+        if planted::is("carried-batches-lost") {
+            return self.close_locked(core, &AppendFailure::Storage(why.to_string()));
+        }
         self.close_locked(core, &AppendFailure::NotLeader);
         self.context.lease.set_fenced("a partition that cannot go on");
     }

@@ -18,7 +18,7 @@ use walrus_storage::{
     segment::{ReadError, Segment},
     wal::Done,
 };
-use walrus_types::{Epoch, Offset, TopicPartition, limits};
+use walrus_types::{Epoch, Offset, TopicPartition, limits, planted};
 
 pub use super::roll_queue::RollQueue;
 use super::{
@@ -192,7 +192,11 @@ impl Order {
 /// in the next segment, or is closed when another broker leads that. Returns false when the segment
 /// is still open.
 pub async fn settle(broker: &Arc<Broker>, partition: &Arc<Partition>, expected: Epoch) -> bool {
-    let _alone = partition.settling.lock().await;
+    let _alone = if planted::is("carried-batches-lost") {
+        None
+    } else {
+        Some(partition.settling.lock().await)
+    };
     let id = partition.id();
     let metadata = broker.raft.state();
     let Some(chain) = metadata.partition(id) else {

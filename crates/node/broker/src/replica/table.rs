@@ -13,7 +13,7 @@ use walrus_metadata::{Chain, Metadata, Sealed, SegmentKey};
 use walrus_replication::{ProducerTable, ReplicaId};
 use walrus_storage::segment::{ReadError, Segment};
 use walrus_storage::store::Loss;
-use walrus_types::{Offset, SegmentId, TopicPartition};
+use walrus_types::{Offset, SegmentId, TopicPartition, planted};
 
 use super::{
     Replicas,
@@ -188,11 +188,16 @@ impl Replicas {
             }
             let (key, sealed) = before(chain, next)?;
             let segment = key.of(id);
+            let is_planted = planted::is("empty-state-invented");
             if sealed.folder == 0
-                && *sealed.replicas == [self.me]
+                && (*sealed.replicas == [self.me] || is_planted && sealed.replicas.len() == 1)
                 && self.store.loss(segment) == Some(Loss::GivenUp)
             {
-                break ProducerTable::after_gap(next);
+                break if is_planted {
+                    ProducerTable::starting_at(next)
+                } else {
+                    ProducerTable::after_gap(next)
+                };
             }
             let segment = self.store.segment(segment);
             // The file need not be sealed: the end is decided, and everything below it is valid.
@@ -206,7 +211,7 @@ impl Replicas {
             if key.revision > 0 || segment.is_sealed().unwrap_or(false) {
                 segment.report_damage();
             }
-            if !has_producers(segment.id()) {
+            if !has_producers(segment.id()) && !planted::is("state-from-compacted-batches") {
                 return None;
             }
             next = key.base;

@@ -29,7 +29,7 @@ use walrus_bucket::{BucketError, Part};
 use walrus_host::fs::{self, File};
 use walrus_metadata::{AdoptedTopic, Archived, BucketChange, Feature, Reason, Topic};
 use walrus_replication::ProducerTable;
-use walrus_types::{Offset, SegmentId, TopicId, TopicPartition, batch, time::believed};
+use walrus_types::{Offset, SegmentId, TopicId, TopicPartition, batch, planted, time::believed};
 
 use super::{
     effects::{self, Copy},
@@ -203,6 +203,12 @@ impl<'a> Adopter<'a> {
         folder: u8,
     ) -> Result<Stored, BucketFailure> {
         let reader = &self.survey.reader;
+        if planted::is("footer-read-from-manifest")
+            && let Some(entry) =
+                plan.objects(&self.survey.snapshot, self.survey.chain(plan.id)).last()
+        {
+            let _state = reader.producers(entry).await?;
+        }
         let mut table = match plan.last {
             Some(last) => match usable(&reader.task, reader.producers(last).await)? {
                 Some(table) => table,

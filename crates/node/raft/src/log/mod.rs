@@ -32,6 +32,7 @@ use walrus_storage::{
     disk::Disk,
     wal::{self, AppendRefused, Done, Lsn, Wal, WalFailed, WalOpenError, WalOpened},
 };
+use walrus_types::planted;
 
 use self::{
     files::EntryFiles,
@@ -165,6 +166,7 @@ impl LogStore {
     pub(crate) async fn room_for_entries(&self) {
         while *self.shared.pressure.borrow() == Pressure::Stop
             && self.shared.memory.lock().has_committed_in_ring()
+            && !planted::is("raft-ring-overfilled")
         {
             tokio::time::sleep(PRESSURE_POLL).await;
         }
@@ -269,6 +271,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
             Some(*sum)
         });
         let part = self.wal_stats().ring_bytes / REQUESTS_PER_RING;
+        let part = if planted::is("raft-ring-overfilled") { u64::MAX } else { part };
         let fit = sums.take_while(|sum| *sum <= REQUEST_BYTES_MAX && *sum as u64 <= part).count();
         entries.truncate(fit.max(1));
         Ok(entries)

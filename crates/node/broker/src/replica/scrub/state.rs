@@ -12,7 +12,7 @@ use walrus_backup::names::Object;
 use walrus_metadata::{Sealed, SegmentKey};
 use walrus_replication::ProducerTable;
 use walrus_storage::segment::SideFile;
-use walrus_types::{Offset, SegmentId, TopicPartition};
+use walrus_types::{Offset, SegmentId, TopicPartition, planted};
 
 use super::{Source, on_disk};
 use crate::{
@@ -65,7 +65,7 @@ impl Replicas {
         let needs_healing = on_disk(&segment, move |segment| {
             Ok(segment.is_sealed()? && read_state(segment, end).is_none())
         });
-        if !needs_healing.await? {
+        if !needs_healing.await? || id.revision > 0 && planted::is("state-from-compacted-batches") {
             return Ok(None);
         }
         let files = on_disk(&segment, |segment| segment.side_files()).await;

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use walrus_admin_api::{ApiError, Code};
 use walrus_metadata::{Feature, GiveUp, Metadata, Operation, Outcome, Steer, Work};
-use walrus_types::{PartitionIndex, TimestampMs, TopicPartition};
+use walrus_types::{PartitionIndex, TimestampMs, TopicPartition, planted};
 
 use crate::{
     Operator,
@@ -73,7 +73,7 @@ async fn find_lost(
     metadata: &Metadata,
     id: TopicPartition,
 ) -> Result<Lost, ApiError> {
-    if !metadata.features().allows(Feature::Cuts) {
+    if !metadata.features().allows(Feature::Cuts) || planted::is("lost-segment-blocks") {
         return Err(not_finalised(Feature::Cuts));
     }
     lost::find(operator, metadata, id, |_any| true).await
