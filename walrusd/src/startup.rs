@@ -187,6 +187,7 @@ impl<'a> Startup<'a> {
         let transport: Arc<dyn Transport> = Arc::<Peers>::clone(&self.peer_port.peers);
         let raft_meta = self.data_dir.raft_meta();
 
+        let ring_bytes = self.config.metadata_ring_bytes;
         let raft = MetadataNode::open(
             Arc::clone(&self.disk),
             &raft_meta,
@@ -195,7 +196,7 @@ impl<'a> Startup<'a> {
             transport,
             RaftConfig {
                 election_timeout_ms: self.config.failover.election_timeout_ms,
-                ..RaftConfig::default()
+                ..ring_bytes.map_or_else(RaftConfig::default, RaftConfig::with_ring)
             },
         );
         let config = Arc::clone(self.config);

@@ -74,6 +74,9 @@ pub struct Config {
     pub groups: GroupsConfig,
     /// The memory limit of the container or systemd unit, in bytes.
     pub memory_limit: Option<u64>,
+    /// The size of a new ring for the metadata log, in bytes. No setting changes it: only the
+    /// simulation does, so that a short run fills the ring.
+    pub metadata_ring_bytes: Option<u64>,
     /// Warnings to log as soon as logging has started.
     pub warnings: Vec<String>,
     /// Values that SIGHUP and the metadata change; clones share them.
@@ -302,6 +305,7 @@ impl Config {
             transactions,
             groups,
             memory_limit: _,
+            metadata_ring_bytes: _,
             warnings: _,
             live: _,
             sources: _,

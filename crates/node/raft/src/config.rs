@@ -20,6 +20,20 @@ pub struct RaftConfig {
     pub election_timeout_ms: u64,
 }
 
+impl RaftConfig {
+    /// The defaults with a ring of another size: a multiple of 16 KiB, and at least 128 KiB. A
+    /// command must fit into an eighth of it.
+    #[must_use]
+    pub fn with_ring(ring_bytes: u64) -> Self {
+        let mut config = Self::default();
+        let wal = &mut config.wal;
+        wal.file_bytes = ring_bytes / u64::from(wal.files);
+        let quarter = usize::try_from(wal.file_bytes / 4).unwrap_or(usize::MAX);
+        wal.group_bytes_max = wal.group_bytes_max.min(quarter);
+        config
+    }
+}
+
 impl Default for RaftConfig {
     fn default() -> Self {
         Self {
