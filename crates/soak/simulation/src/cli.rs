@@ -1,4 +1,4 @@
-//! The command line: `run`, `show` and `search`.
+//! The command line: `run`, `show`, `search` and `planted`.
 
 use std::{
     io::{self, Write as _},
@@ -18,7 +18,11 @@ use crate::{
     course, logs,
     outcome::Failure,
     scenario::Scenario,
-    search::{Search, Shrinking, Source, Work, Workers, child, file, note, report},
+    search::{
+        Search, Shrinking, Source, Work, Workers, child, file, note,
+        planted::{self, Bug},
+        report,
+    },
 };
 
 const EXAMPLES: &str = "\
@@ -30,10 +34,11 @@ Examples:
   walrus-simulation search --for 10m                try new seeds on all cores
   walrus-simulation search --seeds 1..100 --twice   check that each seed repeats
   walrus-simulation search scenarios/               run every scenario of a directory
+  walrus-simulation planted                         check that each planted bug is found
 
 Exit codes:
   0  every run has passed
-  1  a rule is broken
+  1  a rule is broken, or a planted bug is not found
   2  the command line or a file is wrong, or this program has failed";
 
 /// Random first seeds are below this, so that they are short enough to type.
@@ -61,6 +66,8 @@ enum Command {
     /// Run many seeds or scenario files, each in a process of its own
     #[command(after_help = EXAMPLES)]
     Search(SearchArgs),
+    /// Search for each planted bug; needs a build with the feature `planted`
+    Planted(PlantedArgs),
 }
 
 #[derive(Debug, Args)]
@@ -110,6 +117,22 @@ struct SearchArgs {
 }
 
 #[derive(Debug, Args)]
+struct PlantedArgs {
+    /// The names of the bugs [default: all]
+    #[arg(value_name = "BUG", value_parser = Bug::named)]
+    bugs: Vec<Bug>,
+    /// Start new seeds for this time for each bug
+    #[arg(long = "for", value_name = "TIME", value_parser = time, default_value = "10m")]
+    time: Duration,
+    /// Only print the bugs with their effects
+    #[arg(long)]
+    list: bool,
+    /// The number of runs at a time [default: one for each core]
+    #[arg(long, value_name = "N")]
+    jobs: Option<NonZeroUsize>,
+}
+
+#[derive(Debug, Args)]
 struct CommonArgs {
     /// The number of runs at a time [default: one for each core]
     #[arg(long, value_name = "N")]
@@ -136,6 +159,7 @@ pub(crate) fn main() -> ExitCode {
         Command::Run(args) => run(args),
         Command::Show { seed } => show(seed),
         Command::Search(args) => search(&args),
+        Command::Planted(args) => find_planted(args),
     };
     match verdict {
         Ok(Verdict::Passed) => ExitCode::SUCCESS,
@@ -148,6 +172,7 @@ pub(crate) fn main() -> ExitCode {
 }
 
 fn run(args: RunArgs) -> Result<Verdict> {
+    planted::check_variable()?;
     if let Some(parent) = args.parent {
         child::end_with(parent)?;
     }
@@ -179,6 +204,7 @@ fn show(seed: u64) -> Result<Verdict> {
 }
 
 fn search(args: &SearchArgs) -> Result<Verdict> {
+    planted::check_variable()?;
     let work = if let Some(time) = args.time {
         Work::NewSeeds { first: args.first.unwrap_or_else(random_seed), time }
     } else if let Some(seeds) = &args.seeds {
@@ -199,6 +225,33 @@ fn search(args: &SearchArgs) -> Result<Verdict> {
     }
     print(&totals.verdict())?;
     Ok(if totals.first_failed.is_some() { Verdict::Failed } else { Verdict::Passed })
+}
+
+fn find_planted(args: PlantedArgs) -> Result<Verdict> {
+    let bugs = if args.bugs.is_empty() { Bug::all().collect() } else { args.bugs };
+    if args.list {
+        for Bug { name, effect } in bugs {
+            print(&format!("{name}: {effect}"))?;
+        }
+        return Ok(Verdict::Passed);
+    }
+    planted::check_search()?;
+    let workers = Workers::new(args.jobs)?;
+    let mut missed = Vec::new();
+    for bug in &bugs {
+        let hunt = bug.hunt(&workers, args.time)?;
+        print(&format!("{}: {hunt}", bug.name))?;
+        if !hunt.is_found() {
+            missed.push(bug.name);
+        }
+    }
+    let found = format!("{} of {} planted bugs are found", bugs.len() - missed.len(), bugs.len());
+    if missed.is_empty() {
+        print(&format!("passed: {found}"))?;
+        return Ok(Verdict::Passed);
+    }
+    print(&format!("FAILED: {found}; not found: {}", missed.join(", ")))?;
+    Ok(Verdict::Failed)
 }
 
 /// Shrinks a failed scenario and prints the result. The failure stands even if shrinking fails.

@@ -12,7 +12,7 @@ use std::{
 use anyhow::{Context as _, Result, ensure};
 use rustix::process::{Pid, Signal, getppid, set_parent_process_death_signal};
 
-use super::source::Source;
+use super::{planted, source::Source};
 use crate::outcome::{Outcome, Rule};
 
 /// Unlike the path of the program, this stays the same program if it is rebuilt during a search.
@@ -25,10 +25,20 @@ const ERROR_BYTES_MAX: u64 = 8 << 10;
 /// Plays a scenario in a child process. A child that ends without an outcome has failed; an error
 /// means that it could not be started or observed.
 pub(crate) fn play(source: &Source) -> Result<Outcome> {
+    play_in(Command::new(THIS_PROGRAM), source)
+}
+
+/// Like [`play`], with the planted bug of this name.
+pub(crate) fn play_with_bug(source: &Source, bug: &str) -> Result<Outcome> {
+    let mut command = Command::new(THIS_PROGRAM);
+    command.env(planted::VARIABLE, bug);
+    play_in(command, source)
+}
+
+fn play_in(mut command: Command, source: &Source) -> Result<Outcome> {
     // A pipe would block a child that writes more than its parent has read.
     let mut output = tempfile::tempfile().context("cannot create a temporary file")?;
     let mut errors = tempfile::tempfile().context("cannot create a temporary file")?;
-    let mut command = Command::new(THIS_PROGRAM);
     command.arg0("walrus-simulation");
     command.args(["run", "--json", "--no-shrink", "--parent"]).arg(process::id().to_string());
     match source {

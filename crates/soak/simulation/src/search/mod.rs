@@ -1,11 +1,13 @@
 //! Many runs, each in a process of its own: to find a failure, and to make its scenario small.
 //!
 //! `many.rs` searches and `shrinking.rs` shrinks, as `shrinker.rs` decides. Both hand their runs to
-//! `workers.rs`, whose threads start the processes of `child.rs`.
+//! `workers.rs`, whose threads start the processes of `child.rs`. `planted.rs` searches for each
+//! planted bug.
 
 pub(crate) mod child;
 pub(crate) mod file;
 mod many;
+pub(crate) mod planted;
 pub(crate) mod report;
 mod shrinker;
 mod shrinking;
