@@ -1,0 +1,76 @@
+//! Draws the parts of faults and operations: kinds, targets and durations.
+
+use walrus_types::chance::Chance;
+
+use super::kinds::Target;
+use crate::scenario::{Scenario, Topic};
+
+/// The default of `failover.lease-ms`.
+const LEASE_MS: u64 = 1000;
+
+pub(crate) struct Dice<'a> {
+    pub(crate) random: &'a mut Chance,
+    pub(crate) scenario: &'a Scenario,
+}
+
+impl<'a> Dice<'a> {
+    /// Draws `count` events from at most `kinds_max` of the kinds, so that a kind meets itself.
+    pub(crate) fn swarm<T>(
+        &mut self,
+        kinds: &[fn(&mut Dice<'_>) -> T],
+        kinds_max: usize,
+        count: usize,
+    ) -> Vec<T> {
+        let mut chosen = Vec::new();
+        for _ in 0..=self.random.index(kinds_max) {
+            chosen.push(self.pick(kinds));
+        }
+        let mut events = Vec::new();
+        for _ in 0..count {
+            let draw = self.pick(&chosen);
+            events.push(draw(self));
+        }
+        events
+    }
+
+    pub(crate) fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
+        choices[self.random.index(choices.len())]
+    }
+
+    /// A duration from 50 ms to 15 s. Most end near a moment at which nodes decide something.
+    pub(crate) fn span_ms(&mut self) -> u64 {
+        let setting = self.scenario.cluster.settings.get("failover.lease-ms");
+        let lease_ms = setting.and_then(|value| value.parse().ok()).unwrap_or(LEASE_MS);
+        match self.random.below(10) {
+            0 => self.random.between(50, 250),
+            // Voters miss a controller and elect the next one.
+            1..3 => self.random.between(250, 950),
+            3..6 => self.random.between(lease_ms * 3 / 4, lease_ms * 3 / 2),
+            // A node without a controller refuses clients after 2 s.
+            6..8 => self.random.between(1800, 5000),
+            // Open segments leave a node that has been away for 10 s.
+            _ => self.random.between(5000, 15_000),
+        }
+    }
+
+    pub(crate) fn node(&mut self) -> Target {
+        Target::draw_single(self.random, self.scenario)
+    }
+
+    pub(crate) fn nodes(&mut self) -> Target {
+        Target::draw(self.random, self.scenario)
+    }
+
+    pub(crate) fn position(&mut self) -> usize {
+        self.random.index(usize::from(self.scenario.cluster.nodes))
+    }
+
+    pub(crate) fn topic(&mut self) -> &'a Topic {
+        let scenario = self.scenario;
+        &scenario.topics[self.random.index(scenario.topics.len())]
+    }
+
+    pub(crate) fn partition_of(&mut self, topic: &Topic) -> i32 {
+        self.pick(&Vec::from_iter(0..topic.partitions))
+    }
+}
