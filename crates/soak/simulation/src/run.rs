@@ -12,6 +12,7 @@ use walrus_machines::World;
 
 use crate::{
     cluster::Cluster,
+    faults::Layers,
     history::History,
     outcome::Failure,
     scenario::{ClusterPlan, Scenario},
@@ -40,6 +41,8 @@ pub(crate) struct Run {
     /// An event that destroys replicas takes this, waits until all segments have their replicas, and
     /// keeps it until they have them again. So records are never lost by chance.
     pub(crate) redundancy: Mutex<()>,
+    /// The faults of links, drives, clocks and buckets that last.
+    pub(crate) layers: Layers,
     /// The last error of each client that has one, for the message when it does not end.
     pub(crate) troubles: RefCell<BTreeMap<String, String>>,
     pub(crate) events: RefCell<BTreeMap<String, u64>>,
@@ -81,6 +84,7 @@ impl Run {
             history: History::default(),
             stage: RwLock::default(),
             redundancy: Mutex::default(),
+            layers: Layers::new(world),
             troubles: RefCell::default(),
             events: RefCell::default(),
             counts: RefCell::default(),

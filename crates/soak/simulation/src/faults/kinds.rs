@@ -1,0 +1,168 @@
+//! The faults as a scenario names them. This is only data.
+
+use serde::{Deserialize, Serialize};
+
+use crate::operator::kinds::Target;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "kebab-case", rename_all_fields = "kebab-case")]
+pub(crate) enum Fault {
+    /// `kill -9`. Each entry of `again_after_ms` repeats it that long after the next start.
+    Kill {
+        target: Target,
+        for_ms: u64,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        again_after_ms: Vec<u64>,
+    },
+    /// The same with the power of the machine.
+    PowerCut {
+        target: Target,
+        for_ms: u64,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        again_after_ms: Vec<u64>,
+    },
+    /// SIGTERM. The time counts from the end of the process.
+    Stop {
+        target: Target,
+        for_ms: u64,
+    },
+    Pause {
+        target: Target,
+        for_ms: u64,
+    },
+    /// The wall clock is ahead, or with a negative number behind.
+    ClockJump {
+        target: Target,
+        ahead_ms: i64,
+        for_ms: u64,
+    },
+    /// Cuts the targets off from the other nodes. Clients still reach them.
+    Isolate {
+        target: Target,
+        direction: Direction,
+        for_ms: u64,
+    },
+    /// Cuts the link between the target and the other node at this position.
+    CutLink {
+        target: Target,
+        other: usize,
+        direction: Direction,
+        for_ms: u64,
+    },
+    /// Two halves of the other nodes reach the target, but not each other.
+    Bridge {
+        target: Target,
+        for_ms: u64,
+    },
+    /// Cuts the targets off from the clients and the operator.
+    CutClients {
+        target: Target,
+        direction: Direction,
+        for_ms: u64,
+    },
+    /// Delays each packet from and to the targets by up to `delay_ms`.
+    SlowLinks {
+        target: Target,
+        delay_ms: u64,
+        for_ms: u64,
+    },
+    /// Resets all connections of the targets.
+    ResetConnections {
+        target: Target,
+    },
+    /// Isolates the targets and connects them again, each for `every_ms`.
+    Flap {
+        target: Target,
+        every_ms: u64,
+        for_ms: u64,
+    },
+    SlowDrive {
+        target: Target,
+        delay_ms: u64,
+        for_ms: u64,
+    },
+    HangingDrive {
+        target: Target,
+        for_ms: u64,
+    },
+    FullDrive {
+        target: Target,
+        free_mib: u64,
+        for_ms: u64,
+    },
+    FailingWrites {
+        target: Target,
+        percent: u8,
+        for_ms: u64,
+    },
+    FailingFlushes {
+        target: Target,
+        percent: u8,
+        for_ms: u64,
+    },
+    SlowBucket {
+        delay_ms: u64,
+        for_ms: u64,
+    },
+    FailingBucket {
+        percent: u8,
+        for_ms: u64,
+    },
+    /// The bucket carries requests out, but their responses are lost.
+    SilentBucket {
+        percent: u8,
+        for_ms: u64,
+    },
+    /// Flips a bit in a file of a sealed segment. `seed` picks the segment and the bit. Unless the
+    /// node has repaired the file after `for_ms`, it is restarted with `--scrub`.
+    FlipBit {
+        target: Target,
+        file: FileKind,
+        seed: u64,
+        for_ms: u64,
+    },
+    /// A further drive is added, and breaks after it was used for `after_ms`.
+    LoseDrive {
+        target: Target,
+        after_ms: u64,
+        afterwards: Afterwards,
+    },
+    /// A machine is lost for good. After `for_ms`, a new one replaces it.
+    LoseMachine {
+        target: Target,
+        for_ms: u64,
+    },
+    /// A node returns with an empty drive, and tries to start for `for_ms`. Then it is removed, and
+    /// joins under its old id.
+    EmptyDrive {
+        target: Target,
+        for_ms: u64,
+    },
+}
+
+/// Which packets of the targets are lost.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Direction {
+    Both,
+    Outgoing,
+    Incoming,
+}
+
+/// The files of a segment.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum FileKind {
+    Log,
+    Index,
+    State,
+}
+
+/// What becomes of a drive that has failed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Afterwards {
+    /// It is removed, unless it has the only replica of a segment. Then it returns.
+    Removed,
+    Returns,
+}
