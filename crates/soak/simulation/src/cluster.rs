@@ -61,7 +61,7 @@ impl Cluster {
             flags.extend(["--peers".to_owned(), peers.join(",")]);
         }
         for id in ids {
-            self.add(id, flags.clone());
+            self.add(id, self.plan.clone(), flags.clone());
         }
     }
 
@@ -87,17 +87,27 @@ impl Cluster {
 
     /// Starts a node with a new id on a new machine. It joins through `member`.
     pub(crate) fn join(&self, member: &Node) -> Rc<Node> {
-        let last = self.nodes.borrow().iter().map(|node| node.id.0).max().unwrap_or(0);
-        self.add(NodeId(last + 1), vec!["--join".to_owned(), self.peer_of(member.id)])
+        self.join_with(member, self.plan.clone())
     }
 
-    fn add(&self, id: NodeId, flags: Vec<String>) -> Rc<Node> {
+    /// The same in the rack of a node that is retired.
+    pub(crate) fn replace(&self, retired: &Node) -> Rc<Node> {
+        let racks = retired.rack.iter().cloned().collect();
+        self.join_with(&self.nodes()[0], ClusterPlan { racks, ..self.plan.clone() })
+    }
+
+    fn join_with(&self, member: &Node, plan: ClusterPlan) -> Rc<Node> {
+        let last = self.nodes.borrow().iter().map(|node| node.id.0).max().unwrap_or(0);
+        self.add(NodeId(last + 1), plan, vec!["--join".to_owned(), self.peer_of(member.id)])
+    }
+
+    fn add(&self, id: NodeId, plan: ClusterPlan, flags: Vec<String>) -> Rc<Node> {
         let name = match self.number {
             1 => format!("node{}", id.0),
             number => format!("node{}@{number}", id.0),
         };
         let machine = self.world.add_machine(&name, self.address_of(id));
-        let node = Node::new(id, machine, self.plan.clone(), flags, self.failure.clone());
+        let node = Node::new(id, machine, plan, flags, self.failure.clone());
         self.nodes.borrow_mut().push(Rc::clone(&node));
         node
     }

@@ -1,0 +1,151 @@
+//! Flips a bit in a file of a sealed segment, and waits until its node has repaired the file.
+
+use std::rc::Rc;
+
+use walrus_metadata::{Metadata, Sealed, SegmentKey};
+use walrus_types::{SegmentId, chance::Chance};
+
+use super::{
+    kinds::FileKind,
+    redundancy::{self, File, Files},
+};
+use crate::{
+    node::Node,
+    operator::{
+        act::{Act, eventually, metadata, sleep_ms},
+        kinds::Target,
+        nodes,
+        target::wrapping,
+    },
+    outcome::{Failure, Rule},
+    run::Run,
+};
+
+const SCRUB_FLAG: &str = "--scrub";
+
+/// A file with a flipped bit.
+struct Damage {
+    node: Rc<Node>,
+    segment: SegmentId,
+    kind: FileKind,
+    intact: Vec<u8>,
+    damaged: Vec<u8>,
+}
+
+pub(super) async fn flip_bit(
+    act: &Act<'_>,
+    target: &Target,
+    kind: FileKind,
+    mut random: Chance,
+    for_ms: u64,
+) -> Result<(), Failure> {
+    let run = act.run;
+    let _redundancy = run.redundancy.lock().await;
+    let node = target.node(&run.cluster).await;
+    let metadata = redundancy::complete(run).await?;
+    let Some(damage) = Damage::inflict(run, &metadata, &node, kind, &mut random) else {
+        act.skip("the node has no such file that it could repair");
+        return Ok(());
+    };
+    act.took_effect_on(&node);
+    sleep_ms(for_ms).await;
+    if damage.check_repaired(run).await.is_ok() {
+        run.count("damaged files that needed no scrub", 1);
+    } else {
+        // The flag stays until the repair, because other faults may end the process before it.
+        node.flags.borrow_mut().push(SCRUB_FLAG.to_owned());
+        drop(nodes::stop(&node).await?);
+        let wanted = format!("{} has repaired the {kind:?} file of {}", node.id, damage.segment);
+        eventually(run, Rule::Recovery, &wanted, async || damage.check_repaired(run).await).await?;
+        node.flags.borrow_mut().retain(|flag| flag != SCRUB_FLAG);
+    }
+    if kind == FileKind::State && damage.segment.revision > 0 {
+        // Without another copy, health shows `producer_state_lost` for an hour or until a restart.
+        drop(nodes::stop(&node).await?);
+    }
+    Ok(())
+}
+
+impl Damage {
+    fn inflict(
+        run: &Run,
+        metadata: &Metadata,
+        node: &Rc<Node>,
+        kind: FileKind,
+        random: &mut Chance,
+    ) -> Option<Self> {
+        let files = Files::of(node);
+        let mut candidates = Vec::new();
+        for (partition, chain) in metadata.partitions() {
+            for (key, sealed) in chain.sealed() {
+                let id = key.of(partition);
+                let is_written =
+                    files.get(id, FileKind::Log).is_some_and(|log| log.bytes == sealed.bytes)
+                        && files.get(id, kind).is_some_and(|file| file.bytes > 0);
+                if is_written && sealed.bytes > 0 && is_replica(sealed, node) {
+                    candidates.push(id);
+                }
+            }
+        }
+        // Compacted segments are few, and are repaired in other ways than the rest.
+        if random.one_in(2) && candidates.iter().any(|id| id.revision > 0) {
+            candidates.retain(|id| id.revision > 0);
+        }
+        let segment = *wrapping(&candidates, random.index(candidates.len()))?;
+        let file = files.get(segment, kind)?;
+        let intact = file.content()?;
+        if kind == FileKind::Log && !has_other_copy(run, metadata, node, segment, &intact) {
+            return None;
+        }
+        let at = random.index(intact.len());
+        let mask = 1_u8 << random.below(8);
+        let mut damaged = intact.clone();
+        damaged[at] ^= mask;
+        file.drive.flip(&file.path, u64::try_from(at).ok()?, mask).ok()?;
+        tracing::info!(node = node.name(), path = %file.path.display(), at, mask, "a bit is flipped");
+        Some(Self { node: Rc::clone(node), segment, kind, intact, damaged })
+    }
+
+    /// A segment that has left the node needs no repair.
+    async fn check_repaired(&self, run: &Run) -> Result<(), String> {
+        let metadata = metadata(run).await?;
+        if !sealed(&metadata, self.segment).is_some_and(|sealed| is_replica(sealed, &self.node)) {
+            return Ok(());
+        }
+        let content = Files::of(&self.node).get(self.segment, self.kind).and_then(File::content);
+        let content = content.ok_or("the file is missing")?;
+        let is_repaired = match self.kind {
+            FileKind::Log => content == self.intact,
+            // These are written again, and need not get the same bytes.
+            FileKind::Index | FileKind::State => !content.starts_with(&self.damaged),
+        };
+        if is_repaired { Ok(()) } else { Err("the file is still damaged".to_owned()) }
+    }
+}
+
+fn has_other_copy(
+    run: &Run,
+    metadata: &Metadata,
+    node: &Node,
+    segment: SegmentId,
+    intact: &[u8],
+) -> bool {
+    let Some(sealed) = sealed(metadata, segment) else { return false };
+    for other in run.cluster.nodes() {
+        if other.id != node.id && is_replica(sealed, &other) {
+            let copy = Files::of(&other).get(segment, FileKind::Log).and_then(File::content);
+            if copy.as_deref() == Some(intact) {
+                return true;
+            }
+        }
+    }
+    false
+}
+
+fn sealed(metadata: &Metadata, id: SegmentId) -> Option<&Sealed> {
+    metadata.partition(id.partition)?.sealed().get(&SegmentKey::from(id))
+}
+
+fn is_replica(sealed: &Sealed, node: &Node) -> bool {
+    sealed.replicas.iter().any(|replica| replica.node == node.id)
+}

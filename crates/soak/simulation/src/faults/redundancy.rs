@@ -1,0 +1,125 @@
+//! Whether all segments have their replicas, by the metadata and by the files on the drives.
+//!
+//! The metadata alone is not enough: it also lists a replica that still copies its segment.
+
+use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
+
+use walrus_machines::Drive;
+use walrus_metadata::Metadata;
+use walrus_types::SegmentId;
+
+use super::kinds::FileKind;
+use crate::{
+    cluster::Cluster,
+    node::Node,
+    operator::{
+        act::{eventually, metadata, some_metadata},
+        drives,
+        nodes::is_active,
+    },
+    outcome::{Failure, Rule},
+    run::Run,
+};
+
+/// The files on the drives of a node at one moment, by the last three parts of their paths.
+pub(super) struct Files(BTreeMap<PathBuf, File>);
+
+pub(super) struct File {
+    pub(super) drive: Arc<Drive>,
+    pub(super) path: PathBuf,
+    pub(super) bytes: u64,
+}
+
+impl Files {
+    pub(super) fn of(node: &Node) -> Self {
+        let mut files = BTreeMap::new();
+        for drive in drives::all_of(node) {
+            if drive.faults().is_broken {
+                continue;
+            }
+            for (path, bytes) in drive.files() {
+                let end: PathBuf =
+                    path.iter().skip(path.iter().count().saturating_sub(3)).collect();
+                files.insert(end, File { drive: Arc::clone(&drive), path, bytes });
+            }
+        }
+        Self(files)
+    }
+
+    /// The names are those of `storage/src/store/segment/path.rs`.
+    pub(super) fn get(&self, id: SegmentId, kind: FileKind) -> Option<&File> {
+        let revision = if id.revision > 0 { format!(".r{}", id.revision) } else { String::new() };
+        let extension = match kind {
+            FileKind::Log => "log",
+            FileKind::Index => "index",
+            FileKind::State => "state",
+        };
+        let directory = format!("{}/{}", id.partition.topic.0, id.partition.partition.0);
+        let name = format!("{directory}/{:020}.{}{revision}.{extension}", id.base.0, id.epoch.0);
+        self.0.get(&PathBuf::from(name))
+    }
+}
+
+impl File {
+    pub(super) fn content(&self) -> Option<Vec<u8>> {
+        self.drive.content(&self.path).ok()
+    }
+}
+
+/// Waits until all nodes are active and all segments have their replicas. Returns that metadata.
+pub(super) async fn complete(run: &Run) -> Result<Arc<Metadata>, Failure> {
+    let earlier = some_metadata(run).await?;
+    let attempt = async || {
+        let metadata = metadata(run).await?;
+        check_metadata(&run.cluster, &metadata)?;
+        check_files(&run.cluster, &metadata, &earlier)?;
+        Ok(metadata)
+    };
+    eventually(run, Rule::Recovery, "all segments have their replicas", attempt).await
+}
+
+fn check_metadata(cluster: &Cluster, metadata: &Metadata) -> Result<(), String> {
+    let nodes = cluster.nodes();
+    if let Some(node) = nodes.iter().find(|node| !is_active(metadata, node.id)) {
+        return Err(format!("{} is not active", node.id));
+    }
+    for topic in metadata.topics() {
+        let wanted = usize::from(topic.replicas_target).min(nodes.len());
+        for (index, chain) in topic.partitions() {
+            let mut replicas = vec![chain.open().replicas.len()];
+            for (_, sealed) in chain.sealed() {
+                if sealed.bytes > 0 && sealed.folder == 0 {
+                    replicas.push(sealed.replicas.len());
+                }
+            }
+            if let Some(count) = replicas.iter().find(|count| **count < wanted) {
+                return Err(format!("a segment of {}/{index} has {count} replicas", topic.name));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Only segments that were sealed `earlier` count, because some file always lags while clients write.
+fn check_files(cluster: &Cluster, metadata: &Metadata, earlier: &Metadata) -> Result<(), String> {
+    for node in cluster.nodes() {
+        let files = Files::of(&node);
+        for (partition, chain) in metadata.partitions() {
+            let Some(earlier) = earlier.partition(partition) else { continue };
+            for (key, sealed) in chain.sealed() {
+                let is_due = sealed.replicas.iter().any(|replica| replica.node == node.id)
+                    && earlier.sealed().get(key).is_some()
+                    && chain.gaps().get(key).is_none();
+                let id = key.of(partition);
+                let bytes = files.get(id, FileKind::Log).map_or(0, |file| file.bytes);
+                if is_due && bytes < sealed.bytes {
+                    return Err(format!(
+                        "{} has {bytes} of {} bytes of {id}",
+                        node.id, sealed.bytes
+                    ));
+                }
+            }
+        }
+    }
+    Ok(())
+}
