@@ -23,12 +23,12 @@ use parking_lot::Mutex;
 /// The log's thread checks for a hanging flush this often while entries keep coming.
 pub(super) const WATCH: Duration = Duration::from_millis(5);
 
-type OnHang = Arc<dyn Fn() + Send + Sync>;
+pub(super) type OnHang = Arc<dyn Fn() + Send + Sync>;
 
 /// A log as its callers see it.
 pub(super) trait Log: Send + Sync {
     /// Writes what is queued; returns whether nothing is left for the log's thread.
-    fn write(&self) -> bool;
+    fn write(&self, on_hang: &OnHang) -> bool;
     /// Wakes the log's thread.
     fn wake(&self);
 }
@@ -37,6 +37,13 @@ pub(super) trait Log: Send + Sync {
 pub struct Caller {
     id: u64,
     on_hang: OnHang,
+    turn: &'static WriteTurn,
+}
+
+/// Of the callers that share this, one blocks for a flush at a time.
+#[derive(Debug, Default)]
+pub struct WriteTurn {
+    is_taken: AtomicBool,
 }
 
 /// The [`Caller::run`] of this thread.
@@ -50,14 +57,17 @@ struct Run {
 
 thread_local!(static RUN: RefCell<Option<Run>> = const { RefCell::new(None) });
 
-/// The `on_hang` of the caller that is writing.
-static WRITING: Mutex<Option<OnHang>> = Mutex::new(None);
-
 impl Caller {
     /// Another thread calls `on_hang` when this caller has waited for a flush for 5 to 10 ms.
     pub fn new(on_hang: impl Fn() + Send + Sync + 'static) -> Self {
+        static OF_PROCESS: WriteTurn = WriteTurn { is_taken: AtomicBool::new(false) };
+        Self::with_turn(&OF_PROCESS, on_hang)
+    }
+
+    /// As [`Caller::new`], for a process that has several runtimes, each with a turn of its own.
+    pub fn with_turn(turn: &'static WriteTurn, on_hang: impl Fn() + Send + Sync + 'static) -> Self {
         static NEXT: AtomicU64 = AtomicU64::new(1);
-        Self { id: NEXT.fetch_add(1, Ordering::Relaxed), on_hang: Arc::new(on_hang) }
+        Self { id: NEXT.fetch_add(1, Ordering::Relaxed), on_hang: Arc::new(on_hang), turn }
     }
 
     /// Runs `work`, which must be short. What it appends to an idle log shares one flush after it,
@@ -84,16 +94,15 @@ struct End<'a>(&'a Caller);
 impl Drop for End<'_> {
     fn drop(&mut self) {
         let Some(Run { log: Some(log), writes, .. }) = RUN.take() else { return };
-        let own = &self.0.on_hang;
-        let has_turn = writes
-            && !std::thread::panicking()
-            && Arc::ptr_eq(WRITING.lock().get_or_insert_with(|| Arc::clone(own)), own);
-        let is_written = has_turn && log.write();
+        let Caller { on_hang, turn, .. } = self.0;
+        let has_turn =
+            writes && !std::thread::panicking() && !turn.is_taken.swap(true, Ordering::Acquire);
+        let is_written = has_turn && log.write(on_hang);
         if !is_written {
             log.wake();
         }
         if has_turn {
-            *WRITING.lock() = None;
+            turn.is_taken.store(false, Ordering::Release);
         }
     }
 }
@@ -112,6 +121,8 @@ pub(super) struct Callers {
     pub(super) is_watched: AtomicBool,
     /// The id of the caller that has appended last, or 0 after an append outside of a run.
     last: AtomicU64,
+    /// The `on_hang` of the caller that is writing.
+    pub(super) writing: Mutex<Option<OnHang>>,
 }
 
 impl Callers {
@@ -130,12 +141,12 @@ impl Callers {
             Arc::ptr_eq(run.log.get_or_insert_with(|| Arc::clone(&log)), &log)
         })
     }
-}
 
-/// Tells the caller that is writing that its flush hangs. The log's thread calls this.
-pub(super) fn report_hang() {
-    let on_hang = WRITING.lock().clone();
-    if let Some(on_hang) = on_hang {
-        on_hang();
+    /// Reports to the caller that is writing that its flush hangs. The log's thread calls this.
+    pub(super) fn report_hang(&self) {
+        let on_hang = self.writing.lock().clone();
+        if let Some(on_hang) = on_hang {
+            on_hang();
+        }
     }
 }

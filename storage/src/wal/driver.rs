@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 
 use super::{
     Done, Lsn, WalFailed, WalFault,
-    caller::{Log, WATCH, report_hang},
+    caller::{Log, OnHang, WATCH},
     core::{Blocked, Core, Plan},
     format,
     gather::{Gather, Wait},
@@ -88,7 +88,7 @@ impl Threaded {
         log.shared.callers.log.get_or_init(|| Arc::<Self>::downgrade(&log));
         loop {
             let mut driver = log.driver.try_lock_for(WATCH).unwrap_or_else(|| {
-                report_hang();
+                log.shared.callers.report_hang();
                 log.driver.lock()
             });
             let Some(rest) = driver.work(idle_mark) else { return };
@@ -100,13 +100,14 @@ impl Threaded {
 }
 
 impl Log for Threaded {
-    fn write(&self) -> bool {
+    fn write(&self, on_hang: &OnHang) -> bool {
         let Some(mut driver) = self.driver.try_lock() else { return false };
         let is_quick = driver.last_group.flush_time < QUICK_FLUSH;
         if !is_quick || !self.shared.callers.is_watched.load(Ordering::SeqCst) {
             return false;
         }
         let _ender = Ender(&self.shared);
+        *self.shared.callers.writing.lock() = Some(Arc::clone(on_hang));
         if let Ok(plan) = driver.plan()
             && plan.bytes <= SMALL_GROUP_BYTES as u64
         {
@@ -115,6 +116,7 @@ impl Log for Threaded {
         while driver.in_flight() > 0 && !driver.has_failed() {
             driver.complete(None);
         }
+        *self.shared.callers.writing.lock() = None;
         !driver.has_failed() && driver.waiting.is_empty() && self.shared.request_wake()
     }
 

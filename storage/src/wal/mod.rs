@@ -32,7 +32,7 @@ mod stale;
 mod stats;
 mod types;
 
-pub use self::caller::Caller;
+pub use self::caller::{Caller, WriteTurn};
 pub use config::WalConfig;
 pub use erase::Erasure;
 pub use handle::{Wal, WalDriver, WalStep};
