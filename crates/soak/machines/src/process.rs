@@ -36,6 +36,8 @@ struct Inner {
 impl Process {
     /// The exit status of a killed process, as a shell shows it.
     pub const KILLED: i32 = 137;
+    /// The same after SIGTERM.
+    const TERMINATED: i32 = 143;
 
     pub(crate) fn new(machine: Machine) -> Self {
         let world = machine.world();
@@ -94,8 +96,11 @@ impl Process {
         self.set_state(ProcessState::Running);
     }
 
-    /// As SIGTERM.
+    /// As SIGTERM, which ends a process that has not installed a handler yet.
     pub fn terminate(&self) {
+        if self.0.stop_signals.receiver_count() == 0 {
+            return self.end(Self::TERMINATED);
+        }
         self.0.stop_signals.send_modify(|signals| *signals += 1);
     }
 
