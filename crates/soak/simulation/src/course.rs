@@ -70,6 +70,7 @@ async fn play_in(world: &'static World, scenario: Scenario, failure: FirstFailur
         simulated_ms: run.micros() / 1000,
         events: run.events.take(),
         counts: run.counts.take(),
+        ..Outcome::default()
     }
 }
 

@@ -295,6 +295,7 @@ impl Launch {
         let mut config = Config::load(&flags, &BTreeMap::new())?;
         // This is below the least value of the setting, so that the ring wraps within a run.
         config.storage.wal_ring_bytes = self.plan.wal_ring_kib << 10;
+        config.metadata_ring_bytes = self.plan.metadata_ring_kib.map(|kib| kib << 10);
         Ok(config)
     }
 

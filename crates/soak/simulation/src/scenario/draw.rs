@@ -73,6 +73,7 @@ fn draw_cluster(random: &mut Chance) -> ClusterPlan {
         racks: racks.iter().copied().map(str::to_owned).collect(),
         workers: pick(random, &[1, 1, 2]),
         wal_ring_kib: pick(random, &[8 << 10, 16 << 10]),
+        metadata_ring_kib: pick(random, &[None, None, Some(128), Some(256)]),
         bucket: random.one_in(3),
         settings: settings.map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
     }

@@ -34,6 +34,9 @@ pub(crate) struct ClusterPlan {
     /// The threads of each node's runtime.
     pub(crate) workers: usize,
     pub(crate) wal_ring_kib: u64,
+    /// The ring of the metadata log, if it is smaller than that of a real node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) metadata_ring_kib: Option<u64>,
     pub(crate) bucket: bool,
     /// Settings of `walrusd`, such as `segments.check-ms`.
     pub(crate) settings: BTreeMap<String, String>,
