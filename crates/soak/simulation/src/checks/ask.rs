@@ -1,0 +1,223 @@
+//! Asks one node about one partition, without retries.
+//!
+//! A client would choose the node itself, and hide the fields that the checks compare.
+
+use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
+
+use anyhow::{Context as _, ensure};
+use bytes::Bytes;
+use tokio::{
+    io::{AsyncReadExt as _, AsyncWriteExt as _},
+    time::timeout,
+};
+use walrus_host::net::TcpStream;
+use walrus_kafka_client::{Isolation, ResponseError};
+use walrus_types::{Offset, TimestampMs};
+use walrus_wire::kafka_protocol::{
+    messages::{
+        BrokerId, DescribeProducersRequest, FetchRequest, ListOffsetsRequest, RequestHeader,
+        ResponseHeader, TopicName,
+        describe_producers_request::TopicRequest,
+        fetch_request::{FetchPartition, FetchTopic},
+        list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic},
+    },
+    protocol::{Decodable, Encodable as _, HeaderVersion, Request, StrBytes},
+};
+
+use super::{
+    batch::Batch,
+    partition::Partition,
+    reference::{ProducerState, Producers},
+};
+use crate::node::{CLIENT_PORT, Node};
+
+const ANSWER_MAX: Duration = Duration::from_secs(5);
+const FETCH_BYTES: i32 = 256 << 10;
+const RESPONSE_BYTES_MAX: u32 = 64 << 20;
+
+/// Keeps one connection to each node that has answered.
+pub(super) struct Asker(BTreeMap<SocketAddr, TcpStream>);
+
+/// The arguments of a Fetch.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Reading<'a> {
+    pub(super) from: Offset,
+    pub(super) isolation: Isolation,
+    pub(super) bytes_max: i32,
+    /// A follower answers only if this is its rack.
+    pub(super) rack: &'a str,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Fetched {
+    pub(super) log_start: Offset,
+    pub(super) last_stable: Offset,
+    pub(super) high_watermark: Offset,
+    pub(super) aborted: Vec<Listed>,
+    pub(super) batches: Vec<Batch>,
+}
+
+/// An aborted transaction in the response to a Fetch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Listed {
+    pub(super) producer: i64,
+    pub(super) first: Offset,
+}
+
+impl Reading<'_> {
+    pub(super) const fn of_leader(from: Offset, isolation: Isolation) -> Self {
+        Self { from, isolation, bytes_max: FETCH_BYTES, rack: "" }
+    }
+}
+
+impl Asker {
+    pub(super) const fn new() -> Self {
+        Self(BTreeMap::new())
+    }
+
+    /// Does not wait for records.
+    pub(super) async fn fetch(
+        &mut self,
+        node: &Node,
+        partition: &Partition,
+        reading: Reading<'_>,
+    ) -> Result<Fetched, String> {
+        let wanted = FetchPartition::default()
+            .with_partition(partition.index)
+            .with_fetch_offset(reading.from.0)
+            .with_partition_max_bytes(reading.bytes_max);
+        let topic = FetchTopic::default().with_topic(name(partition)).with_partitions(vec![wanted]);
+        let request = FetchRequest::default()
+            .with_isolation_level((reading.isolation == Isolation::Committed).into())
+            .with_rack_id(StrBytes::from_string(reading.rack.to_owned()))
+            .with_topics(vec![topic]);
+        let response = self.ask(node, &request, 12).await?;
+        accepted(node, response.error_code)?;
+        let found = only(response.responses.into_iter().flat_map(|topic| topic.partitions))?;
+        accepted(node, found.error_code)?;
+        let aborted = found.aborted_transactions.unwrap_or_default().into_iter().map(|listed| {
+            Listed { producer: listed.producer_id.0, first: Offset(listed.first_offset) }
+        });
+        Ok(Fetched {
+            log_start: Offset(found.log_start_offset),
+            last_stable: Offset(found.last_stable_offset),
+            high_watermark: Offset(found.high_watermark),
+            aborted: aborted.collect(),
+            batches: Batch::intact(&found.records.unwrap_or_default()),
+        })
+    }
+
+    /// ListOffsets by time, with `read_uncommitted`.
+    pub(super) async fn offset_at(
+        &mut self,
+        node: &Node,
+        partition: &Partition,
+        time: TimestampMs,
+    ) -> Result<Option<Offset>, String> {
+        let wanted = ListOffsetsPartition::default()
+            .with_partition_index(partition.index)
+            .with_current_leader_epoch(-1)
+            .with_timestamp(time.0);
+        let topic =
+            ListOffsetsTopic::default().with_name(name(partition)).with_partitions(vec![wanted]);
+        let request =
+            ListOffsetsRequest::default().with_replica_id(BrokerId(-1)).with_topics(vec![topic]);
+        let response = self.ask(node, &request, 7).await?;
+        let found = only(response.topics.into_iter().flat_map(|topic| topic.partitions))?;
+        accepted(node, found.error_code)?;
+        Ok(offset(found.offset))
+    }
+
+    pub(super) async fn producers(
+        &mut self,
+        node: &Node,
+        partition: &Partition,
+    ) -> Result<Producers, String> {
+        let topic = TopicRequest::default()
+            .with_name(name(partition))
+            .with_partition_indexes(vec![partition.index]);
+        let request = DescribeProducersRequest::default().with_topics(vec![topic]);
+        let response = self.ask(node, &request, 0).await?;
+        let found = only(response.topics.into_iter().flat_map(|topic| topic.partitions))?;
+        accepted(node, found.error_code)?;
+        let mut producers = Producers::new();
+        for producer in found.active_producers {
+            let sequence = producer.last_sequence;
+            let state = ProducerState {
+                // No log has this epoch, so the comparison reports one that is out of range.
+                epoch: producer.producer_epoch.try_into().unwrap_or(i16::MIN),
+                last_sequence: if sequence < 0 { None } else { Some(sequence) },
+                open_since: offset(producer.current_txn_start_offset),
+            };
+            producers.insert(producer.producer_id.0, state);
+        }
+        Ok(producers)
+    }
+
+    /// A connection is kept only after a complete response, also if the caller stops waiting.
+    async fn ask<R: Request>(
+        &mut self,
+        node: &Node,
+        request: &R,
+        version: i16,
+    ) -> Result<R::Response, String> {
+        let address = SocketAddr::new(node.machine.address(), CLIENT_PORT);
+        let asking = async {
+            let mut stream = match self.0.remove(&address) {
+                Some(stream) => stream,
+                None => TcpStream::connect(address).await?,
+            };
+            let response = exchange(&mut stream, request, version).await?;
+            self.0.insert(address, stream);
+            anyhow::Ok(response)
+        };
+        let outcome = timeout(ANSWER_MAX, Box::pin(asking)).await.context("no response in time");
+        outcome.and_then(|response| response).map_err(|why| format!("{}: {why}", node.name()))
+    }
+}
+
+async fn exchange<R: Request>(
+    stream: &mut TcpStream,
+    request: &R,
+    version: i16,
+) -> anyhow::Result<R::Response> {
+    let header = RequestHeader::default()
+        .with_request_api_key(R::KEY)
+        .with_request_api_version(version)
+        .with_client_id(Some(StrBytes::from_static_str("checks")));
+    let mut body = Vec::new();
+    header.encode(&mut body, <R as HeaderVersion>::header_version(version))?;
+    request.encode(&mut body, version)?;
+    let length = u32::try_from(body.len())?.to_be_bytes();
+    stream.write_all(&[&length[..], &body[..]].concat()).await?;
+
+    let length = stream.read_u32().await?;
+    ensure!(length <= RESPONSE_BYTES_MAX, "the response has {length} bytes");
+    let mut frame = vec![0; usize::try_from(length)?];
+    stream.read_exact(&mut frame).await?;
+    let mut frame = Bytes::from(frame);
+    ResponseHeader::decode(&mut frame, <R::Response as HeaderVersion>::header_version(version))?;
+    let response = <R::Response as Decodable>::decode(&mut frame, version)?;
+    ensure!(frame.is_empty(), "{} bytes follow the response", frame.len());
+    Ok(response)
+}
+
+fn name(partition: &Partition) -> TopicName {
+    TopicName(StrBytes::from_string(partition.topic.name.clone()))
+}
+
+fn only<T>(mut partitions: impl Iterator<Item = T>) -> Result<T, String> {
+    partitions.next().ok_or_else(|| "the response lacks the partition".to_owned())
+}
+
+fn accepted(node: &Node, code: i16) -> Result<(), String> {
+    match ResponseError::try_from_code(code) {
+        None => Ok(()),
+        Some(error) => Err(format!("{} answers {error:?}", node.name())),
+    }
+}
+
+/// Kafka's -1 means that there is none.
+const fn offset(number: i64) -> Option<Offset> {
+    if number < 0 { None } else { Some(Offset(number)) }
+}
