@@ -1,0 +1,68 @@
+//! The checks that need more than the history of the clients.
+//!
+//! | rule | file | compares |
+//! |---|---|---|
+//! | derived state is a function of the log | `derived/` | responses, state files and objects with `reference.rs` |
+//! | what a running node has is readable | `readable.rs` | the drives with what consumers get |
+//! | health is true | `health.rs` | the verdict with probes |
+//! | the bucket restores at any moment | `restore/` | a restored cluster with the log |
+//!
+//! `observer.rs` keeps the batches of each partition as they were before compaction. Each check
+//! counts what it has compared, and what it had to skip.
+
+mod ask;
+mod batch;
+mod derived;
+mod health;
+mod observer;
+mod partition;
+mod probe;
+pub(crate) mod readable;
+mod reference;
+mod restore;
+mod stored;
+
+use std::rc::Rc;
+
+use futures::future::try_join_all;
+
+use self::{observer::Observer, partition::Partition};
+use crate::{
+    outcome::Failure,
+    run::{Phase, Run},
+};
+
+/// Runs beside the events, until the writers have ended.
+pub(crate) async fn watch(run: Rc<Run>) -> Result<(), Failure> {
+    let observers = observers(&run);
+    let following = try_join_all(observers.iter().map(|observer| derived::watch(&run, observer)));
+    // A restore needs the observers until it is judged.
+    let restoring = async {
+        restore::watch(&run, &observers).await?;
+        run.reached(Phase::Written).await;
+        Ok::<(), Failure>(())
+    };
+    tokio::select! {
+        biased;
+        failure = Box::pin(health::watch(&run)) => return Err(failure),
+        Err(failure) = following => return Err(failure),
+        ended = Box::pin(restoring) => ended?,
+    }
+    // Only these observers know what compaction has removed.
+    for observer in observers.iter().filter(|observer| observer.partition.topic.is_compacted()) {
+        Box::pin(derived::compare_all(&run, observer)).await?;
+    }
+    Ok(())
+}
+
+/// Checks the healthy and quiet cluster at the end of a run.
+pub(crate) async fn finish(run: &Rc<Run>) -> Result<(), Failure> {
+    for observer in observers(run) {
+        Box::pin(derived::compare_all(run, &observer)).await?;
+    }
+    Box::pin(health::finish(run)).await
+}
+
+fn observers(run: &Run) -> Vec<Observer> {
+    Partition::of_scenario(run).into_iter().map(Observer::new).collect()
+}
