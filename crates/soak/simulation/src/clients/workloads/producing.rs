@@ -1,0 +1,74 @@
+//! A producer without transactions.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tokio::time::timeout;
+
+use super::{Job, drafts::Drafts};
+use crate::{
+    clients::{
+        error::Error,
+        producer::{Guarantee, Producer},
+        records::Compression,
+    },
+    run::Phase,
+};
+
+const LARGE_BYTES_MIN: usize = 100 << 10;
+const LARGE_BYTES_MAX: usize = 600 << 10;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) struct Producing {
+    pub(super) idempotent: bool,
+    pub(super) in_flight: usize,
+    pub(super) compression: Compression,
+    /// The average pause for each batch.
+    pub(super) pause_ms: u64,
+    /// `delivery.timeout.ms`. Without it the producer never gives up a batch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) gives_up_ms: Option<u64>,
+    /// It sends this much in large batches. The limit keeps a long run within its memory.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) large_mib: Option<usize>,
+}
+
+impl Producing {
+    pub(super) async fn work(&self, job: &Job) -> Result<(), Error> {
+        let guarantee = if self.idempotent { Guarantee::Idempotent } else { Guarantee::Plain };
+        let mut producer =
+            Producer::new(job.session(), &job.topic.name, guarantee).await?.recorded();
+        producer.in_flight = self.in_flight;
+        producer.compression = self.compression;
+        let mut drafts = Drafts::new(&job.run, &job.topic);
+        // A late second copy of a tombstone may delete a key and expire, and no client would see it.
+        drafts.has_tombstones &= self.idempotent;
+        let mut large_bytes_left = self.large_mib.unwrap_or(0) << 20;
+        while !job.has_reached(Phase::Healed) {
+            if large_bytes_left > 0 && producer.session.random.one_in(2) {
+                let spread = producer.session.random.index(LARGE_BYTES_MAX - LARGE_BYTES_MIN);
+                let bytes = LARGE_BYTES_MIN + spread;
+                large_bytes_left = large_bytes_left.saturating_sub(bytes);
+                producer.enqueue(drafts.partition(), &[drafts.of_size(bytes)]);
+                job.run.count("large batches", 1);
+            }
+            let pause_ms = self.pause_ms * drafts.enqueue_some(&mut producer);
+            self.deliver(&mut producer).await?;
+            producer.session.pause(pause_ms / 2, pause_ms * 3 / 2).await;
+        }
+        drafts.enqueue_everywhere(&mut producer);
+        producer.flush().await
+    }
+
+    async fn deliver(&self, producer: &mut Producer) -> Result<(), Error> {
+        let Some(limit_ms) = self.gives_up_ms else { return producer.flush().await };
+        if let Ok(flushed) = timeout(Duration::from_millis(limit_ms), producer.flush()).await {
+            return flushed;
+        }
+        producer.give_up();
+        producer.session.count("delivery timeouts");
+        // The node that has not responded may have lost its partitions.
+        producer.session.tolerate(Error::Unanswered(format!("no delivery within {limit_ms} ms")))
+    }
+}
