@@ -1,0 +1,36 @@
+//! Clients that use Kafka's protocol as the Java client and librdkafka do, and write the history.
+//!
+//! ```text
+//!  workloads/                      the clients of a scenario, and their habits
+//!  producer/, consumer, reading    step-by-step clients for any cluster and topic
+//!  membership, offsets             the requests of groups
+//!  session, connection             find the node for a request, and talk to it
+//!  records, witness, error         batches, entries of the history, and what a client survives
+//! ```
+//!
+//! A client retries until it knows the outcome, so its caller sets the time limit. An [`Error`] that
+//! reaches the caller would have ended a real client too.
+
+mod connection;
+mod consumer;
+mod error;
+mod membership;
+mod offsets;
+mod producer;
+mod reading;
+mod records;
+mod session;
+mod witness;
+mod workloads;
+
+pub(crate) use self::{
+    consumer::{Consumer, Fetching},
+    error::Error,
+    offsets::{Committer, Isolation, Position, bounds, commit_offsets, committed_offsets},
+    producer::{Guarantee, Producer, TransactionProtocol, Transactional},
+    reading::{read_all, read_back, read_last},
+    records::Record,
+    session::{Session, Target},
+    witness::{Purpose, Reader},
+    workloads::{Role, Workload, describe_topics, draw},
+};

@@ -1,0 +1,180 @@
+//! The clients of a scenario. Each works through the phases of a run, whichever others there are.
+
+mod consuming;
+mod copying;
+mod drafts;
+mod draw;
+mod grouping;
+mod producing;
+mod queueing;
+mod transacting;
+
+use std::{collections::BTreeMap, rc::Rc};
+
+use serde::{Deserialize, Serialize};
+use walrus_checker::entry::Entry;
+
+pub(crate) use self::draw::draw;
+use self::{
+    consuming::Consuming, grouping::Grouping, producing::Producing, queueing::Queueing,
+    transacting::Transacting,
+};
+use super::{error::Error, reading::stable_end, session::Session};
+use crate::{
+    faults::Fault,
+    outcome::{Failure, Rule},
+    run::{Phase, Run},
+    scenario::{Action, Event, Scenario, Topic},
+};
+
+/// The default of `delete.retention.ms`.
+const TOMBSTONE_MS: u64 = 86_400_000;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) struct Workload {
+    /// It is unique in a scenario, and also names the group or the transactional ids.
+    pub(crate) name: String,
+    topic: String,
+    #[serde(flatten)]
+    kind: Kind,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", tag = "kind")]
+enum Kind {
+    Producer(Producing),
+    Transactions(Transacting),
+    Consumer(Consuming),
+    Group(Grouping),
+    Queue(Queueing),
+}
+
+/// The phase in which a workload ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Role {
+    /// It ends in [`Phase::Healed`].
+    Writes,
+    /// It ends in [`Phase::Written`].
+    Reads,
+}
+
+/// A workload in its run.
+struct Job {
+    run: Rc<Run>,
+    name: String,
+    topic: Topic,
+}
+
+impl Workload {
+    pub(crate) const fn role(&self) -> Role {
+        match &self.kind {
+            Kind::Producer(_) | Kind::Transactions(_) => Role::Writes,
+            Kind::Group(group) if group.copy.is_some() => Role::Writes,
+            Kind::Consumer(_) | Kind::Group(_) | Kind::Queue(_) => Role::Reads,
+        }
+    }
+
+    /// For a group that copies records, this is the topic that it reads.
+    pub(crate) fn topic(&self) -> &str {
+        &self.topic
+    }
+
+    pub(crate) async fn work(self, run: Rc<Run>) -> Result<(), Failure> {
+        // Shrinking may have removed the topic.
+        let Some(topic) = topic_named(&run, &self.topic).cloned() else { return Ok(()) };
+        let job = Job { run, name: self.name, topic };
+        let worked = match &self.kind {
+            Kind::Producer(habits) => Box::pin(habits.work(&job)).await,
+            Kind::Transactions(habits) => Box::pin(habits.work(&job)).await,
+            Kind::Consumer(habits) => Box::pin(habits.work(&job)).await,
+            Kind::Group(habits) => Box::pin(habits.work(&job)).await,
+            Kind::Queue(habits) => Box::pin(habits.work(&job)).await,
+        };
+        worked.map_err(|why| Rule::Protocol.broken(format!("{}: {why}", job.name)))
+    }
+
+    fn has_transactions_in(&self, topic: &str) -> bool {
+        match &self.kind {
+            Kind::Transactions(_) => self.topic == topic,
+            Kind::Group(group) => group.copy.as_ref().is_some_and(|copy| copy.to == topic),
+            Kind::Producer(_) | Kind::Consumer(_) | Kind::Queue(_) => false,
+        }
+    }
+}
+
+/// Declares to the checker which records the topics of the scenario may lack.
+pub(crate) fn describe_topics(run: &Rc<Run>) {
+    let workloads = &run.scenario.workloads;
+    for topic in &run.scenario.topics {
+        let name = &topic.name;
+        run.history.record_first(Entry::Retained { t: 0, topic: name.clone() });
+        let tombstone_ms = tombstone_ms(&run.scenario, topic);
+        if topic.is_compacted() || workloads.iter().any(|each| each.has_transactions_in(name)) {
+            run.history.record_first(Entry::Sparse { t: 0, topic: name.clone(), tombstone_ms });
+        }
+    }
+}
+
+/// The least time for which a tombstone stays, if the topic is compacted.
+fn tombstone_ms(scenario: &Scenario, topic: &Topic) -> Option<u64> {
+    if !topic.is_compacted() {
+        return None;
+    }
+    // Nodes measure that time by their wall clocks, so a wrong one shortens it.
+    let is_jump = |event: &Event| matches!(event.action, Action::Fault(Fault::ClockJump { .. }));
+    if scenario.events.iter().any(is_jump) {
+        return Some(0);
+    }
+    let given = topic.config.get("delete.retention.ms").and_then(|ms| ms.parse().ok());
+    Some(given.unwrap_or(TOMBSTONE_MS))
+}
+
+fn topic_named<'a>(run: &'a Run, name: &str) -> Option<&'a Topic> {
+    run.scenario.topics.iter().find(|topic| topic.name == name)
+}
+
+impl Job {
+    fn session(&self) -> Session {
+        Session::new(&self.run, &self.run.cluster, &self.name)
+    }
+
+    fn has_reached(&self, phase: Phase) -> bool {
+        self.run.phase() >= phase
+    }
+
+    /// The end of each partition, after all writers and their transactions have ended.
+    async fn final_ends(&self) -> Result<BTreeMap<i32, i64>, Error> {
+        self.run.reached(Phase::Written).await;
+        let mut session = self.session();
+        let mut ends = BTreeMap::new();
+        for partition in 0..self.topic.partitions {
+            ends.insert(partition, stable_end(&mut session, &self.topic.name, partition).await?);
+        }
+        Ok(ends)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn drawn_workloads_write_to_each_topic_and_read_back_from_yaml() {
+        for seed in 0..200 {
+            let Scenario { topics, workloads, .. } = Scenario::of_seed(seed);
+            let names: BTreeSet<&str> = workloads.iter().map(|each| each.name.as_str()).collect();
+            assert_eq!(names.len(), workloads.len(), "seed {seed}");
+            assert!((2..=6).contains(&workloads.len()), "seed {seed}");
+            for topic in &topics {
+                let writes =
+                    |each: &Workload| each.role() == Role::Writes && each.topic == topic.name;
+                assert!(workloads.iter().any(writes), "seed {seed}");
+            }
+            let yaml = serde_yaml::to_string(&workloads).unwrap();
+            assert_eq!(serde_yaml::from_str::<Vec<Workload>>(&yaml).unwrap(), workloads, "{yaml}");
+        }
+    }
+}
