@@ -1,0 +1,120 @@
+//! The scenes as a scenario names them. This is only data.
+
+use serde::{Deserialize, Serialize};
+
+/// The first four play on the cluster of the scenario. The others have a cluster of their own.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "kebab-case", rename_all_fields = "kebab-case")]
+pub(crate) enum Scene {
+    /// A minority of the nodes stays down until every partition has served.
+    NodesDown,
+    /// Only the witness, whose partitions are idle through most faults.
+    Uncut {
+        script: Script,
+    },
+    Fork {
+        script: Script,
+    },
+    /// The topic is deleted and brought back.
+    Undelete {
+        script: Script,
+    },
+    /// The only replica of open segments is away. They are sealed without it, and it returns.
+    UnsafeSeal {
+        script: Script,
+    },
+    /// The same, but its sealed segments are given up too.
+    GiveUpSegments {
+        script: Script,
+    },
+    /// A further drive breaks, and is removed with all that only it has.
+    GiveUpDisk {
+        script: Script,
+    },
+    /// The bucket loses a segment that no node has, and the log starts behind it.
+    SkipObject {
+        script: Script,
+        harm: Harm,
+    },
+    /// All nodes are lost, and empty ones are restored from the bucket.
+    Restore {
+        script: Script,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        damage: Option<Damage>,
+    },
+    /// Two of three nodes are lost. The third one was down for the last `missed_steps`.
+    Recover {
+        script: Script,
+        missed_steps: u32,
+    },
+    /// A leader is killed and returns, and then the other replica goes down.
+    SecondFailure {
+        script: Script,
+    },
+    /// A node catches up with more metadata than the ring of its log holds.
+    GrowMetadata {
+        seed: u64,
+        newcomer: Newcomer,
+    },
+}
+
+/// The topic of a scene, and what its witness does there.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub(crate) struct Script {
+    /// Decides the steps, and all choices that the scene leaves open.
+    pub(crate) seed: u64,
+    pub(crate) steps: u32,
+    pub(crate) partitions: u8,
+    pub(crate) replicas: u8,
+    pub(crate) keeping: Keeping,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) segment_bytes: Option<u32>,
+    /// So much is written just before a loss. Its repair takes a second for each MiB.
+    #[serde(default)]
+    pub(crate) ballast_mib: u8,
+}
+
+/// How a topic keeps its records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Keeping {
+    Plain,
+    Compacted,
+    Tiered,
+    /// It is tiered, and gets enough segments for a manifest.
+    Folded,
+}
+
+/// What happens to an object of the bucket.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub(crate) struct Damage {
+    pub(crate) object: ObjectKind,
+    pub(crate) harm: Harm,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum ObjectKind {
+    Segment,
+    Manifest,
+    Tail,
+    /// The newest snapshot of the metadata.
+    Snapshot,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Harm {
+    Lost,
+    FlippedBit,
+}
+
+/// The node that lacks metadata.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Newcomer {
+    Joins,
+    Returns,
+}

@@ -1,0 +1,324 @@
+//! The cluster and the topic of a scene, and the operator's commands there.
+
+use std::{collections::BTreeMap, rc::Rc, sync::Arc, time::Duration};
+
+use tokio::time::{Instant, sleep};
+use walrus_admin_api::{
+    bucket::{BucketTask, TaskRequest},
+    cut::PlannedCut,
+    operation::{Operation, OperationList, OperationState},
+    plan::{Danger, Plan, RunRequest, TopicOrPartition, Wanted, Which},
+};
+use walrus_kafka_client::{Error, ResponseError};
+use walrus_metadata::{Chain, Metadata, Sealed};
+use walrus_operator::State;
+use walrus_types::{Offset, PartitionIndex};
+
+use super::kinds::{Keeping, Script};
+use crate::{
+    cluster::{Cluster, POLL_EVERY},
+    node::Node,
+    operator::act::{Act, eventually},
+    outcome::{Failure, Rule},
+    run::Run,
+    scenario::{ClusterPlan, Topic},
+};
+
+const ACTOR: &str = "scene@simulation";
+/// The rate of a rollover, in segments per minute.
+const AT_ONCE: u32 = 60_000;
+/// The time for background work that makes a scene richer, but that no rule demands.
+const HOPE_MAX: Duration = Duration::from_secs(10);
+
+#[derive(Clone)]
+pub(super) struct Site {
+    pub(super) run: Rc<Run>,
+    pub(super) cluster: Rc<Cluster>,
+    pub(super) topic: Topic,
+}
+
+/// The cluster of a scene that needs its own. Restores send commands that a small ring rejects.
+pub(super) fn own_plan(run: &Run, script: &Script) -> ClusterPlan {
+    let mut plan = ClusterPlan {
+        nodes: 3,
+        racks: Vec::new(),
+        metadata_ring_kib: None,
+        bucket: matches!(script.keeping, Keeping::Tiered | Keeping::Folded),
+        ..run.cluster.plan.clone()
+    };
+    let mut settings = vec![("bucket.tail-ms", "500"), ("bucket.snapshot-ms", "1000")];
+    if script.ballast_mib > 0 {
+        settings.push(("repair.mib-per-second", "1"));
+    }
+    for (key, value) in settings {
+        plan.settings.insert(key.to_owned(), value.to_owned());
+    }
+    plan
+}
+
+/// The same with a bucket, and with one node if that is enough.
+pub(super) fn plan_with_bucket(run: &Run, script: &Script) -> ClusterPlan {
+    let nodes = if script.replicas == 1 { 1 } else { 3 };
+    ClusterPlan { nodes, bucket: true, ..own_plan(run, script) }
+}
+
+fn topic_of(run: &Run, script: &Script, replicas: u8) -> Topic {
+    let mut config = BTreeMap::from([("retention.ms", "-1")]);
+    match script.keeping {
+        Keeping::Plain => {}
+        Keeping::Compacted => config.extend([
+            ("cleanup.policy", "compact"),
+            ("min.cleanable.dirty.ratio", "0.01"),
+            ("delete.retention.ms", "0"),
+        ]),
+        Keeping::Tiered | Keeping::Folded => {
+            config.extend([("remote.storage.enable", "true"), ("local.retention.ms", "1")]);
+        }
+    }
+    let leader = if script.seed.is_multiple_of(3) { "rotate" } else { "keep" };
+    config.insert("walrus.rollover.leader", leader);
+    let mut config: BTreeMap<String, String> =
+        config.into_iter().map(|(key, value)| (key.into(), value.into())).collect();
+    if let Some(bytes) = script.segment_bytes {
+        config.insert("segment.bytes".to_owned(), bytes.to_string());
+    }
+    Topic {
+        name: format!("scene-{}", run.history.new_id()),
+        partitions: script.partitions.max(1).into(),
+        replicas: replicas.into(),
+        config,
+    }
+}
+
+pub(super) async fn is_ready(node: &Node) -> bool {
+    node.inspect(|operator| async move { operator.state() == State::Ready }).await == Some(true)
+}
+
+/// Accepts the error with which a request is answered after an attempt whose response was lost.
+pub(super) fn repeated(result: Result<(), Error>, when_done: ResponseError) -> Result<(), String> {
+    match result {
+        Err(why) if why.code() != Some(when_done) => Err(why.to_string()),
+        _ => Ok(()),
+    }
+}
+
+/// The bucket has all segments before this offset.
+pub(super) fn uploaded_to(chain: &Chain) -> Offset {
+    let waits = |sealed: &Sealed| sealed.folder == 0 && sealed.bytes > 0;
+    let waiting = chain.sealed().iter().find(|(_, sealed)| waits(sealed));
+    waiting.map_or(chain.open().key.base, |(key, _)| key.base)
+}
+
+impl Site {
+    /// A topic on the cluster of the scenario. `None` if the topic needs a bucket and there is none.
+    pub(super) async fn shared(
+        run: &Rc<Run>,
+        act: &Act<'_>,
+        script: &Script,
+    ) -> Result<Option<Self>, Failure> {
+        let plan = &run.cluster.plan;
+        if !plan.bucket && matches!(script.keeping, Keeping::Tiered | Keeping::Folded) {
+            act.skip("the cluster has no bucket");
+            return Ok(None);
+        }
+        // Faults that destroy a replica rely on a second one.
+        let topic = topic_of(run, script, script.replicas.max(2).min(plan.nodes));
+        let site = Self { run: Rc::clone(run), cluster: Rc::clone(&run.cluster), topic };
+        let create = async || {
+            repeated(site.cluster.create(&site.topic).await, ResponseError::TopicAlreadyExists)
+        };
+        site.until("it is created", create).await?;
+        Ok(Some(site))
+    }
+
+    /// A topic on a new cluster.
+    pub(super) async fn own(
+        run: &Rc<Run>,
+        plan: ClusterPlan,
+        script: &Script,
+    ) -> Result<Self, Failure> {
+        let topic = topic_of(run, script, script.replicas.max(1).min(plan.nodes));
+        let cluster = run.add_cluster(plan);
+        tracing::info!(cluster = cluster.number, topic = %topic.name, "a scene founds a cluster");
+        Box::pin(cluster.set_up(std::slice::from_ref(&topic))).await?;
+        Ok(Self { run: Rc::clone(run), cluster, topic })
+    }
+
+    pub(super) fn has_own_cluster(&self) -> bool {
+        !Rc::ptr_eq(&self.cluster, &self.run.cluster)
+    }
+
+    /// Ends a cluster of the scene's own, which has to become healthy first.
+    pub(super) async fn close(&self) -> Result<(), Failure> {
+        self.all_ready().await?;
+        // Health warns of an unsafe seal for as long as its segment exists.
+        if self.chains().await?.iter().any(|chain| chain.losses().iter().next().is_some()) {
+            self.delete().await?;
+        }
+        Box::pin(self.cluster.healthy()).await?;
+        for node in self.cluster.nodes() {
+            node.retire();
+        }
+        Ok(())
+    }
+
+    /// Repeats an attempt until it succeeds. `wanted` may call the topic "it".
+    pub(super) async fn until<T>(
+        &self,
+        wanted: &str,
+        attempt: impl AsyncFnMut() -> Result<T, String>,
+    ) -> Result<T, Failure> {
+        let wanted = format!("{wanted} ({} of cluster {})", self.topic.name, self.cluster.number);
+        eventually(&self.run, Rule::OperationsEnd, &wanted, attempt).await
+    }
+
+    pub(super) async fn ready(&self, node: &Node) -> Result<(), Failure> {
+        let attempt = async || {
+            if is_ready(node).await { Ok(()) } else { Err("it is not ready".to_owned()) }
+        };
+        eventually(&self.run, Rule::Recovery, &format!("{} serves", node.name()), attempt).await
+    }
+
+    pub(super) async fn all_ready(&self) -> Result<(), Failure> {
+        for node in self.cluster.nodes() {
+            self.ready(&node).await?;
+        }
+        Ok(())
+    }
+
+    /// Waits until the cluster has got over the kills of the witness.
+    pub(super) async fn calm(&self) -> Result<(), Failure> {
+        self.all_ready().await?;
+        Box::pin(self.cluster.healthy()).await
+    }
+
+    pub(super) async fn metadata(&self) -> Result<Arc<Metadata>, String> {
+        self.cluster.metadata().await.ok_or_else(|| "no node serves".to_owned())
+    }
+
+    /// The chains of the topic, in the order of its partitions.
+    pub(super) async fn chains_now(&self) -> Result<Vec<Arc<Chain>>, String> {
+        let metadata = self.metadata().await?;
+        let topic = metadata.topic_named(&self.topic.name).ok_or("no node knows the topic")?;
+        Ok(topic.partitions().iter().map(|(_, chain)| Arc::clone(chain)).collect())
+    }
+
+    pub(super) async fn chains(&self) -> Result<Vec<Arc<Chain>>, Failure> {
+        self.until("it exists", async || self.chains_now().await).await
+    }
+
+    /// The leader of the first partition.
+    pub(super) async fn leader(&self) -> Result<Rc<Node>, Failure> {
+        let attempt = async || {
+            let id = self.chains_now().await?[0].open().leader.node;
+            self.cluster.node(id).ok_or_else(|| format!("{id} is gone"))
+        };
+        self.until("it has a leader", attempt).await
+    }
+
+    /// Waits a while for a sealed entry of the first partition, and counts whether it has come.
+    pub(super) async fn hope_for(&self, what: &str, is_it: impl Fn(u32, &Sealed) -> bool) {
+        let until = Instant::now() + HOPE_MAX;
+        while Instant::now() < until {
+            if let Ok(chains) = self.chains_now().await
+                && chains[0].sealed().iter().any(|(key, sealed)| is_it(key.revision, sealed))
+            {
+                return self.run.count(&format!("scenes with {what}"), 1);
+            }
+            sleep(POLL_EVERY).await;
+        }
+        self.run.count(&format!("scenes without {what}"), 1);
+    }
+
+    pub(super) async fn delete(&self) -> Result<(), Failure> {
+        let name = &self.topic.name;
+        let attempt = async || {
+            let deleted = self.cluster.kafka().delete_topic(name).await;
+            repeated(deleted, ResponseError::UnknownTopicOrPartition)?;
+            let exists = self.metadata().await?.topic_named(name).is_some();
+            if exists { Err("it still exists".to_owned()) } else { Ok(()) }
+        };
+        self.until("it is deleted", attempt).await
+    }
+
+    /// Rolls one partition or all of them.
+    pub(super) async fn roll(&self, partition: Option<i32>) -> Result<(), Failure> {
+        let topic = self.topic.name.clone();
+        let place = TopicOrPartition { topic, partition: partition.map(PartitionIndex) };
+        let wanted = Wanted::Rollover { which: Which::These(vec![place]), per_minute: AT_ONCE };
+        self.until("it is rolled", async || self.carry_out(&wanted).await).await?;
+        Ok(())
+    }
+
+    /// Waits until the bucket has all sealed segments.
+    pub(super) async fn uploaded(&self) -> Result<(), Failure> {
+        let attempt = async || {
+            for chain in self.chains_now().await? {
+                let end = uploaded_to(&chain);
+                if end < chain.open().key.base {
+                    return Err(format!("the segment at offset {end} waits"));
+                }
+            }
+            Ok(())
+        };
+        self.until("it is uploaded", attempt).await
+    }
+
+    /// Waits until a snapshot in the bucket has the topic. Only then can it come back.
+    pub(super) async fn in_snapshot(&self) -> Result<(), Failure> {
+        let attempt = async || {
+            let plan = self.task(&TaskRequest::Verify { all: false }).await?.plan;
+            let mut topics = plan.unwrap_or_default().topics.into_iter();
+            let is_there = topics.any(|topic| topic.name == self.topic.name);
+            if is_there { Ok(()) } else { Err("a restore would lack it".to_owned()) }
+        };
+        self.until("a snapshot has it", attempt).await
+    }
+
+    /// Runs a task of the bucket on any node.
+    pub(super) async fn task(&self, request: &TaskRequest) -> Result<BucketTask, String> {
+        let nodes = self.cluster.nodes();
+        let node = &nodes[self.run.world.new_random().index(nodes.len())];
+        let task = Box::pin(self.cluster.bucket_task(node, request)).await;
+        let task = task.map_err(|why| why.to_string())?;
+        if let Some(error) = &task.error {
+            return Err(error.message.clone());
+        }
+        Ok(task)
+    }
+
+    /// Plans, confirms and runs a change, and returns the cuts of its plan when it is done.
+    pub(super) async fn carry_out(&self, wanted: &Wanted) -> Result<Vec<PlannedCut>, String> {
+        let admin = self.cluster.admin();
+        let plan = Box::pin(admin.send::<Plan>("/v1/plans", wanted)).await;
+        let plan = plan.map_err(|why| why.to_string())?;
+        if let Some(refusal) = plan.refusals.first() {
+            return Err(refusal.message.clone());
+        }
+        if !plan.changes {
+            return Ok(Vec::new());
+        }
+        let confirm = if plan.danger >= Danger::Severe { Some(plan.subject.clone()) } else { None };
+        let request = RunRequest { actor: ACTOR.to_owned(), reason: String::new(), confirm };
+        let path = format!("/v1/plans/{}/run", plan.id);
+        let started = Box::pin(admin.send::<Operation>(&path, &request)).await;
+        let id = started.map_err(|why| why.to_string())?.id;
+        let has_ended = async || {
+            let list = self.cluster.admin().get::<OperationList>("/v1/operations").await;
+            let list = list.map_err(|why| why.to_string())?;
+            // The id of an operation is the version of the metadata that has started it.
+            if list.metadata_version < id.0 {
+                return Err("the node does not know the operation yet".to_owned());
+            }
+            match list.items.into_iter().find(|operation| operation.id == id) {
+                Some(running) if running.state == OperationState::Running => Err(running.now),
+                ended => Ok(ended),
+            }
+        };
+        let ended = self.until(&format!("`{}` has ended", wanted.title()), has_ended).await;
+        match ended.map_err(|failure| failure.what)? {
+            Some(ended) if ended.state != OperationState::Done => Err(ended.now),
+            _ => Ok(plan.cuts),
+        }
+    }
+}
