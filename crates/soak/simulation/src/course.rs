@@ -118,6 +118,7 @@ async fn happen(run: Rc<Run>, event: Event, began: Instant) -> Result<(), Failur
     let result = match &event.action {
         Action::Fault(fault) => fault.play(&run).await,
         Action::Operation(operation) => operation.play(&run).await,
+        Action::Scene(scene) => scene.play(&run).await,
     };
     tracing::info!(action = ?event.action, "an event has ended");
     result

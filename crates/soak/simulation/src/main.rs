@@ -7,6 +7,7 @@
 //!           clients        │  produce and consume with Kafka's protocol, and write the history
 //!           faults         │  kill, pause, cut and damage
 //!           operator       │  drains, removes and cuts through the admin API
+//!           scenes         │  cut the logs of topics of their own, before a witness
 //!           checks         │  judge, while the run lasts and after it
 //! ```
 //!
@@ -26,6 +27,7 @@ mod operator;
 mod outcome;
 mod run;
 mod scenario;
+mod scenes;
 mod search;
 
 fn main() -> std::process::ExitCode {

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use walrus_types::chance::Chance;
 
 use super::{Action, ClusterPlan, Event, Scenario, Topic};
-use crate::{clients, faults::Fault, operator::Operation};
+use crate::{clients, faults::Fault, operator::Operation, scenes::kinds::Scene};
 
 /// Each node has these. They shorten waits of minutes to what a run can see.
 const SETTINGS: [(&str, &str); 10] = [
@@ -25,7 +25,7 @@ const SETTINGS: [(&str, &str); 10] = [
 ];
 
 /// The seed picks one value of each of these settings.
-const DRAWN_SETTINGS: [(&str, &[&str]); 10] = [
+const DRAWN_SETTINGS: [(&str, &[&str]); 11] = [
     ("groups.offsets-partitions", &["1", "2", "3"]),
     ("transactions.partitions", &["1", "2", "3"]),
     ("groups.spent-records-max", &["100", "100000"]),
@@ -33,6 +33,7 @@ const DRAWN_SETTINGS: [(&str, &[&str]); 10] = [
     ("segments.pruned-keep-ms", &["0", "5000", "86400000"]),
     ("failover.lease-ms", &["1000", "1000", "2000"]),
     ("repair.delay-ms", &["2000", "10000", "600000"]),
+    ("repair.mib-per-second", &["1", "64", "64"]),
     ("storage.direct-writes", &["true", "true", "false"]),
     ("bucket.tail-ms", &["500", "2000", "10000"]),
     ("bucket.snapshot-ms", &["1000", "5000", "60000"]),
@@ -112,8 +113,9 @@ fn draw_topic(random: &mut Chance, name: &str, cluster: &ClusterPlan) -> Topic {
 fn draw_events(random: &mut Chance, scenario: &Scenario) -> Vec<Event> {
     let faults = Fault::draw_some(random, scenario).into_iter().map(Action::Fault);
     let operations = Operation::draw_some(random, scenario).into_iter().map(Action::Operation);
+    let scenes = Scene::draw_some(random, scenario).into_iter().map(Action::Scene);
     let mut events: Vec<Event> = Vec::new();
-    for action in faults.chain(operations) {
+    for action in faults.chain(operations).chain(scenes) {
         // Most faults of real clusters are found by a second one during the recovery from a first.
         let at_ms = if !events.is_empty() && random.one_in(2) {
             let gap_max = pick(random, &[20, 500, 3000]);

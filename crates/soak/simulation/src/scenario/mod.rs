@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use walrus_types::NodeId;
 
-use crate::{clients::Workload, faults::Fault, operator::Operation};
+use crate::{clients::Workload, faults::Fault, operator::Operation, scenes::kinds::Scene};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
@@ -65,6 +65,7 @@ pub(crate) struct Event {
 pub(crate) enum Action {
     Fault(Fault),
     Operation(Operation),
+    Scene(Scene),
 }
 
 impl ClusterPlan {

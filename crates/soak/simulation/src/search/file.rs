@@ -82,7 +82,7 @@ fn check_event_fields(scenario: &Value) -> Result<()> {
         let names: Vec<&str> = keys.filter_map(Value::as_str).collect();
         ensure!(
             names.len() == 2,
-            "events[{index}] has the fields {}; expected at-ms, and either fault or operation",
+            "events[{index}] has the fields {}; expected at-ms, and fault, operation or scene",
             names.join(", ")
         );
     }

@@ -41,6 +41,7 @@ pub(crate) fn scenario(scenario: &Scenario) -> String {
         let action = match &event.action {
             Action::Fault(fault) => format!("{fault:?}"),
             Action::Operation(operation) => format!("{operation:?}"),
+            Action::Scene(scene) => format!("{scene:?}"),
         };
         lines.push(format!("  {:>10}  {action}", seconds(event.at_ms)));
     }

@@ -1,0 +1,136 @@
+//! Draws the scenes of a scenario.
+
+use walrus_types::chance::Chance;
+
+use super::kinds::{Damage, Harm, Keeping, Newcomer, ObjectKind, Scene, Script};
+use crate::{operator::dice::Dice, scenario::Scenario};
+
+type Draw = fn(&mut Dice<'_>) -> Scene;
+
+const SEEDS: u64 = 1_000_000;
+const ON_NODES: &[Keeping] = &[Keeping::Plain, Keeping::Plain, Keeping::Compacted];
+const ANYWHERE: &[Keeping] = &[Keeping::Plain, Keeping::Compacted, Keeping::Tiered];
+const HARMS: &[Harm] = &[Harm::Lost, Harm::Lost, Harm::FlippedBit];
+
+const IN_ANY_CLUSTER: &[Draw] = &[
+    |dice| Scene::Uncut { script: script(dice, &[2, 3], ON_NODES) },
+    |dice| Scene::UnsafeSeal { script: script(dice, &[1], ANYWHERE) },
+    |dice| Scene::UnsafeSeal { script: script(dice, &[1], &[Keeping::Plain]) },
+    |dice| Scene::GiveUpSegments { script: script(dice, &[1], ON_NODES) },
+    |dice| Scene::GiveUpDisk { script: script(dice, &[1], ON_NODES) },
+    |dice| Scene::GiveUpDisk { script: with_slow_repair(dice) },
+    |dice| Scene::SecondFailure { script: with_slow_repair(dice) },
+    |dice| Scene::SkipObject {
+        script: script(dice, &[1, 1, 3], &[Keeping::Tiered, Keeping::Tiered, Keeping::Folded]),
+        harm: dice.pick(HARMS),
+    },
+    |dice| restore(dice, &[Keeping::Plain, Keeping::Tiered]),
+    |dice| restore(dice, &[Keeping::Compacted]),
+    |dice| restore(dice, &[Keeping::Folded]),
+    |dice| Scene::Recover {
+        script: script(dice, &[2, 3, 3], ANYWHERE),
+        missed_steps: dice.pick(&[0, 4, 10]),
+    },
+];
+
+const WITH_A_QUORUM: &[Draw] = &[|_dice| Scene::NodesDown];
+
+const WITH_A_BUCKET: &[Draw] = &[
+    |dice| Scene::Fork { script: script(dice, &[2, 3], ANYWHERE) },
+    |dice| Scene::Undelete { script: script(dice, &[2, 3], ANYWHERE) },
+];
+
+const WITH_A_SMALL_RING: &[Draw] = &[|dice| Scene::GrowMetadata {
+    seed: dice.random.below(SEEDS),
+    newcomer: dice.pick(&[Newcomer::Joins, Newcomer::Returns]),
+}];
+
+impl Scene {
+    /// One or two scenes for a third of the seeds.
+    pub(crate) fn draw_some(random: &mut Chance, scenario: &Scenario) -> Vec<Self> {
+        if !random.one_in(3) {
+            return Vec::new();
+        }
+        // Only some clusters allow the other kinds, so these count several times.
+        let mut kinds = IN_ANY_CLUSTER.to_vec();
+        if scenario.cluster.nodes >= 3 {
+            kinds.extend(WITH_A_QUORUM.repeat(2));
+        }
+        if scenario.cluster.bucket {
+            kinds.extend(WITH_A_BUCKET.repeat(4));
+        }
+        if scenario.cluster.metadata_ring_kib.is_some() {
+            kinds.extend(WITH_A_SMALL_RING.repeat(2));
+        }
+        let mut dice = Dice { random, scenario };
+        let mut scenes = Vec::new();
+        for _ in 0..dice.pick(&[1, 1, 2]) {
+            let draw = dice.pick(&kinds);
+            scenes.push(draw(&mut dice));
+        }
+        scenes
+    }
+}
+
+fn script(dice: &mut Dice<'_>, replicas: &[u8], keepings: &[Keeping]) -> Script {
+    let keeping = dice.pick(keepings);
+    let sizes: &[Option<u32>] = match keeping {
+        // Compaction joins segments up to their size, and one segment has no borders to get wrong.
+        Keeping::Compacted => &[Some(1024), Some(1024), Some(4096)],
+        Keeping::Plain | Keeping::Tiered => &[None, None, Some(1024)],
+        Keeping::Folded => &[None],
+    };
+    // A tail outlives the upload of a segment only if it also has records of a quiet partition.
+    let partitions: &[u8] = if keeping == Keeping::Folded { &[2] } else { &[1, 1, 2, 3] };
+    Script {
+        seed: dice.random.below(SEEDS),
+        steps: dice.pick(&[12, 25, 40]),
+        partitions: dice.pick(partitions),
+        replicas: dice.pick(replicas),
+        keeping,
+        segment_bytes: dice.pick(sizes),
+        ballast_mib: 0,
+    }
+}
+
+fn with_slow_repair(dice: &mut Dice<'_>) -> Script {
+    let ballast_mib = dice.pick(&[0, 4, 6]);
+    Script { segment_bytes: None, ballast_mib, ..script(dice, &[2], &[Keeping::Plain]) }
+}
+
+fn restore(dice: &mut Dice<'_>, keepings: &[Keeping]) -> Scene {
+    use ObjectKind::{Manifest, Segment, Snapshot, Tail};
+    let script = script(dice, &[1, 1, 1, 3], keepings);
+    let objects: &[Option<ObjectKind>] = match script.keeping {
+        Keeping::Folded => &[None, Some(Segment), Some(Segment), Some(Segment), Some(Manifest)],
+        _ => &[None, None, Some(Segment), Some(Tail), Some(Snapshot)],
+    };
+    let damage = dice.pick(objects).map(|object| Damage { object, harm: dice.pick(HARMS) });
+    Scene::Restore { script, damage }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{collections::HashSet, mem::discriminant};
+
+    use super::*;
+    use crate::scenario::Action;
+
+    #[test]
+    fn a_third_of_the_seeds_have_scenes_and_every_kind_is_drawn() {
+        let mut seeds = 0;
+        let mut kinds = HashSet::new();
+        for seed in 0..900 {
+            let mut has_scene = false;
+            for event in Scenario::of_seed(seed).events {
+                if let Action::Scene(scene) = event.action {
+                    kinds.insert(discriminant(&scene));
+                    has_scene = true;
+                }
+            }
+            seeds += u32::from(has_scene);
+        }
+        assert!((200..450).contains(&seeds), "{seeds}");
+        assert!(kinds.len() >= 12, "{}", kinds.len());
+    }
+}

@@ -1,0 +1,81 @@
+//! Events with a topic of their own, most of which cut its log on purpose.
+//!
+//! A witness takes drawn steps before and after the cut, and its ledger says what consumers must get
+//! then. Forks and undeletes play amid the faults of the scenario. A scene that destroys data has a
+//! small cluster of its own, on which the witness kills nodes between its steps.
+//!
+//! | file | job |
+//! |---|---|
+//! | `site.rs` | the cluster and the topic of a scene, and the operator's commands there |
+//! | `witness.rs` | writes, ends transactions, rolls and reads |
+//! | `ledger.rs` | judges what was read |
+//! | `copies.rs` | fork, undelete and restore |
+//! | `objects.rs` | harms objects of the bucket, and skips a lost one |
+//! | `losses.rs` | lost nodes and disks |
+//! | `growth.rs` | large metadata |
+
+mod copies;
+mod draw;
+mod growth;
+pub(crate) mod kinds;
+mod ledger;
+mod losses;
+mod objects;
+mod site;
+mod witness;
+
+use std::rc::Rc;
+
+use futures::FutureExt as _;
+
+use self::{
+    kinds::{Scene, Script},
+    losses::Sealed,
+    site::Site,
+    witness::Witness,
+};
+use crate::{checks::readable, operator::act::Act, outcome::Failure, run::Run};
+
+impl Scene {
+    /// No scene holds `Run::stage`, because none is a fault of the scenario's cluster.
+    pub(crate) async fn play(&self, run: &Rc<Run>) -> Result<(), Failure> {
+        let act = &Act::new(run, self);
+        let playing = match self {
+            Self::NodesDown => readable::with_nodes_down(run).boxed_local(),
+            Self::Uncut { script } => uncut(run, act, script).boxed_local(),
+            Self::Fork { script } => copies::fork(run, act, script).boxed_local(),
+            Self::Undelete { script } => copies::undelete(run, act, script).boxed_local(),
+            Self::UnsafeSeal { script } => {
+                losses::node(run, act, script, Sealed::Return).boxed_local()
+            }
+            Self::GiveUpSegments { script } => {
+                losses::node(run, act, script, Sealed::AreGivenUp).boxed_local()
+            }
+            Self::GiveUpDisk { script } => losses::disk(run, act, script).boxed_local(),
+            Self::SkipObject { script, harm } => {
+                objects::skip(run, act, script, *harm).boxed_local()
+            }
+            Self::Restore { script, damage } => {
+                copies::restore(run, act, script, *damage).boxed_local()
+            }
+            Self::Recover { script, missed_steps } => {
+                losses::majority(run, act, script, *missed_steps).boxed_local()
+            }
+            Self::SecondFailure { script } => {
+                losses::second_failure(run, act, script).boxed_local()
+            }
+            Self::GrowMetadata { seed, newcomer } => {
+                growth::catch_up(run, act, *seed, *newcomer).boxed_local()
+            }
+        };
+        playing.await
+    }
+}
+
+async fn uncut(run: &Rc<Run>, act: &Act<'_>, script: &Script) -> Result<(), Failure> {
+    let Some(site) = Site::shared(run, act, script).await? else { return Ok(()) };
+    let mut witness = Witness::start(&site, script).await?;
+    witness.play(script.steps).await?;
+    act.took_effect(&[]);
+    witness.finish().await
+}
