@@ -1,0 +1,176 @@
+//! One of the two clusters, as a Kafka client sees it. Each method outlasts the faults.
+
+use std::{collections::BTreeMap, rc::Rc, time::Duration};
+
+use tokio::time::timeout;
+use walrus_kafka_client::ResponseError;
+
+use crate::{
+    clients::{Error, Isolation, Record, Session, bounds, committed_offsets, read_all},
+    cluster::Cluster,
+    operator::act::eventually,
+    outcome::{Failure, Rule},
+    run::Run,
+    scenario::Topic,
+};
+
+/// A client may wait for the time of the scenario and this much more, as an operator does.
+const PATIENCE: Duration = Duration::from_secs(180);
+
+/// An offset for each partition that has one.
+pub(super) type Offsets = BTreeMap<i32, i64>;
+
+#[derive(Clone)]
+pub(super) struct Site {
+    pub(super) run: Rc<Run>,
+    pub(super) cluster: Rc<Cluster>,
+    pub(super) name: String,
+}
+
+impl Site {
+    pub(super) fn new(run: &Rc<Run>, cluster: &Rc<Cluster>) -> Self {
+        let name = format!("cluster-{}", cluster.number);
+        Self { run: Rc::clone(run), cluster: Rc::clone(cluster), name }
+    }
+
+    pub(super) fn is_main(&self) -> bool {
+        Rc::ptr_eq(&self.cluster, &self.run.cluster)
+    }
+
+    pub(super) fn session(&self) -> Session {
+        Session::new(&self.run, &self.cluster, &self.client_name())
+    }
+
+    fn client_name(&self) -> String {
+        format!("the scene of links at {}", self.name)
+    }
+
+    /// Gives the work of a client its time limit. `what` completes the sentence "cannot".
+    pub(super) async fn in_time<T>(
+        &self,
+        what: &str,
+        work: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, Failure> {
+        let limit = Duration::from_millis(self.run.scenario.lasts_ms) + PATIENCE;
+        let client = self.client_name();
+        let Ok(ended) = timeout(limit, work).await else {
+            let why = self.run.troubles.borrow().get(&client).cloned().unwrap_or_default();
+            let what = format!("{client} cannot {what} within {limit:?}: {why}");
+            return Err(Rule::Recovery.broken(what));
+        };
+        ended.map_err(|why| Rule::Protocol.broken(format!("{client} cannot {what}: {why}")))
+    }
+
+    /// The high watermarks, or the last stable offsets.
+    pub(super) async fn ends(
+        &self,
+        topic: &Topic,
+        isolation: Isolation,
+    ) -> Result<Offsets, Failure> {
+        let mut session = self.session();
+        let asking = session.persist(async |session| ends_once(session, topic, isolation).await);
+        self.in_time(&format!("list the offsets of {}", topic.name), Box::pin(asking)).await
+    }
+
+    /// Makes one attempt to see that each partition has reached its `wanted` offset.
+    pub(super) async fn has_reached(
+        &self,
+        topic: &Topic,
+        isolation: Isolation,
+        wanted: &Offsets,
+    ) -> Result<(), String> {
+        let ends = Box::pin(ends_once(&mut self.session(), topic, isolation)).await;
+        let ends = ends.map_err(|why| why.to_string())?;
+        if covers(&ends, wanted) {
+            return Ok(());
+        }
+        Err(format!("{isolation:?} reads end at {ends:?}, and not at {wanted:?}"))
+    }
+
+    pub(super) async fn records(
+        &self,
+        topic: &Topic,
+        partition: i32,
+        isolation: Isolation,
+    ) -> Result<Vec<Record>, Failure> {
+        let mut session = self.session();
+        let reading = read_all(&mut session, &topic.name, partition, isolation);
+        self.in_time(&format!("read {}/{partition}", topic.name), Box::pin(reading)).await
+    }
+
+    pub(super) async fn commits(&self, group: &str, topic: &Topic) -> Result<Offsets, Failure> {
+        let mut session = self.session();
+        let asking = session.persist(async |session| commits_once(session, group, topic).await);
+        self.in_time(&format!("fetch the offsets of {group}"), Box::pin(asking)).await
+    }
+
+    /// Makes one attempt to see that a group has at least the `wanted` offsets.
+    pub(super) async fn has_commits(
+        &self,
+        group: &str,
+        topic: &Topic,
+        wanted: &Offsets,
+    ) -> Result<(), String> {
+        let commits = Box::pin(commits_once(&mut self.session(), group, topic)).await;
+        let commits = commits.map_err(|why| why.to_string())?;
+        if covers(&commits, wanted) {
+            return Ok(());
+        }
+        Err(format!("it has {commits:?}, and not {wanted:?}"))
+    }
+
+    pub(super) async fn create(&self, topic: &Topic) -> Result<(), Failure> {
+        let attempt = async || match self.cluster.create(topic).await {
+            Err(why) if why.code() != Some(ResponseError::TopicAlreadyExists) => {
+                Err(why.to_string())
+            }
+            _ => Ok(()),
+        };
+        let wanted = format!("{} has created {}", self.name, topic.name);
+        eventually(&self.run, Rule::OperationsEnd, &wanted, attempt).await
+    }
+
+    pub(super) async fn delete(&self, topic: &Topic) -> Result<(), Failure> {
+        let wanted = format!("{} has deleted {}", self.name, topic.name);
+        let attempt = async || self.delete_once(topic).await;
+        eventually(&self.run, Rule::OperationsEnd, &wanted, attempt).await
+    }
+
+    pub(super) async fn delete_once(&self, topic: &Topic) -> Result<(), String> {
+        let kafka = self.cluster.kafka();
+        if let Err(why) = Box::pin(kafka.delete_topic(&topic.name)).await
+            && why.code() != Some(ResponseError::UnknownTopicOrPartition)
+        {
+            return Err(why.to_string());
+        }
+        // A node with old metadata does not know the topic either.
+        let metadata = self.cluster.metadata().await.ok_or("no node serves")?;
+        match metadata.topic_named(&topic.name) {
+            Some(_) => Err("it still exists".to_owned()),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Whether each offset of `lower` has one in `upper` that is at least as great.
+pub(super) fn covers(upper: &Offsets, lower: &Offsets) -> bool {
+    lower.iter().all(|(partition, offset)| upper.get(partition) >= Some(offset))
+}
+
+async fn ends_once(
+    session: &mut Session,
+    topic: &Topic,
+    isolation: Isolation,
+) -> Result<Offsets, Error> {
+    let mut ends = Offsets::new();
+    for partition in 0..topic.partitions {
+        ends.insert(partition, bounds(session, &topic.name, partition, isolation).await?.end);
+    }
+    Ok(ends)
+}
+
+async fn commits_once(session: &mut Session, group: &str, topic: &Topic) -> Result<Offsets, Error> {
+    let partitions = Vec::from_iter(0..topic.partitions);
+    let positions = committed_offsets(session, group, &topic.name, &partitions).await?;
+    Ok(positions.into_iter().map(|(partition, position)| (partition, position.offset)).collect())
+}
