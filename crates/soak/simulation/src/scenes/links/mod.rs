@@ -1,0 +1,56 @@
+//! Links between the main cluster and a second one, through the admin API.
+//!
+//! ```text
+//!  mirror, journey     the two stories
+//!  witness, ledger     the clients of a journey, and what they were promised
+//!  compare             a mirror against its source
+//!  link, site          the requests to one link and to one cluster
+//!  troubles            the faults of the second cluster, and those between the clusters
+//! ```
+//!
+//! The scene does not take `Run::stage`, so each of its waits outlasts the other events.
+
+mod compare;
+mod journey;
+mod ledger;
+mod link;
+mod mirror;
+pub(crate) mod plan;
+mod site;
+mod troubles;
+mod witness;
+
+use std::rc::Rc;
+
+use self::{
+    plan::{Plan, Story},
+    troubles::Sites,
+};
+use crate::{outcome::Failure, run::Run, scenario::ClusterPlan};
+
+impl Plan {
+    pub(crate) async fn play(&self, run: &Rc<Run>) -> Result<(), Failure> {
+        let like_main = run.cluster.plan.clone();
+        let plan = ClusterPlan { nodes: self.nodes, racks: Vec::new(), bucket: false, ..like_main };
+        let second = run.add_cluster(plan);
+        Box::pin(second.set_up(&[])).await?;
+        let sites = Sites::new(run, &second);
+        let story = async {
+            match &self.story {
+                Story::Mirror { pauses_ms } => Box::pin(mirror::play(&sites, pauses_ms)).await,
+                Story::Journey(journey) => Box::pin(journey.play(&sites)).await,
+            }
+        };
+        // A trouble that still lasts ends when its future is dropped.
+        tokio::select! {
+            biased;
+            ended = story => ended?,
+            never = Box::pin(sites.suffer(&self.troubles)) => match never {},
+        }
+        Box::pin(second.healthy()).await?;
+        for node in second.nodes() {
+            node.retire();
+        }
+        Ok(())
+    }
+}
