@@ -181,7 +181,7 @@ pub(super) async fn rolling_restart(act: &Act<'_>) -> Result<(), Failure> {
 }
 
 async fn may_stop(run: &Run, id: NodeId) -> Result<(), Failure> {
-    let path = format!("/v1/impact?nodes={}&accept_unreplicated=true", id.0);
+    let path = format!("/v1/impact?nodes={}&accept_unreplicated=1", id.0);
     let attempt = async || {
         let impact: NodeImpact = admin::get(run, &path).await?;
         if impact.safe { Ok(()) } else { Err([impact.stops, impact.risks].concat().join("; ")) }

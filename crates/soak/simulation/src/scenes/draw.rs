@@ -2,7 +2,10 @@
 
 use walrus_types::chance::Chance;
 
-use super::kinds::{Damage, Harm, Keeping, Newcomer, ObjectKind, Scene, Script};
+use super::{
+    kinds::{Damage, Harm, Keeping, Newcomer, ObjectKind, Scene, Script},
+    links,
+};
 use crate::{operator::dice::Dice, scenario::Scenario};
 
 type Draw = fn(&mut Dice<'_>) -> Scene;
@@ -46,10 +49,11 @@ const WITH_A_SMALL_RING: &[Draw] = &[|dice| Scene::GrowMetadata {
 }];
 
 impl Scene {
-    /// One or two scenes for a third of the seeds.
+    /// One or two scenes for a third of the seeds, and a link for some of the others.
     pub(crate) fn draw_some(random: &mut Chance, scenario: &Scenario) -> Vec<Self> {
         if !random.one_in(3) {
-            return Vec::new();
+            let link = links::plan::draw(random, scenario);
+            return link.map(|link| Self::Link { link }).into_iter().collect();
         }
         // Only some clusters allow the other kinds, so these count several times.
         let mut kinds = IN_ANY_CLUSTER.to_vec();
@@ -117,7 +121,7 @@ mod tests {
     use crate::scenario::Action;
 
     #[test]
-    fn a_third_of_the_seeds_have_scenes_and_every_kind_is_drawn() {
+    fn about_half_of_the_seeds_have_scenes_and_every_kind_is_drawn() {
         let mut seeds = 0;
         let mut kinds = HashSet::new();
         for seed in 0..900 {
@@ -130,7 +134,7 @@ mod tests {
             }
             seeds += u32::from(has_scene);
         }
-        assert!((200..450).contains(&seeds), "{seeds}");
-        assert!(kinds.len() >= 12, "{}", kinds.len());
+        assert!((300..500).contains(&seeds), "{seeds}");
+        assert!(kinds.len() >= 13, "{}", kinds.len());
     }
 }

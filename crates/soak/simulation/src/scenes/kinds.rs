@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::links::plan::Plan;
+
 /// The first four play on the cluster of the scenario. The others have a cluster of their own.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case", rename_all_fields = "kebab-case")]
@@ -55,6 +57,10 @@ pub(crate) enum Scene {
     GrowMetadata {
         seed: u64,
         newcomer: Newcomer,
+    },
+    /// A link joins the cluster of the scenario and a second one.
+    Link {
+        link: Plan,
     },
 }
 

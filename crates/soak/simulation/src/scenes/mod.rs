@@ -13,12 +13,14 @@
 //! | `objects.rs` | harms objects of the bucket, and skips a lost one |
 //! | `losses.rs` | lost nodes and disks |
 //! | `growth.rs` | large metadata |
+//! | `links/` | mirrors, promotions and failovers between two clusters |
 
 mod copies;
 mod draw;
 mod growth;
 pub(crate) mod kinds;
 mod ledger;
+mod links;
 mod losses;
 mod objects;
 mod site;
@@ -67,6 +69,7 @@ impl Scene {
             Self::GrowMetadata { seed, newcomer } => {
                 growth::catch_up(run, act, *seed, *newcomer).boxed_local()
             }
+            Self::Link { link } => link.play(run).boxed_local(),
         };
         playing.await
     }
