@@ -24,6 +24,7 @@ mod machine;
 mod network;
 mod process;
 mod schedule;
+mod start;
 mod threads;
 mod world;
 
@@ -32,4 +33,5 @@ pub use disks::{Drive, DriveFaults};
 pub use machine::Machine;
 pub use network::Link;
 pub use process::Process;
-pub use world::{Stuck, World, simulate};
+pub use start::{Stuck, simulate};
+pub use world::World;

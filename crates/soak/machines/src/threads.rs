@@ -98,7 +98,12 @@ impl Threads {
     /// The thread with this `pthread_t`. The C library reuses those, so it is the newest one.
     pub(crate) fn find(&self, handle: u64) -> Option<&'static Thread> {
         let state = self.state();
-        state.all.iter().rev().find(|thread| thread.handle.load(Ordering::Relaxed) == handle).copied()
+        state
+            .all
+            .iter()
+            .rev()
+            .find(|thread| thread.handle.load(Ordering::Relaxed) == handle)
+            .copied()
     }
 
     /// Picks the next thread, and moves the clock.
