@@ -25,7 +25,7 @@ use parking_lot::Mutex;
 use tokio::time::sleep;
 use walrus_types::chance::Chance;
 
-use crate::{World, machine::WALL_CLOCK_START};
+use crate::timeline::Timeline;
 
 /// A request takes a time in this range, in milliseconds, and so does its response.
 const ONE_WAY_MS: (u64, u64) = (1, 15);
@@ -47,7 +47,7 @@ pub struct BucketFaults {
 
 /// A simulated bucket. Its public methods take no time, never fail by a fault, and are not traced.
 pub struct Bucket {
-    world: &'static World,
+    timeline: &'static Timeline,
     random: Mutex<Chance>,
     faults: Mutex<BucketFaults>,
     objects: Mutex<BTreeMap<String, Object>>,
@@ -60,9 +60,9 @@ struct Object {
 }
 
 impl Bucket {
-    pub(crate) fn new(world: &'static World, random: Chance) -> Self {
+    pub(crate) fn new(timeline: &'static Timeline, random: Chance) -> Self {
         Self {
-            world,
+            timeline,
             random: Mutex::new(random),
             faults: Mutex::default(),
             objects: Mutex::default(),
@@ -117,9 +117,10 @@ impl Bucket {
     /// Runs `effect` when the request arrives, unless a fault prevents that.
     async fn request<T: Send>(&self, effect: impl FnOnce() -> Result<T> + Send) -> Result<T> {
         sleep(self.one_way()).await;
-        let arrived = self.world.now();
+        let arrived = self.timeline.now();
         loop {
-            let left = arrived.saturating_add(self.faults().delay).saturating_sub(self.world.now());
+            let left =
+                arrived.saturating_add(self.faults().delay).saturating_sub(self.timeline.now());
             if left.is_zero() {
                 break;
             }
@@ -149,11 +150,11 @@ impl Bucket {
 
     fn put(&self, location: &Path, bytes: Bytes) -> PutResult {
         let name = location.to_string();
-        self.world.trace(name.as_bytes());
-        self.world.trace(&bytes);
+        self.timeline.trace(name.as_bytes());
+        self.timeline.trace(&bytes);
         let meta = ObjectMeta {
             location: location.clone(),
-            last_modified: DateTime::<Utc>::from(UNIX_EPOCH + WALL_CLOCK_START + self.world.now()),
+            last_modified: DateTime::<Utc>::from(UNIX_EPOCH + self.timeline.wall_clock()),
             size: bytes.len() as u64,
             e_tag: None,
             version: None,

@@ -26,6 +26,7 @@ mod process;
 mod schedule;
 mod start;
 mod threads;
+mod timeline;
 mod world;
 
 pub use bucket::{Bucket, BucketFaults};

@@ -16,9 +16,6 @@ use walrus_host::machine::{HeldLock, Lock};
 
 use crate::{Drive, Process, World, disks::Mounts, schedule::ProcessId};
 
-/// What a correct wall clock shows when a simulation begins: 2027-01-01, 00:00 UTC.
-pub(crate) const WALL_CLOCK_START: Duration = Duration::from_secs(1_798_761_600);
-
 /// A simulated machine. Clones share it.
 #[derive(Clone)]
 pub struct Machine(Arc<Inner>);
@@ -55,7 +52,7 @@ impl Machine {
             name: name.to_owned(),
             address,
             clock_ahead_ms: AtomicI64::new(0),
-            mounts: Arc::new(Mounts::new(world)),
+            mounts: Arc::new(Mounts::new(world.timeline)),
             boot: Mutex::default(),
         }))
     }
@@ -78,7 +75,7 @@ impl Machine {
 
     /// Mounts a new, empty drive. One that was at this path is lost with its files.
     pub fn mount(&self, path: &Path, size_bytes: u64) -> Arc<Drive> {
-        self.0.mounts.mount(path, size_bytes)
+        self.0.mounts.mount(path, size_bytes, self.world().new_random())
     }
 
     /// The drive that is mounted at this path.
@@ -124,7 +121,7 @@ impl Machine {
 
     /// The time since 1970 by the wall clock.
     pub(crate) fn wall_clock(&self) -> Duration {
-        let correct = WALL_CLOCK_START + self.world().now();
+        let correct = self.world().timeline.wall_clock();
         let ahead_ms = self.0.clock_ahead_ms.load(Ordering::Relaxed);
         let error = Duration::from_millis(ahead_ms.unsigned_abs());
         if ahead_ms < 0 { correct.saturating_sub(error) } else { correct + error }

@@ -18,6 +18,7 @@ use walrus_types::chance::Chance;
 use crate::{
     process::Process,
     schedule::{Schedule, ThreadId},
+    timeline::Timeline,
 };
 
 thread_local!(static CURRENT: Cell<Option<&'static Thread>> = const { Cell::new(None) });
@@ -27,7 +28,7 @@ thread_local!(static CURRENT: Cell<Option<&'static Thread>> = const { Cell::new(
 pub(crate) struct Threads {
     /// Only the thread that has the turn locks this, and never across a wait.
     state: Mutex<State>,
-    now_nanos: AtomicU64,
+    timeline: &'static Timeline,
     switches: AtomicU64,
 }
 
@@ -58,13 +59,9 @@ pub(crate) enum Waited {
 }
 
 impl Threads {
-    pub(crate) const fn new(random: Chance) -> Self {
+    pub(crate) const fn new(timeline: &'static Timeline, random: Chance) -> Self {
         let state = State { schedule: Schedule::new(random), all: Vec::new() };
-        Self { state: Mutex::new(state), now_nanos: AtomicU64::new(0), switches: AtomicU64::new(0) }
-    }
-
-    pub(crate) fn now(&self) -> Duration {
-        Duration::from_nanos(self.now_nanos.load(Ordering::Relaxed))
+        Self { state: Mutex::new(state), timeline, switches: AtomicU64::new(0) }
     }
 
     /// How often the turn has passed to another thread.
@@ -110,8 +107,7 @@ impl Threads {
     fn next(&self) -> &'static Thread {
         let mut state = self.state();
         let next = state.schedule.next().expect("every thread of the simulation waits for ever");
-        let now = u64::try_from(state.schedule.now().as_nanos()).expect("less than 500 years pass");
-        self.now_nanos.store(now, Ordering::Relaxed);
+        self.timeline.advance_to(state.schedule.now());
         state.all[next.0]
     }
 }
@@ -165,7 +161,7 @@ impl Thread {
     }
 
     pub(crate) fn sleep(&self, time: Duration) {
-        self.run_by(self.threads().now().saturating_add(time));
+        self.run_by(self.threads().timeline.now().saturating_add(time));
         self.pass();
     }
 

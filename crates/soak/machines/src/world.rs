@@ -3,31 +3,28 @@
 use std::{
     collections::BTreeMap,
     net::{IpAddr, Ipv4Addr},
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::Arc,
     time::Duration,
 };
 
 use parking_lot::Mutex;
-use twox_hash::XxHash3_64;
 use walrus_types::chance::Chance;
 
 use crate::{
     Bucket, Link, Machine,
     network::Network,
     threads::{Thread, Threads},
+    timeline::Timeline,
 };
 
 /// All machines of a simulation share this.
 #[derive(Debug)]
 pub struct World {
+    pub(crate) timeline: &'static Timeline,
     pub(crate) threads: Threads,
     pub(crate) network: Network,
     random: Mutex<Chance>,
     buckets: Mutex<BTreeMap<String, Arc<Bucket>>>,
-    hash: AtomicU64,
 }
 
 impl World {
@@ -36,12 +33,13 @@ impl World {
 
     pub(crate) fn new(seed: u64) -> Self {
         let mut random = Chance::seeded(seed);
+        let timeline: &'static Timeline = Box::leak(Box::default());
         Self {
-            threads: Threads::new(Chance::seeded(random.draw())),
+            timeline,
+            threads: Threads::new(timeline, Chance::seeded(random.draw())),
             network: Network::new(Chance::seeded(random.draw())),
             random: Mutex::new(random),
             buckets: Mutex::default(),
-            hash: AtomicU64::new(0),
         }
     }
 
@@ -52,7 +50,7 @@ impl World {
 
     /// The simulated time since the start. No fault changes this clock.
     pub fn now(&self) -> Duration {
-        self.threads.now()
+        self.timeline.now()
     }
 
     /// Adds a machine that is switched on, and has no drive yet.
@@ -71,9 +69,9 @@ impl World {
     }
 
     /// The bucket of the URL `s3://NAME`. It exists from its first use.
-    pub fn bucket(&'static self, name: &str) -> Arc<Bucket> {
+    pub fn bucket(&self, name: &str) -> Arc<Bucket> {
         let mut buckets = self.buckets.lock();
-        let new = || Arc::new(Bucket::new(self, self.new_random()));
+        let new = || Arc::new(Bucket::new(self.timeline, self.new_random()));
         Arc::clone(buckets.entry(name.to_owned()).or_insert_with(new))
     }
 
@@ -84,18 +82,11 @@ impl World {
 
     /// The hash of all bytes that were sent or written so far, and of their times.
     pub fn hash(&self) -> u64 {
-        self.hash.load(Ordering::Relaxed)
+        self.timeline.hash()
     }
 
     /// How often one thread has taken over from another.
     pub fn switches(&self) -> u64 {
         self.threads.switches()
-    }
-
-    /// Adds bytes that are sent or written now to the hash.
-    pub(crate) fn trace(&self, bytes: &[u8]) {
-        let nanos = u64::try_from(self.now().as_nanos()).unwrap_or(u64::MAX);
-        let hash = XxHash3_64::oneshot_with_seed(self.hash() ^ nanos, bytes);
-        self.hash.store(hash, Ordering::Relaxed);
     }
 }

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use walrus_storage::disk::{Disk as _, SimDisk, SimFaults};
 use walrus_types::chance::Chance;
 
-use crate::World;
+use crate::timeline::Timeline;
 
 /// Each drive has one of these as the usual time of a flush, in microseconds.
 const FLUSH_MICROS: [u64; 3] = [200, 1_000, 5_000];
@@ -50,7 +50,7 @@ pub struct DriveFaults {
 
 /// A simulated drive. Its public methods take no time, never fail by a fault, and are not traced.
 pub struct Drive {
-    world: &'static World,
+    timeline: &'static Timeline,
     device: u64,
     size_bytes: u64,
     flush_micros: u64,
@@ -68,8 +68,12 @@ struct State {
 }
 
 impl Drive {
-    pub(super) fn new(world: &'static World, device: u64, size_bytes: u64) -> Self {
-        let mut random = world.new_random();
+    pub(super) fn new(
+        timeline: &'static Timeline,
+        device: u64,
+        size_bytes: u64,
+        mut random: Chance,
+    ) -> Self {
         let flush_micros = FLUSH_MICROS[random.index(FLUSH_MICROS.len())];
         let state = State {
             disk: SimDisk::new(random.draw()),
@@ -80,7 +84,7 @@ impl Drive {
             is_unplugged: false,
         };
         state.pass_on_faults();
-        Self { world, device, size_bytes, flush_micros, state: Mutex::new(state) }
+        Self { timeline, device, size_bytes, flush_micros, state: Mutex::new(state) }
     }
 
     pub fn set_faults(&self, faults: DriveFaults) {
@@ -188,8 +192,8 @@ pub(super) struct Access {
 }
 
 impl Access {
-    pub(super) fn world(&self) -> &'static World {
-        self.drive.world
+    pub(super) fn timeline(&self) -> &'static Timeline {
+        self.drive.timeline
     }
 
     /// Fails if the drive does not work for this program.
@@ -214,15 +218,15 @@ impl Access {
     /// `due`. Zero means that it is finished.
     pub(super) fn next_wait(&self, due: Duration) -> Duration {
         let end = due.saturating_add(self.drive.faults().delay);
-        end.saturating_sub(self.world().now()).min(WAIT_MAX)
+        end.saturating_sub(self.timeline().now()).min(WAIT_MAX)
     }
 
     pub(super) fn wait_for_write(&self) -> io::Result<()> {
-        self.wait_until(self.world().now())
+        self.wait_until(self.timeline().now())
     }
 
     pub(super) fn wait_for_flush(&self) -> io::Result<()> {
-        let began = FLUSHES_BEGAN.get().unwrap_or_else(|| self.world().now());
+        let began = FLUSHES_BEGAN.get().unwrap_or_else(|| self.timeline().now());
         self.wait_until(began + self.latency())
     }
 

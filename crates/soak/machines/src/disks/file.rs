@@ -57,16 +57,16 @@ impl OpenFile {
         self.trace_range(at, bytes.len() as u64);
         for page in bytes.chunks(ALIGN_BYTES) {
             if *page == ZEROS[..page.len()] {
-                self.access.world().trace(&(page.len() as u64).to_le_bytes());
+                self.access.timeline().trace(&(page.len() as u64).to_le_bytes());
             } else {
-                self.access.world().trace(page);
+                self.access.timeline().trace(page);
             }
         }
     }
 
     fn trace_range(&self, at: u64, bytes: u64) {
         let numbers = [self.path_hash, at, bytes].map(u64::to_le_bytes);
-        self.access.world().trace(numbers.as_flattened());
+        self.access.timeline().trace(numbers.as_flattened());
     }
 }
 

@@ -17,26 +17,27 @@ use std::{
 use parking_lot::Mutex;
 use walrus_host::machine::FileSystem;
 use walrus_storage::disk::{DirEntry, Disk, DiskFile, GroupWriter, OpenMode};
+use walrus_types::chance::Chance;
 
 pub use self::drive::{Drive, DriveFaults};
 use self::{drive::Access, file::OpenFile, writer::Writer};
-use crate::World;
+use crate::timeline::Timeline;
 
 /// Routes each path to the drive with the longest mount point.
 pub(crate) struct Mounts {
-    world: &'static World,
+    timeline: &'static Timeline,
     drives: Mutex<BTreeMap<PathBuf, Arc<Drive>>>,
 }
 
 impl Mounts {
-    pub(crate) fn new(world: &'static World) -> Self {
-        Self { world, drives: Mutex::default() }
+    pub(crate) fn new(timeline: &'static Timeline) -> Self {
+        Self { timeline, drives: Mutex::default() }
     }
 
-    pub(crate) fn mount(&self, path: &Path, size_bytes: u64) -> Arc<Drive> {
+    pub(crate) fn mount(&self, path: &Path, size_bytes: u64, random: Chance) -> Arc<Drive> {
         let mut drives = self.drives.lock();
         let device = drives.values().map(|drive| drive.device()).max().unwrap_or(0) + 1;
-        let drive = Arc::new(Drive::new(self.world, device, size_bytes));
+        let drive = Arc::new(Drive::new(self.timeline, device, size_bytes, random));
         if let Some(replaced) = drives.insert(path.to_owned(), Arc::clone(&drive)) {
             replaced.unplug();
         }
@@ -140,7 +141,7 @@ impl Disk for Mounts {
     }
 
     fn sync_dirs(&self, dirs: &[PathBuf]) -> io::Result<()> {
-        drive::flush_together(self.world.now(), || {
+        drive::flush_together(self.timeline.now(), || {
             for dir in dirs {
                 match self.sync_dir(dir) {
                     Err(error) if error.kind() == io::ErrorKind::NotFound => {}
@@ -152,7 +153,7 @@ impl Disk for Mounts {
     }
 
     fn sync_files(&self, files: &[Arc<dyn DiskFile>]) -> io::Result<()> {
-        drive::flush_together(self.world.now(), || files.iter().try_for_each(|file| file.sync()))
+        drive::flush_together(self.timeline.now(), || files.iter().try_for_each(|file| file.sync()))
     }
 
     fn free_bytes(&self, dir: &Path) -> io::Result<u64> {

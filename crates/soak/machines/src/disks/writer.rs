@@ -71,7 +71,7 @@ impl GroupWriter for Writer {
     ) -> io::Result<()> {
         assert!(self.in_flight.len() < self.depth, "more than {} writes at once", self.depth);
         self.files[file].begin_group(&buffer[..bytes], at)?;
-        let due = self.access.world().now() + self.access.latency();
+        let due = self.access.timeline().now() + self.access.latency();
         let place = self.in_flight.partition_point(|group| group.due <= due);
         self.in_flight.insert(place, Group { ticket, file, buffer, bytes: bytes as u64, at, due });
         Ok(())
@@ -82,13 +82,13 @@ impl GroupWriter for Writer {
         finished: &mut Vec<GroupWritten>,
         at_most: Option<Duration>,
     ) -> io::Result<()> {
-        let world = self.access.world();
-        let deadline = at_most.map(|time| world.now().saturating_add(time));
+        let timeline = self.access.timeline();
+        let deadline = at_most.map(|time| timeline.now().saturating_add(time));
         loop {
-            let left = deadline.map(|deadline| deadline.saturating_sub(world.now()));
+            let left = deadline.map(|deadline| deadline.saturating_sub(timeline.now()));
             let is_woken = self.wake_flag.wait(left.into_iter().chain(self.next_wait()).min());
             let has_completed = self.complete(finished);
-            let is_over = deadline.is_some_and(|deadline| world.now() >= deadline);
+            let is_over = deadline.is_some_and(|deadline| timeline.now() >= deadline);
             if is_woken || has_completed || is_over {
                 return Ok(());
             }

@@ -177,7 +177,7 @@ impl Connection for Stream {
     ) -> Poll<io::Result<usize>> {
         self.world.network.with(|tcp| {
             let written = std::task::ready!(tcp.poll_write(self.id, pieces, context.waker()))?;
-            self.world.trace(&written);
+            self.world.timeline.trace(&written);
             Poll::Ready(Ok(written.len()))
         })
     }
