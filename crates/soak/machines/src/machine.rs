@@ -83,8 +83,8 @@ impl Machine {
         self.0.mounts.drive(path)
     }
 
-    /// Starts a process, which ends with the status that `main` returns. A machine without power is
-    /// switched on first.
+    /// Starts a process, which ends with the status that `main` returns, or with 101 if it panics. A
+    /// machine without power is switched on first.
     pub fn start(&self, main: impl FnOnce() -> i32 + Send + 'static) -> Process {
         self.switch_on();
         let process = Process::new(self.clone());

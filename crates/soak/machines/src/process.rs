@@ -1,6 +1,11 @@
 //! A process: the threads that are paused and killed together.
 
-use std::{cell::RefCell, sync::Arc, thread};
+use std::{
+    cell::RefCell,
+    panic::{AssertUnwindSafe, catch_unwind},
+    sync::Arc,
+    thread,
+};
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -38,6 +43,8 @@ impl Process {
     pub const KILLED: i32 = 137;
     /// The same after SIGTERM.
     const TERMINATED: i32 = 143;
+    /// The exit status of a Rust program whose `main` has panicked.
+    const PANICKED: i32 = 101;
 
     pub(crate) fn new(machine: Machine) -> Self {
         let world = machine.world();
@@ -72,7 +79,9 @@ impl Process {
         let process = self.clone();
         STARTING.set(Some(self.clone()));
         let builder = thread::Builder::new().name("main".to_owned()).stack_size(STACK_BYTES);
-        builder.spawn(move || process.exit(main())).expect("the simulation can start threads");
+        let run =
+            move || process.exit(catch_unwind(AssertUnwindSafe(main)).unwrap_or(Self::PANICKED));
+        builder.spawn(run).expect("the simulation can start threads");
     }
 
     /// Adds the thread that a thread of this process starts.

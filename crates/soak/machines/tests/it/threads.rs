@@ -106,6 +106,12 @@ fn a_killed_process_runs_no_destructor() {
 }
 
 #[test]
+fn a_process_whose_main_panics_ends_with_status_101() {
+    let status = simulate(1, |world| start(&machine(world), || panic!("on purpose")).exit_status());
+    assert_eq!(status, Ok(Some(101)));
+}
+
+#[test]
 fn a_paused_process_makes_no_step() {
     let ended = simulate(1, |world| {
         let steps = Arc::new(AtomicU64::new(0));
