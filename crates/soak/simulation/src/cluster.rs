@@ -21,9 +21,9 @@ use walrus_metadata::Metadata;
 use walrus_types::NodeId;
 
 use crate::{
+    first_failure::FirstFailure,
     node::{ADMIN_PORT, CLIENT_PORT, Node, PEER_PORT},
     outcome::{Failure, Rule},
-    run::FirstFailure,
     scenario::{ClusterPlan, Topic},
 };
 

@@ -14,8 +14,9 @@ use crate::{
     checks,
     clients::{self, Role},
     cluster::RECOVERY_MAX,
+    first_failure::FirstFailure,
     outcome::{Failure, Outcome, Rule},
-    run::{FirstFailure, Phase, Run},
+    run::{Phase, Run},
     scenario::{Action, Event, Scenario},
 };
 

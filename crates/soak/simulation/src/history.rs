@@ -56,6 +56,10 @@ impl History {
                 lines.push(format!("  {}/{}: {}", example.topic, example.partition, example.what));
             }
         }
-        if lines.is_empty() { Ok(verdict.seen) } else { Err(Rule::History.broken(lines.join("\n"))) }
+        if lines.is_empty() {
+            Ok(verdict.seen)
+        } else {
+            Err(Rule::History.broken(lines.join("\n")))
+        }
     }
 }

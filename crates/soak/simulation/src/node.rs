@@ -24,7 +24,7 @@ use walrus_machines::{Machine, Process};
 use walrus_operator::Operator;
 use walrus_types::NodeId;
 
-use crate::{outcome::Rule, run::FirstFailure, scenario::ClusterPlan};
+use crate::{first_failure::FirstFailure, outcome::Rule, scenario::ClusterPlan};
 
 /// The mount point of the drive with the data directory.
 pub(crate) const DATA: &str = "/data";

@@ -2,8 +2,8 @@
 
 use walrus_admin_api::gc::{ResumeRequest, Resumed};
 
-use super::layers::Layer;
 use crate::{
+    layers::Layer,
     node::ADMIN_PORT,
     operator::{
         act::{Act, eventually, sleep_ms},

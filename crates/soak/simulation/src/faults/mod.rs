@@ -1,14 +1,14 @@
 //! What goes wrong with processes, clocks, links, drives and the bucket.
 //!
 //! Each fault heals itself, and does the cleanup that the manual expects of an operator. Faults
-//! overlap, so the end of one must not end another: see `layers.rs`, and the guards of a node.
+//! overlap, so the end of one must not end another: see `crate::layers`, and the guards of a
+//! node.
 //! Those of `damage.rs` and `loss.rs` destroy data, and `redundancy.rs` says when they may.
 
 mod clock;
 mod damage;
 mod draw;
 mod kinds;
-mod layers;
 mod loss;
 mod network;
 mod process;
@@ -20,7 +20,7 @@ use std::{rc::Rc, time::Duration};
 use tokio::time::{Instant, sleep_until};
 use walrus_types::chance::Chance;
 
-pub(crate) use self::{kinds::Fault, layers::Layers};
+pub(crate) use self::kinds::Fault;
 use self::{
     network::Outage,
     process::Blow,

@@ -5,9 +5,10 @@ use std::{net::IpAddr, rc::Rc, time::Duration};
 use tokio::time::{Instant, sleep};
 use walrus_machines::{Link, World};
 
-use super::{kinds::Direction, layers::Layer};
+use super::kinds::Direction;
 use crate::{
     cluster::Cluster,
+    layers::Layer,
     node::Node,
     operator::{
         act::{Act, sleep_ms},

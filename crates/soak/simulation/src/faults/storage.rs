@@ -7,8 +7,8 @@ use tokio::time::Instant;
 use walrus_machines::{BucketFaults, DriveFaults};
 use walrus_operator::State;
 
-use super::layers::Layer;
 use crate::{
+    layers::Layer,
     node::Node,
     operator::{
         act::{Act, eventually, sleep_ms},

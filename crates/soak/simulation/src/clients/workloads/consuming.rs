@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use super::Job;
+use super::job::Job;
 use crate::{
     clients::{
         consumer::{Consumer, Fetching},

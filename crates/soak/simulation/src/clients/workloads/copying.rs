@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Job,
     drafts::Drafts,
+    job::Job,
     transacting::{commit, commit_everywhere, recover},
 };
 use crate::{

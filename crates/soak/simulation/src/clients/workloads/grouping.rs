@@ -11,9 +11,8 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
 use super::{
-    Job,
     copying::{Copier, Copying},
-    topic_named,
+    job::{Job, topic_named},
 };
 use crate::{
     clients::{

@@ -5,25 +5,29 @@ mod copying;
 mod drafts;
 mod draw;
 mod grouping;
+mod job;
 mod producing;
 mod queueing;
 mod transacting;
 
-use std::{collections::BTreeMap, rc::Rc};
+use std::rc::Rc;
 
 use serde::{Deserialize, Serialize};
 use walrus_checker::entry::Entry;
 
 pub(crate) use self::draw::draw;
 use self::{
-    consuming::Consuming, grouping::Grouping, producing::Producing, queueing::Queueing,
+    consuming::Consuming,
+    grouping::Grouping,
+    job::{Job, topic_named},
+    producing::Producing,
+    queueing::Queueing,
     transacting::Transacting,
 };
-use super::{error::Error, reading::stable_end, session::Session};
 use crate::{
     faults::Fault,
     outcome::{Failure, Rule},
-    run::{Phase, Run},
+    run::Run,
     scenario::{Action, Event, Scenario, Topic},
 };
 
@@ -53,17 +57,10 @@ enum Kind {
 /// The phase in which a workload ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Role {
-    /// It ends in [`Phase::Healed`].
+    /// It ends in `Phase::Healed`.
     Writes,
-    /// It ends in [`Phase::Written`].
+    /// It ends in `Phase::Written`.
     Reads,
-}
-
-/// A workload in its run.
-struct Job {
-    run: Rc<Run>,
-    name: String,
-    topic: Topic,
 }
 
 impl Workload {
@@ -128,31 +125,6 @@ fn tombstone_ms(scenario: &Scenario, topic: &Topic) -> Option<u64> {
     }
     let given = topic.config.get("delete.retention.ms").and_then(|ms| ms.parse().ok());
     Some(given.unwrap_or(TOMBSTONE_MS))
-}
-
-fn topic_named<'a>(run: &'a Run, name: &str) -> Option<&'a Topic> {
-    run.scenario.topics.iter().find(|topic| topic.name == name)
-}
-
-impl Job {
-    fn session(&self) -> Session {
-        Session::new(&self.run, &self.run.cluster, &self.name)
-    }
-
-    fn has_reached(&self, phase: Phase) -> bool {
-        self.run.phase() >= phase
-    }
-
-    /// The end of each partition, after all writers and their transactions have ended.
-    async fn final_ends(&self) -> Result<BTreeMap<i32, i64>, Error> {
-        self.run.reached(Phase::Written).await;
-        let mut session = self.session();
-        let mut ends = BTreeMap::new();
-        for partition in 0..self.topic.partitions {
-            ends.insert(partition, stable_end(&mut session, &self.topic.name, partition).await?);
-        }
-        Ok(ends)
-    }
 }
 
 #[cfg(test)]

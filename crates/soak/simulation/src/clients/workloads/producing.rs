@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
-use super::{Job, drafts::Drafts};
+use super::{drafts::Drafts, job::Job};
 use crate::{
     clients::{
         error::Error,

@@ -14,7 +14,7 @@ use walrus_checker::entry::InQueue;
 use walrus_kafka_client::{Delivered, Error as ClientError, ResponseError, Verdict, Worker};
 use walrus_types::chance::Chance;
 
-use super::Job;
+use super::job::Job;
 use crate::{
     clients::{
         error::Error,

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Job, drafts::Drafts};
+use super::{drafts::Drafts, job::Job};
 use crate::{
     clients::{
         error::Error,

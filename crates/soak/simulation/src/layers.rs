@@ -23,7 +23,7 @@ pub(crate) struct Layers {
 }
 
 #[derive(Clone)]
-pub(super) enum Layer {
+pub(crate) enum Layer {
     Link {
         from: IpAddr,
         to: IpAddr,
@@ -46,7 +46,7 @@ pub(super) enum Layer {
 
 /// Its layers last until it is dropped.
 #[must_use]
-pub(super) struct Laid<'a> {
+pub(crate) struct Laid<'a> {
     layers: &'a Layers,
     ids: Vec<u64>,
 }
@@ -56,7 +56,7 @@ impl Layers {
         Self { world, last_id: Cell::new(0), lasting: RefCell::default() }
     }
 
-    pub(super) fn lay(&self, layers: impl IntoIterator<Item = Layer>) -> Laid<'_> {
+    pub(crate) fn lay(&self, layers: impl IntoIterator<Item = Layer>) -> Laid<'_> {
         let mut ids = Vec::new();
         for layer in layers {
             let id = self.last_id.get() + 1;
