@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep_until};
 use walrus_types::TopicId;
 use walrus_wire::kafka_protocol::{
@@ -17,11 +16,12 @@ use walrus_wire::kafka_protocol::{
 use super::{
     connection::{text, topic_name},
     error::Error,
-    offsets::{Isolation, NO_EPOCH, Position, validate},
+    offsets::{NO_EPOCH, Position, validate},
     records::{self, Record},
     session::{ANSWER_MAX, Session},
     witness::Reader,
 };
+use crate::scenario::workloads::{Fetching, Isolation};
 
 const WAIT_MS: i32 = 500;
 const RESPONSE_BYTES_MAX: i32 = 4 << 20;
@@ -31,24 +31,6 @@ const TOPIC_IDS_SINCE: i16 = 13;
 /// The session epochs of a Fetch that opens a session, and of one without a session.
 const NEW_SESSION: i32 = 0;
 const NO_SESSION: i32 = -1;
-
-/// The habits of a consumer.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub(crate) struct Fetching {
-    pub(crate) isolation: Isolation,
-    /// The version of Fetch, from 11 on.
-    pub(crate) version: i16,
-    /// `max.partition.fetch.bytes`.
-    pub(crate) partition_bytes: i32,
-    /// Whether it sends leader epochs, and validates its position with each new leader.
-    pub(crate) epochs: bool,
-    /// Whether it uses fetch sessions.
-    pub(crate) sessions: bool,
-    /// `client.rack`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) rack: Option<String>,
-}
 
 pub(crate) struct Consumer {
     topic: String,

@@ -3,7 +3,6 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use bytes::{Buf as _, Bytes};
-use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 use walrus_types::TopicId;
 use walrus_wire::kafka_protocol::{
@@ -24,7 +23,7 @@ use super::{
     offsets::Committer,
     session::{Session, Target},
 };
-use crate::scenario::Topic;
+use crate::scenario::{Topic, workloads::GroupProtocol};
 
 const CLASSIC_SESSION_MS: i32 = 6_000;
 const CLASSIC_BEAT_EVERY: Duration = Duration::from_secs(1);
@@ -37,13 +36,6 @@ const PROTOCOL_TYPE: &str = "consumer";
 const ASSIGNOR: &str = "roundrobin";
 const JOIN_EPOCH: i32 = 0;
 const LEAVE_EPOCH: i32 = -1;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(super) enum GroupProtocol {
-    Classic,
-    Consumer,
-}
 
 pub(super) struct Membership<'a> {
     pub(super) committer: Committer,

@@ -24,13 +24,13 @@ mod witness;
 mod workloads;
 
 pub(crate) use self::{
-    consumer::{Consumer, Fetching},
+    consumer::Consumer,
     error::Error,
-    offsets::{Committer, Isolation, Position, bounds, commit_offsets, committed_offsets},
-    producer::{Guarantee, Producer, TransactionProtocol, Transactional},
+    offsets::{Committer, Position, bounds, commit_offsets, committed_offsets},
+    producer::{Guarantee, Producer, Transactional},
     reading::{read_all, read_back, read_last},
     records::Record,
     session::{Session, Target},
     witness::{Purpose, Reader},
-    workloads::{Role, Workload, describe_topics, draw},
+    workloads::{Role, describe_topics, draw},
 };

@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
-use serde::{Deserialize, Serialize};
 use walrus_wire::kafka_protocol::messages::{
     BrokerId, GroupId, ListOffsetsRequest, OffsetCommitRequest, OffsetFetchRequest,
     OffsetForLeaderEpochRequest,
@@ -17,6 +16,7 @@ use super::{
     error::Error,
     session::{ANSWER_MAX, Leader, Session, Target},
 };
+use crate::scenario::workloads::Isolation;
 
 /// The timestamps of ListOffsets for the two ends of a log.
 pub(super) const EARLIEST: i64 = -2;
@@ -24,14 +24,6 @@ pub(super) const LATEST: i64 = -1;
 pub(super) const NO_EPOCH: i32 = -1;
 /// The replica id of a consumer.
 const CONSUMER: BrokerId = BrokerId(-1);
-
-/// The discriminants are those of the protocol.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum Isolation {
-    Uncommitted = 0,
-    Committed = 1,
-}
 
 /// The next offset to read, and the leader epoch of the batch before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

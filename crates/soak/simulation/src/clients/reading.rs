@@ -3,14 +3,18 @@
 use std::{ops::Range, rc::Rc};
 
 use super::{
-    consumer::{Consumer, Fetching},
+    consumer::Consumer,
     error::Error,
-    offsets::{Isolation, LATEST, Position, bounds, list_offset},
+    offsets::{LATEST, Position, bounds, list_offset},
     records::Record,
     session::Session,
     witness::{Purpose, Reader},
 };
-use crate::{outcome::Failure, run::Run};
+use crate::{
+    outcome::Failure,
+    run::Run,
+    scenario::workloads::{Fetching, Isolation},
+};
 
 /// Reads every topic of the scenario as its last reader.
 pub(crate) async fn read_back(run: Rc<Run>) -> Result<(), Failure> {

@@ -5,7 +5,6 @@
 
 use std::{collections::BTreeSet, time::UNIX_EPOCH};
 
-use serde::{Deserialize, Serialize};
 use walrus_checker::entry::Span;
 use walrus_types::{
     TimestampMs,
@@ -19,7 +18,8 @@ use walrus_wire::{
     records::{self, NewRecord, Records, deflate, encode_record},
 };
 
-use super::offsets::{Isolation, Position};
+use super::offsets::Position;
+use crate::scenario::workloads::{Compression, Isolation};
 
 const LABEL_HEADER: &str = "id";
 
@@ -41,18 +41,6 @@ pub(super) struct Draft {
     pub(super) key: Option<String>,
     pub(super) value: Option<Vec<u8>>,
     pub(super) timestamp: TimestampMs,
-}
-
-/// The discriminants are those of a batch's attributes.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(super) enum Compression {
-    #[default]
-    None = 0,
-    Gzip = 1,
-    Snappy = 2,
-    Lz4 = 3,
-    Zstd = 4,
 }
 
 impl Compression {

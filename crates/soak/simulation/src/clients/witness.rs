@@ -6,11 +6,10 @@ use walrus_checker::entry::{Ending, Entry, InQueue, Promise, Span};
 use walrus_types::hash::hash_64;
 
 use super::{
-    offsets::Isolation,
     records::{Draft, Record},
     session::Session,
 };
-use crate::run::Run;
+use crate::{run::Run, scenario::workloads::Isolation};
 
 pub(super) struct Writer {
     run: Rc<Run>,

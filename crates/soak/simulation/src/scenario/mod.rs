@@ -4,13 +4,15 @@
 //! failed can be shrunk, kept as a test, and edited.
 
 mod draw;
+pub(crate) mod workloads;
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use walrus_types::NodeId;
 
-use crate::{clients::Workload, faults::Fault, operator::Operation, scenes::kinds::Scene};
+use self::workloads::Workload;
+use crate::{faults::Fault, operator::Operation, scenes::kinds::Scene};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]

@@ -13,10 +13,11 @@ use super::{
     witness::Witness,
 };
 use crate::{
-    clients::{Isolation, Session, bounds},
+    clients::{Session, bounds},
     operator::{act::Act, target::wrapping},
     outcome::{Failure, Rule},
     run::Run,
+    scenario::workloads::Isolation,
 };
 
 /// The path in the URL that `Cluster::set_up` gives a bucket.

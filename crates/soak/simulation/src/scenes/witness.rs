@@ -14,11 +14,12 @@ use super::{
 };
 use crate::{
     clients::{
-        Committer, Error, Guarantee, Isolation, Position, Producer, Session, TransactionProtocol,
-        Transactional, bounds, commit_offsets, committed_offsets, read_all,
+        Committer, Error, Guarantee, Position, Producer, Session, Transactional, bounds,
+        commit_offsets, committed_offsets, read_all,
     },
     operator::act::{eventually, sleep_ms},
     outcome::{Failure, Rule},
+    scenario::workloads::{Isolation, TransactionProtocol},
 };
 
 const TRANSACTORS: usize = 3;

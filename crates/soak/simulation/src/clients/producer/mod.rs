@@ -19,14 +19,15 @@ use walrus_wire::kafka_protocol::{
 };
 
 use self::transactions::Open;
-pub(crate) use self::transactions::{TransactionProtocol, Transactional};
+pub(crate) use self::transactions::Transactional;
 use super::{
     connection::topic_name,
     error::Error,
-    records::{self, Compression, Draft},
+    records::{self, Draft},
     session::{ANSWER_MAX, Session},
     witness::Writer,
 };
+use crate::scenario::workloads::Compression;
 
 const TOPIC_IDS_SINCE: i16 = 13;
 const ACKS_ALL: i16 = -1;

@@ -4,7 +4,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, Serialize};
 use walrus_checker::entry::Ending;
 use walrus_types::marker::{self, Producer as Identity};
 use walrus_wire::kafka_protocol::{
@@ -18,11 +17,14 @@ use walrus_wire::kafka_protocol::{
 };
 
 use super::{Guarantee, Producer};
-use crate::clients::{
-    connection::{text, topic_name},
-    error::Error,
-    offsets::{Committer, Position, check_each},
-    session::{Session, Target},
+use crate::{
+    clients::{
+        connection::{text, topic_name},
+        error::Error,
+        offsets::{Committer, Position, check_each},
+        session::{Session, Target},
+    },
+    scenario::workloads::TransactionProtocol,
 };
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,16 +32,6 @@ pub(crate) struct Transactional {
     pub(crate) id: String,
     pub(crate) protocol: TransactionProtocol,
     pub(crate) timeout_ms: i32,
-}
-
-/// `transaction.version`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum TransactionProtocol {
-    /// The producer adds its partitions to a transaction, and keeps its epoch.
-    V1,
-    /// The leaders add the partitions, and each transaction has an epoch of its own (KIP-890).
-    V2,
 }
 
 /// A transaction that has not ended.

@@ -2,36 +2,25 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::job::Job;
 use crate::{
     clients::{
-        consumer::{Consumer, Fetching},
+        consumer::Consumer,
         error::Error,
-        offsets::{Isolation, Position, bounds, list_offset},
+        offsets::{Position, bounds, list_offset},
         reading::known_bounds,
         records::Record,
         session::Session,
         witness::{Purpose, Reader},
     },
     run::Phase,
+    scenario::workloads::{Consuming, Isolation},
 };
 
 /// After one poll in this many, the consumer requests offsets.
 const LOOK_EVERY: u64 = 8;
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(super) struct Consuming {
-    pub(super) fetching: Fetching,
-    /// The longest pause between two polls. With a long one the consumer lags.
-    pub(super) pause_ms: u64,
-    /// After this time it starts again, as soon as it has caught up.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) reread_ms: Option<u64>,
-}
 
 impl Consuming {
     pub(super) async fn work(&self, job: &Job) -> Result<(), Error> {

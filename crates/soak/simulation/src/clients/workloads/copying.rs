@@ -3,8 +3,6 @@
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
-
 use super::{
     drafts::Drafts,
     job::Job,
@@ -14,24 +12,15 @@ use crate::{
     clients::{
         error::Error,
         offsets::{Committer, Position},
-        producer::{Guarantee, Producer, TransactionProtocol, Transactional},
+        producer::{Guarantee, Producer, Transactional},
         records::{Draft, Record},
         witness::Reader,
     },
-    scenario::Topic,
+    scenario::{Topic, workloads::Copying},
 };
 
 const BATCH_RECORDS_MAX: usize = 200;
 const TIMEOUT_MS: i32 = 5_000;
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub(super) struct Copying {
-    /// The topic that gets the records.
-    pub(super) to: String,
-    pub(super) protocol: TransactionProtocol,
-    pub(super) abort_percent: u64,
-}
 
 pub(super) struct Copier {
     producer: Producer,

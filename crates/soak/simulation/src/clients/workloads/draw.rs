@@ -2,16 +2,12 @@
 
 use walrus_types::chance::Chance;
 
-use super::{
-    Kind, Workload, consuming::Consuming, copying::Copying, grouping::Grouping,
-    producing::Producing, queueing::Queueing, transacting::Transacting,
-};
-use crate::{
-    clients::{
-        consumer::Fetching, membership::GroupProtocol, offsets::Isolation,
-        producer::TransactionProtocol, records::Compression,
+use crate::scenario::{
+    Scenario, Topic,
+    workloads::{
+        Compression, Consuming, Copying, Fetching, GroupProtocol, Grouping, Isolation, Kind,
+        Producing, Queueing, Transacting, TransactionProtocol, Workload,
     },
-    scenario::{Scenario, Topic},
 };
 
 const WORKLOADS_MAX: usize = 6;

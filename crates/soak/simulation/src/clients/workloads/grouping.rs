@@ -7,18 +7,17 @@ use std::{
 };
 
 use futures::future::{try_join, try_join_all};
-use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
 use super::{
-    copying::{Copier, Copying},
+    copying::Copier,
     job::{Job, topic_named},
 };
 use crate::{
     clients::{
-        consumer::{Consumer, Fetching},
+        consumer::Consumer,
         error::Error,
-        membership::{Change, GroupProtocol, Membership},
+        membership::{Change, Membership},
         offsets::{EARLIEST, NO_EPOCH, Position, commit_offsets, committed_offsets, list_offset},
         records::Record,
         session::Session,
@@ -26,27 +25,11 @@ use crate::{
     },
     cluster::POLL_EVERY,
     run::Phase,
+    scenario::workloads::Grouping,
 };
 
 /// After one commit in this many, a member fetches the offsets of its group.
 const VERIFY_EVERY: u64 = 5;
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(super) struct Grouping {
-    pub(super) protocol: GroupProtocol,
-    pub(super) members: u32,
-    pub(super) fetching: Fetching,
-    pub(super) commit_ms: u64,
-    /// Whether its commits have leader epochs.
-    pub(super) commits_epochs: bool,
-    /// The average time after which a new member replaces one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) churn_ms: Option<u64>,
-    /// With this, the members commit only in transactions.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) copy: Option<Copying>,
-}
 
 /// What the members know together.
 #[derive(Default)]

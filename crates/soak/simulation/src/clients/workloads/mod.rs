@@ -12,47 +12,22 @@ mod transacting;
 
 use std::rc::Rc;
 
-use serde::{Deserialize, Serialize};
 use walrus_checker::entry::Entry;
 
 pub(crate) use self::draw::draw;
-use self::{
-    consuming::Consuming,
-    grouping::Grouping,
-    job::{Job, topic_named},
-    producing::Producing,
-    queueing::Queueing,
-    transacting::Transacting,
-};
+use self::job::{Job, topic_named};
 use crate::{
     faults::Fault,
     outcome::{Failure, Rule},
     run::Run,
-    scenario::{Action, Event, Scenario, Topic},
+    scenario::{
+        Action, Event, Scenario, Topic,
+        workloads::{Kind, Workload},
+    },
 };
 
 /// The default of `delete.retention.ms`.
 const TOMBSTONE_MS: u64 = 86_400_000;
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) struct Workload {
-    /// It is unique in a scenario, and also names the group or the transactional ids.
-    pub(crate) name: String,
-    topic: String,
-    #[serde(flatten)]
-    kind: Kind,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case", tag = "kind")]
-enum Kind {
-    Producer(Producing),
-    Transactions(Transacting),
-    Consumer(Consuming),
-    Group(Grouping),
-    Queue(Queueing),
-}
 
 /// The phase in which a workload ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

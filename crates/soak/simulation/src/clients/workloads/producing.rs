@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
 use super::{drafts::Drafts, job::Job};
@@ -10,29 +9,13 @@ use crate::{
     clients::{
         error::Error,
         producer::{Guarantee, Producer},
-        records::Compression,
     },
     run::Phase,
+    scenario::workloads::Producing,
 };
 
 const LARGE_BYTES_MIN: usize = 100 << 10;
 const LARGE_BYTES_MAX: usize = 600 << 10;
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(super) struct Producing {
-    pub(super) idempotent: bool,
-    pub(super) in_flight: usize,
-    pub(super) compression: Compression,
-    /// The average pause for each batch.
-    pub(super) pause_ms: u64,
-    /// `delivery.timeout.ms`. Without it the producer never gives up a batch.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) gives_up_ms: Option<u64>,
-    /// It sends this much in large batches. The limit keeps a long run within its memory.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) large_mib: Option<usize>,
-}
 
 impl Producing {
     pub(super) async fn work(&self, job: &Job) -> Result<(), Error> {

@@ -8,7 +8,6 @@ use std::{
 };
 
 use futures::future::{try_join, try_join_all};
-use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 use walrus_checker::entry::InQueue;
 use walrus_kafka_client::{Delivered, Error as ClientError, ResponseError, Verdict, Worker};
@@ -18,12 +17,12 @@ use super::job::Job;
 use crate::{
     clients::{
         error::Error,
-        offsets::Isolation,
         reading::read_range,
         records::Record,
         witness::{Purpose, Reader},
     },
     cluster::POLL_EVERY,
+    scenario::workloads::{Isolation, Queueing},
 };
 
 /// The checker relies on these configs: each record is delivered, and none runs out of attempts.
@@ -34,18 +33,6 @@ const CONFIGS: [(&str, &str); 3] = [
 ];
 const RECORDS_MAX: i32 = 50;
 const STARTS_EVERY: Duration = Duration::from_secs(1);
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(super) struct Queueing {
-    pub(super) workers: u32,
-    /// `share.record.lock.duration.ms`.
-    pub(super) lock_ms: u64,
-    pub(super) release_percent: u64,
-    pub(super) reject_percent: u64,
-    /// The share of first deliveries that get no acknowledgement.
-    pub(super) hold_percent: u64,
-}
 
 struct Queue<'a> {
     job: &'a Job,

@@ -1,32 +1,14 @@
 //! One transactional producer after the other. They commit, abort, or die in a transaction.
 
-use serde::{Deserialize, Serialize};
-
 use super::{drafts::Drafts, job::Job};
 use crate::{
     clients::{
         error::Error,
-        producer::{Guarantee, Producer, TransactionProtocol, Transactional},
-        records::Compression,
+        producer::{Guarantee, Producer, Transactional},
     },
     run::Phase,
+    scenario::workloads::Transacting,
 };
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(super) struct Transacting {
-    pub(super) protocol: TransactionProtocol,
-    /// `transaction.timeout.ms`.
-    pub(super) timeout_ms: i32,
-    pub(super) in_flight: usize,
-    pub(super) compression: Compression,
-    /// The average pause for each batch.
-    pub(super) pause_ms: u64,
-    /// The shares of transactions that last for seconds, are aborted, or lose their producer.
-    pub(super) long_percent: u64,
-    pub(super) abort_percent: u64,
-    pub(super) death_percent: u64,
-}
 
 impl Transacting {
     pub(super) async fn work(&self, job: &Job) -> Result<(), Error> {

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::link::Link;
 use crate::{
-    clients::{Isolation, Record},
+    clients::Record,
     outcome::{Failure, Rule},
-    scenario::Topic,
+    scenario::{Topic, workloads::Isolation},
 };
 
 /// Which records one cluster may lack although the other has them.

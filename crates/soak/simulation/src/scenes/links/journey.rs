@@ -18,10 +18,9 @@ use super::{
     witness::{GROUP, Witness},
 };
 use crate::{
-    clients::Isolation,
     operator::admin,
     outcome::{Failure, Rule},
-    scenario::Topic,
+    scenario::{Topic, workloads::Isolation},
 };
 
 /// One trip of the topic.

@@ -11,11 +11,10 @@ use walrus_types::Offset;
 
 use super::site::{Offsets, Site};
 use crate::{
-    clients::Isolation,
     node::{CLIENT_PORT, Node},
     operator::act::eventually,
     outcome::{Failure, Rule},
-    scenario::Topic,
+    scenario::{Topic, workloads::Isolation},
 };
 
 const ROUTE: &str = "/v1/links";

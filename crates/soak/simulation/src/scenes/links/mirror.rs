@@ -4,10 +4,9 @@ use walrus_admin_api::link::{LinkPartition, LinkState};
 
 use super::{compare, link::Link, site::covers, troubles::Sites};
 use crate::{
-    clients::Isolation,
     operator::act::sleep_ms,
     outcome::{Failure, Rule},
-    scenario::Topic,
+    scenario::{Topic, workloads::Isolation},
 };
 
 pub(super) async fn play(sites: &Sites, pauses_ms: &[u64]) -> Result<(), Failure> {

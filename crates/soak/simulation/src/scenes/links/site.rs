@@ -6,12 +6,12 @@ use tokio::time::timeout;
 use walrus_kafka_client::ResponseError;
 
 use crate::{
-    clients::{Error, Isolation, Record, Session, bounds, committed_offsets, read_all},
+    clients::{Error, Record, Session, bounds, committed_offsets, read_all},
     cluster::Cluster,
     operator::act::eventually,
     outcome::{Failure, Rule},
     run::Run,
-    scenario::Topic,
+    scenario::{Topic, workloads::Isolation},
 };
 
 /// A client may wait for the time of the scenario and this much more, as an operator does.

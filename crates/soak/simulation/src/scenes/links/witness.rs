@@ -11,15 +11,15 @@ use super::{
     site::{Offsets, Site},
 };
 use crate::{
-    clients::{
-        Committer, Error, Guarantee, Isolation, Position, Producer, TransactionProtocol,
-        Transactional, commit_offsets,
-    },
+    clients::{Committer, Error, Guarantee, Position, Producer, Transactional, commit_offsets},
     faults::Fault,
     operator::act::{eventually, sleep_ms},
     outcome::{Failure, Rule},
     run::Run,
-    scenario::{Action, Event, Topic},
+    scenario::{
+        Action, Event, Topic,
+        workloads::{Isolation, TransactionProtocol},
+    },
 };
 
 pub(super) const GROUP: &str = "travellers";

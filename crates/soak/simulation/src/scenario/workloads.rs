@@ -1,0 +1,160 @@
+//! The clients as a scenario names them, and their habits. This is only data.
+
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) struct Workload {
+    /// It is unique in a scenario, and also names the group or the transactional ids.
+    pub(crate) name: String,
+    /// For a group that copies records, this is the topic that it reads.
+    pub(crate) topic: String,
+    #[serde(flatten)]
+    pub(crate) kind: Kind,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", tag = "kind")]
+pub(crate) enum Kind {
+    Producer(Producing),
+    Transactions(Transacting),
+    Consumer(Consuming),
+    Group(Grouping),
+    Queue(Queueing),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) struct Producing {
+    pub(crate) idempotent: bool,
+    pub(crate) in_flight: usize,
+    pub(crate) compression: Compression,
+    /// The average pause for each batch.
+    pub(crate) pause_ms: u64,
+    /// `delivery.timeout.ms`. Without it the producer never gives up a batch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) gives_up_ms: Option<u64>,
+    /// It sends this much in large batches. The limit keeps a long run within its memory.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) large_mib: Option<usize>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) struct Transacting {
+    pub(crate) protocol: TransactionProtocol,
+    /// `transaction.timeout.ms`.
+    pub(crate) timeout_ms: i32,
+    pub(crate) in_flight: usize,
+    pub(crate) compression: Compression,
+    /// The average pause for each batch.
+    pub(crate) pause_ms: u64,
+    /// The shares of transactions that last for seconds, are aborted, or lose their producer.
+    pub(crate) long_percent: u64,
+    pub(crate) abort_percent: u64,
+    pub(crate) death_percent: u64,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) struct Consuming {
+    pub(crate) fetching: Fetching,
+    /// The longest pause between two polls. With a long one the consumer lags.
+    pub(crate) pause_ms: u64,
+    /// After this time it starts again, as soon as it has caught up.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) reread_ms: Option<u64>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) struct Grouping {
+    pub(crate) protocol: GroupProtocol,
+    pub(crate) members: u32,
+    pub(crate) fetching: Fetching,
+    pub(crate) commit_ms: u64,
+    /// Whether its commits have leader epochs.
+    pub(crate) commits_epochs: bool,
+    /// The average time after which a new member replaces one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) churn_ms: Option<u64>,
+    /// With this, the members commit only in transactions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) copy: Option<Copying>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub(crate) struct Copying {
+    /// The topic that gets the records.
+    pub(crate) to: String,
+    pub(crate) protocol: TransactionProtocol,
+    pub(crate) abort_percent: u64,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) struct Queueing {
+    pub(crate) workers: u32,
+    /// `share.record.lock.duration.ms`.
+    pub(crate) lock_ms: u64,
+    pub(crate) release_percent: u64,
+    pub(crate) reject_percent: u64,
+    /// The share of first deliveries that get no acknowledgement.
+    pub(crate) hold_percent: u64,
+}
+
+/// The habits of a consumer.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub(crate) struct Fetching {
+    pub(crate) isolation: Isolation,
+    /// The version of Fetch, from 11 on.
+    pub(crate) version: i16,
+    /// `max.partition.fetch.bytes`.
+    pub(crate) partition_bytes: i32,
+    /// Whether it sends leader epochs, and validates its position with each new leader.
+    pub(crate) epochs: bool,
+    /// Whether it uses fetch sessions.
+    pub(crate) sessions: bool,
+    /// `client.rack`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) rack: Option<String>,
+}
+
+/// The discriminants are those of the protocol.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Isolation {
+    Uncommitted = 0,
+    Committed = 1,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum GroupProtocol {
+    Classic,
+    Consumer,
+}
+
+/// `transaction.version`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum TransactionProtocol {
+    /// The producer adds its partitions to a transaction, and keeps its epoch.
+    V1,
+    /// The leaders add the partitions, and each transaction has an epoch of its own (KIP-890).
+    V2,
+}
+
+/// The discriminants are those of a batch's attributes.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Compression {
+    #[default]
+    None = 0,
+    Gzip = 1,
+    Snappy = 2,
+    Lz4 = 3,
+    Zstd = 4,
+}
