@@ -32,5 +32,5 @@ pub(crate) use self::{
     records::Record,
     session::{Session, Target},
     witness::{Purpose, Reader},
-    workloads::{Role, describe_topics, draw},
+    workloads::{Role, describe_topics},
 };

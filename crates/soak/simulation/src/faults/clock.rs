@@ -5,12 +5,10 @@ use walrus_admin_api::gc::{ResumeRequest, Resumed};
 use crate::{
     layers::Layer,
     node::ADMIN_PORT,
-    operator::{
-        act::{Act, eventually, sleep_ms},
-        kinds::Target,
-    },
+    operator::act::{Act, eventually, sleep_ms},
     outcome::{Failure, Rule},
     run::Run,
+    scenario::operations::Target,
 };
 
 /// Within this time a node has looked at its clock again.

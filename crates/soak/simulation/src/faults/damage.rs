@@ -5,20 +5,17 @@ use std::rc::Rc;
 use walrus_metadata::{Metadata, Sealed, SegmentKey};
 use walrus_types::{SegmentId, chance::Chance};
 
-use super::{
-    kinds::FileKind,
-    redundancy::{self, File, Files},
-};
+use super::redundancy::{self, File, Files};
 use crate::{
     node::Node,
     operator::{
         act::{Act, eventually, metadata, sleep_ms},
-        kinds::Target,
         nodes,
         target::wrapping,
     },
     outcome::{Failure, Rule},
     run::Run,
+    scenario::{faults::FileKind, operations::Target},
 };
 
 const SCRUB_FLAG: &str = "--scrub";

@@ -2,7 +2,7 @@
 //!
 //! Other faults go on, and one of them can leave a segment with a single replica just after all
 //! segments were complete. So a loss begins as a fault that can be taken back: the power is cut, or
-//! the drive returns errors. The nodes cannot tell the difference. The data is destroyed only when
+//! the drive returns errors. The nodes see no difference. The data is destroyed only when
 //! the cluster has noticed, and no segment has turned out to be on this node alone.
 
 use std::{path::Path, rc::Rc};
@@ -16,19 +16,19 @@ use walrus_machines::DriveFaults;
 use walrus_metadata::{Metadata, Segment};
 use walrus_types::NodeId;
 
-use super::{kinds::Afterwards, redundancy, storage::steady};
+use super::{redundancy, storage::steady};
 use crate::{
     node::{DATA, DRIVE_BYTES, Guard, Node},
     operator::{
         act::{Act, eventually, metadata, sleep_ms},
         admin,
         drives::FurtherDrive,
-        kinds::Target,
         nodes::{self, NODES_MIN},
         target::others,
     },
     outcome::{Failure, Rule},
     run::Run,
+    scenario::{faults::Afterwards, operations::Target},
 };
 
 /// A drive that no write has met in this time is found broken by a restart.

@@ -7,8 +7,6 @@
 
 mod clock;
 mod damage;
-mod draw;
-mod kinds;
 mod loss;
 mod network;
 mod process;
@@ -20,7 +18,6 @@ use std::{rc::Rc, time::Duration};
 use tokio::time::{Instant, sleep_until};
 use walrus_types::chance::Chance;
 
-pub(crate) use self::kinds::Fault;
 use self::{
     network::Outage,
     process::Blow,
@@ -30,7 +27,7 @@ use crate::{
     operator::act::Act,
     outcome::Failure,
     run::Run,
-    scenario::{Action, Event},
+    scenario::{Action, Event, faults::Fault},
 };
 
 impl Fault {

@@ -5,16 +5,15 @@ use std::{net::IpAddr, rc::Rc, time::Duration};
 use tokio::time::{Instant, sleep};
 use walrus_machines::{Link, World};
 
-use super::kinds::Direction;
 use crate::{
     cluster::Cluster,
     layers::Layer,
     node::Node,
     operator::{
         act::{Act, sleep_ms},
-        kinds::Target,
         target::{others, wrapping},
     },
+    scenario::{faults::Direction, operations::Target},
 };
 
 /// Which links fail, and how.

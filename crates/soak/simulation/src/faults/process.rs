@@ -8,10 +8,10 @@ use crate::{
     node::{Guard, Node},
     operator::{
         act::{Act, sleep_ms},
-        kinds::Target,
         nodes,
     },
     outcome::Failure,
+    scenario::operations::Target,
 };
 
 /// A node that has not been started after this time is held down by another fault.

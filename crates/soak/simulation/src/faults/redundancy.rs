@@ -8,7 +8,6 @@ use walrus_machines::Drive;
 use walrus_metadata::Metadata;
 use walrus_types::SegmentId;
 
-use super::kinds::FileKind;
 use crate::{
     cluster::Cluster,
     node::Node,
@@ -19,6 +18,7 @@ use crate::{
     },
     outcome::{Failure, Rule},
     run::Run,
+    scenario::faults::FileKind,
 };
 
 /// The files on the drives of a node at one moment, by the last three parts of their paths.

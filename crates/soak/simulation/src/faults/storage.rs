@@ -10,12 +10,10 @@ use walrus_operator::State;
 use crate::{
     layers::Layer,
     node::Node,
-    operator::{
-        act::{Act, eventually, sleep_ms},
-        kinds::Target,
-    },
+    operator::act::{Act, eventually, sleep_ms},
     outcome::{Failure, Rule},
     run::Run,
+    scenario::operations::Target,
 };
 
 /// With less free space than this, the writes that a full node still makes may fail.

@@ -12,13 +12,13 @@ use walrus_machines::Drive;
 use super::{
     act::{Act, eventually, sleep_ms},
     admin,
-    kinds::Target,
     partitions::roll_all,
 };
 use crate::{
     node::{DATA, DRIVE_BYTES, Node},
     outcome::{Failure, Rule},
     run::Run,
+    scenario::operations::Target,
 };
 
 const ROUTE: &str = "/v1/disks";

@@ -9,10 +9,7 @@
 pub(crate) mod act;
 pub(crate) mod admin;
 mod configs;
-pub(crate) mod dice;
-mod draw;
 pub(crate) mod drives;
-pub(crate) mod kinds;
 pub(crate) mod nodes;
 mod partitions;
 mod quorum;
@@ -21,8 +18,7 @@ pub(crate) mod target;
 use std::rc::Rc;
 
 use self::act::Act;
-pub(crate) use self::kinds::Operation;
-use crate::{outcome::Failure, run::Run};
+use crate::{outcome::Failure, run::Run, scenario::operations::Operation};
 
 impl Operation {
     pub(crate) async fn play(&self, run: &Rc<Run>) -> Result<(), Failure> {

@@ -9,15 +9,14 @@ use walrus_types::NodeId;
 
 use super::{
     act::{Act, eventually, metadata_where, sleep_ms, some_metadata},
-    admin,
-    kinds::Target,
-    target,
+    admin, target,
 };
 use crate::{
     cluster::{Cluster, POLL_EVERY},
     node::{DATA, Guard, Node},
     outcome::{Failure, Rule},
     run::Run,
+    scenario::operations::Target,
 };
 
 /// The least cluster whose metadata quorum outlives the loss of a node.

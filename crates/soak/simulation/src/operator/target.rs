@@ -5,41 +5,11 @@ use std::rc::Rc;
 use futures::future::join_all;
 use walrus_broker::{GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use walrus_metadata::Open;
-use walrus_types::{NodeId, chance::Chance};
+use walrus_types::NodeId;
 
-use super::kinds::Target;
-use crate::{cluster::Cluster, node::Node, scenario::Scenario};
+use crate::{cluster::Cluster, node::Node, scenario::operations::Target};
 
 impl Target {
-    /// A target that is one node.
-    pub(crate) fn draw_single(random: &mut Chance, scenario: &Scenario) -> Self {
-        let position = random.index(usize::from(scenario.cluster.nodes));
-        if scenario.cluster.nodes == 1 || scenario.topics.is_empty() {
-            return Self::Node { position };
-        }
-        let topic = scenario.topics[random.index(scenario.topics.len())].name.clone();
-        let partition = random.index(3);
-        match random.below(10) {
-            0..3 => Self::Leader { topic, partition },
-            3 => Self::Follower { topic, partition, position },
-            4..6 => Self::Controller,
-            6 => Self::GroupCoordinator { partition },
-            7 => Self::TransactionCoordinator { partition },
-            _ => Self::Node { position },
-        }
-    }
-
-    /// Mostly one node, and sometimes several.
-    pub(crate) fn draw(random: &mut Chance, scenario: &Scenario) -> Self {
-        let position = random.index(usize::from(scenario.cluster.nodes));
-        match random.below(12) {
-            0 if !scenario.cluster.racks.is_empty() => Self::Rack { position },
-            1 => Self::Majority { position },
-            2 => Self::All,
-            _ => Self::draw_single(random, scenario),
-        }
-    }
-
     /// The nodes that it means now; at least one. If no node has the role, it is the first node.
     pub(crate) async fn nodes(&self, cluster: &Cluster) -> Vec<Rc<Node>> {
         let id = match self {

@@ -1,9 +1,13 @@
 //! What happens in a run: the cluster, its topics, the clients and the events.
 //!
-//! A seed draws a scenario (`draw.rs`). A scenario is also a YAML file, so that one which has
-//! failed can be shrunk, kept as a test, and edited.
+//! A seed draws a scenario (`draw/`). A scenario is also a YAML file, so that one which has
+//! failed can be shrunk, kept as a test, and edited. Nothing here knows how it is played.
 
 mod draw;
+pub(crate) mod faults;
+pub(crate) mod links;
+pub(crate) mod operations;
+pub(crate) mod scenes;
 pub(crate) mod workloads;
 
 use std::collections::BTreeMap;
@@ -11,8 +15,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use walrus_types::NodeId;
 
-use self::workloads::Workload;
-use crate::{faults::Fault, operator::Operation, scenes::kinds::Scene};
+use self::{faults::Fault, operations::Operation, scenes::Scene, workloads::Workload};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]

@@ -6,7 +6,6 @@ use walrus_admin_api::bucket::{BucketTask, TaskRequest};
 use walrus_types::Offset;
 
 use super::{
-    kinds::{Damage, Harm, Keeping, ObjectKind, Script},
     objects,
     site::{Site, plan_with_bucket, uploaded_to},
     witness::Witness,
@@ -16,6 +15,7 @@ use crate::{
     operator::act::{Act, sleep_ms},
     outcome::{Failure, Rule},
     run::Run,
+    scenario::scenes::{Damage, Harm, Keeping, ObjectKind, Script},
 };
 
 pub(super) async fn fork(run: &Rc<Run>, act: &Act<'_>, script: &Script) -> Result<(), Failure> {

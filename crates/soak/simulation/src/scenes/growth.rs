@@ -9,17 +9,14 @@ use walrus_kafka_client::{ConfigChange, ResponseError};
 use walrus_machines::DriveFaults;
 use walrus_types::chance::Chance;
 
-use super::{
-    kinds::Newcomer,
-    site::{is_ready, repeated},
-};
+use super::site::{is_ready, repeated};
 use crate::{
     cluster::Cluster,
     node::{DATA, Node},
     operator::act::{Act, eventually},
     outcome::{Failure, Rule},
     run::Run,
-    scenario::{ClusterPlan, Topic},
+    scenario::{ClusterPlan, Topic, scenes::Newcomer},
 };
 
 /// These configs have no effect, and take long values.

@@ -14,7 +14,6 @@ use walrus_metadata::{Chain, ReplicaId};
 use walrus_types::{NodeId, PartitionIndex};
 
 use super::{
-    kinds::Script,
     site::{Site, own_plan},
     witness::Witness,
 };
@@ -27,6 +26,7 @@ use crate::{
     },
     outcome::{Failure, Rule},
     run::Run,
+    scenario::scenes::Script,
 };
 
 const DISKS_ROUTE: &str = "/v1/disks";

@@ -16,9 +16,7 @@
 //! | `links/` | mirrors, promotions and failovers between two clusters |
 
 mod copies;
-mod draw;
 mod growth;
-pub(crate) mod kinds;
 mod ledger;
 mod links;
 mod losses;
@@ -30,13 +28,14 @@ use std::rc::Rc;
 
 use futures::FutureExt as _;
 
-use self::{
-    kinds::{Scene, Script},
-    losses::Sealed,
-    site::Site,
-    witness::Witness,
+use self::{losses::Sealed, site::Site, witness::Witness};
+use crate::{
+    checks::readable,
+    operator::act::Act,
+    outcome::Failure,
+    run::Run,
+    scenario::scenes::{Scene, Script},
 };
-use crate::{checks::readable, operator::act::Act, outcome::Failure, run::Run};
 
 impl Scene {
     /// No scene holds `Run::stage`, because none is a fault of the scenario's cluster.

@@ -8,7 +8,6 @@ use walrus_metadata::Metadata;
 use walrus_types::{PartitionIndex, TopicPartition, chance::Chance};
 
 use super::{
-    kinds::{Damage, Harm, Keeping, ObjectKind, Script},
     site::{Site, plan_with_bucket},
     witness::Witness,
 };
@@ -17,7 +16,10 @@ use crate::{
     operator::{act::Act, target::wrapping},
     outcome::{Failure, Rule},
     run::Run,
-    scenario::workloads::Isolation,
+    scenario::{
+        scenes::{Damage, Harm, Keeping, ObjectKind, Script},
+        workloads::Isolation,
+    },
 };
 
 /// The path in the URL that `Cluster::set_up` gives a bucket.

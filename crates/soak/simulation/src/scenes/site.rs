@@ -14,14 +14,16 @@ use walrus_metadata::{Chain, Metadata, Sealed};
 use walrus_operator::State;
 use walrus_types::{Offset, PartitionIndex};
 
-use super::kinds::{Keeping, Script};
 use crate::{
     cluster::{Cluster, POLL_EVERY},
     node::Node,
     operator::act::{Act, eventually},
     outcome::{Failure, Rule},
     run::Run,
-    scenario::{ClusterPlan, Topic},
+    scenario::{
+        ClusterPlan, Topic,
+        scenes::{Keeping, Script},
+    },
 };
 
 const ACTOR: &str = "scene@simulation";

@@ -8,7 +8,6 @@ use walrus_types::chance::Chance;
 use walrus_wire::kafka_protocol::error::ResponseError;
 
 use super::{
-    kinds::Script,
     ledger::{Ledger, Outcome, Written},
     site::Site,
 };
@@ -19,7 +18,10 @@ use crate::{
     },
     operator::act::{eventually, sleep_ms},
     outcome::{Failure, Rule},
-    scenario::workloads::{Isolation, TransactionProtocol},
+    scenario::{
+        scenes::Script,
+        workloads::{Isolation, TransactionProtocol},
+    },
 };
 
 const TRANSACTORS: usize = 3;

@@ -3,7 +3,6 @@
 mod consuming;
 mod copying;
 mod drafts;
-mod draw;
 mod grouping;
 mod job;
 mod producing;
@@ -14,14 +13,13 @@ use std::rc::Rc;
 
 use walrus_checker::entry::Entry;
 
-pub(crate) use self::draw::draw;
 use self::job::{Job, topic_named};
 use crate::{
-    faults::Fault,
     outcome::{Failure, Rule},
     run::Run,
     scenario::{
         Action, Event, Scenario, Topic,
+        faults::Fault,
         workloads::{Kind, Workload},
     },
 };

@@ -12,7 +12,6 @@ use walrus_admin_api::{
 use super::{
     compare,
     link::Link,
-    plan::{Journey, Side, Trip},
     site::{Offsets, covers},
     troubles::Sites,
     witness::{GROUP, Witness},
@@ -20,7 +19,11 @@ use super::{
 use crate::{
     operator::admin,
     outcome::{Failure, Rule},
-    scenario::{Topic, workloads::Isolation},
+    scenario::{
+        Topic,
+        links::{Journey, Side, Trip},
+        workloads::Isolation,
+    },
 };
 
 /// One trip of the topic.

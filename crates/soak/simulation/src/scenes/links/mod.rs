@@ -15,18 +15,21 @@ mod journey;
 mod ledger;
 mod link;
 mod mirror;
-pub(crate) mod plan;
 mod site;
 mod troubles;
 mod witness;
 
 use std::rc::Rc;
 
-use self::{
-    plan::{Plan, Story},
-    troubles::Sites,
+use self::troubles::Sites;
+use crate::{
+    outcome::Failure,
+    run::Run,
+    scenario::{
+        ClusterPlan,
+        links::{Plan, Story},
+    },
 };
-use crate::{outcome::Failure, run::Run, scenario::ClusterPlan};
 
 impl Plan {
     pub(crate) async fn play(&self, run: &Rc<Run>) -> Result<(), Failure> {

@@ -6,15 +6,13 @@ use std::{cell::Cell, convert::Infallible, future::pending, net::IpAddr, rc::Rc,
 
 use walrus_machines::Link;
 
-use super::{
-    plan::{Harm, Trouble},
-    site::Site,
-};
+use super::site::Site;
 use crate::{
     cluster::Cluster,
     node::{Guard, Node},
     operator::act::sleep_ms,
     run::Run,
+    scenario::links::{Harm, Trouble},
 };
 
 pub(super) struct Sites {

@@ -12,12 +12,12 @@ use super::{
 };
 use crate::{
     clients::{Committer, Error, Guarantee, Position, Producer, Transactional, commit_offsets},
-    faults::Fault,
     operator::act::{eventually, sleep_ms},
     outcome::{Failure, Rule},
     run::Run,
     scenario::{
         Action, Event, Topic,
+        faults::Fault,
         workloads::{Isolation, TransactionProtocol},
     },
 };

@@ -3,12 +3,21 @@
 //! Each seed uses only some kinds of faults and features. If every run had all of them, each would
 //! be too rare to meet itself again, and some would hide others.
 
+mod dice;
+mod faults;
+mod links;
+mod operations;
+mod scenes;
+mod workloads;
+
 use std::collections::BTreeMap;
 
 use walrus_types::chance::Chance;
 
-use super::{Action, ClusterPlan, Event, Scenario, Topic};
-use crate::{clients, faults::Fault, operator::Operation, scenes::kinds::Scene};
+use super::{
+    Action, ClusterPlan, Event, Scenario, Topic, faults::Fault, operations::Operation,
+    scenes::Scene,
+};
 
 /// Each node has these. They shorten waits of minutes to what a run can see.
 const SETTINGS: [(&str, &str); 10] = [
@@ -54,7 +63,7 @@ impl Scenario {
             workloads: Vec::new(),
             events: Vec::new(),
         };
-        scenario.workloads = clients::draw(random, &scenario);
+        scenario.workloads = workloads::draw(random, &scenario);
         scenario.events = draw_events(random, &scenario);
         scenario
     }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::links::plan::Plan;
+use super::links::Plan;
 
 /// The first four play on the cluster of the scenario. The others have a cluster of their own.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

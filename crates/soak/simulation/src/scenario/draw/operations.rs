@@ -2,8 +2,8 @@
 
 use walrus_types::chance::Chance;
 
-use super::{dice::Dice, kinds::Operation};
-use crate::scenario::Scenario;
+use super::dice::Dice;
+use crate::scenario::{Scenario, operations::Operation};
 
 type Draw = fn(&mut Dice<'_>) -> Operation;
 
@@ -66,7 +66,7 @@ const WITH_A_SPARE_NODE: &[Draw] = &[
 
 impl Operation {
     /// Up to three operations that the cluster of the scenario can carry out.
-    pub(crate) fn draw_some(random: &mut Chance, scenario: &Scenario) -> Vec<Self> {
+    pub(super) fn draw_some(random: &mut Chance, scenario: &Scenario) -> Vec<Self> {
         let mut kinds = IN_ANY_CLUSTER.to_vec();
         if scenario.cluster.nodes > 1 {
             kinds.extend(WITH_SEVERAL_NODES);

@@ -2,10 +2,11 @@
 
 use walrus_types::chance::Chance;
 
-use super::kinds::{Afterwards, Direction, Fault, FileKind};
-use crate::{
-    operator::{dice::Dice, kinds::Target},
-    scenario::Scenario,
+use super::dice::Dice;
+use crate::scenario::{
+    Scenario,
+    faults::{Afterwards, Direction, Fault, FileKind},
+    operations::Target,
 };
 
 type Draw = fn(&mut Dice<'_>) -> Fault;
@@ -112,7 +113,7 @@ const WITH_REPLICAS: &[Draw] = &[
 
 impl Fault {
     /// From 2 to 12 faults of a few kinds.
-    pub(crate) fn draw_some(random: &mut Chance, scenario: &Scenario) -> Vec<Self> {
+    pub(super) fn draw_some(random: &mut Chance, scenario: &Scenario) -> Vec<Self> {
         let nodes = scenario.cluster.nodes;
         let mut kinds = [CRASHES, IN_ANY_CLUSTER].concat();
         if nodes > 1 {

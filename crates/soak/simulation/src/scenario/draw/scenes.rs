@@ -2,11 +2,11 @@
 
 use walrus_types::chance::Chance;
 
-use super::{
-    kinds::{Damage, Harm, Keeping, Newcomer, ObjectKind, Scene, Script},
-    links,
+use super::{dice::Dice, links};
+use crate::scenario::{
+    Scenario,
+    scenes::{Damage, Harm, Keeping, Newcomer, ObjectKind, Scene, Script},
 };
-use crate::{operator::dice::Dice, scenario::Scenario};
 
 type Draw = fn(&mut Dice<'_>) -> Scene;
 
@@ -50,9 +50,9 @@ const WITH_A_SMALL_RING: &[Draw] = &[|dice| Scene::GrowMetadata {
 
 impl Scene {
     /// One or two scenes for a third of the seeds, and a link for some of the others.
-    pub(crate) fn draw_some(random: &mut Chance, scenario: &Scenario) -> Vec<Self> {
+    pub(super) fn draw_some(random: &mut Chance, scenario: &Scenario) -> Vec<Self> {
         if !random.one_in(3) {
-            let link = links::plan::draw(random, scenario);
+            let link = links::draw(random, scenario);
             return link.map(|link| Self::Link { link }).into_iter().collect();
         }
         // Only some clusters allow the other kinds, so these count several times.

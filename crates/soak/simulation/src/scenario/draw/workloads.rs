@@ -13,7 +13,7 @@ use crate::scenario::{
 const WORKLOADS_MAX: usize = 6;
 
 /// A writer for each topic, a reader, and some more of both.
-pub(crate) fn draw(random: &mut Chance, scenario: &Scenario) -> Vec<Workload> {
+pub(super) fn draw(random: &mut Chance, scenario: &Scenario) -> Vec<Workload> {
     let topics = &scenario.topics;
     let transaction_percent = pick(random, &[0, 50, 50, 100]);
     let mut workloads = Vec::new();

@@ -2,20 +2,19 @@
 
 use walrus_types::chance::Chance;
 
-use super::kinds::Target;
-use crate::scenario::{Scenario, Topic};
+use crate::scenario::{Scenario, Topic, operations::Target};
 
 /// The default of `failover.lease-ms`.
 const LEASE_MS: u64 = 1000;
 
-pub(crate) struct Dice<'a> {
-    pub(crate) random: &'a mut Chance,
-    pub(crate) scenario: &'a Scenario,
+pub(super) struct Dice<'a> {
+    pub(super) random: &'a mut Chance,
+    pub(super) scenario: &'a Scenario,
 }
 
 impl<'a> Dice<'a> {
     /// Draws `count` events from at most `kinds_max` of the kinds, so that a kind meets itself.
-    pub(crate) fn swarm<T>(
+    pub(super) fn swarm<T>(
         &mut self,
         kinds: &[fn(&mut Dice<'_>) -> T],
         kinds_max: usize,
@@ -33,12 +32,12 @@ impl<'a> Dice<'a> {
         events
     }
 
-    pub(crate) fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
+    pub(super) fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
         choices[self.random.index(choices.len())]
     }
 
     /// A duration from 50 ms to 15 s. Most end near a moment at which nodes decide something.
-    pub(crate) fn span_ms(&mut self) -> u64 {
+    pub(super) fn span_ms(&mut self) -> u64 {
         let setting = self.scenario.cluster.settings.get("failover.lease-ms");
         let lease_ms = setting.and_then(|value| value.parse().ok()).unwrap_or(LEASE_MS);
         match self.random.below(10) {
@@ -53,24 +52,55 @@ impl<'a> Dice<'a> {
         }
     }
 
-    pub(crate) fn node(&mut self) -> Target {
+    pub(super) fn node(&mut self) -> Target {
         Target::draw_single(self.random, self.scenario)
     }
 
-    pub(crate) fn nodes(&mut self) -> Target {
+    pub(super) fn nodes(&mut self) -> Target {
         Target::draw(self.random, self.scenario)
     }
 
-    pub(crate) fn position(&mut self) -> usize {
+    pub(super) fn position(&mut self) -> usize {
         self.random.index(usize::from(self.scenario.cluster.nodes))
     }
 
-    pub(crate) fn topic(&mut self) -> &'a Topic {
+    pub(super) fn topic(&mut self) -> &'a Topic {
         let scenario = self.scenario;
         &scenario.topics[self.random.index(scenario.topics.len())]
     }
 
-    pub(crate) fn partition_of(&mut self, topic: &Topic) -> i32 {
+    pub(super) fn partition_of(&mut self, topic: &Topic) -> i32 {
         self.pick(&Vec::from_iter(0..topic.partitions))
+    }
+}
+
+impl Target {
+    /// A target that is one node.
+    fn draw_single(random: &mut Chance, scenario: &Scenario) -> Self {
+        let position = random.index(usize::from(scenario.cluster.nodes));
+        if scenario.cluster.nodes == 1 || scenario.topics.is_empty() {
+            return Self::Node { position };
+        }
+        let topic = scenario.topics[random.index(scenario.topics.len())].name.clone();
+        let partition = random.index(3);
+        match random.below(10) {
+            0..3 => Self::Leader { topic, partition },
+            3 => Self::Follower { topic, partition, position },
+            4..6 => Self::Controller,
+            6 => Self::GroupCoordinator { partition },
+            7 => Self::TransactionCoordinator { partition },
+            _ => Self::Node { position },
+        }
+    }
+
+    /// Mostly one node, and sometimes several.
+    fn draw(random: &mut Chance, scenario: &Scenario) -> Self {
+        let position = random.index(usize::from(scenario.cluster.nodes));
+        match random.below(12) {
+            0 if !scenario.cluster.racks.is_empty() => Self::Rack { position },
+            1 => Self::Majority { position },
+            2 => Self::All,
+            _ => Self::draw_single(random, scenario),
+        }
     }
 }
