@@ -15,7 +15,7 @@ use walrus_admin_api::{
     health::Verdict,
 };
 use walrus_admin_client::ClientError;
-use walrus_kafka_client::{Limits, NewTopic};
+use walrus_kafka_client::{Limits, NewTopic, ResponseError};
 use walrus_machines::World;
 use walrus_metadata::Metadata;
 use walrus_types::NodeId;
@@ -165,6 +165,23 @@ impl Cluster {
         self.kafka().create_topic(&new, false).await
     }
 
+    /// One attempt to create a topic, which an earlier attempt may have done.
+    pub(crate) async fn try_create(&self, topic: &Topic) -> Result<(), String> {
+        repeated(self.create(topic).await, ResponseError::TopicAlreadyExists)
+    }
+
+    /// One attempt to delete a topic, which an earlier attempt may have done.
+    pub(crate) async fn try_delete(&self, name: &str) -> Result<(), String> {
+        let deleted = Box::pin(self.kafka().delete_topic(name)).await;
+        repeated(deleted, ResponseError::UnknownTopicOrPartition)?;
+        // A node with old metadata does not know the topic either.
+        let metadata = self.metadata().await.ok_or("no node serves")?;
+        match metadata.topic_named(name) {
+            Some(_) => Err("it still exists".to_owned()),
+            None => Ok(()),
+        }
+    }
+
     /// Runs a task of the bucket on a node, and waits for its end.
     pub(crate) async fn bucket_task(
         &self,
@@ -206,5 +223,16 @@ impl Cluster {
             }
             sleep(2 * POLL_EVERY).await;
         }
+    }
+}
+
+/// Accepts the error with which a request is answered after an attempt whose response was lost.
+pub(crate) fn repeated(
+    result: Result<(), walrus_kafka_client::Error>,
+    when_done: ResponseError,
+) -> Result<(), String> {
+    match result {
+        Err(why) if why.code() != Some(when_done) => Err(why.to_string()),
+        _ => Ok(()),
     }
 }

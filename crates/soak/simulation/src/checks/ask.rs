@@ -4,24 +4,18 @@
 
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
-use anyhow::{Context as _, ensure};
-use bytes::Bytes;
-use tokio::{
-    io::{AsyncReadExt as _, AsyncWriteExt as _},
-    time::timeout,
-};
+use tokio::time::timeout;
 use walrus_host::net::TcpStream;
 use walrus_kafka_client::{Isolation, ResponseError};
 use walrus_types::{Offset, TimestampMs};
 use walrus_wire::kafka_protocol::{
     messages::{
-        BrokerId, DescribeProducersRequest, FetchRequest, ListOffsetsRequest, RequestHeader,
-        ResponseHeader, TopicName,
+        BrokerId, DescribeProducersRequest, FetchRequest, ListOffsetsRequest, TopicName,
         describe_producers_request::TopicRequest,
         fetch_request::{FetchPartition, FetchTopic},
         list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic},
     },
-    protocol::{Decodable, Encodable as _, HeaderVersion, Request, StrBytes},
+    protocol::{Request, StrBytes},
 };
 
 use super::{
@@ -29,14 +23,16 @@ use super::{
     partition::Partition,
     reference::{ProducerState, Producers},
 };
-use crate::node::{CLIENT_PORT, Node};
+use crate::{
+    clients::Connection,
+    node::{CLIENT_PORT, Node},
+};
 
 const ANSWER_MAX: Duration = Duration::from_secs(5);
 const FETCH_BYTES: i32 = 256 << 10;
-const RESPONSE_BYTES_MAX: u32 = 64 << 20;
 
 /// Keeps one connection to each node that has answered.
-pub(super) struct Asker(BTreeMap<SocketAddr, TcpStream>);
+pub(super) struct Asker(BTreeMap<SocketAddr, Connection>);
 
 /// The arguments of a Fetch.
 #[derive(Debug, Clone, Copy)]
@@ -163,43 +159,26 @@ impl Asker {
     ) -> Result<R::Response, String> {
         let address = SocketAddr::new(node.machine.address(), CLIENT_PORT);
         let asking = async {
-            let mut stream = match self.0.remove(&address) {
-                Some(stream) => stream,
-                None => TcpStream::connect(address).await?,
+            let mut connection = match self.0.remove(&address) {
+                Some(connection) => connection,
+                None => connect(address).await?,
             };
-            let response = exchange(&mut stream, request, version).await?;
-            self.0.insert(address, stream);
-            anyhow::Ok(response)
+            let mut responses = Vec::new();
+            let exchanged =
+                connection.exchange(version, std::slice::from_ref(request), &mut responses).await;
+            exchanged.map_err(|why| why.to_string())?;
+            self.0.insert(address, connection);
+            Ok(responses.remove(0))
         };
-        let outcome = timeout(ANSWER_MAX, Box::pin(asking)).await.context("no response in time");
-        outcome.and_then(|response| response).map_err(|why| format!("{}: {why}", node.name()))
+        let outcome = timeout(ANSWER_MAX, Box::pin(asking)).await;
+        let outcome = outcome.unwrap_or_else(|_elapsed| Err("no response in time".to_owned()));
+        outcome.map_err(|why| format!("{}: {why}", node.name()))
     }
 }
 
-async fn exchange<R: Request>(
-    stream: &mut TcpStream,
-    request: &R,
-    version: i16,
-) -> anyhow::Result<R::Response> {
-    let header = RequestHeader::default()
-        .with_request_api_key(R::KEY)
-        .with_request_api_version(version)
-        .with_client_id(Some(StrBytes::from_static_str("checks")));
-    let mut body = Vec::new();
-    header.encode(&mut body, <R as HeaderVersion>::header_version(version))?;
-    request.encode(&mut body, version)?;
-    let length = u32::try_from(body.len())?.to_be_bytes();
-    stream.write_all(&[&length[..], &body[..]].concat()).await?;
-
-    let length = stream.read_u32().await?;
-    ensure!(length <= RESPONSE_BYTES_MAX, "the response has {length} bytes");
-    let mut frame = vec![0; usize::try_from(length)?];
-    stream.read_exact(&mut frame).await?;
-    let mut frame = Bytes::from(frame);
-    ResponseHeader::decode(&mut frame, <R::Response as HeaderVersion>::header_version(version))?;
-    let response = <R::Response as Decodable>::decode(&mut frame, version)?;
-    ensure!(frame.is_empty(), "{} bytes follow the response", frame.len());
-    Ok(response)
+async fn connect(address: SocketAddr) -> Result<Connection, String> {
+    let stream = TcpStream::connect(address).await.map_err(|why| why.to_string())?;
+    Ok(Connection::over(stream, address, "checks"))
 }
 
 fn name(partition: &Partition) -> TopicName {

@@ -19,14 +19,24 @@ const CONNECT_MAX: Duration = Duration::from_secs(3);
 const RESPONSE_BYTES_MAX: usize = 128 << 20;
 const CLIENT_ID: &str = "simulation";
 
-pub(super) struct Connection {
+pub(crate) struct Connection {
     stream: TcpStream,
     address: SocketAddr,
+    client_id: &'static str,
     /// The correlation id of the last request.
     last_id: i32,
 }
 
 impl Connection {
+    /// A connection that does not begin with ApiVersions.
+    pub(crate) const fn over(
+        stream: TcpStream,
+        address: SocketAddr,
+        client_id: &'static str,
+    ) -> Self {
+        Self { stream, address, client_id, last_id: 0 }
+    }
+
     /// Connects, and waits for ApiVersions as every client does. Coordinators rely on that wait when
     /// they compare the ages of connections.
     pub(super) async fn open(address: SocketAddr) -> Result<Self, Error> {
@@ -34,7 +44,7 @@ impl Connection {
         let connected = connected.unwrap_or_else(|_elapsed| Err(io::ErrorKind::TimedOut.into()));
         let stream = connected
             .map_err(|why| Error::Unanswered(format!("cannot connect to {address}: {why}")))?;
-        let mut connection = Self { stream, address, last_id: 0 };
+        let mut connection = Self::over(stream, address, CLIENT_ID);
         let request = ApiVersionsRequest::default()
             .with_client_software_name(text(CLIENT_ID))
             .with_client_software_version(text("1"));
@@ -45,7 +55,7 @@ impl Connection {
     }
 
     /// Sends all requests before it reads a response. `responses` keeps those before an error.
-    pub(super) async fn exchange<R: Request>(
+    pub(crate) async fn exchange<R: Request>(
         &mut self,
         version: i16,
         requests: &[R],
@@ -54,7 +64,7 @@ impl Connection {
         let first_id = self.last_id + 1;
         for request in requests {
             self.last_id += 1;
-            let frame = encode(self.last_id, version, request);
+            let frame = encode(self.client_id, self.last_id, version, request);
             let written = self.stream.write_all(&frame).await;
             written.map_err(|why| self.lost(&why))?;
         }
@@ -91,7 +101,11 @@ impl Connection {
         if header.map_err(|why| invalid(&why))?.correlation_id != id {
             return Err(invalid(&"it has the correlation id of another request"));
         }
-        R::Response::decode(&mut frame, version).map_err(|why| invalid(&why))
+        let response = R::Response::decode(&mut frame, version).map_err(|why| invalid(&why))?;
+        if !frame.is_empty() {
+            return Err(invalid(&format!("{} bytes follow it", frame.len())));
+        }
+        Ok(response)
     }
 
     fn lost(&self, why: &io::Error) -> Error {
@@ -99,12 +113,12 @@ impl Connection {
     }
 }
 
-fn encode<R: Request>(id: i32, version: i16, request: &R) -> Vec<u8> {
+fn encode<R: Request>(client_id: &str, id: i32, version: i16, request: &R) -> Vec<u8> {
     let header = RequestHeader::default()
         .with_request_api_key(R::KEY)
         .with_request_api_version(version)
         .with_correlation_id(id)
-        .with_client_id(Some(text(CLIENT_ID)));
+        .with_client_id(Some(text(client_id)));
     let mut frame = vec![0_u8; 4];
     header.encode(&mut frame, R::header_version(version)).expect("every header can be encoded");
     request.encode(&mut frame, version).expect("a request has only the fields of its version");

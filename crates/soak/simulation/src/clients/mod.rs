@@ -24,6 +24,7 @@ mod witness;
 mod workloads;
 
 pub(crate) use self::{
+    connection::Connection,
     consumer::Consumer,
     error::Error,
     offsets::{Committer, Position, bounds, commit_offsets, committed_offsets},

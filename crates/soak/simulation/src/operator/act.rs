@@ -53,6 +53,11 @@ pub(crate) async fn sleep_ms(millis: u64) {
     sleep(Duration::from_millis(millis)).await;
 }
 
+/// The time after which an event gives up a wait.
+pub(crate) fn wait_max(run: &Run) -> Duration {
+    Duration::from_millis(run.scenario.lasts_ms) + PATIENCE
+}
+
 /// Repeats an attempt until it succeeds. If it still fails long after all faults, `rule` is broken.
 /// `wanted` completes the sentence "waited in vain until".
 pub(crate) async fn eventually<T>(
@@ -61,7 +66,7 @@ pub(crate) async fn eventually<T>(
     wanted: &str,
     mut attempt: impl AsyncFnMut() -> Result<T, String>,
 ) -> Result<T, Failure> {
-    let limit = Duration::from_millis(run.scenario.lasts_ms) + PATIENCE;
+    let limit = wait_max(run);
     let began = Instant::now();
     loop {
         let why = match Box::pin(attempt()).await {

@@ -125,8 +125,7 @@ async fn plan_and_run(run: &Run, wanted: &Wanted) -> Result<Option<Started>, Str
     if !plan.changes {
         return Ok(None);
     }
-    let confirm = if plan.danger >= Danger::Severe { Some(plan.subject.clone()) } else { None };
-    let request = RunRequest { actor: ACTOR.to_owned(), reason: String::new(), confirm };
+    let request = run_request(&plan, ACTOR);
     let path = format!("/v1/plans/{}/run", plan.id);
     let mut attempts = 1;
     // A plan that is run again returns the operation that it has started.
@@ -140,6 +139,26 @@ async fn plan_and_run(run: &Run, wanted: &Wanted) -> Result<Option<Started>, Str
     let title = wanted.title();
     tracing::info!(operation = %operation.id, %title, "the cluster has accepted an operation");
     Ok(Some(Started { id: operation.id, title, planned_at: plan.metadata_version }))
+}
+
+/// The request that runs a plan, with the confirmation that its danger needs.
+pub(crate) fn run_request(plan: &Plan, actor: &str) -> RunRequest {
+    let confirm = if plan.danger >= Danger::Severe { Some(plan.subject.clone()) } else { None };
+    RunRequest { actor: actor.to_owned(), reason: String::new(), confirm }
+}
+
+/// Fails unless the list shows that the operation has ended, or is forgotten.
+pub(crate) fn check_ended(list: &OperationList, id: OperationId) -> Result<(), String> {
+    // The id of an operation is the version of the metadata that has started it.
+    if list.metadata_version < id.0 {
+        return Err("the node does not know the operation yet".to_owned());
+    }
+    match list.items.iter().find(|operation| operation.id == id) {
+        Some(operation) if operation.state == OperationState::Running => {
+            Err(format!("{}; blockers: {:?}", operation.now, operation.blockers))
+        }
+        _ => Ok(()),
+    }
 }
 
 impl Started {
@@ -162,16 +181,8 @@ impl Started {
     async fn end(&self, run: &Run) -> Result<Ended, Failure> {
         let attempt = async || {
             let list: OperationList = get(run, "/v1/operations").await?;
-            // The id of an operation is the version of the metadata that has started it.
-            if list.metadata_version < self.id.0 {
-                return Err("the node does not know the operation yet".to_owned());
-            }
-            match self.find(&list) {
-                Some(operation) if operation.state == OperationState::Running => {
-                    Err(format!("{}; blockers: {:?}", operation.now, operation.blockers))
-                }
-                _ => Ok(list),
-            }
+            check_ended(&list, self.id)?;
+            Ok(list)
         };
         let wanted = format!("`{}` has ended", self.title);
         let list = eventually(run, Rule::OperationsEnd, &wanted, attempt).await?;

@@ -9,9 +9,9 @@ use walrus_kafka_client::{ConfigChange, ResponseError};
 use walrus_machines::DriveFaults;
 use walrus_types::chance::Chance;
 
-use super::site::{is_ready, repeated};
+use super::site::is_ready;
 use crate::{
-    cluster::Cluster,
+    cluster::{Cluster, repeated},
     node::{DATA, Node},
     operator::act::{Act, eventually},
     outcome::{Failure, Rule},

@@ -7,9 +7,8 @@ use walrus_admin_api::{
     bucket::{BucketTask, TaskRequest},
     cut::PlannedCut,
     operation::{Operation, OperationList, OperationState},
-    plan::{Danger, Plan, RunRequest, TopicOrPartition, Wanted, Which},
+    plan::{Plan, TopicOrPartition, Wanted, Which},
 };
-use walrus_kafka_client::{Error, ResponseError};
 use walrus_metadata::{Chain, Metadata, Sealed};
 use walrus_operator::State;
 use walrus_types::{Offset, PartitionIndex};
@@ -17,7 +16,10 @@ use walrus_types::{Offset, PartitionIndex};
 use crate::{
     cluster::{Cluster, POLL_EVERY},
     node::Node,
-    operator::act::{Act, eventually},
+    operator::{
+        act::{Act, eventually},
+        admin::{check_ended, run_request},
+    },
     outcome::{Failure, Rule},
     run::Run,
     scenario::{
@@ -96,14 +98,6 @@ pub(super) async fn is_ready(node: &Node) -> bool {
     node.inspect(|operator| async move { operator.state() == State::Ready }).await == Some(true)
 }
 
-/// Accepts the error with which a request is answered after an attempt whose response was lost.
-pub(super) fn repeated(result: Result<(), Error>, when_done: ResponseError) -> Result<(), String> {
-    match result {
-        Err(why) if why.code() != Some(when_done) => Err(why.to_string()),
-        _ => Ok(()),
-    }
-}
-
 /// The bucket has all segments before this offset.
 pub(super) fn uploaded_to(chain: &Chain) -> Offset {
     let waits = |sealed: &Sealed| sealed.folder == 0 && sealed.bytes > 0;
@@ -126,10 +120,7 @@ impl Site {
         // Faults that destroy a replica rely on a second one.
         let topic = topic_of(run, script, script.replicas.max(2).min(plan.nodes));
         let site = Self { run: Rc::clone(run), cluster: Rc::clone(&run.cluster), topic };
-        let create = async || {
-            repeated(site.cluster.create(&site.topic).await, ResponseError::TopicAlreadyExists)
-        };
-        site.until("it is created", create).await?;
+        site.until("it is created", async || site.cluster.try_create(&site.topic).await).await?;
         Ok(Some(site))
     }
 
@@ -233,13 +224,7 @@ impl Site {
     }
 
     pub(super) async fn delete(&self) -> Result<(), Failure> {
-        let name = &self.topic.name;
-        let attempt = async || {
-            let deleted = self.cluster.kafka().delete_topic(name).await;
-            repeated(deleted, ResponseError::UnknownTopicOrPartition)?;
-            let exists = self.metadata().await?.topic_named(name).is_some();
-            if exists { Err("it still exists".to_owned()) } else { Ok(()) }
-        };
+        let attempt = async || self.cluster.try_delete(&self.topic.name).await;
         self.until("it is deleted", attempt).await
     }
 
@@ -300,22 +285,15 @@ impl Site {
         if !plan.changes {
             return Ok(Vec::new());
         }
-        let confirm = if plan.danger >= Danger::Severe { Some(plan.subject.clone()) } else { None };
-        let request = RunRequest { actor: ACTOR.to_owned(), reason: String::new(), confirm };
+        let request = run_request(&plan, ACTOR);
         let path = format!("/v1/plans/{}/run", plan.id);
         let started = Box::pin(admin.send::<Operation>(&path, &request)).await;
         let id = started.map_err(|why| why.to_string())?.id;
         let has_ended = async || {
             let list = self.cluster.admin().get::<OperationList>("/v1/operations").await;
             let list = list.map_err(|why| why.to_string())?;
-            // The id of an operation is the version of the metadata that has started it.
-            if list.metadata_version < id.0 {
-                return Err("the node does not know the operation yet".to_owned());
-            }
-            match list.items.into_iter().find(|operation| operation.id == id) {
-                Some(running) if running.state == OperationState::Running => Err(running.now),
-                ended => Ok(ended),
-            }
+            check_ended(&list, id)?;
+            Ok(list.items.into_iter().find(|operation| operation.id == id))
         };
         let ended = self.until(&format!("`{}` has ended", wanted.title()), has_ended).await;
         match ended.map_err(|failure| failure.what)? {

@@ -52,7 +52,7 @@ impl Link {
             }
             // A link cannot be deleted while it has a mirror.
             for topic in topics {
-                self.here.delete_once(topic).await?;
+                self.here.cluster.try_delete(&topic.name).await?;
             }
             Err(why.to_string())
         };

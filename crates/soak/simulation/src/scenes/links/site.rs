@@ -1,21 +1,17 @@
 //! One of the two clusters, as a Kafka client sees it. Each method outlasts the faults.
 
-use std::{collections::BTreeMap, rc::Rc, time::Duration};
+use std::{collections::BTreeMap, rc::Rc};
 
 use tokio::time::timeout;
-use walrus_kafka_client::ResponseError;
 
 use crate::{
     clients::{Error, Record, Session, bounds, committed_offsets, read_all},
     cluster::Cluster,
-    operator::act::eventually,
+    operator::act::{eventually, wait_max},
     outcome::{Failure, Rule},
     run::Run,
     scenario::{Topic, workloads::Isolation},
 };
-
-/// A client may wait for the time of the scenario and this much more, as an operator does.
-const PATIENCE: Duration = Duration::from_secs(180);
 
 /// An offset for each partition that has one.
 pub(super) type Offsets = BTreeMap<i32, i64>;
@@ -51,7 +47,7 @@ impl Site {
         what: &str,
         work: impl Future<Output = Result<T, Error>>,
     ) -> Result<T, Failure> {
-        let limit = Duration::from_millis(self.run.scenario.lasts_ms) + PATIENCE;
+        let limit = wait_max(&self.run);
         let client = self.client_name();
         let Ok(ended) = timeout(limit, work).await else {
             let why = self.run.troubles.borrow().get(&client).cloned().unwrap_or_default();
@@ -120,35 +116,15 @@ impl Site {
     }
 
     pub(super) async fn create(&self, topic: &Topic) -> Result<(), Failure> {
-        let attempt = async || match self.cluster.create(topic).await {
-            Err(why) if why.code() != Some(ResponseError::TopicAlreadyExists) => {
-                Err(why.to_string())
-            }
-            _ => Ok(()),
-        };
+        let attempt = async || self.cluster.try_create(topic).await;
         let wanted = format!("{} has created {}", self.name, topic.name);
         eventually(&self.run, Rule::OperationsEnd, &wanted, attempt).await
     }
 
     pub(super) async fn delete(&self, topic: &Topic) -> Result<(), Failure> {
         let wanted = format!("{} has deleted {}", self.name, topic.name);
-        let attempt = async || self.delete_once(topic).await;
+        let attempt = async || self.cluster.try_delete(&topic.name).await;
         eventually(&self.run, Rule::OperationsEnd, &wanted, attempt).await
-    }
-
-    pub(super) async fn delete_once(&self, topic: &Topic) -> Result<(), String> {
-        let kafka = self.cluster.kafka();
-        if let Err(why) = Box::pin(kafka.delete_topic(&topic.name)).await
-            && why.code() != Some(ResponseError::UnknownTopicOrPartition)
-        {
-            return Err(why.to_string());
-        }
-        // A node with old metadata does not know the topic either.
-        let metadata = self.cluster.metadata().await.ok_or("no node serves")?;
-        match metadata.topic_named(&topic.name) {
-            Some(_) => Err("it still exists".to_owned()),
-            None => Ok(()),
-        }
     }
 }
 
