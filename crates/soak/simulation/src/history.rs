@@ -51,7 +51,7 @@ impl History {
         let verdict = checker.finish().map_err(unusable)?;
         let mut lines = Vec::new();
         for anomaly in &verdict.anomalies {
-            lines.push(format!("{} times {:?}", anomaly.count, anomaly.kind));
+            lines.push(format!("{}: {}", anomaly.kind.words(), anomaly.count));
             for example in &anomaly.examples {
                 lines.push(format!("  {}/{}: {}", example.topic, example.partition, example.what));
             }
