@@ -36,11 +36,6 @@ impl History {
         self.preface.borrow_mut().push(entry);
     }
 
-    /// Looks at the entries of [`History::record`] so far, oldest first.
-    pub(crate) fn look<T>(&self, look: impl FnOnce(&[Entry]) -> T) -> T {
-        look(&self.entries.borrow())
-    }
-
     /// Checks all entries, and returns how much they contain.
     pub(crate) fn judge(&self) -> Result<Seen, Failure> {
         let unusable = |why| Rule::History.broken(format!("the history is not valid: {why}"));

@@ -25,13 +25,11 @@ mod workloads;
 
 pub(crate) use self::{
     connection::Connection,
-    consumer::Consumer,
     error::Error,
     offsets::{Committer, Position, bounds, commit_offsets, committed_offsets},
     producer::{Guarantee, Producer, Transactional},
-    reading::{read_all, read_back, read_last},
+    reading::{read_all, read_back},
     records::Record,
-    session::{Session, Target},
-    witness::{Purpose, Reader},
+    session::Session,
     workloads::{Role, describe_topics},
 };

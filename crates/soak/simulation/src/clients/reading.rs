@@ -26,7 +26,7 @@ pub(crate) async fn read_back(run: Rc<Run>) -> Result<(), Failure> {
 }
 
 /// Reads a topic as the last reader of the history, as soon as its open transactions have ended.
-pub(crate) async fn read_last(session: &mut Session, topic: &str) -> Result<(), Error> {
+async fn read_last(session: &mut Session, topic: &str) -> Result<(), Error> {
     let isolation = Isolation::Committed;
     let reader = Reader::new(session, topic, isolation, Purpose::Last);
     let mut consumer = Consumer::new(topic, Fetching::plain(isolation), Some(reader.clone()));

@@ -43,9 +43,6 @@ pub(crate) struct Session {
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Target<'a> {
     Any,
-    Node(NodeId),
-    /// The leader of a partition of a topic.
-    Leader(&'a str, i32),
     /// The coordinator of a group.
     Group(&'a str),
     /// The coordinator of a transactional id.
@@ -55,7 +52,6 @@ pub(crate) enum Target<'a> {
 /// The metadata of a topic.
 #[derive(Debug, Clone)]
 pub(super) struct Routes {
-    pub(super) id: TopicId,
     /// By partition. The node is negative if there is no leader.
     pub(super) leaders: BTreeMap<i32, Leader>,
 }
@@ -140,8 +136,6 @@ impl Session {
     pub(super) async fn find(&mut self, target: Target<'_>) -> Result<i32, Error> {
         match target {
             Target::Any => self.any_node(),
-            Target::Node(node) => Ok(node.0),
-            Target::Leader(topic, partition) => Ok(self.leader(topic, partition).await?.node),
             Target::Group(group) => self.coordinator(GROUP_KEY, group).await,
             Target::Transaction(id) => self.coordinator(TRANSACTION_KEY, id).await,
         }
@@ -182,7 +176,7 @@ impl Session {
             let leader = Leader { node, epoch: partition.leader_epoch, topic_id };
             leaders.insert(partition.partition_index, leader);
         }
-        Ok(Routes { id: topic_id, leaders })
+        Ok(Routes { leaders })
     }
 
     async fn coordinator(&mut self, key_type: i8, key: &str) -> Result<i32, Error> {

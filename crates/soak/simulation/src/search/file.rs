@@ -118,9 +118,9 @@ pub(crate) fn check(scenario: &Scenario) -> Result<()> {
         let name = &workload.name;
         ensure!(workloads.insert(name), "two workloads are called {name}");
         ensure!(
-            scenario.topics.iter().any(|topic| topic.name == workload.topic()),
+            scenario.topics.iter().any(|topic| topic.name == workload.topic),
             "the workload {name} uses the unknown topic {}; the topics are {topics:?}",
-            workload.topic()
+            workload.topic
         );
     }
     Ok(())

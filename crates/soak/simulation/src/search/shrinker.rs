@@ -80,7 +80,7 @@ impl Shrinker {
 
     /// Takes those of the last candidates that have failed like the original, in their order.
     ///
-    /// The first becomes the smallest scenario. Their steps come next again: the others have not been
+    /// The first becomes the smallest scenario. The steps of all come next again: the others have not been
     /// tried together with the first, and some steps can be taken twice.
     pub(crate) fn keep(&mut self, failed: Vec<Candidate>) {
         for Candidate { scenario, step } in failed.into_iter().rev() {
@@ -116,7 +116,7 @@ impl Step {
         match self {
             Self::RemoveEvents(events) => smaller.events.retain(|event| !events.contains(event)),
             Self::RemoveWorkload(name) => {
-                smaller.workloads.retain(|workload| workload.name != *name)
+                smaller.workloads.retain(|workload| workload.name != *name);
             }
             Self::RemoveTopic(name) => {
                 // An event or a workload may name a topic in any of its fields.

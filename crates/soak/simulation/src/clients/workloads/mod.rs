@@ -45,11 +45,6 @@ impl Workload {
         }
     }
 
-    /// For a group that copies records, this is the topic that it reads.
-    pub(crate) fn topic(&self) -> &str {
-        &self.topic
-    }
-
     pub(crate) async fn work(self, run: Rc<Run>) -> Result<(), Failure> {
         // Shrinking may have removed the topic.
         let Some(topic) = topic_named(&run, &self.topic).cloned() else { return Ok(()) };

@@ -40,7 +40,7 @@ async fn check(link: &Link, topic: &Topic) -> Result<(), Failure> {
     for workload in &run.scenario.workloads {
         // The name of a workload begins with its kind, and is the name of its group.
         let is_group = workload.name.starts_with("group") || workload.name.starts_with("copier");
-        if is_group && workload.topic() == topic.name {
+        if is_group && workload.topic == topic.name {
             check_group(link, topic, &workload.name).await?;
         }
     }
