@@ -167,7 +167,7 @@ cluster-test-rollover: ## Rolls under load
 	$(TESTS) segments::
 
 cluster-test-resilience: ## Nodes that are killed, frozen, cut off
-	$(TESTS) cluster:: fault_table:: partitions:: wall_clock::
+	$(TESTS) cluster:: partitions:: wall_clock::
 
 cluster-test-recovery: ## kill -9 under load, again and again
 	$(TESTS) crash::

@@ -68,6 +68,7 @@ fn verify(load: Load, cluster: &Cluster) -> Result<()> {
         "{} acked, {} unknown, {} refused, {} read",
         verdict.acked, verdict.unknown, verdict.refused, verdict.records_read
     );
+    ensure!(verdict.refused == 0 && verdict.unknown == 0, "clients saw errors: {verdict:#?}");
     Ok(())
 }
 

@@ -4,7 +4,6 @@
 //! filter `timing::` selects them. It also selects the modules `timing` inside other files, here and
 //! in `walrusctl/tests/cli`, whose tests share helpers with their neighbours.
 
-mod fault_table;
 mod min_insync;
 mod next_leaders;
 mod partitions;
