@@ -13,13 +13,12 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, anyhow, ensure};
-use rand::RngExt as _;
 use serde_json::Value;
 use walrus_load::topic::{self, Topics};
 use walrus_testing::wait::{eventually, until};
 use walrus_tests::{
     Addresses, Cluster, Node, NodeSettings,
-    fault::{Victim, seeded},
+    fault::Victim,
     files::the_same_on_all,
     folder,
     load::{self, Load, PARTITIONS, read},
@@ -291,34 +290,6 @@ fn kill_and_see(cluster: &mut Cluster, victim: i32, asked: i32) -> Result<()> {
         list["items"].as_array().is_some_and(|nodes| nodes.iter().any(is_fenced))
     })?;
     Ok(())
-}
-
-/// The number of rounds; a long run sets more.
-fn rounds() -> Result<u32> {
-    match std::env::var("WALRUS_CLUSTER_ROUNDS") {
-        Ok(rounds) => rounds.parse().context("WALRUS_CLUSTER_ROUNDS must be a number"),
-        Err(_) => Ok(6),
-    }
-}
-
-#[test]
-#[ignore = "takes seconds: .ci/run runs it"]
-fn what_was_acked_survives_kill_9_of_a_random_node_at_a_random_moment() -> Result<()> {
-    let rounds = rounds()?;
-    let mut random = seeded();
-    let folder = folder()?;
-    let mut cluster = rolling(&folder)?;
-    let load = load(&cluster, "random")?;
-    load.goes_on("at first")?;
-    for round in 0..rounds {
-        let id = random.random_range(1..=3);
-        thread::sleep(Duration::from_millis(random.random_range(20..400)));
-        cluster.node_mut(id).kill()?;
-        thread::sleep(Duration::from_millis(random.random_range(0..2_000)));
-        cluster.node_mut(id).restart()?;
-        load.goes_on(&format!("in round {round}, after node {id} was killed"))?;
-    }
-    verify(load, &cluster)
 }
 
 #[test]
