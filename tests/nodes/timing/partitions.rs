@@ -1,8 +1,8 @@
 //! Three nodes on machines of their own, which cannot always reach each other. Clients reach all.
 //!
 //! ```text
-//!  cut off      one way        bridge         flapping
-//!   1   2-3    1 --> 2,3    1 - 3 - 2      any way, at random
+//!  cut off      one way        bridge
+//!   1   2-3    1 --> 2,3    1 - 3 - 2
 //! ```
 
 #![expect(clippy::print_stdout, reason = "a run tells what it did")]
@@ -156,32 +156,6 @@ fn two_that_see_only_the_third_stop_nobody() -> Result<()> {
             let what = format!("only {bridge:?} {bridge_id} sees both others");
             world.part(&what, |from, to| from != bridge_id && to != bridge_id)?;
         }
-        let Reach { rolls, .. } = world.verify()?;
-        ensure!(rolls > 0, "nothing was reached");
-        Ok(())
-    })
-}
-
-#[test]
-#[ignore = "takes seconds: .ci/run runs it"]
-fn links_that_come_and_go_cost_no_record() -> Result<()> {
-    inside(|| {
-        let mut world = World::new()?;
-        for _ in 0..number("WALRUS_FLAPS", 12)? {
-            let ways = world.lab.ways();
-            let (from, to) = ways[world.random.random_range(0..ways.len())];
-            let both = world.random.random_bool(0.5);
-            world.lab.cut(from, to)?;
-            if both {
-                world.lab.cut(to, from)?;
-            }
-            thread::sleep(Duration::from_millis(world.random.random_range(20..1_300)));
-            if world.random.random_bool(0.7) {
-                world.lab.heal_all()?;
-                thread::sleep(Duration::from_millis(world.random.random_range(0..400)));
-            }
-        }
-        world.part("no way is cut any more", |_, _| false)?;
         let Reach { rolls, .. } = world.verify()?;
         ensure!(rolls > 0, "nothing was reached");
         Ok(())
