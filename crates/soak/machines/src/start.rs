@@ -6,15 +6,19 @@ use std::{
         mpsc::{self, RecvTimeoutError},
     },
     thread,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use parking_lot::Mutex;
+use rustix::time::{ClockId, clock_gettime};
 
 use crate::{Machine, Process, World, c_library, host::CallersMachine, threads::Thread};
 
-/// A simulation is stuck if its clock advances by less than [`PROGRESS_MIN`] in this real time.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// A simulation is stuck if its clock advances by less than [`PROGRESS_MIN`] in this real time, or
+/// while the process uses [`CPU_TIME_MAX`].
+const PATIENCE: Duration = Duration::from_secs(120);
+const CPU_TIME_MAX: Duration = Duration::from_secs(15);
+const LOOK_EVERY: Duration = Duration::from_secs(1);
 const PROGRESS_MIN: Duration = Duration::from_millis(100);
 
 /// The stack of the first thread. Futures of a build without optimisation are large.
@@ -61,16 +65,33 @@ pub fn simulate<T: Send + 'static>(
         let _sent = sender.send(result);
     };
     first.spawn(run).expect("the system has a thread for the simulation");
+    let mut last = Progress::of(world);
     loop {
-        let before = world.now();
-        match outcome.recv_timeout(PATIENCE) {
+        match outcome.recv_timeout(LOOK_EVERY) {
             Ok(result) => return Ok(result),
             Err(RecvTimeoutError::Disconnected) => return Err(Stuck::Panicked),
-            Err(RecvTimeoutError::Timeout) if world.now() < before + PROGRESS_MIN => {
-                return Err(Stuck::ClockStands { at: world.now() });
-            }
             Err(RecvTimeoutError::Timeout) => {}
         }
+        let now = Progress::of(world);
+        if now.simulated >= last.simulated + PROGRESS_MIN {
+            last = now;
+        } else if now.real >= last.real + PATIENCE || now.cpu >= last.cpu + CPU_TIME_MAX {
+            return Err(Stuck::ClockStands { at: now.simulated });
+        }
+    }
+}
+
+/// Three clocks, as a thread outside of the simulation reads them.
+struct Progress {
+    simulated: Duration,
+    real: Instant,
+    cpu: Duration,
+}
+
+impl Progress {
+    fn of(world: &World) -> Self {
+        let cpu = Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).unwrap_or_default();
+        Self { simulated: world.now(), real: Instant::now(), cpu }
     }
 }
 
