@@ -115,17 +115,20 @@ impl Shards<Shard> {
     ) -> Result<Vec<Option<i64>>, Unconfirmed> {
         let deadline = Instant::now() + PATIENCE;
         loop {
-            let reply: Result<Serials, String> =
-                match self.known_coordinator(broker, &question.transactional_id) {
-                    None => Err("there is no coordinator at the moment".into()),
-                    Some(node) if node == broker.identity.node => {
-                        self.confirm_here(broker, &question).await.map_err(|why| why.to_string())
-                    }
-                    Some(node) => {
-                        let asked = ask::node(broker, node, question.clone(), ANSWER_MAX);
-                        asked.await.map_err(|why| why.to_string())
-                    }
-                };
+            // A restore or a recovery leaves no `__transaction_state`. A producer from before it only
+            // repeats its batch and sends no FindCoordinator, so the topic has to be created here.
+            let coordinator = Box::pin(self.coordinator(broker, &question.transactional_id)).await;
+            let reply: Result<Serials, String> = match coordinator {
+                Err(why) => Err(why.to_string()),
+                Ok(None) => Err("there is no coordinator at the moment".into()),
+                Ok(Some(node)) if node == broker.identity.node => {
+                    self.confirm_here(broker, &question).await.map_err(|why| why.to_string())
+                }
+                Ok(Some(node)) => {
+                    let asked = ask::node(broker, node, question.clone(), ANSWER_MAX);
+                    asked.await.map_err(|why| why.to_string())
+                }
+            };
             let why = match reply {
                 Ok(Ok(serials)) => return Ok(serials),
                 Ok(Err(why @ (TransactionError::Concurrent | TransactionError::Busy))) => {
