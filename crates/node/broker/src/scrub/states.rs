@@ -70,6 +70,7 @@ fn report(broker: &Arc<Broker>, id: SegmentId, place: &str, healed: HealedState)
     let result = match healed.origin {
         StateOrigin::Copied(source) => format!("was healed from {source}"),
         StateOrigin::Batches => "was computed again from the records".into(),
+        StateOrigin::GivenUp => "begins empty, because an operator has given up the segment".into(),
         StateOrigin::Empty => {
             "has no other copy, so an old batch that is sent again may be stored twice".into()
         }

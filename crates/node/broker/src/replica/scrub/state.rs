@@ -40,6 +40,8 @@ pub enum StateOrigin {
     Batches,
     /// No copy is left, so the sequence numbers are lost.
     Empty,
+    /// An operator has given up the sequence numbers with the records, so the disk is not at fault.
+    GivenUp,
 }
 
 /// What the other replicas and the bucket have of a state.
@@ -70,11 +72,17 @@ impl Replicas {
         }
         let files = on_disk(&segment, |segment| segment.side_files()).await;
         let was_damaged = !matches!(files, Ok((_, SideFile::Missing)));
-        let (table, origin) = if id.revision > 0 {
+        let (table, mut origin) = if id.revision > 0 {
             self.state_of_compacted(id, &sealed).await?
         } else {
             self.state_of_original(id, &sealed).await?
         };
+        let key = SegmentKey::from(id);
+        let has_gap =
+            self.chain(id.partition).is_some_and(|chain| chain.gaps().get(&key).is_some());
+        if origin == StateOrigin::Empty && has_gap && !was_damaged {
+            origin = StateOrigin::GivenUp;
+        }
         let state = Bytes::from(table.encode());
         let written = blocking(move || segment.write_state(state, Box::new(|_or_healed_again| {})));
         written.await?.map_err(PeerError::failed)?;
