@@ -106,9 +106,28 @@ impl Replicas {
 }
 
 /// Checks the checksum of a batch and returns its header.
+///
+/// The rules for a client's batch do not apply, because a mirror has batches from which compaction
+/// has removed some or all records.
 fn judge(batch: Bytes) -> Result<(BatchHeader, Bytes), Refusal> {
-    match batch::check(&batch) {
+    match batch::check_crc(&batch) {
         Ok(header) if header.batch_bytes == batch.len() => Ok((header, batch)),
         Ok(_) | Err(_) => Err(Refusal::Malformed),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_follower_accepts_a_compacted_batch_unless_it_is_damaged() {
+        for record_count in [0, 1, 3] {
+            let header = BatchHeader { record_count, ..batch::plain_header(3) };
+            let mut bytes = batch::build(&header, b"records");
+            assert!(judge(Bytes::from(bytes.clone())).is_ok(), "{record_count} of 3 records");
+            bytes[batch::HEADER_BYTES] ^= 1;
+            assert!(matches!(judge(Bytes::from(bytes)), Err(Refusal::Malformed)));
+        }
     }
 }
