@@ -79,7 +79,7 @@ impl Link {
         let attempt = async || {
             let partitions = self.partitions(topic).await?;
             match partitions.iter().find(|partition| !partition.is_mirror) {
-                Some(partition) => Err(format!("{partition:?}")),
+                Some(partition) => Err(describe_partition(&topic.name, partition)),
                 None => Ok(()),
             }
         };
@@ -91,7 +91,9 @@ impl Link {
         let attempt = async || {
             let mut cuts = Offsets::new();
             for partition in self.partitions(topic).await? {
-                let Some(cut) = partition.cut else { return Err(format!("{partition:?}")) };
+                let Some(cut) = partition.cut else {
+                    return Err(describe_partition(&topic.name, &partition));
+                };
                 cuts.insert(partition.partition, cut.0);
             }
             Ok(cuts)
@@ -165,8 +167,11 @@ impl Link {
             Ok(result) => return Ok(result),
             Err(failure) => failure,
         };
-        let status = self.list().await;
-        Err(failure.rule.broken(format!("{}\nthe status: {status:?}", failure.what)))
+        let status = match self.list().await {
+            Ok(list) => describe(&list),
+            Err(why) => format!("the status is not known: {why}"),
+        };
+        Err(failure.rule.broken(format!("{}\n{status}", failure.what)))
     }
 
     /// Alters the link if all the brokers that it names were replaced.
@@ -233,4 +238,48 @@ fn source_setting(brokers: &[Rc<Node>]) -> BTreeMap<String, String> {
     let address = |node: &Rc<Node>| format!("{}:{CLIENT_PORT}", node.machine.address());
     let addresses: Vec<_> = brokers.iter().map(address).collect();
     BTreeMap::from([("source".to_owned(), addresses.join(","))])
+}
+
+/// One line for each partition, each group whose offsets are not current, and each finding.
+fn describe(list: &LinkList) -> String {
+    let mut lines = Vec::new();
+    for link in &list.items {
+        lines.push(format!("the status of link {}:", link.link));
+        for topic in &link.topics {
+            for partition in &topic.partitions {
+                lines.push(describe_partition(&topic.sum.topic, partition));
+            }
+        }
+        for group in link.groups.iter().filter(|group| !group.is_current) {
+            let problem = group.problem.as_deref().unwrap_or("no problem");
+            lines.push(format!(
+                "group {} is not current, with {} differing offsets: {problem}",
+                group.group, group.differing
+            ));
+        }
+        lines.extend(link.findings.iter().map(|finding| finding.message.clone()));
+    }
+    if list.items.is_empty() {
+        lines.push("the status has no link".to_owned());
+    }
+    if !list.missing.is_empty() {
+        lines.push(format!("nodes that have not reported: {}", list.missing.len()));
+    }
+    lines.join("\n")
+}
+
+fn describe_partition(topic: &str, partition: &LinkPartition) -> String {
+    let show =
+        |end: Option<Offset>| end.map_or_else(|| "unknown".to_owned(), |end| end.to_string());
+    let line = format!(
+        "{topic}/{} is {} (end {}, at the source {})",
+        partition.partition,
+        partition.state.word(),
+        show(partition.end),
+        show(partition.source_end)
+    );
+    match &partition.problem {
+        Some(problem) => format!("{line} for {} s: {problem}", partition.failing_ms / 1000),
+        None => line,
+    }
 }
