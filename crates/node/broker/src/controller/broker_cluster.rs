@@ -76,7 +76,7 @@ async fn hand_over(broker: &Broker) {
     }
     let led =
         timeout(HAND_OVER_MAX, leadership.wait_for(|now| !now.is_self && now.leader.is_some()));
-    if led.await.is_ok() {
+    if matches!(led.await, Ok(Ok(_))) {
         info!(to = %successor.peer.node, "another node is now the controller");
     }
 }

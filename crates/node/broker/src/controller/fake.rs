@@ -82,7 +82,7 @@ pub(crate) struct Log {
 
 pub(crate) struct Fake {
     views: watch::Sender<Arc<Metadata>>,
-    leadership: watch::Sender<LeaderAndTerm>,
+    leadership: Mutex<watch::Sender<LeaderAndTerm>>,
     /// The term up to which this broker has applied everything.
     caught_up: watch::Sender<u64>,
     pub(crate) uptime: AtomicU64,
@@ -93,7 +93,7 @@ impl Fake {
     pub(crate) fn of(metadata: Metadata) -> Arc<Self> {
         Arc::new(Self {
             views: watch::Sender::new(Arc::new(metadata)),
-            leadership: watch::Sender::new(LeaderAndTerm::default()),
+            leadership: Mutex::new(watch::Sender::new(LeaderAndTerm::default())),
             caught_up: watch::Sender::new(u64::MAX),
             uptime: AtomicU64::new(0),
             log: Mutex::default(),
@@ -113,7 +113,12 @@ impl Fake {
 
     pub(crate) fn leads(&self, node: i32, term: u64) {
         let leader = Some(RaftId::from(member(node).storage));
-        self.leadership.send_replace(LeaderAndTerm { term, leader, is_self: node == 1 });
+        self.leadership.lock().send_replace(LeaderAndTerm { term, leader, is_self: node == 1 });
+    }
+
+    /// Closes the watches of the leadership, which keep their last value.
+    pub(crate) fn quorum_stops(&self) {
+        *self.leadership.lock() = watch::Sender::new(LeaderAndTerm::default());
     }
 
     pub(crate) fn caught_up_to(&self, term: u64) {
@@ -186,7 +191,7 @@ impl Cluster for Fake {
     }
 
     fn leadership(&self) -> watch::Receiver<LeaderAndTerm> {
-        self.leadership.subscribe()
+        self.leadership.lock().subscribe()
     }
 
     fn terms_of(&self, _: &Arc<Topic>) -> TopicTerms {
@@ -285,9 +290,10 @@ impl Cluster for Fake {
         self.log.lock().beats.push(node);
         self.reach(node).await?;
         let controller = !self.log.lock().no_controller.contains(&node);
+        let term = self.leadership.lock().borrow().term;
         Ok(BeatReply {
             answer: Answer::Extended,
-            term: self.leadership.borrow().term,
+            term,
             controller: controller.then_some(NodeId(node)),
             silent: vec![],
             unreachable: vec![],

@@ -78,7 +78,13 @@ pub(crate) async fn run<C: Cluster>(cluster: Arc<C>, state: Arc<ControllerState>
     while let Some(term) = elected(&*cluster, &state, &mut leadership, &mut before).await {
         tokio::select! {
             ended = serve_term(&cluster, &state, term, before) => return ended,
-            () = deposed(&mut leadership, term) => {}
+            outcome = deposed(&mut leadership, term) => {
+                // The metadata quorum has stopped. The closed watch still names this broker as
+                // the leader, so `elected` would return at once, again and again.
+                if outcome.is_err() {
+                    return;
+                }
+            }
         }
         info!(term, "this node is no longer the controller");
     }
@@ -166,8 +172,12 @@ async fn succeed<C: Cluster>(cluster: &C, state: &ControllerState) {
     }
 }
 
-async fn deposed(leadership: &mut watch::Receiver<LeaderAndTerm>, term: u64) {
-    drop(leadership.wait_for(|leads| !leads.is_self || leads.term != term).await);
+/// Waits until this broker does not lead in `term`. Fails when the metadata quorum has stopped.
+async fn deposed(
+    leadership: &mut watch::Receiver<LeaderAndTerm>,
+    term: u64,
+) -> Result<(), watch::error::RecvError> {
+    leadership.wait_for(|leads| !leads.is_self || leads.term != term).await.map(drop)
 }
 
 /// The end of a task.

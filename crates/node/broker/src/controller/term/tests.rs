@@ -299,6 +299,20 @@ async fn a_reign_begins_with_the_lead_and_ends_with_it() {
 }
 
 #[tokio::test]
+async fn a_controller_ends_when_its_metadata_log_fails() {
+    let cluster = Fake::of(fake::cluster(3, 1));
+    let state = ControllerState::new(NodeId(1), Clock::start(), Times::default());
+    let running = tokio::spawn(run(Arc::clone(&cluster), Arc::clone(&state)));
+    cluster.leads(1, 4);
+    while !state.is_controller() {
+        tokio::task::yield_now().await;
+    }
+    cluster.quorum_stops();
+    timeout(Duration::from_secs(10), running).await.unwrap().unwrap();
+    assert!(!state.is_controller());
+}
+
+#[tokio::test]
 async fn nobody_is_answered_before_all_that_was_committed_is_applied() {
     let cluster = Fake::of(fake::cluster(3, 1));
     let state = ControllerState::new(NodeId(1), Clock::start(), Times::default());
