@@ -86,8 +86,10 @@ impl Put {
 pub(super) async fn wait_for_change(frontend: &Frontend) {
     let mut metadata = frontend.broker.raft.watch();
     metadata.mark_unchanged();
-    // A timeout is as good as a change.
-    drop(timeout(LOOK_AGAIN, metadata.changed()).await);
+    // A timeout is as good as a change. A closed watch returns at once, so callers would spin.
+    if matches!(timeout(LOOK_AGAIN, metadata.changed()).await, Ok(Err(_))) {
+        tokio::time::sleep(LOOK_AGAIN).await;
+    }
 }
 
 /// Appends at this node, the leader, and waits for the commit.
