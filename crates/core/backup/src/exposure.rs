@@ -18,7 +18,32 @@ struct Sample {
     at: TimestampMs,
 }
 
+/// A sealed segment with records, which the bucket lacks.
+#[derive(Debug, Clone, Copy)]
+pub struct Missing {
+    pub end: Offset,
+    /// The time of its newest record.
+    pub newest: TimestampMs,
+}
+
 impl Exposure {
+    /// For a leader that has not seen the `missing` segments grow. `oldest` is the time of the first
+    /// record. The metadata has only the newest time of each segment, so the records of a later
+    /// one get the time of the segment before it.
+    pub fn inherited(
+        oldest: TimestampMs,
+        missing: impl IntoIterator<Item = Missing>,
+        now: TimestampMs,
+    ) -> Self {
+        let mut exposure = Self::default();
+        let mut began = oldest;
+        for Missing { end, newest } in missing {
+            exposure.committed(end, began.min(newest).min(now));
+            began = newest;
+        }
+        exposure
+    }
+
     /// The partition had the high watermark `end` at the time `at`.
     pub fn committed(&mut self, end: Offset, at: TimestampMs) {
         if self.0.back().is_some_and(|newest| newest.end >= end) {
@@ -48,6 +73,16 @@ impl Exposure {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_new_leader_does_not_date_a_segment_by_its_newest_record() {
+        let missing = [(10, 500), (20, 900)]
+            .map(|(end, newest)| Missing { end: Offset(end), newest: TimestampMs(newest) });
+        let mut exposure = Exposure::inherited(TimestampMs(100), missing, TimestampMs(1000));
+        assert_eq!(exposure.since(Offset(0)), Some(TimestampMs(100)));
+        assert_eq!(exposure.since(Offset(10)), Some(TimestampMs(500)));
+        assert_eq!(exposure.since(Offset(20)), None);
+    }
 
     #[test]
     fn the_oldest_missing_record_is_never_taken_for_younger_than_it_is() {

@@ -6,12 +6,12 @@ use std::{collections::BTreeMap, sync::Arc};
 use tokio::time::sleep;
 use tracing::debug;
 use walrus_admin_api::bucket::{EXPOSED_MAX, Exposed};
-use walrus_backup::exposure::Exposure;
+use walrus_backup::exposure::{Exposure, Missing};
 use walrus_controller::retention::{self, Keep};
 use walrus_host::spawn_blocking;
-use walrus_metadata::{BucketChange, Chain, Command, Prune};
+use walrus_metadata::{BucketChange, Chain, Command, Prune, Sealed};
 use walrus_replication::RollReason;
-use walrus_types::{SegmentId, TimestampMs, TopicPartition};
+use walrus_types::{SegmentId, TimestampMs, TopicPartition, time::is_plausible};
 
 use super::common::{Backup, Sent, propose};
 use crate::{Broker, TopicView, controller::monitor, partition::Partition};
@@ -89,15 +89,10 @@ fn look(
             if !broker.is_uploaded(&topic) {
                 continue;
             }
-            let missing = || chain.sealed().iter().filter(|(_, sealed)| sealed.folder == 0);
-            lag_bytes += missing().map(|(_, sealed)| sealed.bytes).sum::<u64>();
-            let mut exposure = exposures.remove(&id).unwrap_or_else(|| {
-                let mut new = Exposure::default();
-                missing().for_each(|(_, segment)| {
-                    new.committed(segment.end, segment.max_timestamp.min(now));
-                });
-                new
-            });
+            let missing = chain.sealed().iter().filter(|(_, sealed)| sealed.folder == 0);
+            lag_bytes += missing.map(|(_, sealed)| sealed.bytes).sum::<u64>();
+            let mut exposure =
+                exposures.remove(&id).unwrap_or_else(|| inherited(broker, id, chain, now));
             let open = chain.open().key.of(id);
             let stored = chain.bucket_end();
             exposure.committed(open.base, now);
@@ -109,8 +104,12 @@ fn look(
                 look.to_load.push((topic.clone(), index.0));
             }
             let in_tails = sent.get(&id).filter(|sent| sent.segment.base == stored);
-            if let Some(since) = exposure.since(in_tails.map_or(stored, |sent| sent.end)) {
+            let since = exposure.since(in_tails.map_or(stored, |sent| sent.end));
+            if let Some(since) = since {
                 oldest = Some(oldest.map_or(since, |oldest| oldest.min(since)));
+            }
+            // Otherwise the next roll would look like an inherited segment, although tails have it.
+            if since.is_some() || loaded.is_some() {
                 look.exposures.insert(id, exposure);
             }
         }
@@ -123,6 +122,36 @@ fn look(
     broker.bucket.count(|view| (view.exposed, view.lag_bytes) = (exposed, lag_bytes));
     look.drops.truncate(DROPS_MAX);
     look
+}
+
+/// The exposure of a partition that this broker has begun to lead. It may be too old, because the
+/// tails of the previous leader are not known here. May block on the disk.
+fn inherited(broker: &Broker, id: TopicPartition, chain: &Chain, now: TimestampMs) -> Exposure {
+    let mut oldest = None;
+    let mut missing = Vec::new();
+    for (key, sealed) in chain.sealed().iter().filter(|(_, sealed)| sealed.bytes > 0) {
+        if sealed.folder > 0 {
+            // Without a replica here, the segment before the missing ones has the nearest time.
+            if missing.is_empty() {
+                oldest = Some(sealed.max_timestamp);
+            }
+            continue;
+        }
+        if missing.is_empty() {
+            oldest = first_timestamp(broker, key.of(id), sealed).or(oldest);
+        }
+        missing.push(Missing { end: sealed.end, newest: sealed.max_timestamp });
+    }
+    Exposure::inherited(oldest.unwrap_or(now), missing, now)
+}
+
+/// The time of the first batch of a segment, if this broker can read it.
+fn first_timestamp(broker: &Broker, segment: SegmentId, sealed: &Sealed) -> Option<TimestampMs> {
+    if !sealed.replicas.iter().any(|replica| replica.node == broker.identity.node) {
+        return None;
+    }
+    let (_, header) = broker.store.segment(segment).batch_at(segment.base, sealed.end).ok()??;
+    Some(header.max_timestamp).filter(|timestamp| is_plausible(*timestamp))
 }
 
 fn roll_if_old(broker: &Broker, partition: &Arc<Partition>, roll_ms: u64) {
