@@ -215,6 +215,14 @@ impl InFlight {
         })
     }
 
+    /// Whether an append changes this part of the group.
+    pub(crate) fn changes_part(&self, group: &str, part: &Part) -> bool {
+        self.queue.iter().any(|append| {
+            matches!(&append.change, Change::Typed { parts, .. } if parts.contains(part))
+                && append.group == group
+        })
+    }
+
     /// Refuses the responses that wait for changes of the group's members.
     pub(crate) fn refuse_members(&mut self, group: &str, out: &mut Vec<Effect>) {
         let own = self.queue.iter_mut().filter(|queued| {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use walrus_types::TopicPartition;
+use walrus_types::{Offset, TopicPartition};
 use walrus_wire::streams::{DescribedGroup, HeartbeatRequest};
 
 use super::{Coordinator, check_group_name};
@@ -129,7 +129,7 @@ impl Coordinator {
         self.groups.get(group).map(Group::kind)
     }
 
-    /// The queues of a share group.
+    /// The queues of a share group, with the changes that are not committed yet.
     ///
     /// # Errors
     /// [`GroupError::NotFound`], [`GroupError::OtherType`].
@@ -138,6 +138,11 @@ impl Coordinator {
         group: &str,
     ) -> Result<&BTreeMap<TopicPartition, StoredQueue>, GroupError> {
         Ok(&self.share_group(group)?.queues)
+    }
+
+    /// The start offset to show for a queue: a new coordinator does not go back behind it.
+    pub fn committed_start(&self, group: &str, id: TopicPartition) -> Option<Offset> {
+        self.share_group(group).ok()?.committed_start(id)
     }
 
     /// ShareGroupDescribe, for one group.

@@ -12,6 +12,7 @@ use crate::{
     records::{Part, Record},
     share::ShareGroup,
     streams::StreamsGroup,
+    typed::Typed,
 };
 
 impl Group {
@@ -149,6 +150,15 @@ impl Group {
         context: &mut Context<'_>,
     ) {
         if outcome == Outcome::Committed {
+            if let Some(Typed::Share(share)) = &mut self.typed {
+                for part in &parts {
+                    if let Part::Queue(id) = part
+                        && !context.in_flight.changes_part(&self.id, part)
+                    {
+                        share.starts_before.remove(id);
+                    }
+                }
+            }
             if let Some((waiter, answer)) = response {
                 context.answer(waiter, answer);
             }

@@ -9,7 +9,7 @@ mod queues;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use walrus_types::TopicPartition;
+use walrus_types::{Offset, TopicPartition};
 
 pub use self::queues::QueueChange;
 use crate::{
@@ -29,6 +29,8 @@ pub(crate) struct ShareGroup {
     pub roster: Roster<Sharer>,
     /// The queue of each partition that the group has begun to read.
     pub queues: BTreeMap<TopicPartition, StoredQueue>,
+    /// For each queue with writes that are not committed: its start before these.
+    pub starts_before: BTreeMap<TopicPartition, Offset>,
     /// The subscribed topics that existed when the targets were computed, by name.
     topics: BTreeMap<String, TopicShape>,
     /// The partitions that each member should read, by member id.

@@ -97,9 +97,18 @@ impl ShareGroup {
     ) -> Result<(), GroupError> {
         // The deletion of a queue has ended its claim.
         let queue = self.queues.get_mut(&id).ok_or(GroupError::ClaimFenced)?;
+        let start = queue.stored.saved.start();
         queue.stored.write(claim, serial, saved).map_err(|Fenced| GroupError::ClaimFenced)?;
+        self.starts_before.entry(id).or_insert(start);
         self.roster.unsaved.insert(Part::Queue(id));
         Ok(())
+    }
+
+    /// The start of a queue without the writes that a failover could still undo.
+    pub(crate) fn committed_start(&self, id: TopicPartition) -> Option<Offset> {
+        let start = self.queues.get(&id)?.stored.saved.start();
+        // A cut or a reset may have lowered the start since.
+        Some(self.starts_before.get(&id).map_or(start, |before| start.min(*before)))
     }
 
     fn reset(

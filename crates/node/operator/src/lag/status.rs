@@ -136,12 +136,9 @@ fn group_of(coordinator: &Coordinator, name: &str, room: &mut usize) -> Option<G
     });
     let all = || coordinator.queues(name).into_iter().flatten();
     let queues = all().take(*room).map(|(id, queue)| (*id, queue.clone())).collect();
-    let starts = all().map(|(id, queue)| {
-        (
-            &*queue.topic,
-            id.partition.0,
-            Committed { offset: queue.stored.saved.start(), at: queue.stored.saved.at },
-        )
+    let starts = all().filter_map(|(id, queue)| {
+        let offset = coordinator.committed_start(name, *id)?;
+        Some((&*queue.topic, id.partition.0, Committed { offset, at: queue.stored.saved.at }))
     });
     let (places, left_out) = places_of(offsets.chain(starts), &described.members, room);
     Some(GroupOffsets {

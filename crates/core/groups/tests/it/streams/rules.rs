@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use walrus_groups::{
-    Answer, GroupError, GroupLimits, GroupType, Heartbeat, QueueChange,
+    Answer, GroupError, GroupLimits, GroupType, Heartbeat, Outcome, QueueChange,
     records::{Record, StoredQueue},
 };
 use walrus_queues::{Saved, Stored};
-use walrus_types::{PartitionIndex, TopicPartition};
+use walrus_types::{Offset, PartitionIndex, TopicPartition};
 use walrus_wire::streams::{Endpoint, HeartbeatRequest};
 
 use super::shard::{Shard, join};
@@ -147,6 +147,31 @@ fn a_partition_that_existed_when_the_group_began_gets_its_start_at_the_first_fet
         share(shard, 3, 0, "u3").unwrap();
         assert_eq!(starts(shard), [(0, 0)], "{leaves} {fails_over}");
     }
+}
+
+#[test]
+fn the_start_of_a_queue_is_shown_only_when_it_is_committed() {
+    let shard = &mut Shard::new();
+    let id = TopicPartition::default();
+    let Saved { epoch, at, .. } = Saved::default();
+    let write = |serial, start| {
+        let saved = Saved::starting(Offset(start), epoch, at);
+        QueueChange::Write { id, claim: 7, serial, saved }
+    };
+    share(shard, 1, 0, "t1").and_then(|_| change(shard, &claim())).unwrap();
+    change(shard, &write(1, 5)).unwrap();
+    assert_eq!(shard.coordinator.committed_start("g", id), Some(Offset(5)));
+
+    shard.outcome = Outcome::Refused;
+    shard.ask(|coordinator, waiter, at, out| {
+        coordinator.change_queues("g", write(2, 8), waiter, at, out);
+        assert_eq!(coordinator.committed_start("g", id), Some(Offset(5)));
+    });
+    assert_eq!(shard.coordinator.committed_start("g", id), Some(Offset(5)));
+
+    shard.outcome = Outcome::Committed;
+    change(shard, &write(2, 8)).unwrap();
+    assert_eq!(shard.coordinator.committed_start("g", id), Some(Offset(8)));
 }
 
 #[test]

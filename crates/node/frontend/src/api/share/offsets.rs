@@ -81,7 +81,13 @@ async fn describe_group(
     wanted: Option<Vec<WantedTopic>>,
     partitions_left: &mut usize,
 ) -> Result<Vec<TopicOffsets>, Refusal> {
-    let queues = stored_queues(frontend, head, group).await?;
+    let stored = coordinator::look(frontend, head, group, |coordinator| {
+        let queues = coordinator.queues(group).cloned().unwrap_or_default();
+        let start = |id: &TopicPartition| Some((*id, coordinator.committed_start(group, *id)?));
+        let starts: BTreeMap<_, _> = queues.keys().filter_map(start).collect();
+        Ok((queues, starts))
+    });
+    let (queues, starts) = stored.await?;
     let named: usize = wanted.iter().flatten().map(|topic| topic.partitions.len()).sum();
     let Some(left) = partitions_left.checked_sub(queues.len() + named) else {
         let why = format!("a request describes {PARTITIONS_MAX} partitions at most");
@@ -91,7 +97,7 @@ async fn describe_group(
 
     let statuses = statuses(frontend, group, &queues).await;
     let metadata = frontend.broker.metadata();
-    let view = GroupView { head, metadata: &metadata, queues, statuses };
+    let view = GroupView { head, metadata: &metadata, queues, starts, statuses };
     let wanted = wanted.unwrap_or_else(|| view.visible_topics());
     Ok(wanted.into_iter().map(|topic| view.describe_topic(topic)).collect())
 }
@@ -101,6 +107,7 @@ struct GroupView<'a> {
     head: &'a Head,
     metadata: &'a Metadata,
     queues: Queues,
+    starts: BTreeMap<TopicPartition, Offset>,
     statuses: BTreeMap<TopicPartition, Result<QueueStatus, Refusal>>,
 }
 
@@ -140,7 +147,7 @@ impl GroupView<'_> {
         };
         PartitionOffset {
             index: id.partition.0,
-            start: self.queues.get(&id).map_or(Offset(-1), |queue| queue.stored.saved.start()),
+            start: self.starts.get(&id).copied().unwrap_or(Offset(-1)),
             leader_epoch: self.metadata.partition(id).map_or(-1, |chain| chain.leader_epoch().0),
             lag,
             error_code,
