@@ -107,6 +107,11 @@ impl Run {
         self.failure.report(failure);
     }
 
+    /// Whether an event of this kind, as the YAML names it, has taken effect so far.
+    pub(crate) fn has_happened(&self, event: &str) -> bool {
+        self.events.borrow().contains_key(event)
+    }
+
     /// Counts an event that has taken effect.
     pub(crate) fn happened(&self, event: &str) {
         *self.events.borrow_mut().entry(event.to_owned()).or_default() += 1;

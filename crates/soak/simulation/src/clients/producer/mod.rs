@@ -308,7 +308,7 @@ impl Producer {
         let is_excused = match why.code() {
             Some(ResponseError::OutOfOrderSequenceNumber) => is_behind_gap,
             // The clock of the leader may have jumped back.
-            Some(ResponseError::InvalidTimestamp) => true,
+            Some(ResponseError::InvalidTimestamp) => self.session.run.has_happened("clock-jump"),
             _ => false,
         };
         Err(if is_excused { Error::Excused(why.to_string()) } else { why })
