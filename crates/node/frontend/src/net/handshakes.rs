@@ -8,7 +8,7 @@
 use std::{io, sync::Arc};
 
 use tokio::{
-    runtime::{Handle, Runtime},
+    runtime::{Builder, Handle, Runtime},
     task::JoinSet,
 };
 use tracing::warn;
@@ -22,7 +22,9 @@ const NICENESS: i32 = 5;
 
 /// Started by the first handshake. The sockets stay registered with the runtime of the node.
 static THREADS: PerProcess<Option<Runtime>> = PerProcess::new(|| {
-    walrus_host::runtime()
+    #[expect(clippy::disallowed_methods, reason = "without drivers it needs no file descriptor")]
+    let mut builder = Builder::new_multi_thread();
+    builder
         .worker_threads(process::cores().div_ceil(CORES_PER_THREAD))
         .thread_name("tls-handshakes")
         .on_thread_start(|| {
