@@ -15,6 +15,7 @@ use tokio::sync::watch;
 use walrus_metadata::{Feature, Metadata};
 
 use crate::{
+    log::LogStore,
     message::{self, Request, Response, SnapshotPiece, SnapshotRequest},
     transport::{CallError, Destination, Lane, Transport},
     types::{RaftId, RaftPeer, Snapshot, TypeConfig, Vote},
@@ -39,6 +40,7 @@ const INSTALL_PIECE: Duration = Duration::from_millis(200);
 pub(crate) struct Network {
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) views: watch::Receiver<Arc<Metadata>>,
+    pub(crate) log: LogStore,
 }
 
 /// The connection to one member.
@@ -47,6 +49,7 @@ pub(crate) struct Connection {
     to: Destination,
     transport: Arc<dyn Transport>,
     views: watch::Receiver<Arc<Metadata>>,
+    log: LogStore,
 }
 
 impl RaftNetworkFactory<TypeConfig> for Network {
@@ -54,7 +57,8 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 
     async fn new_client(&mut self, to: RaftId, peer: &RaftPeer) -> Connection {
         let to = Destination { member: to, peer: peer.clone() };
-        Connection { to, transport: Arc::clone(&self.transport), views: self.views.clone() }
+        let transport = Arc::clone(&self.transport);
+        Connection { to, transport, views: self.views.clone(), log: self.log.clone() }
     }
 }
 
@@ -127,9 +131,14 @@ impl RaftNetworkV2<TypeConfig> for Connection {
 
     async fn append_entries(
         &mut self,
-        request: AppendEntriesRequest<TypeConfig>,
+        mut request: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
+        // openraft names no committed entry until a majority has one of this term. A member that is
+        // far behind may be needed for that majority, and only committed entries leave its ring.
+        if request.leader_commit.is_none() {
+            request.leader_commit = self.log.committed_under(&request.vote);
+        }
         // openraft's timeout for entries is that of a heartbeat. A member that needs longer,
         // because of a slow flush or a slow network, would never acknowledge any.
         // A heartbeat gets all the time that openraft allows. A later response does not count, and

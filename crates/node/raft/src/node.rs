@@ -141,7 +141,11 @@ impl MetadataNode {
             let restarted = RestartGuard::new(log.clone(), config.election_timeout_ms);
             let (machine, views) = Machine::new(snapshots.clone());
             let id = RaftId::from(identity.storage);
-            let network = Network { transport: Arc::clone(&transport), views: views.clone() };
+            let network = Network {
+                transport: Arc::clone(&transport),
+                views: views.clone(),
+                log: log.clone(),
+            };
             let raft = raft_config(&config);
             let raft =
                 Raft::new(id, raft, network, log.clone(), machine).await.map_err(not_started)?;

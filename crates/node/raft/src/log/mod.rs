@@ -193,6 +193,13 @@ impl LogStore {
         self.shared.memory.lock().vote()
     }
 
+    /// The last entry that this node knows to be committed, while `vote` is its vote. After another
+    /// vote the log may have entries that the leader of `vote` never had.
+    pub(crate) fn committed_under(&self, vote: &Vote) -> Option<LogId> {
+        let memory = self.shared.memory.lock();
+        if memory.vote() == Some(*vote) { memory.committed() } else { None }
+    }
+
     /// Why the WAL cannot be written any more, if it has failed.
     pub(crate) fn failed(&self) -> Option<WalFailed> {
         self.shared.wal.failed()

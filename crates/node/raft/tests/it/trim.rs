@@ -1,6 +1,6 @@
 //! The log is as long as a share of the state, whatever the size of its ring.
 
-use std::{collections::BTreeSet, path::PathBuf, sync::Arc};
+use std::{collections::BTreeSet, ops::RangeInclusive, path::PathBuf, sync::Arc};
 
 use walrus_metadata::Command;
 use walrus_storage::disk::{Disk as _, OpenMode, SimDisk};
@@ -71,25 +71,51 @@ fn a_log_with_a_missing_or_damaged_file_is_refused() {
     }
 }
 
-#[test]
-fn a_member_catches_up_with_more_entries_than_its_ring_holds() {
-    let mut group = Quorum::of(1, small());
+/// Creates topics of 8 KB each. The ring has room for 21 of them.
+fn create_large(life: &Life, numbers: RangeInclusive<u32>) {
+    for number in numbers {
+        let Command::CreateTopics(mut topics) = create(number) else { unreachable!() };
+        topics[0].configs.push(("long".into(), "x".repeat(8_000)));
+        life.propose(&Command::CreateTopics(topics)).unwrap();
+    }
+}
+
+/// The only member has a snapshot of 8 MB, so it keeps 1 MB of entries.
+fn with_large_state() -> Quorum {
+    let group = Quorum::of(1, small());
     let first = group.life(1);
     first.propose(&register(1)).unwrap();
     grow(first, 0);
-    for number in 1..=1_100 {
-        let Command::CreateTopics(mut topics) = create(number) else { unreachable!() };
-        topics[0].configs.push(("long".into(), "x".repeat(8_000)));
-        first.propose(&Command::CreateTopics(topics)).unwrap();
-        if number == 1_000 {
-            first.runtime.block_on(first.node.snapshot()).unwrap();
-        }
-    }
-    // The ring has room for 21 of them.
+    create_large(first, 1..=1_000);
+    first.runtime.block_on(first.node.snapshot()).unwrap();
+    group
+}
+
+#[test]
+fn a_member_catches_up_with_more_entries_than_its_ring_holds() {
+    let mut group = with_large_state();
+    let first = group.life(1);
+    create_large(first, 1_001..=1_100);
     assert!(first.state().applied() > index_of(first, "snapshot") + 80);
     group.start(2);
     group.admit(2);
     group.eventually("the state", |group| {
         group.life(2).state().applied() == group.life(1).state().applied()
     });
+}
+
+#[test]
+fn a_new_leader_commits_with_a_member_that_lacks_more_than_its_ring_holds() {
+    let mut group = with_large_state();
+    for number in [2, 3] {
+        group.start(number);
+        group.admit(number);
+        group.promote(number);
+    }
+    group.kill(3);
+    create_large(group.life(1), 1_001..=1_060);
+    let applied = group.life(1).state().applied();
+    group.kill(1);
+    group.start(3);
+    group.eventually("a commit", |group| group.life(3).state().applied() > applied);
 }
