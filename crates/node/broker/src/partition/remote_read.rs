@@ -195,7 +195,12 @@ pub async fn read(
     let id = place.segment.id();
     let sources = PeerSources(Arc::clone(&broker.peers));
     let mut refused = Vec::new();
-    for holder in place.holders.iter().filter(|holder| holder.node != broker.identity.node) {
+    let mut holders = place.holders.to_vec();
+    holders.retain(|holder| holder.node != broker.identity.node);
+    // A fenced node may be silent, and then each fetch would wait for its timeout.
+    holders
+        .sort_by_key(|holder| !metadata.node(holder.node).is_some_and(|node| node.state.serves()));
+    for holder in holders {
         let node = metadata.node(holder.node).filter(|node| node.storage == holder.storage);
         let Some(node) = node else { continue };
         let at = (node.addresses.peer.host.clone(), node.addresses.peer.port);
