@@ -14,6 +14,7 @@ mod ask;
 mod batch;
 mod derived;
 mod health;
+mod minority;
 mod observer;
 mod partition;
 mod probe;

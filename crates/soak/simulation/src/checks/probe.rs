@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
-use walrus_types::TimestampMs;
+use walrus_kafka_client::Client;
+use walrus_types::{Offset, TimestampMs};
 use walrus_wire::records::{NewRecord, build_batch};
 
 use super::partition::Partition;
@@ -34,19 +35,27 @@ pub(super) async fn partitions(cluster: &Cluster, replicas: i16) -> Vec<Partitio
 
 /// Sends one record with `acks=all`, as a new client.
 pub(super) async fn write(cluster: &Cluster, partition: &Partition) -> Result<(), String> {
+    write_with(&cluster.kafka(), partition, ATTEMPT_MAX).await.map(drop)
+}
+
+/// Sends one record with `acks=all`, and returns its offset.
+pub(super) async fn write_with(
+    client: &Client,
+    partition: &Partition,
+    limit: Duration,
+) -> Result<Offset, String> {
     // A leader with a wrong clock could reject any other timestamp.
     let timestamp = TimestampMs::NONE;
     let text = Some(&b"probe"[..]);
     let batch = build_batch(&[NewRecord { timestamp, key: text, value: text, headers: &[] }]);
-    let client = cluster.kafka();
     let attempt = async {
         let topic = client.topic(&partition.topic.name).await.map_err(|why| why.to_string())?;
         let located = topic.locate(partition.index).ok_or("it has no leader")?;
-        client.produce_batch(&located, batch.into()).await.map_err(|why| why.to_string())?;
-        Ok::<(), String>(())
+        let written = client.produce_batch(&located, batch.into()).await;
+        written.map(|(offset, _)| offset).map_err(|why| why.to_string())
     };
-    let outcome = timeout(ATTEMPT_MAX, Box::pin(attempt)).await;
-    outcome.unwrap_or_else(|_elapsed| Err(format!("a write takes more than {ATTEMPT_MAX:?}")))
+    let outcome = timeout(limit, Box::pin(attempt)).await;
+    outcome.unwrap_or_else(|_elapsed| Err(format!("a write takes more than {limit:?}")))
 }
 
 /// Repeats an attempt until it succeeds. After `limit` it returns the last error.

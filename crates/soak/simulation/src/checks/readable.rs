@@ -6,22 +6,23 @@
 use std::{collections::BTreeMap, rc::Rc, time::Duration};
 
 use futures::future::{join_all, try_join_all};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use walrus_admin_api::raft::RaftStatus;
-use walrus_kafka_client::Isolation;
+use walrus_kafka_client::{Client, Isolation, Limits};
 use walrus_metadata::{NodeState, Segment};
 use walrus_types::{NodeId, Offset, ReplicaId, chance::Chance};
 
 use super::{
     ask::{Asker, Reading},
     batch::Record,
+    minority::{Minority, Trouble},
     partition::{Partition, View},
     probe::{self, patiently},
     stored::Files,
 };
 use crate::{
     cluster::RECOVERY_MAX,
-    node::Node,
+    node::{CLIENT_PORT, Node},
     outcome::{Failure, Rule},
     run::Run,
 };
@@ -30,11 +31,17 @@ use crate::{
 const SETTLED_AFTER: Duration = Duration::from_secs(10);
 const SERVED_WITHIN: Duration = Duration::from_secs(60);
 const TRY_EVERY: Duration = Duration::from_secs(1);
+/// A request to a node that is silent must not use up the time of the failover.
+const ATTEMPT_MAX: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone, Copy)]
 enum Demand {
-    Read,
+    /// The leader responds to a fetch at the end of the log.
+    Fetch,
+    /// A new record is acknowledged, and can be read.
     Write,
+    /// All records can be read. The manual has no time for this.
+    Read,
 }
 
 /// What decides whether the manual promises service for a partition.
@@ -50,7 +57,7 @@ struct Situation {
     has_state: bool,
 }
 
-/// Kills a minority of the nodes, and keeps them down until every partition has served.
+/// Keeps a minority of the nodes down until every partition has served.
 pub(crate) async fn with_nodes_down(run: &Rc<Run>) -> Result<(), Failure> {
     let cluster = &run.cluster;
     let mut random = run.world.new_random();
@@ -70,7 +77,8 @@ pub(crate) async fn with_nodes_down(run: &Rc<Run>) -> Result<(), Failure> {
         return Ok(());
     };
     let mut victims: Vec<Rc<Node>> = Vec::new();
-    if random.one_in(2) {
+    let has_restart = random.one_in(2);
+    if has_restart {
         let partition = &partitions[random.index(partitions.len())];
         victims.extend(Box::pin(restart_leader(run, partition, &mut random)).await?);
     }
@@ -80,16 +88,28 @@ pub(crate) async fn with_nodes_down(run: &Rc<Run>) -> Result<(), Failure> {
     while victims.len() < wanted {
         victims.push(others.swap_remove(random.index(others.len())));
     }
-    let names: Vec<_> = victims.iter().map(|node| node.name()).collect();
-    tracing::info!(?names, "these nodes stay down until every partition has served");
-    let _down: Vec<_> = victims.iter().map(|node| node.kill()).collect();
-    run.count("readable: scenes", 1);
+    let drawn = Trouble::DRAWN[random.index(Trouble::DRAWN.len())];
+    let trouble = if has_restart { Trouble::Killed } else { drawn };
+    if trouble == Trouble::HangingDrive {
+        // A node is fenced for its drive only if the other replicas' drives have been quick lately.
+        victims.truncate(1);
+        sleep(SETTLED_AFTER).await;
+    }
+    let names: Vec<_> = victims.iter().map(|node| node.name().to_owned()).collect();
+    tracing::info!(?names, ?trouble, "these nodes stay down until every partition has served");
+    let minority = Minority::strike(run, victims, trouble);
+    run.count(&format!("readable: scenes, {trouble:?}"), 1);
 
-    let reads = partitions.iter().map(|partition| Demand::Read.insist(run, partition));
-    let writes = probes.iter().map(|partition| Demand::Write.insist(run, partition));
-    let served = try_join_all(reads.chain(writes)).await;
-    served
-        .map_err(|why| Rule::Readable.broken(format!("with {} down, {why}", names.join(", "))))?;
+    let mut demands = Vec::new();
+    for (demand, of) in
+        [(Demand::Fetch, &partitions), (Demand::Write, &probes), (Demand::Read, &partitions)]
+    {
+        demands.extend(of.iter().map(|partition| demand.insist(run, &minority, partition)));
+    }
+    try_join_all(demands).await.map_err(|why| {
+        Rule::Readable.broken(format!("with {} down ({trouble:?}), {why}", names.join(", ")))
+    })?;
+    tracing::info!("every partition has served");
     Ok(())
 }
 
@@ -149,41 +169,117 @@ async fn restart_leader(
 }
 
 impl Demand {
-    async fn insist(self, run: &Run, partition: &Partition) -> Result<(), String> {
+    /// Fails if an attempt fails that began after the time for this demand.
+    async fn insist(
+        self,
+        run: &Run,
+        minority: &Minority<'_>,
+        partition: &Partition,
+    ) -> Result<(), String> {
         let began = Instant::now();
-        let mut asker = Asker::new();
+        let mut limit = Duration::ZERO;
         loop {
             sleep(TRY_EVERY).await;
-            let outcome = match self {
-                Self::Read => Box::pin(read_stored(run, &mut asker, partition)).await,
-                Self::Write => probe::write(&run.cluster, partition).await,
-            };
-            let Err(why) = outcome else {
+            let tried_after = began.elapsed();
+            let Err(why) = Box::pin(self.attempt(run, minority, partition)).await else {
                 run.count(&format!("readable: {self:?} served"), 1);
                 return Ok(());
             };
-            if began.elapsed() >= SETTLED_AFTER && is_excused(run, partition).await {
+            limit = limit.max(self.limit(minority).await);
+            let is_late = tried_after >= limit;
+            if (is_late || tried_after >= SETTLED_AFTER) && is_excused(minority, partition).await {
                 run.count(&format!("readable: {self:?} not promised"), 1);
                 return Ok(());
             }
-            if began.elapsed() >= SERVED_WITHIN {
+            if is_late {
                 return Err(format!(
-                    "a {self:?} of {partition} fails for {SERVED_WITHIN:?}: {why}"
+                    "a {self:?} of {partition} fails for more than {limit:?}: {why}"
                 ));
             }
         }
     }
+
+    async fn limit(self, minority: &Minority<'_>) -> Duration {
+        // A kill may follow the return of a leader, whose copies have to be confirmed first.
+        if matches!(self, Self::Read) || minority.trouble == Trouble::Killed {
+            return SERVED_WITHIN;
+        }
+        // Survivors that were all restarting have no metadata to show.
+        let Some(metadata) = minority.metadata().await else { return SERVED_WITHIN };
+        let survivors = minority.survivors();
+        let registered = survivors.iter().filter_map(|node| metadata.node(node.id));
+        let wait_ms = registered.map(|node| node.fences.wait_ms()).max().unwrap_or(0);
+        minority.failover_max(&metadata) + Duration::from_millis(wait_ms).min(SERVED_WITHIN / 2)
+    }
+
+    async fn attempt(
+        self,
+        run: &Run,
+        minority: &Minority<'_>,
+        partition: &Partition,
+    ) -> Result<(), String> {
+        let asker = &mut Asker::new();
+        match self {
+            Self::Fetch => {
+                let view = view_of_survivors(minority, partition).await?;
+                let leader = view.leader(&run.cluster)?;
+                let fetching = high_watermark(asker, &leader, partition, &view);
+                let fetched = timeout(ATTEMPT_MAX, fetching).await;
+                fetched.map_err(|_elapsed| format!("{} does not respond", leader.name()))?.map(drop)
+            }
+            Self::Write => write_and_read(run, minority, asker, partition).await,
+            Self::Read => read_stored(run, minority, asker, partition).await,
+        }
+    }
 }
 
-/// Reads every committed record that is intact on the drive of a running node.
-async fn read_stored(run: &Run, asker: &mut Asker, partition: &Partition) -> Result<(), String> {
-    let view = partition.view(&run.cluster).await.ok_or("no node knows it")?;
+async fn view_of_survivors(minority: &Minority<'_>, partition: &Partition) -> Result<View, String> {
+    let metadata = minority.metadata().await.ok_or("no node serves")?;
+    partition.view_in(metadata).ok_or_else(|| "no node knows it".to_owned())
+}
+
+async fn high_watermark(
+    asker: &mut Asker,
+    leader: &Node,
+    partition: &Partition,
+    view: &View,
+) -> Result<Offset, String> {
+    let from = view.chain.open().key.base.max(view.chain.log_start());
+    let newest = Reading { bytes_max: 1, ..Reading::of_leader(from, Isolation::Uncommitted) };
+    Ok(asker.fetch(leader, partition, newest).await?.high_watermark)
+}
+
+async fn write_and_read(
+    run: &Run,
+    minority: &Minority<'_>,
+    asker: &mut Asker,
+    partition: &Partition,
+) -> Result<(), String> {
+    let bootstrap = minority.survivors().iter().map(|node| node.endpoint(CLIENT_PORT)).collect();
+    let client = Client::new(bootstrap, Limits::default());
+    let offset = probe::write_with(&client, partition, ATTEMPT_MAX).await?;
+    let leader = view_of_survivors(minority, partition).await?.leader(&run.cluster)?;
+    let reading = Reading::of_leader(offset, Isolation::Uncommitted);
+    let batches = asker.fetch(&leader, partition, reading).await?.batches;
+    if batches.iter().flat_map(|batch| &batch.records).any(|record| record.offset == offset) {
+        return Ok(());
+    }
+    Err(format!("{} does not return the acknowledged offset {offset}", leader.name()))
+}
+
+/// Reads every committed record that is intact on the drive of a survivor.
+async fn read_stored(
+    run: &Run,
+    minority: &Minority<'_>,
+    asker: &mut Asker,
+    partition: &Partition,
+) -> Result<(), String> {
+    let view = view_of_survivors(minority, partition).await?;
     let leader = view.leader(&run.cluster)?;
     let from_here = |from| Reading::of_leader(from, Isolation::Uncommitted);
     let start = view.chain.log_start();
-    let newest = Reading { bytes_max: 1, ..from_here(view.chain.open().key.base.max(start)) };
-    let high_watermark = asker.fetch(&leader, partition, newest).await?.high_watermark;
-    let stored = stored_records(run, &view);
+    let high_watermark = high_watermark(asker, &leader, partition, &view).await?;
+    let stored = stored_records(&minority.survivors(), &view);
     let mut served = BTreeMap::<Offset, Record>::new();
     let mut compared = 0;
     for (offset, record) in stored.range(start..high_watermark.max(start)) {
@@ -202,8 +298,8 @@ async fn read_stored(run: &Run, asker: &mut Asker, partition: &Partition) -> Res
     Ok(())
 }
 
-fn stored_records(run: &Run, view: &View) -> BTreeMap<Offset, Record> {
-    let files = running_files(run, view);
+fn stored_records(nodes: &[Rc<Node>], view: &View) -> BTreeMap<Offset, Record> {
+    let files = Files::in_data_directories(nodes, view);
     let copies = view.chain.chain().flat_map(|segment| files.of(segment));
     by_offset(copies.flat_map(|copy| copy.batches).flat_map(|batch| batch.records))
 }
@@ -212,17 +308,12 @@ fn by_offset(records: impl Iterator<Item = Record>) -> BTreeMap<Offset, Record> 
     records.map(|record| (record.offset, record)).collect()
 }
 
-fn running_files(run: &Run, view: &View) -> Files {
-    let mut nodes = run.cluster.nodes();
-    nodes.retain(|node| node.is_running());
-    Files::in_data_directories(&nodes, view)
-}
-
 /// If no node serves, nothing excuses that.
-async fn is_excused(run: &Run, partition: &Partition) -> bool {
-    let Some(metadata) = run.cluster.metadata().await else { return false };
+async fn is_excused(minority: &Minority<'_>, partition: &Partition) -> bool {
+    let Some(metadata) = minority.metadata().await else { return false };
     let Some(view) = partition.view_in(metadata) else { return true };
-    let is_running = |id: NodeId| run.cluster.node(id).is_some_and(|node| node.is_running());
+    let survivors = minority.survivors();
+    let is_running = |id: NodeId| survivors.iter().any(|node| node.id == id);
     let is_up = |replica: &&ReplicaId| {
         let registered = view.metadata.node(replica.node);
         is_running(replica.node) && registered.is_some_and(|node| node.storage == replica.storage)
@@ -241,7 +332,7 @@ async fn is_excused(run: &Run, partition: &Partition) -> bool {
         write_quorum: open.write_quorum.into(),
         available: available.count(),
         min_insync: min_insync.and_then(|value| value.parse().ok()).unwrap_or(1),
-        has_state: has_state(&running_files(run, &view), &view),
+        has_state: has_state(&Files::in_data_directories(&survivors, &view), &view),
     };
     !situation.promises_service()
 }

@@ -18,6 +18,7 @@ use std::{rc::Rc, time::Duration};
 use tokio::time::{Instant, sleep_until};
 use walrus_types::chance::Chance;
 
+pub(crate) use self::network::isolation;
 use self::{
     network::Outage,
     process::Blow,

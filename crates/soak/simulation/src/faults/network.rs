@@ -72,6 +72,11 @@ pub(super) async fn reset(act: &Act<'_>, target: &Target) {
     act.took_effect(&nodes);
 }
 
+/// Cuts the links between these nodes and all others.
+pub(crate) fn isolation(cluster: &Cluster, nodes: &[Rc<Node>], direction: Direction) -> Vec<Layer> {
+    Outage::Nodes(direction).layers(cluster, nodes)
+}
+
 impl Outage {
     fn layers(self, cluster: &Cluster, nodes: &[Rc<Node>]) -> Vec<Layer> {
         let targets = addresses(nodes);

@@ -8,7 +8,8 @@ use super::links::Plan;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case", rename_all_fields = "kebab-case")]
 pub(crate) enum Scene {
-    /// A minority of the nodes stays down until every partition has served.
+    /// A minority of the nodes is killed, paused, isolated or has a hanging drive, until every
+    /// partition has served.
     NodesDown,
     /// Only the witness, whose partitions are idle through most faults.
     Uncut {
