@@ -113,8 +113,11 @@ async fn phases(run: &Rc<Run>) -> Result<(), Failure> {
     checks::finish(run).await
 }
 
-async fn happen(run: Rc<Run>, event: Event, began: Instant) -> Result<(), Failure> {
+async fn happen(run: Rc<Run>, mut event: Event, began: Instant) -> Result<(), Failure> {
     sleep_until(began + Duration::from_millis(event.at_ms)).await;
+    if let Some(trigger) = event.trigger {
+        trigger.wait(&run, &mut event.action).await;
+    }
     tracing::info!(action = ?event.action, "an event is due");
     let result = match &event.action {
         Action::Fault(fault) => fault.play(&run).await,

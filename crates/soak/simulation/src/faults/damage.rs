@@ -18,7 +18,7 @@ use crate::{
     scenario::{faults::FileKind, operations::Target},
 };
 
-const SCRUB_FLAG: &str = "--scrub";
+pub(super) const SCRUB_FLAG: &str = "--scrub";
 
 /// A file with a flipped bit.
 struct Damage {
@@ -139,10 +139,10 @@ fn has_other_copy(
     false
 }
 
-fn sealed(metadata: &Metadata, id: SegmentId) -> Option<&Sealed> {
+pub(super) fn sealed(metadata: &Metadata, id: SegmentId) -> Option<&Sealed> {
     metadata.partition(id.partition)?.sealed().get(&SegmentKey::from(id))
 }
 
-fn is_replica(sealed: &Sealed, node: &Node) -> bool {
+pub(super) fn is_replica(sealed: &Sealed, node: &Node) -> bool {
     sealed.replicas.iter().any(|replica| replica.node == node.id)
 }

@@ -3,7 +3,7 @@
 //! Each fault heals itself, and does the cleanup that the manual expects of an operator. Faults
 //! overlap, so the end of one must not end another: see `crate::layers`, and the guards of a
 //! node.
-//! Those of `damage.rs` and `loss.rs` destroy data, and `redundancy.rs` says when they may.
+//! Those of `damage.rs`, `wal.rs` and `loss.rs` destroy data, and `redundancy.rs` says when they may.
 
 mod clock;
 mod damage;
@@ -12,6 +12,7 @@ mod network;
 mod process;
 mod redundancy;
 mod storage;
+mod wal;
 
 use std::{rc::Rc, time::Duration};
 
@@ -53,7 +54,7 @@ impl Fault {
         let is_this =
             |event: &&Event| matches!(&event.action, Action::Fault(fault) if fault == self);
         let own_ms = events.iter().filter(is_this).map(|event| event.at_ms).min().unwrap_or(0);
-        let last_ms = events.iter().map(|event| event.at_ms).max().unwrap_or(0);
+        let last_ms = events.iter().map(Event::latest_ms).max().unwrap_or(0);
         Duration::from_millis(last_ms - own_ms + 1)
     }
 
@@ -115,6 +116,9 @@ impl Fault {
             }
             Self::FlipBit { ref target, file, seed, for_ms } => {
                 damage::flip_bit(act, target, file, Chance::seeded(seed), for_ms).await?;
+            }
+            Self::FlipWalBit { ref target, seed, for_ms, failover_ms } => {
+                wal::flip_bit(act, target, Chance::seeded(seed), for_ms, failover_ms).await?;
             }
             Self::LoseDrive { ref target, after_ms, afterwards } => {
                 loss::drive(act, target, after_ms, afterwards).await?;

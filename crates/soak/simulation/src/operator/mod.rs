@@ -11,9 +11,10 @@ pub(crate) mod admin;
 mod configs;
 pub(crate) mod drives;
 pub(crate) mod nodes;
-mod partitions;
+pub(crate) mod partitions;
 mod quorum;
 pub(crate) mod target;
+mod trigger;
 
 use std::rc::Rc;
 

@@ -122,7 +122,7 @@ pub(super) async fn rollover(act: &Act<'_>, for_ms: u64) -> Result<(), Failure> 
 }
 
 /// `walrusctl rollover --all --wait`.
-pub(super) async fn roll_all(run: &Run) -> Result<(), Failure> {
+pub(crate) async fn roll_all(run: &Run) -> Result<(), Failure> {
     let before = some_metadata(run).await?;
     let wanted = Wanted::Rollover { which: Which::All, per_minute: AT_ONCE };
     let Some(done) = admin::carry_out(run, &wanted).await? else { return Ok(()) };

@@ -121,6 +121,16 @@ pub(crate) enum Fault {
         seed: u64,
         for_ms: u64,
     },
+    /// Cuts the power for `for_ms`, and flips a bit in the write-ahead log, in a batch of an open
+    /// segment that another replica has too. The partition's leader is killed for `failover_ms` when
+    /// the node starts again. At last the segment is rolled and scrubbed.
+    FlipWalBit {
+        target: Target,
+        seed: u64,
+        for_ms: u64,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        failover_ms: Option<u64>,
+    },
     /// A further drive is added, and breaks after it was used for `after_ms`.
     LoseDrive {
         target: Target,
@@ -138,6 +148,26 @@ pub(crate) enum Fault {
         target: Target,
         for_ms: u64,
     },
+}
+
+impl Fault {
+    /// The target of a fault of a process or a link, which strikes at once.
+    pub(crate) const fn sudden_target(&mut self) -> Option<&mut Target> {
+        match self {
+            Self::Kill { target, .. }
+            | Self::PowerCut { target, .. }
+            | Self::Stop { target, .. }
+            | Self::Pause { target, .. }
+            | Self::Isolate { target, .. }
+            | Self::CutLink { target, .. }
+            | Self::Bridge { target, .. }
+            | Self::CutClients { target, .. }
+            | Self::SlowLinks { target, .. }
+            | Self::ResetConnections { target }
+            | Self::Flap { target, .. } => Some(target),
+            _ => None,
+        }
+    }
 }
 
 /// Which packets of the targets are lost.

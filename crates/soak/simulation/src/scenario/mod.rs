@@ -8,6 +8,7 @@ pub(crate) mod faults;
 pub(crate) mod links;
 pub(crate) mod operations;
 pub(crate) mod scenes;
+pub(crate) mod triggers;
 pub(crate) mod workloads;
 
 use std::collections::BTreeMap;
@@ -15,7 +16,9 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use walrus_types::NodeId;
 
-use self::{faults::Fault, operations::Operation, scenes::Scene, workloads::Workload};
+use self::{
+    faults::Fault, operations::Operation, scenes::Scene, triggers::Trigger, workloads::Workload,
+};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
@@ -61,6 +64,8 @@ pub(crate) struct Topic {
 pub(crate) struct Event {
     /// Since the clients began.
     pub(crate) at_ms: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) trigger: Option<Trigger>,
     #[serde(flatten)]
     pub(crate) action: Action,
 }
@@ -71,6 +76,13 @@ pub(crate) enum Action {
     Fault(Fault),
     Operation(Operation),
     Scene(Scene),
+}
+
+impl Event {
+    /// The time at which the event is due at the latest.
+    pub(crate) fn latest_ms(&self) -> u64 {
+        self.at_ms + self.trigger.map_or(0, |trigger| Trigger::WAIT_MAX_MS + trigger.after_ms)
+    }
 }
 
 impl ClusterPlan {

@@ -102,6 +102,13 @@ const WITH_A_BUCKET: &[Draw] = &[
 
 const WITH_REPLICAS: &[Draw] = &[
     |dice| flip_bit(FileKind::Log, dice),
+    |dice| Fault::FlipWalBit {
+        target: dice.node(),
+        seed: dice.random.below(1_000_000),
+        // Mostly the node returns before it is fenced, so that its damaged replica still counts.
+        for_ms: dice.pick(&[100, 100, 300, 2000]),
+        failover_ms: dice.pick(&[None, Some(1500), Some(4000)]),
+    },
     |dice| Fault::LoseDrive {
         target: dice.node(),
         after_ms: dice.span_ms(),
@@ -111,10 +118,39 @@ const WITH_REPLICAS: &[Draw] = &[
     |dice| Fault::EmptyDrive { target: dice.node(), for_ms: dice.span_ms() },
 ];
 
+/// Each of these ends soon, so that the cluster is mostly recovering instead of down.
+const IN_A_STORM: &[Draw] = &[
+    |dice| Fault::Kill { target: dice.node(), for_ms: short_ms(dice), again_after_ms: Vec::new() },
+    |dice| Fault::PowerCut {
+        target: dice.node(),
+        for_ms: short_ms(dice),
+        again_after_ms: Vec::new(),
+    },
+    |dice| Fault::Pause { target: dice.node(), for_ms: short_ms(dice) },
+    |dice| Fault::ResetConnections { target: dice.node() },
+    |dice| Fault::Isolate {
+        target: dice.node(),
+        direction: direction(dice),
+        for_ms: short_ms(dice),
+    },
+    |dice| Fault::CutLink {
+        target: dice.node(),
+        other: dice.position(),
+        direction: direction(dice),
+        for_ms: short_ms(dice),
+    },
+];
+
 impl Fault {
-    /// From 2 to 12 faults of a few kinds.
+    /// From 2 to 12 faults of a few kinds, or a storm of 20 to 40 short ones.
     pub(super) fn draw_some(random: &mut Chance, scenario: &Scenario) -> Vec<Self> {
         let nodes = scenario.cluster.nodes;
+        if nodes > 1 && random.one_in(8) {
+            let count = 20 + random.index(21);
+            let mut dice = Dice { random, scenario };
+            let kinds = [dice.pick(IN_A_STORM), dice.pick(IN_A_STORM), dice.pick(IN_A_STORM)];
+            return (0..count).map(|_| dice.pick(&kinds)(&mut dice)).collect();
+        }
         let mut kinds = [CRASHES, IN_ANY_CLUSTER].concat();
         if nodes > 1 {
             kinds.extend(WITH_SEVERAL_NODES);
@@ -143,7 +179,13 @@ impl Fault {
     }
 
     fn is_loss(&self) -> bool {
-        matches!(self, Self::LoseDrive { .. } | Self::LoseMachine { .. } | Self::EmptyDrive { .. })
+        matches!(
+            self,
+            Self::FlipWalBit { .. }
+                | Self::LoseDrive { .. }
+                | Self::LoseMachine { .. }
+                | Self::EmptyDrive { .. }
+        )
     }
 }
 
@@ -159,6 +201,12 @@ fn flip_bit(file: FileKind, dice: &mut Dice<'_>) -> Fault {
 /// Nothing happens while the only node is down, so it returns soon.
 fn down_ms(dice: &mut Dice<'_>) -> u64 {
     if dice.scenario.cluster.nodes == 1 { dice.random.between(50, 1200) } else { dice.span_ms() }
+}
+
+/// Some of these outlast a lease of one second.
+fn short_ms(dice: &mut Dice<'_>) -> u64 {
+    let longest_ms = dice.pick(&[200, 700, 1600]);
+    dice.random.between(20, longest_ms)
 }
 
 /// The moments of further blows during the start.

@@ -15,8 +15,11 @@ use std::collections::BTreeMap;
 use walrus_types::chance::Chance;
 
 use super::{
-    Action, ClusterPlan, Event, Scenario, Topic, faults::Fault, operations::Operation,
+    Action, ClusterPlan, Event, Scenario, Topic,
+    faults::Fault,
+    operations::{Operation, Target},
     scenes::Scene,
+    triggers::{Moment, Trigger},
 };
 
 /// Each node has these. They shorten waits of minutes to what a run can see.
@@ -132,8 +135,38 @@ fn draw_events(random: &mut Chance, scenario: &Scenario) -> Vec<Event> {
         } else {
             random.below(scenario.lasts_ms)
         };
-        events.push(Event { at_ms, action });
+        let mut event = Event { at_ms, trigger: None, action };
+        if random.one_in(2) {
+            add_trigger(random, scenario, &events, &mut event);
+        }
+        events.push(event);
     }
     events.sort_by_key(|event| event.at_ms);
     events
+}
+
+/// Lets a fault of a process or a link wait for a moment that is likely to come.
+fn add_trigger(random: &mut Chance, scenario: &Scenario, earlier: &[Event], event: &mut Event) {
+    let Action::Fault(fault) = &mut event.action else { return };
+    let Some(target) = fault.sudden_target() else { return };
+    let is_single = !matches!(target, Target::All | Target::Majority { .. } | Target::Rack { .. });
+    let mut moments = vec![Moment::Sealed, Moment::Sealed, Moment::SegmentChanged];
+    // Only another fault causes the other moments, so the wait begins together with one.
+    let causes: Vec<_> = earlier.iter().filter(|other| other.trigger.is_none()).collect();
+    if !causes.is_empty() {
+        moments.extend([Moment::Registered, Moment::Registered]);
+        if scenario.cluster.nodes > 1 {
+            moments.extend([Moment::Fenced, Moment::Fenced, Moment::NewController]);
+        }
+    }
+    let on = pick(random, &moments);
+    if matches!(on, Moment::Sealed | Moment::SegmentChanged) {
+        // The wait must not make the run longer.
+        event.at_ms = event.at_ms.min(scenario.lasts_ms.saturating_sub(Trigger::WAIT_MAX_MS));
+    } else {
+        event.at_ms = pick(random, &causes).at_ms;
+    }
+    let after_ms_max = pick(random, &[0, 3, 20]);
+    let after_ms = random.below(after_ms_max + 1);
+    event.trigger = Some(Trigger { on, after_ms, aims: is_single && random.one_in(2) });
 }

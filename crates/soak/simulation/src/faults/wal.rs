@@ -1,0 +1,237 @@
+//! Flips a bit in the write-ahead log of a node that is down, and waits until the batch is repaired.
+//!
+//! The power cut takes the batch from the segment's file, so the log has the node's only copy.
+
+use std::{
+    collections::BTreeMap,
+    ops::Range,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use walrus_machines::Drive;
+use walrus_metadata::Metadata;
+use walrus_types::{SegmentId, batch, chance::Chance};
+
+use super::{
+    damage::{SCRUB_FLAG, is_replica, sealed},
+    redundancy::{self, File, Files},
+};
+use crate::{
+    node::Node,
+    operator::{
+        act::{Act, eventually, metadata, sleep_ms},
+        drives, nodes, partitions,
+        target::wrapping,
+    },
+    outcome::{Failure, Rule},
+    run::Run,
+    scenario::{faults::FileKind, operations::Target},
+};
+
+/// These describe a group as `storage/src/wal/format.rs` writes it.
+const GROUP_MAGIC: &[u8] = b"WGr\x01";
+const PAGE_BYTES: usize = 4096;
+/// Only the newest groups of a log are searched for batches.
+const GROUPS_MAX: usize = 32;
+/// A batch begins with its offset, length, epoch, version and checksum.
+const PREFIX_BYTES: usize = 21;
+
+/// A batch as another replica has it.
+#[derive(Clone)]
+struct Batch {
+    segment: SegmentId,
+    position: usize,
+    bytes: Vec<u8>,
+}
+
+/// A durable write of a log.
+struct Group {
+    path: PathBuf,
+    position: usize,
+    bytes: Vec<u8>,
+    lsn: u64,
+    durable: u64,
+    released: u64,
+}
+
+/// The place of a batch in a log.
+struct Entry {
+    drive: Arc<Drive>,
+    path: PathBuf,
+    position: usize,
+    batch: Batch,
+}
+
+pub(super) async fn flip_bit(
+    act: &Act<'_>,
+    target: &Target,
+    mut random: Chance,
+    for_ms: u64,
+    failover_ms: Option<u64>,
+) -> Result<(), Failure> {
+    let run = act.run;
+    let _redundancy = run.redundancy.lock().await;
+    let before = redundancy::complete(run).await?;
+    let node = target.node(&run.cluster).await;
+    let down = node.cut_power();
+    sleep_ms(for_ms).await;
+    let entries = entries(&node, &batches_elsewhere(run, &before, &node));
+    let Some(batch) = flip_in(&entries, &mut random) else {
+        act.skip("the log has no batch that another replica has too");
+        return Ok(());
+    };
+    act.took_effect_on(&node);
+    drop(down);
+    if let Some(failover_ms) = failover_ms
+        && let Ok(current) = metadata(run).await
+        && let Some(chain) = current.partition(batch.segment.partition)
+        && let Some(leader) = run.cluster.node(chain.open().leader.node)
+    {
+        let _down = leader.kill();
+        sleep_ms(failover_ms).await;
+    }
+    // The scrubber checks only sealed segments.
+    partitions::roll_all(run).await?;
+    if batch.check_repaired(run, &node).await.is_err() {
+        node.flags.borrow_mut().push(SCRUB_FLAG.to_owned());
+        drop(nodes::stop(&node).await?);
+        let wanted = format!("{} has repaired a batch of {}", node.id, batch.segment);
+        let attempt = async || batch.check_repaired(run, &node).await;
+        eventually(run, Rule::Recovery, &wanted, attempt).await?;
+        node.flags.borrow_mut().retain(|flag| flag != SCRUB_FLAG);
+    }
+    Ok(())
+}
+
+fn flip_in<'a>(entries: &'a [Entry], random: &mut Chance) -> Option<&'a Batch> {
+    let entry = wrapping(entries, random.index(entries.len().max(1)))?;
+    let at = entry.position + random.index(entry.batch.bytes.len());
+    let mask = 1_u8 << random.below(8);
+    entry.drive.flip(&entry.path, u64::try_from(at).ok()?, mask).ok()?;
+    let segment = entry.batch.segment;
+    tracing::info!(path = %entry.path.display(), at, mask, %segment, "a bit is flipped");
+    Some(&entry.batch)
+}
+
+/// The batches that other nodes have of the open segments of the scenario's topics, by their prefix.
+fn batches_elsewhere(run: &Run, metadata: &Metadata, node: &Node) -> BTreeMap<Vec<u8>, Batch> {
+    let topics = run.scenario.topics.iter().filter_map(|topic| metadata.topic_named(&topic.name));
+    let topics: Vec<_> = topics.map(|topic| topic.id).collect();
+    let mut found = BTreeMap::new();
+    for other in run.cluster.nodes().iter().filter(|other| other.id != node.id) {
+        let files = Files::of(other);
+        for (partition, chain) in metadata.partitions() {
+            if !topics.contains(&partition.topic) {
+                continue;
+            }
+            let segment = chain.open().key.of(partition);
+            let content = files.get(segment, FileKind::Log).and_then(File::content);
+            let content = content.unwrap_or_default();
+            let mut position = 0;
+            for (header, bytes) in batch::batches(&content).map_while(Result::ok) {
+                // Markers of different partitions can have the same bytes.
+                if !header.is_control() {
+                    let batch = Batch { segment, position, bytes: bytes.to_vec() };
+                    found.insert(bytes[..PREFIX_BYTES].to_vec(), batch);
+                }
+                position += bytes.len();
+            }
+        }
+    }
+    found
+}
+
+fn entries(node: &Node, batches: &BTreeMap<Vec<u8>, Batch>) -> Vec<Entry> {
+    let mut entries = Vec::new();
+    for drive in drives::all_of(node) {
+        for group in logs(&drive).into_values().flat_map(replayed) {
+            for (at, prefix) in group.bytes.windows(PREFIX_BYTES).enumerate() {
+                if let Some(batch) = batches.get(prefix)
+                    && group.bytes[at..].starts_with(&batch.bytes)
+                {
+                    entries.push(Entry {
+                        drive: Arc::clone(&drive),
+                        path: group.path.clone(),
+                        position: group.position + at,
+                        batch: batch.clone(),
+                    });
+                }
+            }
+        }
+    }
+    entries
+}
+
+/// The groups on a drive, by the directory of their log.
+fn logs(drive: &Drive) -> BTreeMap<PathBuf, Vec<Group>> {
+    let mut logs: BTreeMap<PathBuf, Vec<Group>> = BTreeMap::new();
+    for (path, _) in drive.files() {
+        if path.extension().is_none_or(|extension| extension != "wal") {
+            continue;
+        }
+        let Ok(content) = drive.content(&path) else { continue };
+        let groups = logs.entry(path.with_file_name("")).or_default();
+        for position in (PAGE_BYTES..content.len()).step_by(PAGE_BYTES) {
+            groups.extend(Group::parse(&path, position, &content[position..]));
+        }
+    }
+    logs
+}
+
+/// The newest groups that the next start replays, and in which it can tell damage from a torn write.
+fn replayed(mut groups: Vec<Group>) -> Vec<Group> {
+    let released = groups.iter().map(|group| group.released).max().unwrap_or(0);
+    // The first pass leaves the groups that cannot be torn, and the second those that they confirm.
+    for _ in 0..2 {
+        let durable = groups.iter().map(|group| group.durable).max().unwrap_or(0);
+        groups.retain(|group| group.lsn <= durable);
+    }
+    groups.retain(|group| group.lsn >= released);
+    groups.sort_by_key(|group| std::cmp::Reverse(group.lsn));
+    groups.truncate(GROUPS_MAX);
+    groups
+}
+
+impl Group {
+    fn parse(path: &Path, position: usize, bytes: &[u8]) -> Option<Self> {
+        let number = |range: Range<usize>| {
+            let field = bytes.get(range)?;
+            Some(field.iter().rev().fold(0, |sum, byte| (sum << 8) | u64::from(*byte)))
+        };
+        if !bytes.starts_with(GROUP_MAGIC)
+            || number(4..8)? != u64::from(batch::crc32c(bytes.get(8..72)?))
+        {
+            return None;
+        }
+        Some(Self {
+            path: path.to_owned(),
+            position,
+            bytes: bytes.get(..usize::try_from(number(20..24)?).ok()?)?.to_vec(),
+            lsn: number(40..48)?,
+            durable: number(56..64)?,
+            released: number(64..72)?,
+        })
+    }
+}
+
+impl Batch {
+    /// A batch needs no repair if its segment has left the node, or was sealed before it.
+    async fn check_repaired(&self, run: &Run, node: &Node) -> Result<(), String> {
+        let metadata = metadata(run).await?;
+        let chain = metadata.partition(self.segment.partition);
+        if chain.is_some_and(|chain| chain.open().key == self.segment.into()) {
+            return Err("the segment is still open".to_owned());
+        }
+        let Some(sealed) = sealed(&metadata, self.segment) else { return Ok(()) };
+        if !is_replica(sealed, node) || sealed.bytes <= self.position as u64 {
+            return Ok(());
+        }
+        let content = Files::of(node).get(self.segment, FileKind::Log).and_then(File::content);
+        let content = content.ok_or("the file is missing")?;
+        if content.get(self.position..).is_some_and(|rest| rest.starts_with(&self.bytes)) {
+            return Ok(());
+        }
+        Err(format!("the batch at position {} is still damaged", self.position))
+    }
+}
