@@ -112,6 +112,12 @@ impl Run {
         self.events.borrow().contains_key(event)
     }
 
+    /// Whether a read may find a flipped bit. Its fault holds `redundancy` until the repair.
+    pub(crate) fn may_have_damage(&self) -> bool {
+        let was_damaged = self.has_happened("flip-bit") || self.has_happened("flip-wal-bit");
+        was_damaged && self.redundancy.try_lock().is_err()
+    }
+
     /// Counts an event that has taken effect.
     pub(crate) fn happened(&self, event: &str) {
         *self.events.borrow_mut().entry(event.to_owned()).or_default() += 1;

@@ -227,7 +227,9 @@ impl Queue<'_> {
                     | ResponseError::InvalidRequest
             )
         );
-        if is_unreadable || is_final {
+        let is_excused =
+            why.code() == Some(ResponseError::CorruptMessage) && self.job.run.may_have_damage();
+        if is_unreadable || (is_final && !is_excused) {
             return Err(Error::Invalid(why.to_string()));
         }
         self.job.run.note_trouble(&self.job.name, why);
