@@ -101,10 +101,13 @@ fn carry(broker: &Arc<Broker>, old: &Metadata, new: &Metadata, difference: Diffe
             match led.filter(|partition| chain.open().key.epoch > partition.marks().epoch) {
                 Some(partition) => {
                     let broker = Arc::clone(broker);
+                    let log_start = chain.log_start();
                     tokio::spawn(async move {
                         // First: a segment that was sealed empty may have uncommitted batches, which
                         // move to the next one.
                         roll::settle(&broker, &partition, partition.marks().epoch).await;
+                        // The seal may have raised the high watermark, which limits the log start.
+                        partition.move_log_start(log_start);
                         prune(&broker, gone);
                     });
                 }

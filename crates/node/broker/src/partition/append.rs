@@ -490,12 +490,13 @@ impl Partition {
         self.core.lock().leader.expire_producers(expiration_ms, now);
     }
 
-    /// Applies a new log start offset from the metadata.
+    /// Applies a new log start offset from the metadata, at most up to the high watermark. The
+    /// metadata can be further: a later leader may have appended and deleted records while this
+    /// broker was cut off.
     pub fn move_log_start(&self, to: Offset) {
         let mut core = self.core.lock();
-        if to > core.leader.cursors().log_start() {
-            core.leader.move_log_start(to);
-        }
+        let high_watermark = core.leader.cursors().high_watermark();
+        core.leader.move_log_start(to.min(high_watermark));
     }
 
     /// The in-sync replicas, including this broker.

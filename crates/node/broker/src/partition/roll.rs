@@ -213,9 +213,12 @@ pub async fn settle(broker: &Arc<Broker>, partition: &Arc<Partition>, expected: 
         return true;
     }
     let was = chain.sealed().last_where(|key| key.epoch <= epoch);
-    // A segment that is gone from the chain was empty, or is already deleted.
+    // A segment that is gone from the chain was empty, or is already deleted. A compacted or folded
+    // entry has the epoch of its first segment, but may end in the records of a later leader.
     let end = match was {
-        Some((key, sealed)) if key.epoch == epoch => sealed.end,
+        Some((key, sealed)) if key.epoch == epoch && key.revision == 0 && !sealed.is_folded() => {
+            sealed.end
+        }
         Some(_) | None => high_watermark,
     };
     let mine =

@@ -75,3 +75,13 @@ async fn a_broker_that_cannot_copy_uncommitted_batches_to_the_next_segment_fence
         assert_eq!(lease.is_fenced(), !is_writable);
     }
 }
+
+#[tokio::test]
+async fn the_log_start_of_a_later_leader_stops_at_the_high_watermark_of_a_deposed_one() {
+    let world = World::new();
+    let clock = Clock::start();
+    let lease = Arc::new(Lease::new(LeaseTimes::default()));
+    let partition = lead(&world.nodes[&2].store, &lease, clock);
+    partition.move_log_start(Offset(105));
+    assert_eq!(partition.marks().log_start, Offset::ZERO);
+}
