@@ -42,6 +42,8 @@ const ASK_AGAIN: Duration = Duration::from_millis(100);
 const LOG_EVERY: Duration = Duration::from_secs(5);
 /// The time limit for the check of `--join` and `--peers` by a node that has a cluster.
 pub(crate) const HINTS_MAX: Duration = Duration::from_millis(500);
+/// The time in which a node that was down learns that the id of a removed node is free.
+const CATCH_UP_MAX: Duration = Duration::from_secs(5);
 
 /// What the data directory knows of a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -108,6 +110,13 @@ pub enum BootstrapError {
     OtherCluster { ours: ClusterId, given: ClusterId },
 }
 
+impl BootstrapError {
+    /// Whether the other node may reject this one only because it has missed a removal.
+    const fn may_be_outdated(&self) -> bool {
+        matches!(self, Self::SentAway { why: HelloRefusal::OtherStorage { .. }, .. })
+    }
+}
+
 /// The next step for a removed node.
 pub const REMOVED_NEXT: &str = "to use this node again, start it with an empty --data-dir";
 
@@ -156,9 +165,16 @@ pub async fn form(
     let mut patience = Patience::default();
     loop {
         let look = match (&config.join, config.peers.as_slice()) {
-            (Some(at), _) => knock(peers, at, me).await?,
-            (None, []) => Look::Founds(FeatureLevel::NEWEST),
-            (None, listed) => meet(peers, listed, me).await?,
+            (Some(at), _) => knock(peers, at, me).await,
+            (None, []) => Ok(Look::Founds(FeatureLevel::NEWEST)),
+            (None, listed) => meet(peers, listed, me).await,
+        };
+        let look = match look {
+            Ok(look) => {
+                patience.not_rejected();
+                look
+            }
+            Err(rejection) => Look::Waits(patience.rejected(rejection)?),
         };
         let why = match (look, folder) {
             (Look::Joined(given), Folder::Joining(ours)) if given != ours => {
@@ -235,17 +251,26 @@ async fn meet(peers: &Peers, listed: &[HostPort], me: &RaftPeer) -> Result<Look,
     let mut silent = Vec::new();
     let mut mine = None;
     let mut level = FeatureLevel::NEWEST;
+    let mut accepting = 0;
+    let mut rejections = Vec::new();
     for (at, met) in listed.iter().zip(met) {
-        match met? {
-            Met::Silent(why) => silent.push(format!("{at}: {why}")),
-            Met::Itself => mine = mine.or(Some(at)),
-            Met::Other(there) => {
+        match met {
+            Err(rejection) if rejection.may_be_outdated() => rejections.push(rejection),
+            Err(error) => return Err(error),
+            Ok(Met::Silent(why)) => silent.push(format!("{at}: {why}")),
+            Ok(Met::Itself) => mine = mine.or(Some(at)),
+            Ok(Met::Other(there)) => {
                 level = level.min(there.level);
                 if let Some(cluster) = there.cluster {
                     clusters.entry(cluster).or_insert(at);
+                    accepting += 1;
                 }
             }
         }
+    }
+    // A few nodes with old metadata must not keep this one out. Its registration is checked anyway.
+    if !rejections.is_empty() && rejections.len() >= accepting {
+        return Err(rejections.swap_remove(0));
     }
     let mut clusters = clusters.into_iter();
     match (clusters.next(), clusters.next()) {
@@ -337,12 +362,29 @@ pub async fn sent_away(
 #[derive(Debug, Default)]
 pub struct Patience {
     logged_at: Option<Instant>,
+    rejected_since: Option<Instant>,
 }
 
 impl Patience {
     pub async fn wait(&mut self, why: &str) {
         self.log(why);
         tokio::time::sleep(ASK_AGAIN).await;
+    }
+
+    /// Returns the reason to wait, while the other node may still catch up with the metadata.
+    ///
+    /// # Errors
+    /// The rejection, if it is final or has lasted.
+    pub fn rejected(&mut self, rejection: BootstrapError) -> Result<String, BootstrapError> {
+        let since = *self.rejected_since.get_or_insert_with(Instant::now);
+        if !rejection.may_be_outdated() || since.elapsed() >= CATCH_UP_MAX {
+            return Err(rejection);
+        }
+        Ok(rejection.to_string().lines().next().unwrap_or_default().to_owned())
+    }
+
+    pub const fn not_rejected(&mut self) {
+        self.rejected_since = None;
     }
 
     fn log(&mut self, why: &str) {

@@ -95,10 +95,12 @@ pub async fn register(
         };
         // Without this check, a node that all others reject would wait for ever.
         let others = raft.quorum().members().into_iter().map(|member| member.peer);
-        if let Some(refused) = sent_away(peers, others).await {
-            return Err(refused.into());
-        }
-        let why = format!("{why}; if most voters are lost for good: walrusd recover --help");
+        let why = if let Some(rejection) = sent_away(peers, others).await {
+            patience.rejected(rejection)?
+        } else {
+            patience.not_rejected();
+            format!("{why}; if most voters are lost for good: walrusd recover --help")
+        };
         waiting(&why);
         patience.wait(&why).await;
     }

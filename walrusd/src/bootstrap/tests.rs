@@ -253,3 +253,19 @@ async fn a_node_that_the_others_do_not_talk_to_finds_out() {
     let guest = Node::start(3, 0x53).await;
     assert_eq!(sent_away(&guest.peers, others().into_iter()).await, None);
 }
+
+#[test]
+fn a_rejection_for_another_disk_ends_a_node_only_when_it_lasts() {
+    let node = NodeId(1);
+    let [known, given] = [0x51, 0x99].map(|id| StorageId(Uuid::from_u128(id)));
+    let sent_away = |why| BootstrapError::SentAway { at: "127.0.0.1:1".parse().unwrap(), why };
+    let other_disk = sent_away(HelloRefusal::OtherStorage { node, known, given });
+    let mut patience = Patience::default();
+    assert!(patience.rejected(other_disk.clone()).unwrap().contains(&known.to_string()));
+    patience.rejected_since = Instant::now().checked_sub(CATCH_UP_MAX);
+    assert_eq!(patience.rejected(other_disk.clone()), Err(other_disk.clone()));
+    patience.not_rejected();
+    patience.rejected(other_disk).unwrap();
+    let removed = sent_away(HelloRefusal::Removed { node, storage: given });
+    assert_eq!(patience.rejected(removed.clone()), Err(removed));
+}
