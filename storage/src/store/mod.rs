@@ -24,6 +24,7 @@ mod direct;
 mod driver;
 pub(crate) mod entry;
 mod files;
+mod lost_entries;
 mod open;
 mod pages;
 mod present;

@@ -12,6 +12,7 @@ use super::{
     control::{self, Controls},
     direct::DirectQueue,
     files::OpenFiles,
+    lost_entries,
     progress::Progress,
     recovery::{Finished, Recovered, Replay},
     segment::{ReadError, Segment},
@@ -35,7 +36,7 @@ pub struct StoreOpened {
     pub bytes: u64,
     /// Offsets that were durable and are damaged on this disk; other replicas have them. When
     /// `wal.damage` has entries whose segment is not known, any segment may have lost its last
-    /// batches, and this node must not report a segment's end.
+    /// batches: see [`Store::has_lost_entries`](super::Store::has_lost_entries).
     pub damage: Vec<Damage>,
     /// The duration of the start.
     pub took: Duration,
@@ -111,6 +112,7 @@ fn open_with<D>(
     })?;
     let mut replay = Replay::new(&disk, dir, &config, &files, controls);
     let (wal, driver, wal_opened) = open_wal(Arc::clone(&disk), &mut |entry| replay.take(&entry))?;
+    lost_entries::note(&*disk, dir, &wal_opened).map_err(io_error)?;
     let mut finished = replay.finish().map_err(io_error)?;
     let (controls, is_new_wal) =
         Controls::recovered(std::mem::take(&mut finished.controls), wal_opened.next);

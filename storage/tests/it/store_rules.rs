@@ -442,6 +442,33 @@ fn a_dropped_store_releases_its_folder() {
 }
 
 #[test]
+fn a_loss_of_unknown_entries_is_remembered_after_the_log_is_released() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = open_with(dir.path(), lazy_config()).0;
+    let batch = batch_of(id(0, 0, 1), 0, 1, 100, 0);
+    append(&store.segment(id(0, 0, 1)), batch.clone());
+    // A later group shows that the first one was durable.
+    fill(&store.segment(id(1, 0, 1)), 1);
+    assert!(!store.has_lost_entries().unwrap());
+    drop(store);
+    let path = dir.path().join("wal/0000.wal");
+    let mut wal = fs::read(&path).unwrap();
+    let body = wal.windows(batch.len()).position(|bytes| bytes == &batch[..]).unwrap();
+    // The head of the entry ends where its body begins.
+    wal[body - 20] ^= 1;
+    fs::write(&path, wal).unwrap();
+
+    let (store, opened) = open_with(dir.path(), config());
+    assert_eq!(opened.wal.damage[0].entries_lost, Some(1));
+    store.close().unwrap();
+    let (store, opened) = open_with(dir.path(), config());
+    assert_eq!(opened.wal.damage, []);
+    assert!(store.has_lost_entries().unwrap());
+    store.forget_lost_entries().unwrap();
+    assert!(!store.has_lost_entries().unwrap());
+}
+
+#[test]
 fn a_shortened_log_is_reported_with_its_offsets() {
     let dir = tempfile::tempdir().unwrap();
     let store = open(dir.path());

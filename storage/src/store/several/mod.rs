@@ -11,7 +11,7 @@ mod place;
 mod twice;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     io,
     path::{Path, PathBuf},
     sync::Arc,
@@ -57,6 +57,7 @@ struct State {
     /// During a move: the one of the two copies that nobody else may use.
     hidden: Option<(SegmentId, Store)>,
     lost: BTreeMap<SegmentId, Loss>,
+    maybe_short: BTreeSet<SegmentId>,
     /// The counters of removed stores, so that no sum goes back.
     removed: StoreStats,
 }
@@ -66,8 +67,8 @@ impl Stores {
     #[must_use]
     pub fn new(path: PathBuf, store: Store) -> Self {
         let members = vec![Member { path, store, drains: false }];
-        let (lost, removed) = Default::default();
-        Self(Arc::new(RwLock::new(State { members, hidden: None, lost, removed })))
+        let (lost, maybe_short, removed) = Default::default();
+        Self(Arc::new(RwLock::new(State { members, hidden: None, lost, maybe_short, removed })))
     }
 
     /// Adds a disk. One with segments must be added before any segment is used: if another disk has
@@ -127,6 +128,17 @@ impl Stores {
     /// Replaces the segments that may have been on disks which are gone.
     pub fn set_lost(&self, lost: BTreeMap<SegmentId, Loss>) {
         self.0.write().lost = lost;
+    }
+
+    /// Replaces the segments that may have lost their last batches with entries of a WAL.
+    pub fn set_maybe_short(&self, segments: BTreeSet<SegmentId>) {
+        self.0.write().maybe_short = segments;
+    }
+
+    /// Whether the segment is one of [`Stores::set_maybe_short`].
+    #[must_use]
+    pub fn may_be_short(&self, id: SegmentId) -> bool {
+        self.0.read().maybe_short.contains(&id)
     }
 
     /// Those of [`Stores::set_lost`] that no disk has.

@@ -1,0 +1,49 @@
+//! Remembers that the WAL has lost entries without a trace of their segments.
+//!
+//! Any segment may then end earlier than it did. The next checkpoint releases the damaged groups,
+//! so an empty file keeps the fact until the owner of the store has dealt with it.
+
+use std::{io, path::Path};
+
+use super::Store;
+use crate::{
+    disk::{Disk, OpenMode},
+    wal::WalOpened,
+};
+
+const NAME: &str = "entries-lost";
+
+/// Creates the file if entries may be lost. This must come before the first checkpoint.
+pub(super) fn note(disk: &dyn Disk, dir: &Path, wal: &WalOpened) -> io::Result<()> {
+    if wal.damage.iter().all(|damage| damage.entries_lost == Some(0)) {
+        return Ok(());
+    }
+    disk.open(&dir.join(NAME), OpenMode::Create)?.sync()?;
+    disk.sync_dir(dir)
+}
+
+impl Store {
+    /// Whether this start or an earlier one has found that any segment may have lost its last
+    /// batches. Blocks on the disk.
+    ///
+    /// # Errors
+    /// The error of the disk.
+    pub fn has_lost_entries(&self) -> io::Result<bool> {
+        let shared = self.shared();
+        match shared.disk.open(&shared.dir.join(NAME), OpenMode::Read) {
+            Ok(_file) => Ok(true),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Resets [`Store::has_lost_entries`], which must be true. Blocks on the disk.
+    ///
+    /// # Errors
+    /// The error of the disk.
+    pub fn forget_lost_entries(&self) -> io::Result<()> {
+        let shared = self.shared();
+        shared.disk.remove_file(&shared.dir.join(NAME))?;
+        shared.disk.sync_dir(&shared.dir)
+    }
+}
