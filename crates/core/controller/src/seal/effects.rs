@@ -22,8 +22,8 @@ pub struct UnsealedSegment {
 pub enum Report {
     /// It has the segment. Without batches it ends at its base offset.
     Held(Held),
-    /// Means the same as [`Report::Held`]. No release sends it, but it must keep its place, because
-    /// the variants are numbered in messages between nodes.
+    /// It has these records, but may have lost later ones (M21). A controller of 0.3 or older takes
+    /// this for [`Report::Held`].
     Unclean(Held),
     /// It has another disk (M2).
     LostDisk {
@@ -123,6 +123,8 @@ pub enum Problem {
     Error,
     /// It knows of no such segment.
     NoReplica,
+    /// Its write-ahead log has lost entries (M21).
+    Unclean,
     /// It alone had the last records, and then stopped responding.
     Gone {
         /// The log end that it reported.
@@ -187,6 +189,7 @@ impl fmt::Display for Problem {
             }
             Self::Error => f.write_str("it cannot read or flush"),
             Self::NoReplica => f.write_str("it has no replica of the segment"),
+            Self::Unclean => f.write_str("its write-ahead log was damaged, so it may lack records"),
             Self::Gone { had } => {
                 write!(f, "it stopped responding; it had all records below offset {had}")
             }

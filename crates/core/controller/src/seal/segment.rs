@@ -56,6 +56,8 @@ enum Again {
 struct Voter {
     replica: ReplicaId,
     report: Result<Held, Problem>,
+    /// It may have lost records that it had acknowledged, so its report is no vote.
+    is_unclean: bool,
     again: Again,
     /// Since when it has been copying.
     copying: Option<UptimeMs>,
@@ -92,6 +94,7 @@ impl SegmentSeal {
         let voter = |replica: &ReplicaId| Voter {
             replica: *replica,
             report: Err(Problem::Silent),
+            is_unclean: false,
             again: Again::No,
             copying: None,
             failures: 0,
@@ -146,6 +149,7 @@ impl SegmentSeal {
         if voter.again == Again::Asked {
             voter.again = Again::Answered;
         }
+        voter.is_unclean |= matches!(report, Report::Unclean(_));
         voter.report = held.and_then(|held| match held {
             Held { storage: found, .. } if found != voter.replica.storage => {
                 Err(Problem::LostDisk { found })
@@ -188,7 +192,7 @@ impl SegmentSeal {
     }
 
     fn votes(&self) -> usize {
-        self.voters.iter().filter(|voter| voter.report.is_ok()).count()
+        self.voters.iter().filter(|voter| voter.report.is_ok() && !voter.is_unclean).count()
     }
 
     /// Whether the votes decide: there are enough, and one replica has everything that is known to
@@ -391,6 +395,7 @@ impl SegmentSeal {
         let committed = self.committed();
         let problem = |voter: &Voter| match voter.report {
             Err(problem) => Some((voter.replica, problem)),
+            Ok(_) if voter.is_unclean => Some((voter.replica, Problem::Unclean)),
             Ok(_) => None,
         };
         let missing = self.voters.iter().filter_map(problem).collect();

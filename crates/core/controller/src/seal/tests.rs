@@ -312,8 +312,16 @@ fn votes_that_contradict_what_is_known_to_be_committed_decide_nothing() {
 }
 
 #[test]
-fn a_report_after_an_unclean_stop_is_a_vote_like_any_other() {
-    check(3, 2, &[("2 unclean 5", ""), ("3 unclean 5", "end 5 on 2+3")]);
+fn a_replica_whose_log_has_lost_entries_has_no_vote_but_its_records_count() {
+    // M21: n1 and n2 have acknowledged 5 records, and n3 is behind.
+    let blocked = "ask 1, 1 of 2 required votes; n1: no response; \
+                   n2: its write-ahead log was damaged, so it may lack records";
+    check(
+        3,
+        2,
+        &[("2 unclean 3", ""), ("3 has 2", ""), ("at 2000", blocked), ("1 has 5", "copy 1>2 3..5")],
+    );
+    check(3, 2, &[("2 unclean 5", ""), ("3 has 4", ""), ("1 has 2", "copy 2>3 4..5")]);
     // Even when all have answered, only an operator gives up committed records.
     check(3, 2, &[("2 unclean 5", ""), ("3 has 4 of 6", ""), ("1 unclean 5", "")]);
 }

@@ -1,4 +1,5 @@
-//! `disks.json`: the disks of a node. One with a single disk and the usual log has no such file.
+//! `disks.json`: the disks of a node. One with a single disk and the usual log has no such file,
+//! unless that log has lost entries.
 //!
 //! ```text
 //! <data-dir>/node_<id>/disks.json
@@ -6,7 +7,10 @@
 //! <wal-dir>/node_<id>/<disk's id>/     the write-ahead log of one disk
 //! ```
 
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -29,6 +33,9 @@ pub struct List {
     pub(super) removed: Vec<PathBuf>,
     /// What was lost with removed disks, while the metadata has it.
     pub(super) given_up: Vec<SegmentId>,
+    /// The segments that were open when a write-ahead log lost entries, while they are open.
+    #[serde(default)]
+    pub(super) maybe_short: BTreeSet<SegmentId>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,8 +66,8 @@ impl List {
     /// # Errors
     /// It cannot be read.
     pub fn read(dir: &Path, storage: StorageId) -> Result<Self, DataDirError> {
-        let (disks, removed, given_up) = Default::default();
-        let none = Self { format: FORMAT, disks, removed, given_up };
+        let (disks, removed, given_up, maybe_short) = Default::default();
+        let none = Self { format: FORMAT, disks, removed, given_up, maybe_short };
         let mut list = file::read(&dir.join(LIST), FORMAT)?.unwrap_or(none);
         // The data directory may have been moved.
         let path = absolute(dir.parent().unwrap_or(dir));

@@ -5,21 +5,24 @@
 //! | sealed, with other replicas | the node leaves its replicas, and repair makes the copy |
 //! | open | the node neither stores nor votes: its empty file could seal off committed records |
 //! | the only replica | it cannot be read until the disk is back, or an operator gives it up |
+//!
+//! If a write-ahead log has lost entries, any open segment may lack its last batches. The node stores
+//! and serves these segments, but the end that it reports is no vote (M21).
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use tracing::warn;
 use walrus_metadata::{Command, Metadata, Segment as Link, SetReplicas};
 use walrus_raft::MetadataNode;
-use walrus_storage::store::Loss;
+use walrus_storage::store::{Loss, Member};
 use walrus_types::{ReplicaId, SegmentId, limits::CHANGES_PER_COMMAND_MAX};
 
-use super::{DiskError, Disks, list::List};
+use super::{DiskError, Disks, list::List, open::failed};
 
 pub(super) fn of(list: &List) -> BTreeMap<SegmentId, Loss> {
-    let failed = list.disks.iter().flat_map(|entry| entry.lost.iter().flatten());
+    let on_failed = list.disks.iter().flat_map(|entry| entry.lost.iter().flatten());
     let given_up = list.given_up.iter().map(|id| (*id, Loss::GivenUp));
-    given_up.chain(failed.map(|id| (*id, Loss::Failed))).collect()
+    given_up.chain(on_failed.map(|id| (*id, Loss::Failed))).collect()
 }
 
 impl Disks {
@@ -38,9 +41,7 @@ impl Disks {
             .filter(|disk| members.iter().all(|member| member.path != disk.path));
         let newly: Vec<_> = missing.filter(|entry| entry.lost.is_none()).collect();
         if !newly.is_empty() {
-            // What was opened for this broker epoch has had no batches yet.
-            let is_new = |id| matches!(link(&metadata, id), Some(Link::Open(open)) if open.leader.node == me.node && metadata.may_lead(open.leader));
-            let lacks = |id| self.stores.holder(id).is_none() && !is_new(id);
+            let lacks = |id| self.stores.holder(id).is_none() && !is_new(&metadata, me, id);
             let (lost, sets) = sort_out(&metadata, me, lacks);
             warn!(
                 copied_again = sets.len(),
@@ -56,8 +57,47 @@ impl Disks {
                 disk.lost = Some(lost.clone());
             }
         }
-        self.update(|saved| *saved = list)
+        self.update(|saved| *saved = list)?;
+        self.note_lost_entries(&metadata, me)
     }
+
+    /// Lists the segments that may have lost batches with entries of a write-ahead log.
+    fn note_lost_entries(&self, metadata: &Metadata, me: ReplicaId) -> Result<(), DiskError> {
+        let is_open = |id: &SegmentId| matches!(link(metadata, *id), Some(Link::Open(_)));
+        self.update(|list| list.maybe_short.retain(is_open))?;
+        for Member { path, store, .. } in self.stores.members() {
+            if !store.has_lost_entries().map_err(failed("read", &path))? {
+                continue;
+            }
+            let segments = shared_open(metadata, me);
+            warn!(
+                disk = %path.display(), segments = segments.len(),
+                "the write-ahead log has lost entries, so open segments may lack their last records here; a failover of these needs the other replicas"
+            );
+            self.update(|list| list.maybe_short.extend(segments))?;
+            store.forget_lost_entries().map_err(failed("write to", &path))?;
+        }
+        Ok(())
+    }
+}
+
+/// Whether the segment was opened for this broker epoch, so that it has had no batches yet.
+fn is_new(metadata: &Metadata, me: ReplicaId, id: SegmentId) -> bool {
+    let Some(Link::Open(open)) = link(metadata, id) else { return false };
+    open.leader.node == me.node && metadata.may_lead(open.leader)
+}
+
+/// The open segments that may have had batches here, and that have other replicas.
+fn shared_open(metadata: &Metadata, me: ReplicaId) -> Vec<SegmentId> {
+    let mut segments = Vec::new();
+    for (partition, link) in metadata.held_by(me.node) {
+        let id = link.key().of(partition);
+        let is_shared = matches!(link, Link::Open(_)) && link.replicas().len() > 1;
+        if is_shared && !is_new(metadata, me, id) {
+            segments.push(id);
+        }
+    }
+    segments
 }
 
 /// The segments that stay the node's although it `lacks` them, and the changes for the others.

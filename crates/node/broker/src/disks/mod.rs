@@ -146,6 +146,7 @@ impl Disks {
             list.write(&self.site.dir)?;
         }
         self.stores.set_lost(lost::of(&list));
+        self.stores.set_maybe_short(list.maybe_short.clone());
         self.known.lock().list = list;
         Ok(())
     }

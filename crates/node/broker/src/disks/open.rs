@@ -292,7 +292,7 @@ pub(super) fn delete(folder: &Path) {
     }
 }
 
-fn failed<'a>(what: &'a str, path: &'a Path) -> impl Fn(io::Error) -> DiskError + 'a {
+pub(super) fn failed<'a>(what: &'a str, path: &'a Path) -> impl Fn(io::Error) -> DiskError + 'a {
     move |why| DiskError(format!("cannot {what} {}: {why}", path.display()))
 }
 
@@ -345,6 +345,9 @@ fn log_opened(disk: &Path, opened: &StoreOpened) {
         took = ?opened.took,
         "log opened"
     );
+    for damage in &opened.wal.damage {
+        error!(disk = %disk.display(), %damage, "the write-ahead log is damaged; check the disk");
+    }
     for damage in &opened.damage {
         error!(
             segment = %damage.segment, from = %damage.from, to = %damage.to, why = damage.why,

@@ -12,7 +12,7 @@ use tokio::{sync::oneshot, time::Instant};
 use tracing::{error, warn};
 use walrus_controller::seal::Report;
 use walrus_metadata::{Leader, Metadata};
-use walrus_replication::{Fences, NoAnswer, Writer};
+use walrus_replication::{FenceAnswer, Fences, NoAnswer, Writer};
 use walrus_storage::{
     segment::Segment,
     store::{ControlError, Stores},
@@ -167,6 +167,9 @@ impl Replicas {
         };
         for _ in 0..FLUSHES_MAX {
             match replica.answer_fence(&self.fences) {
+                Ok(FenceAnswer::Held(held)) if self.store.may_be_short(id) => {
+                    return Report::Unclean(held);
+                }
                 Ok(answer) => {
                     tracing::debug!(segment = %id, writer = ?replica.writer(), ?answer, "reported the end of a segment to the controller");
                     return answer.into();

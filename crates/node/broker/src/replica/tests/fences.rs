@@ -50,6 +50,16 @@ async fn a_vote_covers_all_that_was_accepted_and_nothing_is_accepted_after_it() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_segment_that_may_have_lost_its_last_batches_is_reported_as_unclean() {
+    let mut world = World::new();
+    world.node(2).feed(0, 2, 0).await;
+    world.node(2).replicas.store.set_maybe_short([segment(0, 1)].into());
+    world.fence_in_metadata(writer(1, 1));
+    let report = world.fence(2, &[segment(0, 1)]).await.unwrap().reports[0].1;
+    assert!(matches!(report, Report::Unclean(Held { end: Offset(2), .. })), "{report:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_what_metadata_has_fenced_is_fenced() {
     let world = World::new();
     let node = world.node(2);
