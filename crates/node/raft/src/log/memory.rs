@@ -251,10 +251,10 @@ impl Memory {
         [purged, filed, vote].into_iter().flatten().collect()
     }
 
-    /// The oldest WAL position that is needed if the markers begin at `markers`; `None` while the
-    /// first entry is not durable yet.
-    pub(super) fn needed_from(&self, markers: Lsn) -> Option<Lsn> {
-        self.in_ring().next().map_or(Some(markers), |first| Some(first.at?.min(markers)))
+    /// The oldest WAL position that is needed if the markers begin at `markers` and are durable.
+    /// The WAL completes in order, so an entry that is not durable yet comes after them.
+    pub(super) fn needed_from(&self, markers: Lsn) -> Lsn {
+        self.in_ring().next().and_then(|first| first.at).map_or(markers, |at| at.min(markers))
     }
 }
 

@@ -20,6 +20,7 @@ use std::{
     time::Duration,
 };
 
+use futures::future::try_join_all;
 pub use memory::LogInconsistency;
 use openraft::{
     OptionalSend, RaftLogReader,
@@ -164,12 +165,20 @@ impl LogStore {
     /// member that catches up would otherwise fill with entries. Entries that are not committed
     /// hold nothing up, because their commit may need further ones.
     pub(crate) async fn room_for_entries(&self) {
-        while *self.shared.pressure.borrow() == Pressure::Stop
-            && self.shared.memory.lock().has_committed_in_ring()
-            && !planted::is("raft-ring-overfilled")
-        {
+        while !self.has_room_for_entries() && !planted::is("raft-ring-overfilled") {
             tokio::time::sleep(PRESSURE_POLL).await;
         }
+    }
+
+    fn has_room_for_entries(&self) -> bool {
+        // The last update may be from before the WAL placed the entries of the previous request.
+        self.gauge();
+        if *self.shared.pressure.borrow() != Pressure::Stop {
+            return true;
+        }
+        let has_committed = self.shared.memory.lock().has_committed_in_ring();
+        // Entries leave the ring in memory first, and take its room until the markers are durable.
+        !has_committed && self.shared.marking.try_lock().is_ok()
     }
 
     /// Makes a change durable after which less of the ring is needed, and releases the rest.
@@ -177,11 +186,10 @@ impl LogStore {
         let _alone = self.shared.marking.lock().await;
         change(&mut self.shared.memory.lock());
         let markers = self.shared.memory.lock().markers();
-        let mut first = None;
-        for marker in markers {
-            first = first.or(Some(self.write_durably(marker).await?));
-        }
-        if let Some(needed_from) = first.and_then(|at| self.shared.memory.lock().needed_from(at)) {
+        // They are queued together, because each group takes a page of the ring.
+        let written = try_join_all(markers.into_iter().map(|marker| self.write_durably(marker)));
+        if let Some(first) = written.await?.into_iter().min() {
+            let needed_from = self.shared.memory.lock().needed_from(first);
             self.shared.wal.release(needed_from);
         }
         self.gauge();
@@ -376,4 +384,56 @@ fn entry_callback(shared: &Arc<Shared>, index: u64, callback: Option<Callback>) 
 fn progress_callback(shared: &Arc<Shared>) -> Done {
     let shared = Arc::clone(shared);
     Box::new(move |_| shared.progress.notify_waiters())
+}
+
+#[cfg(test)]
+mod tests {
+    use uuid::Uuid;
+    use walrus_storage::disk::SimDisk;
+
+    use super::*;
+    use crate::types::{LeaderId, Payload, Proposal, RaftId};
+
+    fn large_entry(index: u64) -> Entry {
+        let leader = LeaderId { term: 1, node_id: RaftId(Uuid::from_u128(1)) };
+        Entry::new(LogId::new(leader, index), Payload::Normal(Proposal(vec![7; 13_000].into())))
+    }
+
+    /// Entries 0 to 2 are committed, and each takes one of the four files of the ring.
+    async fn half_full() -> LogStore {
+        let disk: Arc<dyn Disk> = Arc::new(SimDisk::new(7));
+        disk.create_dir_all(Path::new("/raft_meta")).unwrap();
+        let config = RaftConfig::with_ring(128 << 10);
+        let (log, _) = LogStore::open(disk, Path::new("/raft_meta/wal"), &config).unwrap();
+        for index in 0..3 {
+            let entry = large_entry(index);
+            let at = log.write_durably(records::log(&entry, None)).await.unwrap();
+            let mut memory = log.shared.memory.lock();
+            memory.append(entry);
+            memory.entry_durable(index, at);
+            memory.set_committed(Some(index));
+        }
+        log
+    }
+
+    #[tokio::test]
+    async fn entries_wait_from_the_write_that_half_fills_the_ring_until_it_is_released() {
+        let log = half_full().await;
+        assert!(!log.has_room_for_entries());
+        let marking = log.shared.marking.lock().await;
+        log.shared.memory.lock().set_filed(2);
+        assert!(!log.has_room_for_entries());
+        drop(marking);
+        log.release(|memory| memory.set_filed(2)).await.unwrap();
+        assert!(log.has_room_for_entries());
+    }
+
+    #[test]
+    fn an_entry_that_is_not_durable_does_not_keep_the_ring_before_the_markers() {
+        let mut memory = Memory::default();
+        memory.append(large_entry(0));
+        assert_eq!(memory.needed_from(Lsn(9)), Lsn(9));
+        memory.entry_durable(0, Lsn(5));
+        assert_eq!(memory.needed_from(Lsn(9)), Lsn(5));
+    }
 }
