@@ -9,7 +9,7 @@ use std::{ops::Range, sync::Arc, time::Duration};
 use futures::future::BoxFuture;
 use tracing::{debug, warn};
 use walrus_backup::names::Object;
-use walrus_metadata::{Chain, Metadata, Sealed, SegmentKey};
+use walrus_metadata::{Chain, Feature, Metadata, Sealed, SegmentKey};
 use walrus_replication::{ProducerTable, ReplicaId};
 use walrus_storage::segment::{ReadError, Segment};
 use walrus_storage::store::Loss;
@@ -193,11 +193,15 @@ impl Replicas {
                 && (*sealed.replicas == [self.me] || is_planted && sealed.replicas.len() == 1)
                 && self.store.loss(segment) == Some(Loss::GivenUp)
             {
-                break if is_planted {
-                    ProducerTable::starting_at(next)
-                } else {
-                    ProducerTable::after_gap(next)
-                };
+                if is_planted {
+                    break ProducerTable::starting_at(next);
+                }
+                // A transaction may stay open across a gap, and an empty state would publish its
+                // records. So the state has to come from the gap, which is filled soon.
+                if has_producers(segment) && self.state().features().allows(Feature::Cuts) {
+                    return None;
+                }
+                break ProducerTable::after_gap(next);
             }
             let segment = self.store.segment(segment);
             // The file need not be sealed: the end is decided, and everything below it is valid.

@@ -1,5 +1,7 @@
 use walrus_host::fs;
-use walrus_metadata::{Command, Coverage, Prune, Reason};
+use walrus_metadata::{
+    Command, ConfigResource, Coverage, FeatureLevel, Prune, Reason, SetConfigs, features::CONFIG,
+};
 use walrus_replication::Refusal;
 use walrus_storage::{disk::Backend, store::Loss};
 use walrus_types::ProducerId;
@@ -332,4 +334,18 @@ async fn producer_state_is_given_up_only_with_the_only_replica_and_then_knows_no
         found.push((table.as_ref().map(sequences), aborted.is_ok()));
     }
     assert_eq!(found, expected);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_producer_state_is_made_up_for_a_segment_that_will_get_a_gap() {
+    let mut world = World::new();
+    let changes = vec![(CONFIG.to_owned(), Some(FeatureLevel::NEWEST.to_string()))];
+    let upgrade = SetConfigs { resource: ConfigResource::Cluster, changes };
+    world.apply(&Command::SetConfigs(vec![upgrade]));
+    world.fence_in_metadata(writer(1, 1));
+    let narrow = Coverage::Narrow(vec![member(2)]);
+    world.roll(4, placement(writer(2, 1), &[1, 2, 3]), Reason::Failover, narrow);
+    let replicas = &world.node(2).replicas;
+    replicas.store.set_lost([(segment(0, 1), Loss::GivenUp)].into());
+    assert!(replicas.fetch_producers(P, Offset(4)).await.is_err());
 }
