@@ -9,6 +9,7 @@ use std::{
 
 use tokio::sync::{Mutex, RwLock, watch};
 use walrus_machines::World;
+use walrus_wire::kafka_protocol::error::ResponseError;
 
 use crate::{
     cluster::Cluster,
@@ -116,6 +117,11 @@ impl Run {
     pub(crate) fn may_have_damage(&self) -> bool {
         let was_damaged = self.has_happened("flip-bit") || self.has_happened("flip-wal-bit");
         was_damaged && self.redundancy.try_lock().is_err()
+    }
+
+    /// Whether a flipped bit explains this code in the response to a request that reads records.
+    pub(crate) fn damage_explains(&self, code: Option<ResponseError>) -> bool {
+        code == Some(ResponseError::CorruptMessage) && self.may_have_damage()
     }
 
     /// Counts an event that has taken effect.

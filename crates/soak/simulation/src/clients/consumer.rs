@@ -270,7 +270,7 @@ impl Consumer {
         let from = place.position.offset;
         if let Err(why) = Error::check(data.error_code, format!("{about} from offset {from}")) {
             let was_follower = place.follower.take().is_some();
-            if why.code() == Some(ResponseError::CorruptMessage) && session.run.may_have_damage() {
+            if session.run.damage_explains(why.code()) {
                 return Err(Error::Excused(why.to_string()));
             }
             // The Java consumer believes only the leader that an offset is out of range.

@@ -90,8 +90,11 @@ pub(super) async fn list_offset(
     let about = format!("ListOffsets {timestamp} of {topic}/{partition} at node {}", leader.node);
     let found = response.topics.first().and_then(|topic| topic.partitions.first());
     let found = found.ok_or_else(|| Error::missing(&about))?;
-    Error::check(found.error_code, &about)?;
-    Ok(found.offset)
+    match Error::check(found.error_code, &about) {
+        Ok(()) => Ok(found.offset),
+        Err(why) if session.run.damage_explains(why.code()) => Err(Error::Excused(why.to_string())),
+        Err(why) => Err(why),
+    }
 }
 
 /// Checks that the log of a new leader has all records before a position (KIP-320).

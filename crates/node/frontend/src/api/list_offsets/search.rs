@@ -4,7 +4,7 @@
 //! Producers write the headers of batches. If a header claims a later timestamp than its records
 //! have, the search continues with the next batch. If records cannot be read, the first offset of
 //! their batch is returned, so that a consumer that starts there misses nothing. A segment that
-//! only other nodes have is read from there, batch by batch.
+//! only other nodes have, or that is damaged here, is read batch by batch, as a fetch reads it.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use tracing::debug;
 use walrus_broker::partition::read::{FetchFailure, ReadSource, segment_id};
 use walrus_metadata::{Chain, Segment as Link};
 use walrus_storage::{
-    segment::{Chunk, Purpose},
+    segment::{Chunk, Purpose, ReadError},
     store::Stores,
 };
 use walrus_types::{Offset, TimestampMs, TopicPartition, batch, batch::BatchHeader};
@@ -84,8 +84,8 @@ impl Log {
     ) -> Result<Option<FoundOffset>, FetchFailure> {
         let (place, from) = self.open(link);
         let mut next = from;
-        if is_here(&place)? {
-            let Some(batch) = place.segment.find_timestamp(at, place.end)? else { return Ok(None) };
+        if let Some(indexed) = look_here(&place, || place.segment.find_timestamp(at, place.end)) {
+            let Some(batch) = indexed else { return Ok(None) };
             let header = header(&batch)?;
             let found =
                 if header.end() > from { first_of(&batch, &header, from, at) } else { None };
@@ -163,10 +163,10 @@ impl Log {
 
     fn youngest_whole(&self, link: Link<'_>) -> Result<Option<FoundOffset>, FetchFailure> {
         let (place, from) = self.open(link);
-        if !is_here(&place)? {
+        let Some(indexed) = look_here(&place, || place.segment.max_timestamp(place.end)) else {
             return self.youngest_read(link);
-        }
-        let Some((_, batch)) = place.segment.max_timestamp(place.end)? else { return Ok(None) };
+        };
+        let Some((_, batch)) = indexed else { return Ok(None) };
         Ok(youngest_of(&batch, &header(&batch)?, from))
     }
 
@@ -229,6 +229,15 @@ impl Log {
         }
         Ok(())
     }
+}
+
+/// The result of `look` in this node's copy of a segment; `None` if that is incomplete or cannot be
+/// read. The caller then reads the batches, and gets the error if no other copy has them either.
+fn look_here<T>(place: &ReadSource, look: impl FnOnce() -> Result<T, ReadError>) -> Option<T> {
+    if !matches!(is_here(place), Ok(true)) {
+        return None;
+    }
+    look().inspect_err(|why| debug!(%why, "cannot search a segment on this disk")).ok()
 }
 
 /// Whether this node has the segment up to its last batch.

@@ -227,8 +227,7 @@ impl Queue<'_> {
                     | ResponseError::InvalidRequest
             )
         );
-        let is_excused =
-            why.code() == Some(ResponseError::CorruptMessage) && self.job.run.may_have_damage();
+        let is_excused = self.job.run.damage_explains(why.code());
         if is_unreadable || (is_final && !is_excused) {
             return Err(Error::Invalid(why.to_string()));
         }

@@ -1,6 +1,6 @@
 //! Compares the search with a full scan.
 
-use std::sync::mpsc;
+use std::{path::Path, sync::mpsc};
 
 use bytes::Bytes;
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
@@ -8,7 +8,7 @@ use walrus_metadata::{Command, Prune};
 use walrus_storage::{disk::Backend, store::StoreConfig, wal::WalConfig};
 use walrus_testing::cluster::TestCluster;
 use walrus_types::{
-    Epoch,
+    Epoch, SegmentId,
     batch::{build, plain_header, set_log_append_time, set_place},
 };
 use walrus_wire::records::{NewRecord, build_batch};
@@ -156,7 +156,7 @@ impl Written {
         let store = self.store.clone();
         let partition = self.id();
         let read: Read = Box::new(move |place, from, bytes| {
-            let whole = store.segment(walrus_types::SegmentId { partition, ..place.segment.id() });
+            let whole = store.segment(SegmentId { partition, ..place.segment.id() });
             Ok(whole.read(from, place.end, bytes)?)
         });
         let id = self.holders().pop().unwrap();
@@ -194,11 +194,7 @@ impl Written {
     }
 }
 
-#[test]
-fn the_search_finds_the_same_record_as_a_full_scan() {
-    let seed = walrus_testing::seeds::one();
-    let mut random = StdRng::seed_from_u64(seed);
-    let folder = tempfile::tempdir().unwrap();
+fn open_store(folder: &Path) -> Store {
     let wal = WalConfig { file_bytes: 1 << 20, files: 4, ..WalConfig::small() };
     let config = StoreConfig {
         wal,
@@ -208,7 +204,15 @@ fn the_search_finds_the_same_record_as_a_full_scan() {
         ..StoreConfig::default()
     };
     let disk = walrus_host::fs::disk(Backend::Auto);
-    let (store, _) = Store::open(disk, folder.path(), config).unwrap();
+    Store::open(disk, folder, config).unwrap().0
+}
+
+#[test]
+fn the_search_finds_the_same_record_as_a_full_scan() {
+    let seed = walrus_testing::seeds::one();
+    let mut random = StdRng::seed_from_u64(seed);
+    let folder = tempfile::tempdir().unwrap();
+    let store = open_store(folder.path());
     let world = TestCluster::with_topics(&[("t", 1)]);
     let mut written = Written { world, store, times: Vec::new(), seed };
     for step in 0..300 {
@@ -230,6 +234,35 @@ fn the_search_finds_the_same_record_as_a_full_scan() {
         let end = if before >= open && random.random() { before } else { written.end() };
         let end = end.max(written.chain().log_start().0);
         written.check(end, random.random_range(900..2_000));
+    }
+    written.store.clone().close().unwrap();
+}
+
+#[test]
+fn a_segment_that_is_damaged_here_is_searched_in_another_replica() {
+    let folder = tempfile::tempdir().unwrap();
+    let world = TestCluster::with_topics(&[("t", 1)]);
+    let store = open_store(folder.path());
+    let mut written = Written { world, store, times: Vec::new(), seed: 0 };
+    let mut copies = Vec::new();
+    while copies.is_empty() || written.holders().len() == 1 {
+        if let [_, here] = written.holders()[..] {
+            copies.push(written.chain().open().key.of(here));
+        }
+        written.append(&[written.end(), written.end() + 1], None);
+        written.roll();
+    }
+    written.store.clone().close().unwrap();
+    let SegmentId { partition, base, epoch, .. } = copies[0];
+    let name = format!("{}/9/{:020}.{}.log", partition.topic.0, base.0, epoch.0);
+    let path = folder.path().join(name);
+    let mut bytes = walrus_host::fs::read(&path).unwrap();
+    // This byte is in the first record.
+    bytes[65] ^= 1;
+    walrus_host::fs::write(&path, bytes).unwrap();
+    written.store = open_store(folder.path());
+    for at in 0..written.end() {
+        written.check(written.end(), at);
     }
     written.store.clone().close().unwrap();
 }
