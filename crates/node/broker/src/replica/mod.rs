@@ -107,6 +107,8 @@ pub struct Replicas {
     /// Producer state for partitions that this broker will lead, as of the base of their open
     /// segments.
     next_tables: Mutex<BTreeMap<TopicPartition, ProducerTable>>,
+    /// When a failure to rebuild producer state was last logged as a warning.
+    rebuild_warned_at: Mutex<Option<tokio::time::Instant>>,
     /// Copies of sealed segments that the controller requested.
     repairs: RepairCopies,
     jobs: Jobs,
@@ -136,6 +138,7 @@ impl Replicas {
             own: OnceLock::new(),
             bucket: OnceLock::new(),
             next_tables: Mutex::default(),
+            rebuild_warned_at: Mutex::default(),
             repairs: RepairCopies::default(),
             jobs: Jobs::start(),
             opened_with: Mutex::default(),

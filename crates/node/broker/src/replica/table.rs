@@ -7,6 +7,7 @@
 use std::{ops::Range, sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
+use tokio::time::Instant;
 use tracing::{debug, warn};
 use walrus_backup::names::Object;
 use walrus_metadata::{Chain, Feature, Metadata, Sealed, SegmentKey};
@@ -32,6 +33,8 @@ const FEED_ROUNDS: usize = 8;
 const LOOK_AGAIN_MIN: Duration = Duration::from_millis(20);
 /// The longest pause before the producer state is looked for again.
 const LOOK_AGAIN_MAX: Duration = Duration::from_secs(5);
+/// The shortest time between two warnings about a rebuild, which each request may attempt.
+const WARN_EVERY: Duration = Duration::from_secs(10);
 
 impl Replicas {
     /// The producer state at `base`, if this broker has it; with the aborted transactions of the
@@ -223,7 +226,11 @@ impl Replicas {
         };
         for (segment, end) in unread.iter().rev() {
             if let Err(why) = feed(&mut table, segment, *end, *end) {
-                warn!(segment = %segment.id(), %why, "cannot rebuild producer state from a segment");
+                let mut warned_at = self.rebuild_warned_at.lock();
+                if warned_at.is_none_or(|at| at.elapsed() >= WARN_EVERY) {
+                    *warned_at = Some(Instant::now());
+                    warn!(segment = %segment.id(), %why, "cannot rebuild producer state from a segment");
+                }
                 return None;
             }
         }
