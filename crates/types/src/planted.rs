@@ -29,7 +29,7 @@ pub const OF_NODES: [(&str, &str); 11] = [
 ];
 
 /// Faults that Walrus once had. Each name undoes the fix, and all later guards against that fault.
-const ONCE_REAL: [(&str, &str); 12] = [
+const ONCE_REAL: [(&str, &str); 13] = [
     ("state-without-aborts-used", "an empty segment hides the aborts of the segment before it"),
     ("carried-batches-lost", "a roll after a lost write quorum closes the partition"),
     ("seal-at-start-missed", "a replica stays incomplete if it is sealed while its node starts"),
@@ -42,6 +42,7 @@ const ONCE_REAL: [(&str, &str); 12] = [
     ("newest-revision-restored", "a restore takes compacted segments after uncompacted ones"),
     ("footer-read-from-manifest", "a restore fails if a tail follows a manifest"),
     ("state-from-compacted-batches", "a damaged state file reopens a committed transaction"),
+    ("damaged-log-votes", "a node whose log has lost entries votes on the end of a segment"),
 ];
 
 /// The further bugs that `walrus-sim` catches in code which real nodes run.

@@ -17,7 +17,7 @@ use walrus_storage::{
     segment::Segment,
     store::{ControlError, Stores},
 };
-use walrus_types::SegmentId;
+use walrus_types::{SegmentId, planted};
 
 use super::{
     OpenError, Replicas,
@@ -167,7 +167,9 @@ impl Replicas {
         };
         for _ in 0..FLUSHES_MAX {
             match replica.answer_fence(&self.fences) {
-                Ok(FenceAnswer::Held(held)) if self.store.may_be_short(id) => {
+                Ok(FenceAnswer::Held(held))
+                    if self.store.may_be_short(id) && !planted::is("damaged-log-votes") =>
+                {
                     return Report::Unclean(held);
                 }
                 Ok(answer) => {

@@ -117,8 +117,8 @@ impl Fault {
             Self::FlipBit { ref target, file, seed, for_ms } => {
                 damage::flip_bit(act, target, file, Chance::seeded(seed), for_ms).await?;
             }
-            Self::FlipWalBit { ref target, seed, for_ms, failover_ms } => {
-                wal::flip_bit(act, target, Chance::seeded(seed), for_ms, failover_ms).await?;
+            Self::FlipWalBit { ref target, seed, for_ms, failover_ms, heads } => {
+                wal::flip(act, target, Chance::seeded(seed), for_ms, failover_ms, heads).await?;
             }
             Self::LoseDrive { ref target, after_ms, afterwards } => {
                 loss::drive(act, target, after_ms, afterwards).await?;

@@ -77,6 +77,11 @@ pub(crate) fn isolation(cluster: &Cluster, nodes: &[Rc<Node>], direction: Direct
     Outage::Nodes(direction).layers(cluster, nodes)
 }
 
+/// Cuts the link between two nodes.
+pub(super) fn cut_between(first: &Node, second: &Node) -> Vec<Layer> {
+    Direction::Both.layers(&[first.machine.address()], &[second.machine.address()], Link::Cut)
+}
+
 impl Outage {
     fn layers(self, cluster: &Cluster, nodes: &[Rc<Node>]) -> Vec<Layer> {
         let targets = addresses(nodes);

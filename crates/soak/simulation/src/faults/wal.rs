@@ -1,20 +1,24 @@
 //! Flips a bit in the write-ahead log of a node that is down, and waits until the batch is repaired.
 //!
 //! The power cut takes the batch from the segment's file, so the log has the node's only copy.
+//! With a flipped bit in the head of an entry, the node does not even know that the batch existed.
 
 use std::{
     collections::BTreeMap,
     ops::Range,
     path::{Path, PathBuf},
+    rc::Rc,
     sync::Arc,
 };
 
 use walrus_machines::Drive;
 use walrus_metadata::Metadata;
+use walrus_storage::store::logged;
 use walrus_types::{SegmentId, batch, chance::Chance};
 
 use super::{
     damage::{SCRUB_FLAG, is_replica, sealed},
+    network,
     redundancy::{self, File, Files},
 };
 use crate::{
@@ -32,10 +36,19 @@ use crate::{
 /// These describe a group as `storage/src/wal/format.rs` writes it.
 const GROUP_MAGIC: &[u8] = b"WGr\x01";
 const PAGE_BYTES: usize = 4096;
+const HEADER_BYTES: usize = 72;
+/// The fixed part of an entry's head ends with the kind, and the length of the rest.
+const HEAD_FIXED_BYTES: usize = 28;
 /// Only the newest groups of a log are searched for batches.
 const GROUPS_MAX: usize = 32;
 /// A batch begins with its offset, length, epoch, version and checksum.
 const PREFIX_BYTES: usize = 21;
+/// How long a follower is cut off from its leader, so that it is behind.
+const BEHIND_MS: u64 = 400;
+/// An idle log records after 50 ms that its last group is durable.
+const IDLE_MS: u64 = 150;
+/// How long the leader stays down after damage to heads, unless the scenario sets it.
+const FAILOVER_MS: u64 = 8000;
 
 /// A batch as another replica has it.
 #[derive(Clone)]
@@ -50,6 +63,7 @@ struct Group {
     path: PathBuf,
     position: usize,
     bytes: Vec<u8>,
+    entries: u64,
     lsn: u64,
     durable: u64,
     released: u64,
@@ -63,7 +77,29 @@ struct Entry {
     batch: Batch,
 }
 
-pub(super) async fn flip_bit(
+/// An open segment with three replicas, and its nodes other than the follower to be damaged.
+struct Trio {
+    segment: SegmentId,
+    leader: Rc<Node>,
+    behind: Rc<Node>,
+}
+
+pub(super) async fn flip(
+    act: &Act<'_>,
+    target: &Target,
+    random: Chance,
+    for_ms: u64,
+    failover_ms: Option<u64>,
+    heads: bool,
+) -> Result<(), Failure> {
+    if heads {
+        flip_heads(act, target, random, for_ms, failover_ms).await
+    } else {
+        flip_bit(act, target, random, for_ms, failover_ms).await
+    }
+}
+
+async fn flip_bit(
     act: &Act<'_>,
     target: &Target,
     mut random: Chance,
@@ -102,6 +138,82 @@ pub(super) async fn flip_bit(
         node.flags.borrow_mut().retain(|flag| flag != SCRUB_FLAG);
     }
     Ok(())
+}
+
+/// Makes the leader the only node that has some acknowledged records, and starts a failover.
+async fn flip_heads(
+    act: &Act<'_>,
+    target: &Target,
+    mut random: Chance,
+    for_ms: u64,
+    failover_ms: Option<u64>,
+) -> Result<(), Failure> {
+    let run = act.run;
+    let _redundancy = run.redundancy.lock().await;
+    let before = redundancy::complete(run).await?;
+    let node = target.node(&run.cluster).await;
+    let trios = trios(run, &before, &node);
+    let Some(trio) = wrapping(&trios, random.index(trios.len().max(1))) else {
+        act.skip("the node is no follower of a segment with three replicas");
+        return Ok(());
+    };
+    let cut = run.layers.lay(network::cut_between(&trio.leader, &trio.behind));
+    sleep_ms(BEHIND_MS).await;
+    let leader_down = trio.leader.kill();
+    sleep_ms(IDLE_MS).await;
+    let down = node.cut_power();
+    sleep_ms(for_ms).await;
+    if flip_newest_heads(&node, trio.segment, &mut random) == 0 {
+        act.skip("the log has no entry of the segment");
+        return Ok(());
+    }
+    act.took_effect_on(&node);
+    drop(cut);
+    drop(down);
+    sleep_ms(failover_ms.unwrap_or(FAILOVER_MS)).await;
+    drop(leader_down);
+    // The node has no vote on its open segments, so no other loss may begin before they are sealed.
+    partitions::roll_all(run).await
+}
+
+fn trios(run: &Run, metadata: &Metadata, node: &Node) -> Vec<Trio> {
+    let topics = run.scenario.topics.iter().filter_map(|topic| metadata.topic_named(&topic.name));
+    let topics: Vec<_> = topics.map(|topic| topic.id).collect();
+    let mut trios = Vec::new();
+    for (partition, chain) in metadata.partitions() {
+        let open = chain.open();
+        let mut others: Vec<_> = open.replicas.iter().map(|replica| replica.node).collect();
+        others.retain(|id| *id != node.id && *id != open.leader.node);
+        if topics.contains(&partition.topic)
+            && open.replicas.len() == 3
+            && let [behind] = others[..]
+            && let Some(behind) = run.cluster.node(behind)
+            && let Some(leader) = run.cluster.node(open.leader.node)
+        {
+            trios.push(Trio { segment: open.key.of(partition), leader, behind });
+        }
+    }
+    trios
+}
+
+/// Damages the newest entries of a segment, and returns their number. It takes several, because the
+/// very last ones may not be acknowledged.
+fn flip_newest_heads(node: &Node, segment: SegmentId, random: &mut Chance) -> usize {
+    let wanted = 4 + random.index(5);
+    let mut flipped = 0;
+    for drive in drives::all_of(node) {
+        for group in logs(&drive).into_values().flat_map(|groups| replayed(groups, 1)) {
+            for head in group.heads_of(segment).into_iter().rev().take(wanted - flipped) {
+                let at = (group.position + head.start + random.index(head.len())) as u64;
+                let mask = 1_u8 << random.below(8);
+                if drive.flip(&group.path, at, mask).is_ok() {
+                    tracing::info!(path = %group.path.display(), at, mask, %segment, "a bit is flipped in a head");
+                    flipped += 1;
+                }
+            }
+        }
+    }
+    flipped
 }
 
 fn flip_in<'a>(entries: &'a [Entry], random: &mut Chance) -> Option<&'a Batch> {
@@ -145,7 +257,7 @@ fn batches_elsewhere(run: &Run, metadata: &Metadata, node: &Node) -> BTreeMap<Ve
 fn entries(node: &Node, batches: &BTreeMap<Vec<u8>, Batch>) -> Vec<Entry> {
     let mut entries = Vec::new();
     for drive in drives::all_of(node) {
-        for group in logs(&drive).into_values().flat_map(replayed) {
+        for group in logs(&drive).into_values().flat_map(|groups| replayed(groups, 2)) {
             for (at, prefix) in group.bytes.windows(PREFIX_BYTES).enumerate() {
                 if let Some(batch) = batches.get(prefix)
                     && group.bytes[at..].starts_with(&batch.bytes)
@@ -180,10 +292,10 @@ fn logs(drive: &Drive) -> BTreeMap<PathBuf, Vec<Group>> {
 }
 
 /// The newest groups that the next start replays, and in which it can tell damage from a torn write.
-fn replayed(mut groups: Vec<Group>) -> Vec<Group> {
+fn replayed(mut groups: Vec<Group>, passes: usize) -> Vec<Group> {
     let released = groups.iter().map(|group| group.released).max().unwrap_or(0);
     // The first pass leaves the groups that cannot be torn, and the second those that they confirm.
-    for _ in 0..2 {
+    for _ in 0..passes {
         let durable = groups.iter().map(|group| group.durable).max().unwrap_or(0);
         groups.retain(|group| group.lsn <= durable);
     }
@@ -208,10 +320,28 @@ impl Group {
             path: path.to_owned(),
             position,
             bytes: bytes.get(..usize::try_from(number(20..24)?).ok()?)?.to_vec(),
+            entries: number(12..16)?,
             lsn: number(40..48)?,
             durable: number(56..64)?,
             released: number(64..72)?,
         })
+    }
+
+    /// The places in this group of the heads of a segment's entries, oldest first.
+    fn heads_of(&self, segment: SegmentId) -> Vec<Range<usize>> {
+        let mut heads = Vec::new();
+        let mut start = HEADER_BYTES;
+        for _ in 0..self.entries {
+            let rest = start + HEAD_FIXED_BYTES;
+            let Some(&[kind, length]) = self.bytes.get(rest - 2..rest) else { break };
+            let end = rest + usize::from(length);
+            let Some(head) = self.bytes.get(rest..end) else { break };
+            if logged(kind, head).segment == Some(segment) {
+                heads.push(start..end);
+            }
+            start = end;
+        }
+        heads
     }
 }
 

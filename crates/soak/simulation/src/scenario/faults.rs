@@ -130,6 +130,10 @@ pub(crate) enum Fault {
         for_ms: u64,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         failover_ms: Option<u64>,
+        /// Damages the heads of a follower's newest entries instead, so that its segment becomes
+        /// shorter. The other follower is behind, and the leader is down when the node returns.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        heads: bool,
     },
     /// A further drive is added, and breaks after it was used for `after_ms`.
     LoseDrive {

@@ -102,13 +102,7 @@ const WITH_A_BUCKET: &[Draw] = &[
 
 const WITH_REPLICAS: &[Draw] = &[
     |dice| flip_bit(FileKind::Log, dice),
-    |dice| Fault::FlipWalBit {
-        target: dice.node(),
-        seed: dice.random.below(1_000_000),
-        // Mostly the node returns before it is fenced, so that its damaged replica still counts.
-        for_ms: dice.pick(&[100, 100, 300, 2000]),
-        failover_ms: dice.pick(&[None, Some(1500), Some(4000)]),
-    },
+    flip_wal_bit,
     |dice| Fault::LoseDrive {
         target: dice.node(),
         after_ms: dice.span_ms(),
@@ -191,6 +185,19 @@ impl Fault {
 
 fn power_cut(target: Target, dice: &mut Dice<'_>) -> Fault {
     Fault::PowerCut { target, for_ms: down_ms(dice), again_after_ms: again(dice) }
+}
+
+fn flip_wal_bit(dice: &mut Dice<'_>) -> Fault {
+    let target = dice.node();
+    let seed = dice.random.below(1_000_000);
+    Fault::FlipWalBit {
+        target,
+        seed,
+        // Mostly the node returns before it is fenced, so that its damaged replica still counts.
+        for_ms: dice.pick(&[100, 100, 300, 2000]),
+        failover_ms: dice.pick(&[None, Some(1500), Some(4000)]),
+        heads: seed.is_multiple_of(3),
+    }
 }
 
 fn flip_bit(file: FileKind, dice: &mut Dice<'_>) -> Fault {
