@@ -8,6 +8,7 @@ use std::{
     ops::Range,
     path::{Path, PathBuf},
     rc::Rc,
+    slice,
     sync::Arc,
 };
 
@@ -30,7 +31,10 @@ use crate::{
     },
     outcome::{Failure, Rule},
     run::Run,
-    scenario::{faults::FileKind, operations::Target},
+    scenario::{
+        faults::{Direction, FileKind},
+        operations::Target,
+    },
 };
 
 /// These describe a group as `storage/src/wal/format.rs` writes it.
@@ -159,9 +163,13 @@ async fn flip_heads(
     };
     let cut = run.layers.lay(network::cut_between(&trio.leader, &trio.behind));
     sleep_ms(BEHIND_MS).await;
+    // The seal must not hear from the follower while its log is still intact.
+    let isolation = network::isolation(&run.cluster, slice::from_ref(&node), Direction::Both);
+    let isolated = run.layers.lay(isolation);
     let leader_down = trio.leader.kill();
     sleep_ms(IDLE_MS).await;
     let down = node.cut_power();
+    drop(isolated);
     sleep_ms(for_ms).await;
     if flip_newest_heads(&node, trio.segment, &mut random) == 0 {
         act.skip("the log has no entry of the segment");
@@ -291,7 +299,7 @@ fn logs(drive: &Drive) -> BTreeMap<PathBuf, Vec<Group>> {
     logs
 }
 
-/// The newest groups that the next start replays, and in which it can tell damage from a torn write.
+/// The newest groups that the next start replays, and in which it distinguishes damage from torn writes.
 fn replayed(mut groups: Vec<Group>, passes: usize) -> Vec<Group> {
     let released = groups.iter().map(|group| group.released).max().unwrap_or(0);
     // The first pass leaves the groups that cannot be torn, and the second those that they confirm.

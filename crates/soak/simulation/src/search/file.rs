@@ -81,8 +81,9 @@ fn check_event_fields(scenario: &Value) -> Result<()> {
         let keys = event.as_mapping().into_iter().flat_map(|fields| fields.keys());
         let names: Vec<&str> = keys.filter_map(Value::as_str).collect();
         ensure!(
-            names.len() == 2,
-            "events[{index}] has the fields {}; expected at-ms, and fault, operation or scene",
+            names.iter().filter(|name| **name != "trigger").count() == 2,
+            "events[{index}] has the fields {}; expected at-ms, perhaps trigger, and fault, \
+             operation or scene",
             names.join(", ")
         );
     }
