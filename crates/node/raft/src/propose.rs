@@ -5,15 +5,19 @@
 //! well. So proposals wait while half of the ring is in use, and those in progress take at most an
 //! eighth, each counted as if it had a WAL group of its own. The rest is for markers, votes, and
 //! the file of the ring that is only partly free.
+//!
+//! The ring counts an entry only when it is durable here, and the other members can commit it before
+//! that. So a proposal is in progress until it is both committed and durable on this node.
 
 use std::{sync::Arc, time::Duration};
 
 use openraft::{
     Raft,
+    async_runtime::WatchReceiver as _,
     errors::{ClientWriteError, Fatal, ForwardToLeader, RaftError},
 };
 use tokio::{
-    sync::{OwnedSemaphorePermit, Semaphore, watch},
+    sync::{OwnedSemaphorePermit, Semaphore, oneshot, watch},
     time::{Instant, sleep, timeout_at},
 };
 use walrus_metadata::{Command, FeatureLevel, Metadata, Reply, features::Feature};
@@ -183,16 +187,32 @@ impl Proposer {
             let limit = self.command_bytes_max;
             return Err(ProposeError::TooLarge { bytes, limit });
         }
-        let room = timeout_at(until, self.room(proposal.0.len())).await;
-        let permit = room.map_err(|_elapsed| ProposeError::Full)?;
+        let permit = tokio::select! {
+            biased;
+            room = timeout_at(until, self.room(proposal.0.len())) => {
+                room.map_err(|_elapsed| ProposeError::Full)?
+            }
+            // Only the leader's ring needs room.
+            Some(not_leader) = self.until_not_leader() => return Err(not_leader),
+        };
         // In a task, so that it keeps its permit until it is written, even if the caller is gone.
         // It ends with Raft at the latest.
         let raft = self.raft.clone();
+        let log = self.log.clone();
         let stops = self.stops.clone();
-        let writing = tokio::spawn(async move {
+        let (sender, writing) = oneshot::channel();
+        tokio::spawn(async move {
             let written = stops.unless(raft.client_write(proposal)).await;
+            let index = match &written {
+                Some(Ok(written)) => Some(written.log_id.index),
+                // This node leads again only after a vote, whose flush covers the entry.
+                Some(Err(_)) | None => None,
+            };
+            let _unreceived = sender.send(written);
+            if let Some(index) = index {
+                stops.unless(log.flushed(index)).await;
+            }
             drop(permit);
-            written
         });
         match timeout_at(until, writing).await {
             Ok(Ok(None)) => Err(ProposeError::Stopped("this node is shutting down".into())),
@@ -203,6 +223,20 @@ impl Proposer {
             }
             Ok(Ok(Some(Err(error)))) => Err(refused(error)),
             Ok(Err(_)) | Err(_) => Err(ProposeError::Unknown),
+        }
+    }
+
+    /// Waits until this node is not the leader. `None` if Raft stops first.
+    async fn until_not_leader(&self) -> Option<ProposeError> {
+        let mut metrics = self.raft.server_metrics();
+        loop {
+            let now = metrics.borrow_watched().clone();
+            if now.current_leader != Some(now.id) {
+                let members = now.membership_config.membership();
+                let peer = now.current_leader.and_then(|id| members.get_node(&id).cloned());
+                return Some(ProposeError::NotLeader { leader: now.current_leader.zip(peer) });
+            }
+            metrics.changed().await.ok()?;
         }
     }
 

@@ -9,7 +9,7 @@ use std::{convert::Infallible, io, sync::Arc, time::Duration};
 use openraft::{Raft, async_runtime::WatchReceiver as _};
 use tokio::{
     sync::watch,
-    time::{Instant, sleep},
+    time::{Instant, sleep, timeout},
 };
 use walrus_metadata::{Feature, Metadata};
 
@@ -25,9 +25,41 @@ const PARTS: u64 = 8;
 /// If the ring is not free after this time, it is tried again: its entries were not applied yet, or
 /// an earlier snapshot was being written.
 const RETRY: Duration = Duration::from_millis(100);
+/// A ring that takes no proposals for this long is reported.
+const WARN_AFTER: Duration = Duration::from_secs(10);
 
 /// Runs until Raft stops or the disk fails.
 pub(crate) async fn run(
+    raft: Raft<TypeConfig, Machine>,
+    log: LogStore,
+    snapshots: Snapshots,
+    views: watch::Receiver<Arc<Metadata>>,
+) -> io::Result<Infallible> {
+    let pressure = log.pressure();
+    tokio::select! {
+        biased;
+        ended = trim(raft, log, snapshots, views) => ended,
+        ended = warn_while_full(pressure) => ended,
+    }
+}
+
+/// Runs beside [`trim`], which waits for its markers if the ring is full.
+async fn warn_while_full(mut pressure: watch::Receiver<Pressure>) -> io::Result<Infallible> {
+    let has_room = |pressure: &Pressure| *pressure != Pressure::Stop;
+    loop {
+        pressure.wait_for(|pressure| !has_room(pressure)).await.map_err(io::Error::other)?;
+        if timeout(WARN_AFTER, pressure.wait_for(has_room)).await.is_ok() {
+            continue;
+        }
+        tracing::warn!(
+            "the metadata log has been full for {WARN_AFTER:?}; check this node's disk, and that \
+             a majority of the metadata quorum is reachable"
+        );
+        pressure.wait_for(has_room).await.map_err(io::Error::other)?;
+    }
+}
+
+async fn trim(
     raft: Raft<TypeConfig, Machine>,
     log: LogStore,
     snapshots: Snapshots,
@@ -56,6 +88,7 @@ pub(crate) async fn run(
             if log.index_before(applied, share) > snapshot {
                 raft.trigger().snapshot().await.map_err(io::Error::other)?;
             }
+            log.free_if_without_entries().await?;
             if has_files {
                 log.move_to_file(applied).await?;
             }

@@ -223,6 +223,16 @@ impl Memory {
         ready.map(|kept| kept.entry.clone()).collect()
     }
 
+    pub(super) fn has_entries_in_ring(&self) -> bool {
+        self.in_ring().next().is_some()
+    }
+
+    /// Whether the log has this entry, and it is not durable yet.
+    pub(super) fn awaits_flush(&self, index: u64) -> bool {
+        let kept = self.place(index).and_then(|place| self.entries.get(place));
+        Some(index) > self.filed && kept.is_some_and(|kept| kept.at.is_none())
+    }
+
     pub(super) fn has_committed_in_ring(&self) -> bool {
         self.in_ring().next().is_some_and(|first| Some(first.entry.index()) <= self.committed)
     }

@@ -161,6 +161,28 @@ impl LogStore {
         self.release(|memory| memory.set_filed(last)).await
     }
 
+    /// Frees a ring that has only votes, markers and entries that were removed. With other entries
+    /// it writes nothing, because markers that free nothing would fill the ring.
+    pub(crate) async fn free_if_without_entries(&self) -> io::Result<()> {
+        if self.shared.memory.lock().has_entries_in_ring() {
+            return Ok(());
+        }
+        self.release(|_unchanged| {}).await
+    }
+
+    /// Waits until the entry is durable, and so part of the WAL's statistics, or has left the log.
+    pub(crate) async fn flushed(&self, index: u64) {
+        loop {
+            // Registered before the check, so that no notification between the two is missed.
+            let mut progress = std::pin::pin!(self.shared.progress.notified());
+            progress.as_mut().enable();
+            if !self.shared.memory.lock().awaits_flush(index) {
+                return;
+            }
+            progress.await;
+        }
+    }
+
     /// Waits while the ring is half full and can be freed. That takes room for the markers, which a
     /// member that catches up would otherwise fill with entries. Entries that are not committed
     /// hold nothing up, because their commit may need further ones.
@@ -388,6 +410,9 @@ fn progress_callback(shared: &Arc<Shared>) -> Done {
 
 #[cfg(test)]
 mod tests {
+    #![expect(clippy::disallowed_methods, reason = "`tokio::test` builds a runtime")]
+
+    use futures::FutureExt as _;
     use uuid::Uuid;
     use walrus_storage::disk::SimDisk;
 
@@ -426,6 +451,17 @@ mod tests {
         drop(marking);
         log.release(|memory| memory.set_filed(2)).await.unwrap();
         assert!(log.has_room_for_entries());
+    }
+
+    #[tokio::test]
+    async fn a_committed_entry_is_waited_for_until_it_is_durable_here() {
+        let log = half_full().await;
+        log.shared.memory.lock().append(large_entry(3));
+        log.shared.memory.lock().set_committed(Some(3));
+        let mut flushed = std::pin::pin!(log.flushed(3));
+        assert!(flushed.as_mut().now_or_never().is_none());
+        entry_callback(&log.shared, 3, None)(Ok(Lsn(9)));
+        assert!(flushed.now_or_never().is_some());
     }
 
     #[test]
