@@ -197,6 +197,11 @@ impl MetadataNode {
             bootstrapped = true;
         }
         let members = self.quorum().members();
+        // A node that was joining may have stored only the leader's vote. The leader sends the rest.
+        if members.is_empty() && !bootstrapped {
+            self.raft.runtime_config().tick(true);
+            return Ok(false);
+        }
         if members.iter().any(|member| member.votes && member.id != id) {
             self.tick_when_allowed(id);
             return Ok(false);

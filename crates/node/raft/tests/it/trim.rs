@@ -1,6 +1,6 @@
 //! The log is as long as a share of the state, whatever the size of its ring.
 
-use std::{collections::BTreeSet, ops::RangeInclusive, path::PathBuf, sync::Arc};
+use std::{collections::BTreeSet, ops::RangeInclusive, path::PathBuf, sync::Arc, time::Duration};
 
 use walrus_metadata::Command;
 use walrus_storage::disk::{Disk as _, OpenMode, SimDisk};
@@ -112,10 +112,32 @@ fn a_new_leader_commits_with_a_member_that_lacks_more_than_its_ring_holds() {
         group.admit(number);
         group.promote(number);
     }
+    group.eventually("the state", |group| {
+        group.life(3).state().applied() == group.life(1).state().applied()
+    });
     group.kill(3);
     create_large(group.life(1), 1_001..=1_060);
     let applied = group.life(1).state().applied();
     group.kill(1);
     group.start(3);
     group.eventually("a commit", |group| group.life(3).state().applied() > applied);
+}
+
+#[test]
+fn a_member_that_was_killed_before_its_first_entry_starts_again() {
+    let mut group = Quorum::of(1, small());
+    let first = group.life(1);
+    first.propose(&register(1)).unwrap();
+    create_large(first, 1..=30);
+    // The leader's first request brings only its vote, and the next one is this much later.
+    group.stretch(Duration::from_millis(200));
+    group.start(2);
+    group.admit(2);
+    group.eventually("the leader's vote", |group| group.life(2).node.quorum().leader().is_some());
+    group.kill(2);
+    group.stretch(Duration::ZERO);
+    group.start(2);
+    group.eventually("the state", |group| {
+        group.life(2).state().applied() == group.life(1).state().applied()
+    });
 }
