@@ -17,7 +17,10 @@ use crate::{
     first_failure::FirstFailure,
     outcome::{Failure, Outcome, Rule},
     run::{Phase, Run},
-    scenario::{Action, Event, Scenario},
+    scenario::{
+        Action, Event, Scenario,
+        faults::{Fault, FileKind},
+    },
 };
 
 /// Events wait for each other, but all have ended this long after the last one was due.
@@ -110,7 +113,19 @@ async fn phases(run: &Rc<Run>) -> Result<(), Failure> {
     run.count("acknowledged records", seen.acked);
     run.count("records read", seen.read + seen.read_back);
     run.count("commits", seen.commits);
-    checks::finish(run).await
+    checks::finish(run).await?;
+    Box::pin(damage_states_at_rest(run)).await
+}
+
+/// Repeats the flips in state files. While clients write, compaction replaces a damaged segment
+/// within seconds, and so hides whether its node would have repaired it.
+async fn damage_states_at_rest(run: &Rc<Run>) -> Result<(), Failure> {
+    for event in &run.scenario.events {
+        if let Action::Fault(fault @ Fault::FlipBit { file: FileKind::State, .. }) = &event.action {
+            Box::pin(fault.play(run)).await?;
+        }
+    }
+    Ok(())
 }
 
 async fn happen(run: Rc<Run>, mut event: Event, began: Instant) -> Result<(), Failure> {
