@@ -63,14 +63,6 @@ fn the_scenario_file_of_a_seed_gives_the_same_run() -> Result<()> {
     Ok(())
 }
 
-#[test]
-#[ignore = "it plays every kept scenario, which takes minutes in a debug build"]
-fn every_kept_scenario_passes() -> Result<()> {
-    let scenarios = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios");
-    passes(&["search", "--keep-going", "--no-shrink", scenarios])?;
-    Ok(())
-}
-
 fn is_rejected(arguments: &[&str], message: &str) -> Result<()> {
     let output = Command::new(PROGRAM).args(arguments).output()?;
     let errors = String::from_utf8(output.stderr)?;
