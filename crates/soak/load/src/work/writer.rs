@@ -185,7 +185,7 @@ impl Writer {
         // In a transaction only the commit is progress.
         let client = self.transaction.is_none().then_some(record.client);
         let is_tombstone = matches!(record.key, Some(Key::Tombstone(_)));
-        let schema = self.work.schema_ids.newest().filter(|_| !is_tombstone);
+        let schema = if is_tombstone { None } else { self.work.schema_ids.newest() };
         if let Some(id) = schema {
             self.value = avro::encode(id, &self.value);
         }

@@ -1,7 +1,7 @@
 //! Follows a partition with `read_uncommitted`, and keeps its batches and markers.
 //!
 //! After a cut it reads the partition again from its start. Where compaction, a gap or a deletion
-//! was quicker, it begins anew at a high watermark at which no transaction is open.
+//! was quicker, it starts again at a high watermark at which no transaction is open.
 
 use std::{
     cell::{Cell, Ref, RefCell},

@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn a_transaction_is_read_whole_or_not_at_all_as_its_producer_was_told() {
+    fn a_transaction_is_read_whole_or_not_at_all_as_its_commit_response_says() {
         let ledger = ledger_of(&[Outcome::Committed, Outcome::Aborted, Outcome::Unknown], false);
         assert!(accepts(&ledger, &[0, 1, 2]));
         assert!(accepts(&ledger, &[0, 1, 2, 5, 6]));
