@@ -239,19 +239,19 @@ async fn knock(peers: &Peers, at: &HostPort, me: &RaftPeer) -> Result<Look, Boot
         Met::Other(PeerIdentity { cluster: None, .. }) => {
             Ok(Look::Waits(format!("the node at {at} has no cluster yet")))
         }
-        Met::Other(_) => Ok(ask_to_join(peers, at, me).await),
+        Met::Other(_) => Ok(ask_to_join(peers, &[at], me).await),
     }
 }
 
-/// Asks all `listed` nodes: joins the cluster of the first that has one. Creates a cluster if this node is
-/// the first of the list and all others respond and have none.
+/// Asks all `listed` nodes: joins the cluster of those that have one. Creates a cluster if this node
+/// is the first of the list and all others respond and have none.
 async fn meet(peers: &Peers, listed: &[HostPort], me: &RaftPeer) -> Result<Look, BootstrapError> {
     let met = join_all(listed.iter().map(|at| greet(peers, at))).await;
     let mut clusters: BTreeMap<ClusterId, &HostPort> = BTreeMap::new();
     let mut silent = Vec::new();
     let mut mine = None;
     let mut level = FeatureLevel::NEWEST;
-    let mut accepting = 0;
+    let mut members = Vec::new();
     let mut rejections = Vec::new();
     for (at, met) in listed.iter().zip(met) {
         match met {
@@ -263,13 +263,13 @@ async fn meet(peers: &Peers, listed: &[HostPort], me: &RaftPeer) -> Result<Look,
                 level = level.min(there.level);
                 if let Some(cluster) = there.cluster {
                     clusters.entry(cluster).or_insert(at);
-                    accepting += 1;
+                    members.push(at);
                 }
             }
         }
     }
     // A few nodes with old metadata must not keep this one out. Its registration is checked anyway.
-    if !rejections.is_empty() && rejections.len() >= accepting {
+    if !rejections.is_empty() && rejections.len() >= members.len() {
         return Err(rejections.swap_remove(0));
     }
     let mut clusters = clusters.into_iter();
@@ -279,7 +279,7 @@ async fn meet(peers: &Peers, listed: &[HostPort], me: &RaftPeer) -> Result<Look,
             let other_at = other_at.clone();
             return Err(BootstrapError::TwoClusters { at, cluster, other_at, other });
         }
-        (Some((_cluster, at)), None) => return Ok(ask_to_join(peers, at, me).await),
+        (Some(_), None) => return Ok(ask_to_join(peers, &members, me).await),
         (None, _) => {}
     }
     if !silent.is_empty() {
@@ -296,11 +296,17 @@ async fn meet(peers: &Peers, listed: &[HostPort], me: &RaftPeer) -> Result<Look,
     })
 }
 
-async fn ask_to_join(peers: &Peers, at: &HostPort, me: &RaftPeer) -> Look {
-    match join(peers, (at.host.as_str(), at.port), me.clone()).await {
-        Ok(cluster) => Look::Joined(cluster),
-        Err(why) => Look::Waits(format!("{at}: {why}")),
+/// Asks the `members` of one cluster in turn, because a node that responds to a handshake may still
+/// hang or be cut off from the others.
+async fn ask_to_join(peers: &Peers, members: &[&HostPort], me: &RaftPeer) -> Look {
+    let mut failures = Vec::new();
+    for at in members {
+        match join(peers, (at.host.as_str(), at.port), me.clone()).await {
+            Ok(cluster) => return Look::Joined(cluster),
+            Err(why) => failures.push(format!("{at}: {why}")),
+        }
     }
+    Look::Waits(failures.join("; "))
 }
 
 /// The node at an address.

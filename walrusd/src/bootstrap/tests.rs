@@ -186,6 +186,19 @@ async fn a_node_that_joined_has_the_metadata_and_asks_again_without_harm() {
     tokio::time::timeout(SOON, metadata_came(raft, cluster, me)).await.unwrap();
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_joins_through_the_next_of_the_list_if_the_first_cannot_accept_it() {
+    let working = founder(1, 0x51).await;
+    let cluster = working.peers.me().cluster.unwrap();
+    // This node names the cluster in its handshake, but never opens its metadata.
+    let stuck = Node::start(2, 0x52).await;
+    stuck.peers.joined(cluster);
+    let joining = Node::start(3, 0x53).await;
+    let config = peers(&[&stuck.at, &working.at, &joining.at]);
+    let formed = tokio::time::timeout(SOON, joining.form(&config, Folder::Empty)).await.unwrap();
+    assert_eq!(formed, Ok(Bootstrapped::existing(cluster, Start::Join)));
+}
+
 async fn register(node: &Node) {
     use walrus_metadata::{Address, Addresses, Command, Register};
     let PeerIdentity { cluster, node: id, storage, broker_epoch, .. } = node.peers.me();
