@@ -7,9 +7,9 @@ use bytes::Bytes;
 use tokio::time::Instant;
 use tracing::debug;
 use walrus_backup::names::Object;
-use walrus_metadata::Chain;
+use walrus_metadata::{Chain, Metadata, ReplicaId};
 use walrus_storage::segment::{Chunk, HeldFor};
-use walrus_types::{Offset, TimestampMs, TopicPartition, batch::BatchHeader};
+use walrus_types::{NodeId, Offset, TimestampMs, TopicPartition, batch::BatchHeader};
 
 use super::{
     Attempt, Partition,
@@ -195,12 +195,7 @@ pub async fn read(
     let id = place.segment.id();
     let sources = PeerSources(Arc::clone(&broker.peers));
     let mut refused = Vec::new();
-    let mut holders = place.holders.to_vec();
-    holders.retain(|holder| holder.node != broker.identity.node);
-    // A fenced node may be silent, and then each fetch would wait for its timeout.
-    holders
-        .sort_by_key(|holder| !metadata.node(holder.node).is_some_and(|node| node.state.serves()));
-    for holder in holders {
+    for holder in reading_order(&metadata, &place.holders, broker.identity.node) {
         let node = metadata.node(holder.node).filter(|node| node.storage == holder.storage);
         let Some(node) = node else { continue };
         let at = (node.addresses.peer.host.clone(), node.addresses.peer.port);
@@ -230,6 +225,16 @@ pub async fn read(
     Err(FetchFailure::Storage(why.into()))
 }
 
+/// The replicas on other nodes. Those on fenced nodes come last, because such a node may be silent,
+/// and then each fetch would wait for its timeout.
+fn reading_order(metadata: &Metadata, holders: &[ReplicaId], me: NodeId) -> Vec<ReplicaId> {
+    let mut others = holders.to_vec();
+    others.retain(|holder| holder.node != me);
+    others
+        .sort_by_key(|holder| !metadata.node(holder.node).is_some_and(|node| node.state.serves()));
+    others
+}
+
 /// Checks that a response has whole batches with the right offsets.
 fn chunk(bytes: Bytes, from: Offset) -> Result<Chunk, PeerError> {
     let mut rest = &bytes[..];
@@ -249,12 +254,32 @@ fn chunk(bytes: Bytes, from: Offset) -> Result<Chunk, PeerError> {
 
 #[cfg(test)]
 mod tests {
-    use walrus_types::batch::{build, plain_header};
+    use walrus_metadata::{Command, Fence};
+    use walrus_testing::cluster::TestCluster;
+    use walrus_types::{
+        BrokerEpoch,
+        batch::{build, plain_header},
+    };
 
     use super::*;
 
     fn batch(base: i64, count: i32) -> Vec<u8> {
         build(&BatchHeader { base_offset: Offset(base), ..plain_header(count) }, b"records")
+    }
+
+    #[test]
+    fn replicas_on_fenced_nodes_are_read_last() {
+        let mut world = TestCluster::with_topics(&[]);
+        for number in 2..=4 {
+            world.register(number);
+        }
+        let holders = [1, 2, 3, 4]
+            .map(NodeId)
+            .map(|node| ReplicaId { node, storage: world.metadata.node(node).unwrap().storage });
+        let fence = Fence { node: NodeId(2), broker_epoch: BrokerEpoch(1), at: TimestampMs(0) };
+        world.apply(&Command::Fence(fence));
+        let order = reading_order(&world.metadata, &holders, NodeId(1));
+        assert_eq!(order, [holders[2], holders[3], holders[1]]);
     }
 
     #[test]

@@ -11,7 +11,9 @@ use tokio::{sync::mpsc, task::JoinHandle};
 use tracing::{debug, error, warn};
 use walrus_controller::placement::{self, Occasion};
 use walrus_host::spawn_blocking;
-use walrus_metadata::{Command, Coverage, Metadata, Placement, Reason, Reply, Roll, SealedAt};
+use walrus_metadata::{
+    Chain, Command, Coverage, Metadata, Placement, Reason, Reply, Roll, SealedAt,
+};
 use walrus_raft::ProposeError;
 use walrus_replication::{Proposal, RollReason};
 use walrus_storage::{
@@ -212,15 +214,7 @@ pub async fn settle(broker: &Arc<Broker>, partition: &Arc<Partition>, expected: 
         // Another task was first.
         return true;
     }
-    let was = chain.sealed().last_where(|key| key.epoch <= epoch);
-    // A segment that is gone from the chain was empty, or is already deleted. A compacted or folded
-    // entry has the epoch of its first segment, but may end in the records of a later leader.
-    let end = match was {
-        Some((key, sealed)) if key.epoch == epoch && key.revision == 0 && !sealed.is_folded() => {
-            sealed.end
-        }
-        Some(_) | None => high_watermark,
-    };
+    let end = sealed_end(chain, epoch).unwrap_or(high_watermark);
     let mine =
         open.leader == broker.leader() && open.key.base == end && !chain.is_reopened_since(epoch);
     let next = if mine {
@@ -259,6 +253,18 @@ pub async fn settle(broker: &Arc<Broker>, partition: &Arc<Partition>, expected: 
         }
     }
     true
+}
+
+/// The end of the segment of `epoch`, if the chain still has it.
+///
+/// A segment that is gone from the chain was empty, or is already deleted. A compacted or folded
+/// entry has the epoch of its first segment, but may end in the records of a later leader.
+fn sealed_end(chain: &Chain, epoch: Epoch) -> Option<Offset> {
+    let (key, sealed) = chain.sealed().last_where(|key| key.epoch <= epoch)?;
+    if key.epoch != epoch || key.revision > 0 || sealed.is_folded() {
+        return None;
+    }
+    Some(sealed.end)
 }
 
 /// Uncommitted batches past `end`, which move to the next segment. There are some only when the
@@ -336,5 +342,40 @@ fn metadata_reason(reason: RollReason, reshaped: impl FnOnce() -> Reason) -> Rea
         RollReason::Balance => Reason::Balance,
         RollReason::QuorumLost => Reason::QuorumLost,
         RollReason::Reshape => reshaped(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use walrus_metadata::{Compact, CompactStep, Replace};
+    use walrus_testing::cluster::{self, TestCluster};
+    use walrus_types::TimestampMs;
+
+    use super::*;
+
+    #[test]
+    fn the_end_of_a_compacted_entry_is_not_the_end_of_its_first_segment() {
+        let mut world = TestCluster::with_topics(&[("t", 1)]).upgraded();
+        for end in [5, 9, 12] {
+            world.roll("t", end, 0);
+        }
+        let partition = world.partition("t");
+        let before = Arc::clone(world.metadata.partition(partition).unwrap());
+        let ends = |chain: &Chain| [1, 2, 3].map(|epoch| sealed_end(chain, Epoch(epoch)));
+        assert_eq!(ends(&before), [5, 9, 12].map(|end| Some(Offset(end))));
+
+        let Placement { leader, replicas, .. } = cluster::placement();
+        let replace = Replace {
+            inputs: before.sealed().iter().map(|(key, _)| *key).take(2).collect(),
+            bytes: 1,
+            max_timestamp: TimestampMs(0),
+            digest: 7.into(),
+            replicas,
+        };
+        for (run, step) in (0..).zip([CompactStep::Begin(leader), CompactStep::Replace(replace)]) {
+            world.apply(&Command::Compact(Box::new(Compact { partition, run, step })));
+        }
+        let after = world.metadata.partition(partition).unwrap();
+        assert_eq!(ends(after), [None, None, Some(Offset(12))]);
     }
 }
