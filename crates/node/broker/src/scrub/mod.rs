@@ -121,7 +121,7 @@ impl Scrubber<'_> {
 
     async fn heal_suspects(&mut self) {
         // Health stops reporting a lost state when the scrubber checks its segment again.
-        self.suspects.extend(self.states.take_expired());
+        self.suspects.extend(self.states.take_expired(&self.broker.metadata()));
         let mut known = self.broker.scrubs.damaged_ids();
         known.retain(|id| !self.states.is_lost(*id));
         let found = self

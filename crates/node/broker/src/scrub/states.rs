@@ -8,6 +8,7 @@ use walrus_admin_api::{
     event::Severity,
     scrub::{DamageKind, DamagedSegment},
 };
+use walrus_metadata::Metadata;
 use walrus_types::SegmentId;
 
 use crate::{
@@ -31,9 +32,11 @@ impl States {
         self.lost.contains_key(&id)
     }
 
-    /// The segments whose lost state was shown long enough.
-    pub(super) fn take_expired(&mut self) -> Vec<SegmentId> {
-        let expired = self.lost.extract_if(.., |_, since| since.elapsed() >= LOST_SHOWN_FOR);
+    /// The segments whose lost state was shown long enough, or whose topic is deleted.
+    pub(super) fn take_expired(&mut self, metadata: &Metadata) -> Vec<SegmentId> {
+        let expired = self.lost.extract_if(.., |id, since| {
+            since.elapsed() >= LOST_SHOWN_FOR || metadata.partition(id.partition).is_none()
+        });
         expired.map(|(id, _)| id).collect()
     }
 
@@ -87,4 +90,24 @@ fn report(broker: &Arc<Broker>, id: SegmentId, place: &str, healed: HealedState)
     walrus_types::rare::Branch::ScrubHealsState.reached();
     warn!(segment = %id, "{what}; if this happens again, replace the disk");
     node_events::add_own(broker, Severity::Warn, what);
+}
+
+#[cfg(test)]
+mod tests {
+    use walrus_testing::cluster::TestCluster;
+    use walrus_types::{Epoch, Offset};
+
+    use super::*;
+
+    #[test]
+    fn a_lost_state_is_not_shown_after_its_topic_is_gone() {
+        let before = TestCluster::with_topics(&[("kept", 1), ("gone", 1)]);
+        let [kept, gone] = ["kept", "gone"]
+            .map(|topic| SegmentId::original(before.partition(topic), Offset::ZERO, Epoch(1)));
+        let mut states = States { lost: [kept, gone].map(|id| (id, Instant::now())).into() };
+        assert_eq!(states.take_expired(&before.metadata), []);
+        let after = TestCluster::with_topics(&[("kept", 1)]);
+        assert_eq!(states.take_expired(&after.metadata), [gone]);
+        assert!(states.is_lost(kept));
+    }
 }
