@@ -39,6 +39,8 @@ pub enum Attempt {
     Queue(u64),
     /// Any write to a partition in which a cut divides transactions.
     EndDivided,
+    /// Any write behind a batch that the followers reject.
+    Commit,
 }
 
 impl fmt::Display for Attempt {
@@ -53,6 +55,7 @@ impl fmt::Display for Attempt {
             Self::EndDivided => {
                 f.write_str("take records, because a cut has left transactions open")
             }
+            Self::Commit => f.write_str("commit records"),
             Self::SearchByTime => f.write_str("be searched by timestamp"),
             Self::Coordinate => f.write_str("be loaded by its coordinator"),
         }

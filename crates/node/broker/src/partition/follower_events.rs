@@ -9,17 +9,17 @@ use std::{
 
 use tracing::{info, warn};
 use walrus_metadata::Metadata;
-use walrus_replication::{ReplicaId, ReplicaSegment};
+use walrus_replication::{Refusal, ReplicaId, ReplicaSegment};
 use walrus_storage::segment::Segment;
 use walrus_types::TopicPartition;
 
-use super::Partition;
+use super::{Attempt, Partition, malformed};
 use crate::{
     broker::Broker,
     nodes::is_alone,
     peer::{
         PeerIdentity,
-        append::AnswerMessage,
+        append::{AnswerMessage, AppendAnswer},
         replication_stream::{FollowerEvents, StreamPeer},
     },
     replica::OwnLeadership,
@@ -73,8 +73,15 @@ impl FollowerEvents for LeaderEvents {
     fn answered(&self, from: PeerIdentity, answers: Vec<AnswerMessage>) {
         let Some(broker) = self.0.upgrade() else { return };
         for AnswerMessage { partition, answer } in answers {
-            if let Some(partition) = broker.partitions().loaded(partition) {
-                partition.answered(&from, &answer);
+            let Some(partition) = broker.partitions().loaded(partition) else { continue };
+            partition.answered(&from, &answer);
+            if let AppendAnswer::Refused { epoch, refusal: Refusal::Malformed, .. } = answer
+                && let Some(report) = partition.report_malformed(from.node, epoch)
+                && report.blocks_commits
+            {
+                let why =
+                    format!("{} rejects a batch as malformed; {}", from.node, malformed::NEXT);
+                broker.note_failure(partition.id(), Attempt::Commit, &why);
             }
         }
     }

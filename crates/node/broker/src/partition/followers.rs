@@ -20,6 +20,7 @@ use super::{
     Partition,
     append::Core,
     leader_context::{LeaderContext, SENDER_LIMITS},
+    malformed::{self, Rejections, Report},
 };
 use crate::peer::{
     PeerIdentity,
@@ -33,6 +34,7 @@ pub(super) struct Followers {
     effects: Vec<Effect>,
     /// The next scheduled tick.
     tick_at: Option<UptimeMs>,
+    rejections: Rejections,
 }
 
 impl Followers {
@@ -56,7 +58,7 @@ impl Followers {
                 senders.connected(*member, now, &mut effects);
             }
         }
-        Some(Self { senders, effects, tick_at: None })
+        Some(Self { senders, effects, tick_at: None, rejections: Rejections::default() })
     }
 
     /// The high watermark moved.
@@ -175,6 +177,25 @@ impl Partition {
         }
         self.advance(&mut core, advance);
         self.carry_out_effects(&mut core, None, now);
+    }
+
+    /// Logs that a follower has rejected a batch as malformed. Returns `None` if the rejection is
+    /// not about the open segment.
+    pub(super) fn report_malformed(&self, node: NodeId, epoch: Epoch) -> Option<Report> {
+        let mut core = self.core.lock();
+        if core.closed.is_some() || core.leader.epoch() != epoch {
+            return None;
+        }
+        let cursors = core.leader.cursors();
+        let high_watermark = cursors.high_watermark();
+        let (_, durable, _) = cursors.replicas().find(|(member, _, _)| member.node == node)?;
+        let now = self.context.clock.uptime();
+        let report = core.followers.as_mut()?.rejections.add(durable, high_watermark, now);
+        if report.is_logged {
+            warn!(partition = %self.id(), %node, follower_end = %durable,
+                "follower rejects a batch as malformed; will retry; if this continues, {}", malformed::NEXT);
+        }
+        Some(report)
     }
 
     /// Carries out what the decider returned. `tail` is the batch that was just appended.

@@ -19,6 +19,7 @@ pub mod hand_over;
 pub mod leader_context;
 pub mod load;
 mod logged_rolls;
+mod malformed;
 mod markers;
 mod members;
 mod mirror;
