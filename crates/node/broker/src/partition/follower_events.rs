@@ -13,7 +13,7 @@ use walrus_replication::{Refusal, ReplicaId, ReplicaSegment};
 use walrus_storage::segment::Segment;
 use walrus_types::TopicPartition;
 
-use super::{Attempt, Partition, malformed};
+use super::{Attempt, Partition};
 use crate::{
     broker::Broker,
     nodes::is_alone,
@@ -76,11 +76,8 @@ impl FollowerEvents for LeaderEvents {
             let Some(partition) = broker.partitions().loaded(partition) else { continue };
             partition.answered(&from, &answer);
             if let AppendAnswer::Refused { epoch, refusal: Refusal::Malformed, .. } = answer
-                && let Some(report) = partition.report_malformed(from.node, epoch)
-                && report.blocks_commits
+                && let Some(why) = partition.report_malformed(from.node, epoch)
             {
-                let why =
-                    format!("{} rejects a batch as malformed; {}", from.node, malformed::NEXT);
                 broker.note_failure(partition.id(), Attempt::Commit, &why);
             }
         }

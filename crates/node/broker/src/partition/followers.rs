@@ -20,7 +20,7 @@ use super::{
     Partition,
     append::Core,
     leader_context::{LeaderContext, SENDER_LIMITS},
-    malformed::{self, Rejections, Report},
+    log_limit::LogLimit,
 };
 use crate::peer::{
     PeerIdentity,
@@ -34,7 +34,8 @@ pub(super) struct Followers {
     effects: Vec<Effect>,
     /// The next scheduled tick.
     tick_at: Option<UptimeMs>,
-    rejections: Rejections,
+    malformed_warnings: LogLimit,
+    read_warnings: LogLimit,
 }
 
 impl Followers {
@@ -58,7 +59,13 @@ impl Followers {
                 senders.connected(*member, now, &mut effects);
             }
         }
-        Some(Self { senders, effects, tick_at: None, rejections: Rejections::default() })
+        Some(Self {
+            senders,
+            effects,
+            tick_at: None,
+            malformed_warnings: LogLimit::default(),
+            read_warnings: LogLimit::default(),
+        })
     }
 
     /// The high watermark moved.
@@ -179,9 +186,12 @@ impl Partition {
         self.carry_out_effects(&mut core, None, now);
     }
 
-    /// Logs that a follower has rejected a batch as malformed. Returns `None` if the rejection is
-    /// not about the open segment.
-    pub(super) fn report_malformed(&self, node: NodeId, epoch: Epoch) -> Option<Report> {
+    /// Logs that a follower has rejected a batch as malformed. Returns the reason for health if
+    /// producers wait for that batch; otherwise only this follower lags.
+    ///
+    /// The leader keeps sending the batch, because it may have been damaged on its way. That never
+    /// ends if the leader's copy is damaged, so the operator has to see it.
+    pub(super) fn report_malformed(&self, node: NodeId, epoch: Epoch) -> Option<String> {
         let mut core = self.core.lock();
         if core.closed.is_some() || core.leader.epoch() != epoch {
             return None;
@@ -190,12 +200,17 @@ impl Partition {
         let high_watermark = cursors.high_watermark();
         let (_, durable, _) = cursors.replicas().find(|(member, _, _)| member.node == node)?;
         let now = self.context.clock.uptime();
-        let report = core.followers.as_mut()?.rejections.add(durable, high_watermark, now);
-        if report.is_logged {
-            warn!(partition = %self.id(), %node, follower_end = %durable,
-                "follower rejects a batch as malformed; will retry; if this continues, {}", malformed::NEXT);
+        let why = format!(
+            "{node} rejects a batch as malformed; if this continues, check the memory and the \
+             disks of both nodes, and stop the faulty one"
+        );
+        if core.followers.as_mut()?.malformed_warnings.admit(now) {
+            warn!(partition = %self.id(), follower_end = %durable, "{why}");
         }
-        Some(report)
+        if durable < high_watermark {
+            return None;
+        }
+        Some(why)
     }
 
     /// Carries out what the decider returned. `tail` is the batch that was just appended.
@@ -305,20 +320,24 @@ impl Partition {
             return;
         }
         let Some(followers) = &mut core.followers else { return };
-        let chunk = match read {
-            Ok(chunk) if chunk.total > 0 => chunk,
-            Ok(_nothing) => return followers.senders.not_sent((to, stream), now),
-            Err(why) => {
-                warn!(partition = %self.id(), node = %to.node, %why, "cannot read the records that a lagging follower needs");
-                return followers.senders.not_sent((to, stream), now);
+        match read {
+            Ok(chunk) if chunk.total > 0 => {
+                let bytes = u64::try_from(chunk.total).unwrap_or(u64::MAX);
+                let effects = &mut followers.effects;
+                let wanted = followers.senders.read((to, stream), chunk.next, bytes, now, effects);
+                if wanted {
+                    self.push_all(&mut core, (to, stream), chunk, now);
+                }
             }
-        };
-        let bytes = u64::try_from(chunk.total).unwrap_or(u64::MAX);
-        let wanted =
-            followers.senders.read((to, stream), chunk.next, bytes, now, &mut followers.effects);
-        if wanted {
-            self.push_all(&mut core, (to, stream), chunk, now);
+            Ok(_nothing) => followers.senders.not_sent((to, stream), now),
+            Err(why) => {
+                if followers.read_warnings.admit(now) {
+                    warn!(partition = %self.id(), node = %to.node, %why, "cannot read the records that a lagging follower needs");
+                }
+                followers.senders.not_sent((to, stream), now);
+            }
         }
+        // This also schedules the tick that ends the pause after a read that has failed.
         self.carry_out_effects(&mut core, None, now);
     }
 
