@@ -33,7 +33,7 @@ impl<'a> Dice<'a> {
     }
 
     pub(super) fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
-        choices[self.random.index(choices.len())]
+        super::pick(self.random, choices)
     }
 
     /// A duration from 50 ms to 15 s. Most end near a moment at which nodes decide something.

@@ -2,6 +2,7 @@
 
 use walrus_types::chance::Chance;
 
+use super::pick;
 use crate::scenario::{
     Scenario, Topic,
     workloads::{
@@ -48,10 +49,6 @@ fn add(workloads: &mut Vec<Workload>, topic: &Topic, kind: Kind) {
     };
     let name = format!("{word}-{}", workloads.len() + 1);
     workloads.push(Workload { name, topic: topic.name.clone(), kind });
-}
-
-fn pick<T: Copy>(random: &mut Chance, choices: &[T]) -> T {
-    choices[random.index(choices.len())]
 }
 
 fn writer(random: &mut Chance, transaction_percent: u64) -> Kind {
