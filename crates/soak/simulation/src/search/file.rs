@@ -10,6 +10,7 @@ use std::{
 use anyhow::{Context as _, Result, ensure};
 use serde_yaml::{Value, with::singleton_map_recursive};
 
+use super::fields;
 use crate::scenario::Scenario;
 
 const FILE_BYTES_MAX: u64 = 1 << 20;
@@ -67,25 +68,20 @@ fn parse(bytes: &[u8]) -> Result<Scenario> {
     // Editors on Windows add a byte order mark. YAML itself accepts their line endings.
     let text = text.trim_start_matches('\u{feff}');
     ensure!(!text.trim().is_empty(), "it is empty; `show --seed 1` prints an example");
+    check_event_fields(&serde_yaml::from_str(text)?)?;
     let scenario: Scenario =
         singleton_map_recursive::deserialize(serde_yaml::Deserializer::from_str(text))?;
-    check_event_fields(&serde_yaml::from_str(text)?)?;
     check(&scenario)?;
     Ok(scenario)
 }
 
-/// An event has a flattened field, and beside such a field serde ignores unknown ones.
+/// This comes before the parser, which would report a misspelt field as a missing one.
 fn check_event_fields(scenario: &Value) -> Result<()> {
     let events = scenario.get("events").and_then(Value::as_sequence);
     for (index, event) in events.into_iter().flatten().enumerate() {
-        let keys = event.as_mapping().into_iter().flat_map(|fields| fields.keys());
-        let names: Vec<&str> = keys.filter_map(Value::as_str).collect();
-        ensure!(
-            names.iter().filter(|name| **name != "trigger").count() == 2,
-            "events[{index}] has the fields {}; expected at-ms, perhaps trigger, and fault, \
-             operation or scene",
-            names.join(", ")
-        );
+        // JSON lacks only keys that are lists or maps, and no event has those.
+        let event = serde_json::to_value(event).with_context(|| format!("events[{index}]"))?;
+        fields::check(&event).with_context(|| format!("events[{index}]"))?;
     }
     Ok(())
 }
@@ -152,7 +148,7 @@ mod tests {
         let scenario = (0..100).map(Scenario::of_seed).find(|drawn| !drawn.events.is_empty());
         let yaml = to_yaml(&scenario.unwrap()).unwrap();
         let yaml = yaml.replace("\n- at-ms:", "\n- colour: red\n  at-ms:");
-        let error = parse(yaml.as_bytes()).unwrap_err().to_string();
-        assert!(error.contains("events[0] has the fields colour, at-ms"), "{error}");
+        let error = format!("{:#}", parse(yaml.as_bytes()).unwrap_err());
+        assert!(error.contains("events[0]: unknown field `colour`"), "{error}");
     }
 }

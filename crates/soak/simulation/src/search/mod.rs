@@ -5,6 +5,7 @@
 //! planted bug.
 
 pub(crate) mod child;
+mod fields;
 pub(crate) mod file;
 mod many;
 pub(crate) mod planted;
