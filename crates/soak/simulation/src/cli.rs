@@ -19,7 +19,7 @@ use crate::{
     outcome::Failure,
     scenario::Scenario,
     search::{
-        Search, Shrinking, Source, Work, Workers, child, file, note,
+        Search, Shrinking, Source, Work, Workers, child, file, interrupt, note,
         planted::{self, Bug},
         report,
     },
@@ -37,9 +37,10 @@ Examples:
   walrus-simulation planted                         check that each planted bug is found
 
 Exit codes:
-  0  every run has passed
-  1  a rule is broken, or a planted bug is not found
-  2  the command line or a file is wrong, or this program has failed";
+  0    every run has passed
+  1    a rule is broken, or a planted bug is not found
+  2    the command line or a file is wrong, or this program has failed
+  130  Ctrl-C or SIGTERM has ended `search` before any run failed";
 
 /// Random first seeds are below this, so that they are short enough to type.
 const FIRST_SEED_END: u64 = 1_000_000_000_000;
@@ -152,6 +153,7 @@ struct CommonArgs {
 enum Verdict {
     Passed,
     Failed,
+    Interrupted,
 }
 
 pub(crate) fn main() -> ExitCode {
@@ -164,6 +166,7 @@ pub(crate) fn main() -> ExitCode {
     match verdict {
         Ok(Verdict::Passed) => ExitCode::SUCCESS,
         Ok(Verdict::Failed) => ExitCode::from(1),
+        Ok(Verdict::Interrupted) => ExitCode::from(130),
         Err(error) => {
             note(&format!("error: {error:#}"));
             ExitCode::from(2)
@@ -213,6 +216,7 @@ fn search(args: &SearchArgs) -> Result<Verdict> {
         Work::Files(file::find(&args.files)?)
     };
     let workers = Workers::new(args.common.jobs)?;
+    interrupt::catch()?;
     print(&format!("running {work}, {} at a time", workers.count()))?;
     let search = Search { work, twice: args.twice, keep_going: args.keep_going };
     let totals = search.run(&workers, |source, failure| {
@@ -224,7 +228,10 @@ fn search(args: &SearchArgs) -> Result<Verdict> {
         shrink(&first.source, &first.failure, &args.common)?;
     }
     print(&totals.verdict())?;
-    Ok(if totals.first_failed.is_some() { Verdict::Failed } else { Verdict::Passed })
+    if totals.first_failed.is_some() {
+        return Ok(Verdict::Failed);
+    }
+    Ok(if totals.is_interrupted { Verdict::Interrupted } else { Verdict::Passed })
 }
 
 fn find_planted(args: PlantedArgs) -> Result<Verdict> {

@@ -157,6 +157,24 @@ fn a_run_that_is_killed_fails_the_search() -> Result<()> {
 }
 
 #[test]
+fn an_interrupted_search_prints_its_summary_and_counts_no_failure() -> Result<()> {
+    for (signal, reaches_run) in [(Signal::INT, true), (Signal::TERM, false)] {
+        let file = tempfile::NamedTempFile::new()?;
+        let (search, run) = start_long_search(&file)?;
+        if reaches_run {
+            kill_process(run, signal)?;
+        }
+        kill_process(Pid::from_child(&search), signal)?;
+        let output = search.wait_with_output()?;
+        let text = String::from_utf8(output.stdout)?;
+        assert_eq!(output.status.code(), Some(130), "{text}");
+        assert!(text.contains("rare branches that no run has reached"), "{text}");
+        assert!(text.contains("INTERRUPTED: 0 runs"), "{text}");
+    }
+    Ok(())
+}
+
+#[test]
 fn a_run_ends_with_its_search() -> Result<()> {
     let file = tempfile::NamedTempFile::new()?;
     let (mut search, run) = start_long_search(&file)?;

@@ -12,18 +12,24 @@ use std::{
 use anyhow::{Context as _, Result, ensure};
 use rustix::process::{Pid, Signal, getppid, set_parent_process_death_signal};
 
-use super::{planted, source::Source};
+use super::{
+    interrupt::{self, Interrupted},
+    planted,
+    source::Source,
+};
 use crate::outcome::{Outcome, Rule};
 
 /// Unlike the path of the program, this stays the same program if it is rebuilt during a search.
 const THIS_PROGRAM: &str = "/proc/self/exe";
 const REAL_TIME_MAX: Duration = Duration::from_secs(600);
 const LOOK_EVERY: Duration = Duration::from_millis(20);
+/// A signal for a group of processes may end a child before it reaches the parent.
+const SIGNAL_LAG_MAX: Duration = Duration::from_millis(500);
 const OUTPUT_BYTES_MAX: u64 = 4 << 20;
 const ERROR_BYTES_MAX: u64 = 8 << 10;
 
 /// Plays a scenario in a child process. A child that ends without an outcome has failed; an error
-/// means that it could not be started or observed.
+/// means that it could not be started or observed, or is [`Interrupted`].
 pub(crate) fn play(source: &Source) -> Result<Outcome> {
     play_in(Command::new(THIS_PROGRAM), source)
 }
@@ -48,6 +54,12 @@ fn play_in(mut command: Command, source: &Source) -> Result<Outcome> {
     command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(errors.try_clone()?);
     let mut child = command.spawn().context("cannot start a process for a run")?;
     let status = wait(&mut child).context("cannot wait for the process of a run")?;
+    if status.is_some_and(interrupt::has_ended) && !interrupt::has_come() {
+        thread::sleep(SIGNAL_LAG_MAX);
+    }
+    if status.is_none_or(interrupt::has_ended) && interrupt::has_come() {
+        return Err(Interrupted.into());
+    }
     Ok(judge(status, &tail(&mut output, OUTPUT_BYTES_MAX)?, &tail(&mut errors, ERROR_BYTES_MAX)?))
 }
 
@@ -77,12 +89,15 @@ pub(crate) fn end_with(parent: i32) -> Result<()> {
     Ok(())
 }
 
-/// `None` means that the child took too long and was killed.
+/// `None` means that the child was killed, because it took too long or the search is interrupted.
 fn wait(child: &mut Child) -> Result<Option<ExitStatus>> {
     let began = Instant::now();
     while began.elapsed() < REAL_TIME_MAX {
         if let Some(status) = child.try_wait()? {
             return Ok(Some(status));
+        }
+        if interrupt::has_come() {
+            break;
         }
         thread::sleep(LOOK_EVERY);
     }

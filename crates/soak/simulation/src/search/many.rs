@@ -1,4 +1,4 @@
-//! Runs one seed or file after another, until one fails or all have passed.
+//! Runs one seed or file after another, until one fails, all have passed, or a signal comes.
 
 use std::{
     fmt, fs,
@@ -11,7 +11,14 @@ use std::{
 use anyhow::Result;
 use walrus_types::time::short_span;
 
-use super::{child, report::note, source::Source, totals::Totals, workers::Workers};
+use super::{
+    child,
+    interrupt::{self, Interrupted},
+    report::note,
+    source::Source,
+    totals::Totals,
+    workers::Workers,
+};
 use crate::outcome::Failure;
 
 const PROGRESS_EVERY: Duration = Duration::from_secs(10);
@@ -43,18 +50,23 @@ impl Search {
     ) -> Result<Totals> {
         let began = Instant::now();
         let is_over = AtomicBool::new(false);
-        let sources = self.work.sources(began).take_while(|_| !is_over.load(Ordering::Relaxed));
+        let goes_on = || !is_over.load(Ordering::Relaxed) && !interrupt::has_come();
+        let sources = self.work.sources(began).take_while(|_| goes_on());
         let play = |source: Source| -> Result<_> {
-            let outcome =
-                if self.twice { child::play_twice(&source) } else { child::play(&source) }?;
+            let played = if self.twice { child::play_twice(&source) } else { child::play(&source) };
+            let outcome = match played {
+                Err(error) if error.is::<Interrupted>() => return Ok(None),
+                played => played?,
+            };
             if outcome.failure.is_some() && !self.keep_going {
                 is_over.store(true, Ordering::Relaxed);
             }
-            Ok((source, outcome))
+            Ok(Some((source, outcome)))
         };
         let mut totals = Totals::default();
         let mut noted = began;
-        workers.run(sources, play, |(source, outcome)| {
+        workers.run(sources, play, |played| {
+            let Some((source, outcome)) = played else { return Ok(()) };
             if let Some(failure) = &outcome.failure {
                 failed(&source, failure)?;
             }
@@ -66,8 +78,12 @@ impl Search {
             Ok(())
         })?;
         totals.took = began.elapsed();
-        let plays: u32 = if self.twice { 2 } else { 1 };
-        totals.cpu = cpu_of_children().map(|cpu| cpu / plays);
+        totals.is_interrupted = interrupt::has_come();
+        // The processor time would include the runs that the interruption has ended.
+        if !totals.is_interrupted {
+            let plays: u32 = if self.twice { 2 } else { 1 };
+            totals.cpu = cpu_of_children().map(|cpu| cpu / plays);
+        }
         Ok(totals)
     }
 }

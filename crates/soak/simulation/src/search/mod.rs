@@ -7,6 +7,7 @@
 pub(crate) mod child;
 mod fields;
 pub(crate) mod file;
+pub(crate) mod interrupt;
 mod many;
 pub(crate) mod planted;
 pub(crate) mod report;

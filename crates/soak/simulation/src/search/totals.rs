@@ -10,6 +10,7 @@ use crate::outcome::{Failure, Outcome};
 #[derive(Debug, Default)]
 pub(crate) struct Totals {
     pub(crate) first_failed: Option<Failed>,
+    pub(crate) is_interrupted: bool,
     /// The real time of the search.
     pub(crate) took: Duration,
     /// The processor time for playing each run once.
@@ -82,6 +83,9 @@ impl Totals {
     pub(crate) fn verdict(&self) -> String {
         let runs = self.runs;
         match &self.first_failed {
+            None if self.is_interrupted => {
+                format!("INTERRUPTED: {runs} runs have ended, and passed")
+            }
             None => format!("passed: {runs} of {runs} runs"),
             Some(first) => {
                 format!("FAILED: {} of {runs} runs, first {}", self.failed(), first.source)
