@@ -14,7 +14,11 @@ use std::{
 use parking_lot::Mutex;
 use walrus_host::machine::{HeldLock, Lock};
 
-use crate::{Drive, Process, World, disks::Mounts, schedule::ProcessId};
+use crate::{
+    Drive, Process, World,
+    disks::Mounts,
+    schedule::{ProcessId, Starvation},
+};
 
 /// A simulated machine. Clones share it.
 #[derive(Clone)]
@@ -112,6 +116,15 @@ impl Machine {
             boot.number += 1;
             boot.at = self.world().now();
         }
+    }
+
+    /// For the time `lasts`, one thread of each process often loses its processor for up to
+    /// `stall_max`, as on a busy machine. `position` counts the threads of a process from 0, in the
+    /// order of their starts.
+    pub fn starve(&self, position: usize, stall_max: Duration, lasts: Duration) {
+        let until = self.world().now().saturating_add(lasts);
+        let starvation = Starvation { machine: self.address(), position, stall_max, until };
+        self.world().threads.plan(|schedule| schedule.starve(starvation));
     }
 
     /// Sets the wall clock ahead of the correct time, or with a negative number behind it.

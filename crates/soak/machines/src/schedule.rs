@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, VecDeque},
+    net::IpAddr,
     time::Duration,
 };
 
@@ -11,6 +12,8 @@ use walrus_types::chance::Chance;
 const WAKE_MICROS: (u64, u64) = (5, 60);
 /// One in this many threads that wake another one loses its processor.
 const PREEMPTED_ONE_IN: u64 = 40;
+/// The same for a thread that starves.
+const STALLED_ONE_IN: u64 = 2;
 
 /// Threads are numbered in the order of their starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,6 +40,8 @@ struct Turn {
 #[derive(Debug)]
 struct Thread {
     process: ProcessId,
+    /// Its place among the threads of its process. The main thread has 0.
+    position: usize,
     turn: Option<Turn>,
     /// The address of the futex that it waits for.
     futex: Option<usize>,
@@ -45,8 +50,18 @@ struct Thread {
 #[derive(Debug)]
 struct Process {
     state: ProcessState,
+    threads_started: usize,
     /// The threads that became due during a pause.
     overdue: Vec<ThreadId>,
+}
+
+/// One thread of each process of a machine often loses its processor for long, while the others run.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Starvation {
+    pub(crate) machine: IpAddr,
+    pub(crate) position: usize,
+    pub(crate) stall_max: Duration,
+    pub(crate) until: Duration,
 }
 
 #[derive(Debug)]
@@ -59,6 +74,7 @@ pub(crate) struct Schedule {
     futexes: BTreeMap<usize, VecDeque<ThreadId>>,
     threads: Vec<Thread>,
     processes: Vec<Process>,
+    starvations: Vec<Starvation>,
 }
 
 impl Schedule {
@@ -71,6 +87,7 @@ impl Schedule {
             futexes: BTreeMap::new(),
             threads: Vec::new(),
             processes: Vec::new(),
+            starvations: Vec::new(),
         }
     }
 
@@ -79,13 +96,19 @@ impl Schedule {
     }
 
     pub(crate) fn add_process(&mut self) -> ProcessId {
-        self.processes.push(Process { state: ProcessState::Running, overdue: Vec::new() });
+        self.processes.push(Process {
+            state: ProcessState::Running,
+            threads_started: 0,
+            overdue: Vec::new(),
+        });
         ProcessId(self.processes.len() - 1)
     }
 
     /// The thread is not due yet.
     pub(crate) fn add_thread(&mut self, process: ProcessId) -> ThreadId {
-        self.threads.push(Thread { process, turn: None, futex: None });
+        let position = self.processes[process.0].threads_started;
+        self.processes[process.0].threads_started += 1;
+        self.threads.push(Thread { process, position, turn: None, futex: None });
         ThreadId(self.threads.len() - 1)
     }
 
@@ -141,14 +164,34 @@ impl Schedule {
         threads_max
     }
 
+    pub(crate) fn starve(&mut self, starvation: Starvation) {
+        self.starvations.retain(|earlier| earlier.until > self.now);
+        self.starvations.push(starvation);
+    }
+
     /// For how long a thread that has just woken another one loses its processor, if it does.
-    pub(crate) fn preemption(&mut self, id: ThreadId) -> Option<Duration> {
-        let process = self.threads[id.0].process;
+    pub(crate) fn preemption(&mut self, id: ThreadId, machine: IpAddr) -> Option<Duration> {
+        let Thread { process, position, .. } = self.threads[id.0];
         // The first process judges the others, so it is never held up. A process that ends itself
         // has to finish that, because it gets no further turn.
         let is_exempt =
             process == ProcessId(0) || self.processes[process.0].state == ProcessState::Ended;
-        if is_exempt || !self.random.one_in(PREEMPTED_ONE_IN) {
+        if is_exempt {
+            return None;
+        }
+        let starvation = self.starvations.iter().find(|starvation| {
+            starvation.machine == machine
+                && starvation.position == position
+                && starvation.until > self.now
+        });
+        if let Some(starvation) = starvation
+            && self.random.one_in(STALLED_ONE_IN)
+        {
+            let stall_max = starvation.stall_max.min(starvation.until.saturating_sub(self.now));
+            let micros_max = u64::try_from(stall_max.as_micros()).unwrap_or(u64::MAX);
+            return Some(Duration::from_micros(self.random.below(micros_max)));
+        }
+        if !self.random.one_in(PREEMPTED_ONE_IN) {
             return None;
         }
         Some(self.busy_time())
@@ -232,6 +275,23 @@ mod tests {
         schedule.set_state(ProcessId(0), ProcessState::Running);
         assert_eq!(schedule.next(), Some(paused));
         assert!(schedule.now() > 5 * SECOND);
+    }
+
+    #[test]
+    fn only_the_starved_thread_stalls_for_long_and_only_while_that_lasts() {
+        let (mut schedule, [_, main]) = with_two_processes();
+        let second = schedule.add_thread(ProcessId(1));
+        let machine = IpAddr::from([10, 0, 0, 1]);
+        schedule.starve(Starvation { machine, position: 0, stall_max: SECOND, until: 5 * SECOND });
+        let stalls = |schedule: &mut Schedule, thread: ThreadId, machine: IpAddr| {
+            (0..100).any(|_| schedule.preemption(thread, machine) > Some(SECOND / 2))
+        };
+        assert!(stalls(&mut schedule, main, machine));
+        assert!(!stalls(&mut schedule, second, machine));
+        assert!(!stalls(&mut schedule, main, IpAddr::from([10, 0, 0, 2])));
+        schedule.run_by(main, 5 * SECOND);
+        assert_eq!(schedule.next(), Some(main));
+        assert!(!stalls(&mut schedule, main, machine));
     }
 
     #[test]

@@ -181,8 +181,10 @@ impl Thread {
     /// Wakes threads that wait for a futex, and returns their number.
     pub(crate) fn wake(&self, futex: usize, threads_max: usize) -> usize {
         let woken = self.threads().plan(|schedule| schedule.wake(futex, threads_max));
+        let machine = self.process.machine().address();
         if woken > 0
-            && let Some(time) = self.threads().plan(|schedule| schedule.preemption(self.id))
+            && let Some(time) =
+                self.threads().plan(|schedule| schedule.preemption(self.id, machine))
         {
             self.sleep(time);
         }

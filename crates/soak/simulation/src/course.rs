@@ -14,6 +14,7 @@ use crate::{
     checks,
     clients::{self, Role},
     cluster::RECOVERY_MAX,
+    faults,
     first_failure::FirstFailure,
     outcome::{Failure, Outcome, Rule},
     run::{Phase, Run},
@@ -106,6 +107,7 @@ async fn phases(run: &Rc<Run>) -> Result<(), Failure> {
     finish(run, readers, RECOVERY_MAX, Rule::Recovery).await?;
     finish(run, vec![watcher], EVENTS_MAX, Rule::Recovery).await?;
     run.cluster.healthy().await?;
+    Box::pin(faults::replicas_have_their_files(run)).await?;
     let reading = Part::start(run, "the last read", clients::read_back(Rc::clone(run)));
     finish(run, vec![reading], RECOVERY_MAX, Rule::Readable).await?;
 

@@ -19,12 +19,15 @@ use std::{rc::Rc, time::Duration};
 use tokio::time::{Instant, sleep_until};
 use walrus_types::chance::Chance;
 
-pub(crate) use self::network::isolation;
 use self::{
     network::Outage,
-    process::Blow,
-    storage::{BucketTrouble, DriveTrouble},
+    process::{Blow, Starving},
+    storage::{
+        BucketTrouble::{Fails, Silent, Slow},
+        DriveTrouble, bucket,
+    },
 };
+pub(crate) use self::{network::isolation, redundancy::replicas_have_their_files};
 use crate::{
     operator::act::Act,
     outcome::Failure,
@@ -68,6 +71,10 @@ impl Fault {
             }
             Self::Stop { ref target, for_ms } => process::stop(act, target, for_ms).await?,
             Self::Pause { ref target, for_ms } => process::pause(act, target, for_ms).await,
+            Self::StarveThread { ref target, thread, stall_ms, for_ms, down_ms, rolls } => {
+                let starving = Starving { thread, stall_ms, for_ms, down_ms, rolls };
+                process::starve(act, target, starving).await?;
+            }
             Self::ClockJump { ref target, ahead_ms, for_ms } => {
                 clock::jump(act, target, ahead_ms, for_ms).await;
             }
@@ -105,15 +112,9 @@ impl Fault {
             Self::FailingFlushes { ref target, percent, for_ms } => {
                 storage::drive(act, target, DriveTrouble::Flushes { percent }, for_ms).await?;
             }
-            Self::SlowBucket { delay_ms, for_ms } => {
-                storage::bucket(act, BucketTrouble::Slow { delay_ms }, for_ms).await;
-            }
-            Self::FailingBucket { percent, for_ms } => {
-                storage::bucket(act, BucketTrouble::Fails { percent }, for_ms).await;
-            }
-            Self::SilentBucket { percent, for_ms } => {
-                storage::bucket(act, BucketTrouble::Silent { percent }, for_ms).await;
-            }
+            Self::SlowBucket { delay_ms, for_ms } => bucket(act, Slow { delay_ms }, for_ms).await,
+            Self::FailingBucket { percent, for_ms } => bucket(act, Fails { percent }, for_ms).await,
+            Self::SilentBucket { percent, for_ms } => bucket(act, Silent { percent }, for_ms).await,
             Self::FlipBit { ref target, file, seed, for_ms } => {
                 damage::flip_bit(act, target, file, Chance::seeded(seed), for_ms).await?;
             }

@@ -1,6 +1,6 @@
-//! Kills, stops and pauses nodes, and cuts their power.
+//! Kills, stops and pauses nodes, starves their threads, and cuts their power.
 
-use std::rc::Rc;
+use std::{rc::Rc, time::Duration};
 
 use futures::future::try_join_all;
 
@@ -8,7 +8,7 @@ use crate::{
     node::{Guard, Node},
     operator::{
         act::{Act, sleep_ms},
-        nodes,
+        nodes, partitions,
     },
     outcome::Failure,
     scenario::operations::Target,
@@ -22,6 +22,16 @@ const START_MAX_MS: u64 = 150;
 pub(super) enum Blow {
     Kill,
     PowerCut,
+}
+
+/// The fields of the fault `starve-thread`.
+#[derive(Clone, Copy)]
+pub(super) struct Starving {
+    pub(super) thread: usize,
+    pub(super) stall_ms: u64,
+    pub(super) for_ms: u64,
+    pub(super) down_ms: Option<u64>,
+    pub(super) rolls: bool,
 }
 
 impl Blow {
@@ -72,4 +82,26 @@ pub(super) async fn pause(act: &Act<'_>, target: &Target, for_ms: u64) {
     let _paused: Vec<_> = nodes.iter().map(Node::pause).collect();
     act.took_effect(&nodes);
     sleep_ms(for_ms).await;
+}
+
+pub(super) async fn starve(
+    act: &Act<'_>,
+    target: &Target,
+    starving: Starving,
+) -> Result<(), Failure> {
+    let Starving { thread, stall_ms, for_ms, down_ms, rolls } = starving;
+    let nodes = target.nodes(&act.run.cluster).await;
+    if let Some(down_ms) = down_ms {
+        let _held = Blow::Kill.hit(&nodes);
+        sleep_ms(down_ms).await;
+    }
+    for node in &nodes {
+        node.machine.starve(thread, Duration::from_millis(stall_ms), Duration::from_millis(for_ms));
+    }
+    act.took_effect(&nodes);
+    if rolls {
+        return partitions::rollover(act, for_ms).await;
+    }
+    sleep_ms(for_ms).await;
+    Ok(())
 }

@@ -78,6 +78,17 @@ pub(super) async fn complete(run: &Run) -> Result<Arc<Metadata>, Failure> {
     eventually(run, Rule::Recovery, "all segments have their replicas", attempt).await
 }
 
+/// Waits until each node has the records of all sealed segments for which the metadata lists it.
+/// Clients notice an incomplete replica only when the other ones are lost.
+pub(crate) async fn replicas_have_their_files(run: &Run) -> Result<(), Failure> {
+    let earlier = some_metadata(run).await?;
+    let attempt = async || {
+        let metadata = metadata(run).await?;
+        check_files(&run.cluster, &metadata, &earlier)
+    };
+    eventually(run, Rule::Recovery, "all listed replicas are complete", attempt).await
+}
+
 fn check_metadata(cluster: &Cluster, metadata: &Metadata) -> Result<(), String> {
     let nodes = cluster.nodes();
     if let Some(node) = nodes.iter().find(|node| !is_active(metadata, node.id)) {

@@ -111,7 +111,7 @@ pub(super) async fn reassign(
 }
 
 /// Rolls all partitions, and repeats that until `for_ms` have passed.
-pub(super) async fn rollover(act: &Act<'_>, for_ms: u64) -> Result<(), Failure> {
+pub(crate) async fn rollover(act: &Act<'_>, for_ms: u64) -> Result<(), Failure> {
     let until = Instant::now() + Duration::from_millis(for_ms);
     roll_all(act.run).await?;
     act.took_effect(&[]);

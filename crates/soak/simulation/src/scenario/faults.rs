@@ -30,6 +30,20 @@ pub(crate) enum Fault {
         target: Target,
         for_ms: u64,
     },
+    /// One thread of the node often loses its processor for up to `stall_ms`, as on a busy machine.
+    /// `thread` counts in the order of their starts: 0 is the main thread, and the workers follow.
+    StarveThread {
+        target: Target,
+        thread: usize,
+        stall_ms: u64,
+        for_ms: u64,
+        /// The node is killed first and stays down for this time, so that the fault hits its start.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        down_ms: Option<u64>,
+        /// All partitions are rolled again and again meanwhile.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        rolls: bool,
+    },
     /// The wall clock is ahead, or with a negative number behind.
     ClockJump {
         target: Target,
@@ -162,6 +176,7 @@ impl Fault {
             | Self::PowerCut { target, .. }
             | Self::Stop { target, .. }
             | Self::Pause { target, .. }
+            | Self::StarveThread { target, .. }
             | Self::Isolate { target, .. }
             | Self::CutLink { target, .. }
             | Self::Bridge { target, .. }

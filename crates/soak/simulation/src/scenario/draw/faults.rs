@@ -24,11 +24,13 @@ const CRASHES: &[Draw] = &[
     |dice| Fault::Kill { target: dice.nodes(), for_ms: down_ms(dice), again_after_ms: again(dice) },
     |dice| power_cut(dice.nodes(), dice),
     |dice| power_cut(Target::All, dice),
+    |dice| starve_thread(Some(short_ms(dice)), dice),
 ];
 
 const IN_ANY_CLUSTER: &[Draw] = &[
     |dice| Fault::Stop { target: dice.nodes(), for_ms: down_ms(dice) },
     |dice| Fault::Pause { target: dice.nodes(), for_ms: dice.span_ms() },
+    |dice| starve_thread(None, dice),
     |dice| Fault::ClockJump {
         target: dice.nodes(),
         ahead_ms: dice.pick(&JUMPS_MS) * dice.pick(&[1, -1]),
@@ -185,6 +187,21 @@ impl Fault {
 
 fn power_cut(target: Target, dice: &mut Dice<'_>) -> Fault {
     Fault::PowerCut { target, for_ms: down_ms(dice), again_after_ms: again(dice) }
+}
+
+/// The main thread does most of a start, and little afterwards. A single stall is shorter than a
+/// lease, because a node that is fenced starts again, which would repair what the race has left.
+fn starve_thread(down_ms: Option<u64>, dice: &mut Dice<'_>) -> Fault {
+    let threads: &[usize] =
+        if down_ms.is_some() { &[0, 0, 0, 0, 1, 2] } else { &[1, 2, 3, 4, 5, 6] };
+    Fault::StarveThread {
+        target: dice.node(),
+        thread: dice.pick(threads),
+        stall_ms: dice.pick(&[30, 150, 150, 400]),
+        for_ms: dice.random.between(2000, 5000),
+        down_ms,
+        rolls: dice.random.one_in(2),
+    }
 }
 
 fn flip_wal_bit(dice: &mut Dice<'_>) -> Fault {
