@@ -9,6 +9,7 @@ pub(crate) mod links;
 pub(crate) mod operations;
 pub(crate) mod scenes;
 pub(crate) mod triggers;
+mod values;
 pub(crate) mod workloads;
 
 use std::collections::BTreeMap;

@@ -72,6 +72,7 @@ fn parse(bytes: &[u8]) -> Result<Scenario> {
     let scenario: Scenario =
         singleton_map_recursive::deserialize(serde_yaml::Deserializer::from_str(text))?;
     check(&scenario)?;
+    scenario.check_values()?;
     Ok(scenario)
 }
 
