@@ -24,7 +24,7 @@ pub(crate) enum Kind {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub(crate) struct Producing {
     pub(crate) idempotent: bool,
     pub(crate) in_flight: usize,
@@ -40,7 +40,7 @@ pub(crate) struct Producing {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub(crate) struct Transacting {
     pub(crate) protocol: TransactionProtocol,
     /// `transaction.timeout.ms`.
@@ -56,7 +56,7 @@ pub(crate) struct Transacting {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub(crate) struct Consuming {
     pub(crate) fetching: Fetching,
     /// The longest pause between two polls. With a long one the consumer lags.
@@ -67,7 +67,7 @@ pub(crate) struct Consuming {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub(crate) struct Grouping {
     pub(crate) protocol: GroupProtocol,
     pub(crate) members: u32,
@@ -93,7 +93,7 @@ pub(crate) struct Copying {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub(crate) struct Queueing {
     pub(crate) workers: u32,
     /// `share.record.lock.duration.ms`.
@@ -157,4 +157,18 @@ pub(crate) enum Compression {
     Snappy = 2,
     Lz4 = 3,
     Zstd = 4,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_misspelt_habit_is_rejected() {
+        let yaml = "{ name: writer, topic: orders, kind: producer, idempotent: true, in-flight: 1, \
+                    compression: none, pause-ms: 50, gives-up-ms: 5 }";
+        serde_yaml::from_str::<Workload>(yaml).unwrap();
+        let error = serde_yaml::from_str::<Workload>(&yaml.replace("gives", "give")).unwrap_err();
+        assert!(error.to_string().contains("unknown field `give-up-ms`"), "{error}");
+    }
 }
