@@ -47,6 +47,8 @@ pub(crate) fn find(paths: &[PathBuf]) -> Result<Vec<PathBuf>> {
     }
     for file in &files {
         read(file)?;
+        // The process of its run reads it again.
+        ensure!(file.is_file(), "{} is a pipe or a device; save it as a file", file.display());
     }
     Ok(files)
 }
