@@ -81,7 +81,7 @@ struct RunArgs {
     file: Option<PathBuf>,
     /// Print the logs of all machines; without a filter: info,openraft=error
     #[arg(long, value_name = "FILTER", num_args = 0..=1)]
-    #[arg(default_missing_value = "info,openraft=error")]
+    #[arg(default_missing_value = "info,openraft=error", value_parser = logs::filter)]
     logs: Option<Targets>,
     /// Print the outcome as JSON in the last line
     #[arg(long)]

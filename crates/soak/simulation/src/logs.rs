@@ -5,7 +5,7 @@ use std::{fmt, io};
 use tracing::{Event, Subscriber};
 use tracing_subscriber::{
     field::MakeExt as _,
-    filter::Targets,
+    filter::{LevelFilter, Targets},
     fmt::{
         FmtContext, FormatEvent, FormatFields,
         format::{Writer, debug_fn},
@@ -15,6 +15,16 @@ use tracing_subscriber::{
     util::SubscriberInitExt as _,
 };
 use walrus_machines::{Process, World};
+
+/// Parses the value of `--logs`. Any word is a valid target, so a misspelt level would hide all lines.
+pub(crate) fn filter(given: &str) -> Result<Targets, String> {
+    for directive in given.split(',') {
+        if !directive.contains('=') && directive.parse::<LevelFilter>().is_err() {
+            return Err("give a level or TARGET=LEVEL, such as info,walrus_broker=debug".to_owned());
+        }
+    }
+    given.parse::<Targets>().map_err(|why| why.to_string())
+}
 
 /// Writes the lines that pass `filter` to standard output.
 pub(crate) fn print(filter: Targets) {
@@ -46,5 +56,18 @@ where
         write!(writer, "{seconds:11.6} {machine:<8} {:>5} ", event.metadata().level())?;
         context.format_fields(writer.by_ref(), event)?;
         writeln!(writer)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_misspelt_level_is_rejected() {
+        filter("info,openraft=error").unwrap();
+        for wrong in ["degub", "openraft=degub", "seven.yaml"] {
+            assert!(filter(wrong).is_err(), "{wrong}");
+        }
     }
 }
