@@ -168,7 +168,11 @@ pub(crate) fn main() -> ExitCode {
         Ok(Verdict::Failed) => ExitCode::from(1),
         Ok(Verdict::Interrupted) => ExitCode::from(130),
         Err(error) => {
-            note(&format!("error: {error:#}"));
+            // A reader such as `head` closes the pipe on purpose.
+            let kind = error.downcast_ref::<io::Error>().map(io::Error::kind);
+            if kind != Some(io::ErrorKind::BrokenPipe) {
+                note(&format!("error: {error:#}"));
+            }
             ExitCode::from(2)
         }
     }
