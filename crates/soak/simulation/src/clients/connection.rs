@@ -40,11 +40,7 @@ impl Connection {
     /// Connects, and waits for ApiVersions as every client does. Coordinators rely on that wait when
     /// they compare the ages of connections.
     pub(super) async fn open(address: SocketAddr) -> Result<Self, Error> {
-        let connected = timeout(CONNECT_MAX, TcpStream::connect(address)).await;
-        let connected = connected.unwrap_or_else(|_elapsed| Err(io::ErrorKind::TimedOut.into()));
-        let stream = connected
-            .map_err(|why| Error::Unanswered(format!("cannot connect to {address}: {why}")))?;
-        let mut connection = Self::over(stream, address, CLIENT_ID);
+        let mut connection = Self::over(connect(address).await?, address, CLIENT_ID);
         let request = ApiVersionsRequest::default()
             .with_client_software_name(text(CLIENT_ID))
             .with_client_software_version(text("1"));
@@ -62,15 +58,25 @@ impl Connection {
         responses: &mut Vec<R::Response>,
     ) -> Result<(), Error> {
         let first_id = self.last_id + 1;
+        self.send(version, requests).await?;
+        for id in first_id..=self.last_id {
+            let frame = self.read_frame().await?;
+            responses.push(self.decode::<R>(id, version, frame)?);
+        }
+        Ok(())
+    }
+
+    /// Sends requests, and reads nothing.
+    pub(super) async fn send<R: Request>(
+        &mut self,
+        version: i16,
+        requests: &[R],
+    ) -> Result<(), Error> {
         for request in requests {
             self.last_id += 1;
             let frame = encode(self.client_id, self.last_id, version, request);
             let written = self.stream.write_all(&frame).await;
             written.map_err(|why| self.lost(&why))?;
-        }
-        for id in first_id..=self.last_id {
-            let frame = self.read_frame().await?;
-            responses.push(self.decode::<R>(id, version, frame)?);
         }
         Ok(())
     }
@@ -111,6 +117,12 @@ impl Connection {
     fn lost(&self, why: &io::Error) -> Error {
         Error::Unanswered(format!("lost the connection to {}: {why}", self.address))
     }
+}
+
+pub(super) async fn connect(address: SocketAddr) -> Result<TcpStream, Error> {
+    let connected = timeout(CONNECT_MAX, TcpStream::connect(address)).await;
+    let connected = connected.unwrap_or_else(|_elapsed| Err(io::ErrorKind::TimedOut.into()));
+    connected.map_err(|why| Error::Unanswered(format!("cannot connect to {address}: {why}")))
 }
 
 fn encode<R: Request>(client_id: &str, id: i32, version: i16, request: &R) -> Vec<u8> {

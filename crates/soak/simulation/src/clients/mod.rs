@@ -5,6 +5,7 @@
 //!  producer/, consumer, reading    step-by-step clients for any cluster and topic
 //!  membership, offsets             the requests of groups
 //!  session, connection             find the node for a request, and talk to it
+//!  text                            the same for the text protocol
 //!  records, witness, error         batches, entries of the history, and what a client survives
 //! ```
 //!
@@ -20,6 +21,7 @@ mod producer;
 mod reading;
 mod records;
 mod session;
+mod text;
 mod witness;
 mod workloads;
 

@@ -198,7 +198,7 @@ impl Session {
         node.map(|node| node.id.0).ok_or_else(|| Error::Unanswered("there is no node".to_owned()))
     }
 
-    fn address_of(&self, id: i32) -> Result<SocketAddr, Error> {
+    pub(super) fn address_of(&self, id: i32) -> Result<SocketAddr, Error> {
         let node = self.cluster.node(NodeId(id));
         let node = node.ok_or_else(|| Error::Unanswered(format!("node {id} is gone")))?;
         Ok(SocketAddr::new(node.machine.address(), CLIENT_PORT))
@@ -217,6 +217,30 @@ impl Session {
             Some(why) => Err(why),
             None => Ok(exchange.responses.remove(0)),
         }
+    }
+
+    /// Sends requests that have no response. If the node sends one, the next exchange fails.
+    pub(super) async fn send<R: Request>(
+        &mut self,
+        node: i32,
+        version: i16,
+        requests: &[R],
+    ) -> Result<(), Error> {
+        let known = self.connections.remove(&node);
+        let address = self.address_of(node)?;
+        let sending = async {
+            let mut connection = match known {
+                Some(connection) => connection,
+                None => Connection::open(address).await?,
+            };
+            connection.send(version, requests).await?;
+            Ok::<Connection, Error>(connection)
+        };
+        let connection = timeout(ANSWER_MAX, sending).await.map_err(|_elapsed| {
+            Error::Unanswered(format!("node {node} has not read a request within {ANSWER_MAX:?}"))
+        })??;
+        self.connections.insert(node, connection);
+        Ok(())
     }
 
     /// Sends requests to several nodes at once. Those for one node are in flight together.

@@ -54,6 +54,14 @@ impl Writer {
         Self { run, id, topic: topic.to_owned(), next_seq: BTreeMap::new() }
     }
 
+    /// Numbers one record that has neither a key nor a transaction.
+    pub(super) fn sends_plain(&mut self, partition: i32) -> Span {
+        let next_seq = self.next_seq.entry(partition).or_default();
+        let span = Span { writer: self.id, partition, seq: *next_seq, count: 1 };
+        *next_seq += 1;
+        span
+    }
+
     /// Numbers the records of a batch, before it is sent.
     pub(super) fn sends(
         &mut self,
@@ -85,6 +93,11 @@ impl Writer {
         note(&self.run, |time| Entry::Acked { t: time, span, o: Some(offset) });
     }
 
+    /// A PUT of the text protocol has the reply `OK`, which has no offset.
+    pub(super) fn put(&self, span: Span) {
+        note(&self.run, |time| Entry::Acked { t: time, span, o: None });
+    }
+
     pub(super) fn refused(&self, span: Span) {
         let why = "each response said that the batch was not stored".to_owned();
         note(&self.run, |time| Entry::Refused { t: time, span, why });
@@ -94,7 +107,7 @@ impl Writer {
         note(&self.run, |time| Entry::Unknown {
             t: time,
             span,
-            why: "the producer gave up".to_owned(),
+            why: "the writer has no acknowledgement".to_owned(),
         });
     }
 
@@ -164,6 +177,19 @@ impl Reader {
             Some(span) => Entry::Read { t: time, r: self.id, span, o: Some(record.offset) },
             None => Entry::Foreign { t: time, r: self.id, p: record.partition, o: record.offset },
         });
+    }
+
+    /// A GET of the text protocol has returned this record.
+    pub(super) fn got(&self, span: Span) {
+        note(&self.run, |time| Entry::Read { t: time, r: self.id, span, o: None });
+    }
+
+    pub(super) fn unanswered(&self) {
+        note(&self.run, |time| Entry::Unanswered { t: time, r: self.id });
+    }
+
+    pub(super) fn emptied(&self) {
+        note(&self.run, |time| Entry::Emptied { t: time, r: self.id });
     }
 
     pub(crate) fn bounds(&self, partition: i32, bounds: &Range<i64>, asked: u64) {

@@ -21,12 +21,20 @@ pub(crate) enum Kind {
     Consumer(Consuming),
     Group(Grouping),
     Queue(Queueing),
+    /// PUT and GET of the text protocol. It creates a topic with the name of the workload, and as
+    /// many replicas as `topic` has.
+    Text,
+    /// The reading requests of dashboards and tools.
+    Inspector,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub(crate) struct Producing {
     pub(crate) idempotent: bool,
+    /// It has no effect with idempotence, which needs `acks=all`.
+    #[serde(default)]
+    pub(crate) acks: Acks,
     pub(crate) in_flight: usize,
     pub(crate) compression: Compression,
     /// The average pause for each batch.
@@ -120,6 +128,16 @@ pub(crate) struct Fetching {
     /// `client.rack`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) rack: Option<String>,
+}
+
+/// The discriminants are the values of `acks` in Produce.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Acks {
+    #[default]
+    All = -1,
+    None = 0,
+    Leader = 1,
 }
 
 /// The discriminants are those of the protocol.

@@ -1,4 +1,4 @@
-//! A producer with `acks=all` for one topic. `transactions.rs` has its requests to the coordinator.
+//! A producer for one topic. `transactions.rs` has its requests to the coordinator.
 
 mod transactions;
 
@@ -27,10 +27,9 @@ use super::{
     session::{ANSWER_MAX, Session},
     witness::Writer,
 };
-use crate::scenario::workloads::Compression;
+use crate::scenario::workloads::{Acks, Compression};
 
 const TOPIC_IDS_SINCE: i16 = 13;
-const ACKS_ALL: i16 = -1;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Guarantee {
@@ -45,6 +44,8 @@ pub(crate) struct Producer {
     /// `max.in.flight.requests.per.connection`, at most 5.
     pub(super) in_flight: usize,
     pub(super) compression: Compression,
+    /// [`Producer::recorded`] takes the promise for all records from this.
+    pub(super) acks: Acks,
     topic: String,
     topic_id: TopicId,
     guarantee: Guarantee,
@@ -95,6 +96,7 @@ impl Producer {
             session,
             in_flight: 1,
             compression: Compression::None,
+            acks: Acks::All,
             topic: topic.to_owned(),
             topic_id: TopicId::default(),
             guarantee,
@@ -114,7 +116,11 @@ impl Producer {
 
     /// The same producer as a writer of the history.
     pub(crate) fn recorded(mut self) -> Self {
-        let promise = if self.identity.is_some() { Promise::Once } else { Promise::AtLeastOnce };
+        let promise = match self.acks {
+            Acks::All if self.identity.is_some() => Promise::Once,
+            Acks::All => Promise::AtLeastOnce,
+            Acks::Leader | Acks::None => Promise::Weak,
+        };
         self.writer = Some(Writer::new(&self.session, &self.topic, promise));
         self
     }
@@ -204,6 +210,13 @@ impl Producer {
             let for_node: Vec<_> = planned.iter().map(|batches| self.request(batches)).collect();
             requests.insert(*node, for_node);
         }
+        if self.acks == Acks::None {
+            for (node, for_node) in requests {
+                errors.extend(self.session.send(node, self.version, &for_node).await.err());
+            }
+            self.forget_sent();
+            return Error::worst(errors);
+        }
         for exchange in self.session.exchange(self.version, requests, ANSWER_MAX).await {
             for (batches, response) in wave[&exchange.node].iter().zip(&exchange.responses) {
                 for index in batches {
@@ -214,6 +227,16 @@ impl Producer {
         }
         self.pending.retain(|batch| !batch.is_acked);
         Error::worst(errors)
+    }
+
+    /// With `acks=0` a batch is sent once, and its outcome stays unknown.
+    fn forget_sent(&mut self) {
+        for batch in self.pending.extract_if(.., |batch| batch.was_sent) {
+            self.session.count("batches with acks=0");
+            if let Some((writer, span)) = self.writer.as_ref().zip(batch.span) {
+                writer.unknown(span);
+            }
+        }
     }
 
     async fn plan_wave(&mut self, errors: &mut Vec<Error>) -> Wave {
@@ -265,7 +288,7 @@ impl Producer {
         }
         ProduceRequest::default()
             .with_transactional_id(self.transactional().map(Transactional::wire_id))
-            .with_acks(ACKS_ALL)
+            .with_acks(self.acks as i16)
             .with_timeout_ms(self.timeout_ms)
             .with_topic_data(vec![topic])
     }
@@ -288,6 +311,9 @@ impl Producer {
         let batch = &mut self.pending[index];
         let Err(why) = Error::check(result.error_code, format_args!("{about} ({message})")) else {
             batch.is_acked = true;
+            if self.acks == Acks::Leader {
+                self.session.count("batches with acks=1");
+            }
             self.acked_at.insert(partition, result.base_offset);
             if let Some((writer, span)) = self.writer.as_ref().zip(batch.span) {
                 writer.acked(span, result.base_offset);

@@ -4,9 +4,11 @@ mod consuming;
 mod copying;
 mod drafts;
 mod grouping;
+mod inspecting;
 mod job;
 mod producing;
 mod queueing;
+mod text;
 mod transacting;
 
 use std::rc::Rc;
@@ -39,9 +41,9 @@ pub(crate) enum Role {
 impl Workload {
     pub(crate) const fn role(&self) -> Role {
         match &self.kind {
-            Kind::Producer(_) | Kind::Transactions(_) => Role::Writes,
+            Kind::Producer(_) | Kind::Transactions(_) | Kind::Text => Role::Writes,
             Kind::Group(group) if group.copy.is_some() => Role::Writes,
-            Kind::Consumer(_) | Kind::Group(_) | Kind::Queue(_) => Role::Reads,
+            Kind::Consumer(_) | Kind::Group(_) | Kind::Queue(_) | Kind::Inspector => Role::Reads,
         }
     }
 
@@ -55,6 +57,8 @@ impl Workload {
             Kind::Consumer(habits) => Box::pin(habits.work(&job)).await,
             Kind::Group(habits) => Box::pin(habits.work(&job)).await,
             Kind::Queue(habits) => Box::pin(habits.work(&job)).await,
+            Kind::Text => Box::pin(text::work(&job)).await,
+            Kind::Inspector => Box::pin(inspecting::work(&job)).await,
         };
         worked.map_err(|why| Rule::Protocol.broken(format!("{}: {why}", job.name)))
     }
@@ -63,7 +67,11 @@ impl Workload {
         match &self.kind {
             Kind::Transactions(_) => self.topic == topic,
             Kind::Group(group) => group.copy.as_ref().is_some_and(|copy| copy.to == topic),
-            Kind::Producer(_) | Kind::Consumer(_) | Kind::Queue(_) => false,
+            Kind::Producer(_)
+            | Kind::Consumer(_)
+            | Kind::Queue(_)
+            | Kind::Text
+            | Kind::Inspector => false,
         }
     }
 }
@@ -100,6 +108,22 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
+    use crate::scenario::workloads::Acks;
+
+    #[test]
+    fn about_one_seed_in_five_has_each_occasional_client() {
+        let kinds: [fn(&Kind) -> bool; 3] = [
+            |kind| *kind == Kind::Text,
+            |kind| *kind == Kind::Inspector,
+            |kind| matches!(kind, Kind::Producer(habits) if habits.acks != Acks::All),
+        ];
+        let scenarios: Vec<Scenario> = (0..500).map(Scenario::of_seed).collect();
+        for is_wanted in kinds {
+            let workloads = scenarios.iter().flat_map(|scenario| &scenario.workloads);
+            let count = workloads.filter(|workload| is_wanted(&workload.kind)).count();
+            assert!((60..=140).contains(&count), "{count} of 500");
+        }
+    }
 
     #[test]
     fn drawn_workloads_write_to_each_topic_and_read_back_from_yaml() {
@@ -107,7 +131,7 @@ mod tests {
             let Scenario { topics, workloads, .. } = Scenario::of_seed(seed);
             let names: BTreeSet<&str> = workloads.iter().map(|each| each.name.as_str()).collect();
             assert_eq!(names.len(), workloads.len(), "seed {seed}");
-            assert!((2..=6).contains(&workloads.len()), "seed {seed}");
+            assert!((2..=9).contains(&workloads.len()), "seed {seed}");
             for topic in &topics {
                 let writes =
                     |each: &Workload| each.role() == Role::Writes && each.topic == topic.name;

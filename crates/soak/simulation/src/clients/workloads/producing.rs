@@ -11,7 +11,7 @@ use crate::{
         producer::{Guarantee, Producer},
     },
     run::Phase,
-    scenario::workloads::Producing,
+    scenario::workloads::{Acks, Producing},
 };
 
 const LARGE_BYTES_MIN: usize = 100 << 10;
@@ -20,8 +20,11 @@ const LARGE_BYTES_MAX: usize = 600 << 10;
 impl Producing {
     pub(super) async fn work(&self, job: &Job) -> Result<(), Error> {
         let guarantee = if self.idempotent { Guarantee::Idempotent } else { Guarantee::Plain };
-        let mut producer =
-            Producer::new(job.session(), &job.topic.name, guarantee).await?.recorded();
+        let mut producer = Producer::new(job.session(), &job.topic.name, guarantee).await?;
+        if !self.idempotent {
+            producer.acks = self.acks;
+        }
+        let mut producer = producer.recorded();
         producer.in_flight = self.in_flight;
         producer.compression = self.compression;
         let mut drafts = Drafts::new(&job.run, &job.topic);
@@ -40,6 +43,8 @@ impl Producing {
             self.deliver(&mut producer).await?;
             producer.session.pause(pause_ms / 2, pause_ms * 3 / 2).await;
         }
+        // Only this shows that each partition commits records again.
+        producer.acks = Acks::All;
         drafts.enqueue_everywhere(&mut producer);
         producer.flush().await
     }

@@ -6,12 +6,14 @@ use super::pick;
 use crate::scenario::{
     Scenario, Topic,
     workloads::{
-        Compression, Consuming, Copying, Fetching, GroupProtocol, Grouping, Isolation, Kind,
+        Acks, Compression, Consuming, Copying, Fetching, GroupProtocol, Grouping, Isolation, Kind,
         Producing, Queueing, Transacting, TransactionProtocol, Workload,
     },
 };
 
 const WORKLOADS_MAX: usize = 6;
+/// Separates the numbers of [`add_occasional`] from the others of a seed.
+const OCCASIONAL_STREAM: u64 = 0x6f63_6361_7369_6f6e;
 
 /// A writer for each topic, a reader, and some more of both.
 pub(super) fn draw(random: &mut Chance, scenario: &Scenario) -> Vec<Workload> {
@@ -35,7 +37,32 @@ pub(super) fn draw(random: &mut Chance, scenario: &Scenario) -> Vec<Workload> {
             add(&mut workloads, topic, reader(random, scenario));
         }
     }
+    add_occasional(&mut workloads, scenario);
     workloads
+}
+
+/// Adds clients that one seed in five has. They have their own generator, so that a further one
+/// does not change the rest of a scenario.
+fn add_occasional(workloads: &mut Vec<Workload>, scenario: &Scenario) {
+    let random = &mut Chance::seeded(Chance::seeded(scenario.seed).draw() ^ OCCASIONAL_STREAM);
+    for kind in [Kind::Text, weak_producer(random), Kind::Inspector] {
+        let topic = &scenario.topics[random.index(scenario.topics.len())];
+        if random.one_in(5) {
+            add(workloads, topic, kind);
+        }
+    }
+}
+
+fn weak_producer(random: &mut Chance) -> Kind {
+    Kind::Producer(Producing {
+        idempotent: false,
+        acks: pick(random, &[Acks::Leader, Acks::Leader, Acks::None]),
+        in_flight: pick(random, &[1, 5]),
+        compression: Compression::None,
+        pause_ms: pick(random, &[100, 200]),
+        gives_up_ms: pick(random, &[None, Some(1_500)]),
+        large_mib: None,
+    })
 }
 
 fn add(workloads: &mut Vec<Workload>, topic: &Topic, kind: Kind) {
@@ -46,6 +73,8 @@ fn add(workloads: &mut Vec<Workload>, topic: &Topic, kind: Kind) {
         Kind::Group(group) if group.copy.is_some() => "copier",
         Kind::Group(_) => "group",
         Kind::Queue(_) => "queue",
+        Kind::Text => "text",
+        Kind::Inspector => "inspector",
     };
     let name = format!("{word}-{}", workloads.len() + 1);
     workloads.push(Workload { name, topic: topic.name.clone(), kind });
@@ -71,6 +100,7 @@ fn writer(random: &mut Chance, transaction_percent: u64) -> Kind {
     let is_large = random.one_in(8);
     Kind::Producer(Producing {
         idempotent: !random.one_in(4),
+        acks: Acks::All,
         in_flight,
         compression: if is_large { Compression::None } else { compression },
         pause_ms: if is_large { 200 } else { pause_ms },
