@@ -21,6 +21,14 @@ use walrus_tests::{
     reading,
     transactions::RawProducer,
 };
+use walrus_wire::kafka_protocol::{
+    error::ResponseError,
+    messages::{
+        DeleteRecordsRequest, FindCoordinatorRequest, TopicName,
+        delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic},
+    },
+    protocol::StrBytes,
+};
 
 const TOPIC: &str = "customers";
 const SETTINGS: &str = "segments: { check-ms: 100 }\ntransactions: { partitions: 1 }\n\
@@ -196,5 +204,28 @@ fn a_transaction_ends_on_a_full_disk_and_an_abort_succeeds_only_with_its_markers
     until_keys(&node, &["backlog"])?;
     ensure!(node.metric("walrus_disk_full")? == 1, "the fault has ended before");
     node.ctl(&["txn", "abort", "job", "--yes"])?.text()?;
+    Ok(())
+}
+
+#[test]
+fn no_client_deletes_the_records_of_an_internal_topic() -> Result<()> {
+    let directory = folder()?;
+    let (_node, mut client) = start(directory.path(), &[])?;
+    for (key_type, name) in [(0, "__consumer_offsets"), (1, "__transaction_state")] {
+        // The search for a coordinator creates its topic.
+        let key = StrBytes::from_static_str("any");
+        let search = FindCoordinatorRequest::default().with_key(key).with_key_type(key_type);
+        eventually("a coordinator", || {
+            let code = client.ask(3, &search)?.error_code;
+            ensure!(code == 0, "error {code}");
+            Ok(())
+        })?;
+        let topic = DeleteRecordsTopic::default()
+            .with_name(TopicName(StrBytes::from_static_str(name)))
+            .with_partitions(vec![DeleteRecordsPartition::default().with_offset(-1)]);
+        let response = client.ask(2, &DeleteRecordsRequest::default().with_topics(vec![topic]))?;
+        let code = response.topics[0].partitions[0].error_code;
+        ensure!(code == ResponseError::InvalidTopicException.code(), "{name}: error {code}");
+    }
     Ok(())
 }

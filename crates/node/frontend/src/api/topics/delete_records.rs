@@ -17,6 +17,7 @@ use walrus_wire::kafka_protocol::{
     },
 };
 
+use super::is_internal;
 use crate::{Frontend, api::Head, codes::Refusal, net::replies::Reply};
 
 /// The time between two attempts while the partition rolls.
@@ -76,6 +77,11 @@ async fn find(
     index: i32,
 ) -> Result<Arc<Partition>, Refusal> {
     let topic = topic.map_err(Refusal::clone)?;
+    // A coordinator loads its whole state from this log, and deletes old segments itself.
+    if is_internal(&topic.topic.name) {
+        let why = "the topic is internal: only brokers delete its records";
+        return Err(Refusal::new(ResponseError::InvalidTopicException, why));
+    }
     frontend.broker.leased(topic, index).await.map_err(|why| Refusal::from(&why))
 }
 
