@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::links::Plan;
 
-/// The first four play on the cluster of the scenario. The others have a cluster of their own.
+/// The first five play on the cluster of the scenario. The others have a cluster of their own.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case", rename_all_fields = "kebab-case")]
 pub(crate) enum Scene {
@@ -21,6 +21,13 @@ pub(crate) enum Scene {
     /// The topic is deleted and brought back.
     Undelete {
         script: Script,
+    },
+    /// DeleteRecords and retention move the log start.
+    Retention {
+        script: Script,
+        limit: Limit,
+        /// Halfway, the topic is deleted and created again under its name.
+        recreates: bool,
     },
     /// The only replica of open segments is away. They are sealed without it, and it returns.
     UnsafeSeal {
@@ -91,6 +98,14 @@ pub(crate) enum Keeping {
     Tiered,
     /// It is tiered, and gets enough segments for a manifest.
     Folded,
+}
+
+/// The limit of retention that a topic has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "by", rename_all = "kebab-case")]
+pub(crate) enum Limit {
+    Time { ms: u64 },
+    Size { bytes: u64 },
 }
 
 /// What happens to an object of the bucket.

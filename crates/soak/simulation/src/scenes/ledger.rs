@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Range,
+    time::Duration,
 };
 
 use walrus_admin_api::cut::{CutOutcome, PlannedCut};
@@ -30,6 +31,8 @@ pub(super) struct Written {
     /// No other record has it.
     pub(super) value: Vec<u8>,
     pub(super) transaction: Option<usize>,
+    /// The time of the run just before the record got its timestamp.
+    pub(super) drafted_at: Duration,
 }
 
 /// What the producer knows of a transaction.
@@ -89,6 +92,24 @@ impl Ledger {
                 line.standing = Standing::GivenUp;
             }
         }
+    }
+
+    /// The newest record among these offsets that is not given up.
+    pub(super) fn newest_in(&self, partition: i32, offsets: &Range<i64>) -> Option<&Written> {
+        let kept = self.lines.iter().filter(|line| line.standing != Standing::GivenUp);
+        kept.map(|line| &line.record)
+            .rfind(|record| record.partition == partition && offsets.contains(&record.offset))
+    }
+
+    /// Whether a delayed request has stored a deleted record again. A partition cannot recognise
+    /// such a retry once the state of its producer is deleted too.
+    pub(super) fn is_late_retry(&self, read: &Record) -> bool {
+        self.lines.iter().any(|Line { record, standing }| {
+            *standing == Standing::GivenUp
+                && record.transaction.is_none()
+                && record.offset != read.offset
+                && read.value.as_ref() == Some(&record.value)
+        })
     }
 
     /// Excuses the transactions whose outcome the plan does not know.
@@ -224,7 +245,9 @@ mod tests {
         }
         for (offset, transaction) in (0_i64..).zip(transactions) {
             let value = offset.to_be_bytes().to_vec();
-            ledger.add(Written { partition: 0, offset, key: String::new(), value, transaction });
+            let key = String::new();
+            let drafted_at = Duration::ZERO;
+            ledger.add(Written { partition: 0, offset, key, value, transaction, drafted_at });
         }
         ledger
     }

@@ -1,8 +1,8 @@
 //! Events with a topic of their own, most of which cut its log on purpose.
 //!
 //! A witness takes drawn steps before and after the cut, and its ledger says what consumers must get
-//! then. Forks and undeletes play amid the faults of the scenario. A scene that destroys data has a
-//! small cluster of its own, on which the witness kills nodes between its steps.
+//! then. Forks, undeletes and retention play amid the faults of the scenario. A scene that destroys
+//! replicas has a small cluster of its own, on which the witness kills nodes between its steps.
 //!
 //! | file | job |
 //! |---|---|
@@ -12,6 +12,7 @@
 //! | `copies.rs` | fork, undelete and restore |
 //! | `objects.rs` | harms objects of the bucket, and skips a lost one |
 //! | `losses.rs` | lost nodes and disks |
+//! | `retention.rs` | retention, DeleteRecords, and a new topic with an old name |
 //! | `growth.rs` | large metadata |
 //! | `links/` | mirrors, promotions and failovers between two clusters |
 
@@ -21,6 +22,7 @@ mod ledger;
 mod links;
 mod losses;
 mod objects;
+mod retention;
 mod site;
 mod witness;
 
@@ -46,6 +48,9 @@ impl Scene {
             Self::Uncut { script } => uncut(run, act, script).boxed_local(),
             Self::Fork { script } => copies::fork(run, act, script).boxed_local(),
             Self::Undelete { script } => copies::undelete(run, act, script).boxed_local(),
+            Self::Retention { script, limit, recreates } => {
+                retention::play(run, act, script, *limit, *recreates).boxed_local()
+            }
             Self::UnsafeSeal { script } => {
                 losses::node(run, act, script, Sealed::Return).boxed_local()
             }

@@ -112,13 +112,24 @@ impl Site {
         act: &Act<'_>,
         script: &Script,
     ) -> Result<Option<Self>, Failure> {
+        Self::shared_with(run, act, script, BTreeMap::new()).await
+    }
+
+    /// The same with further configs of the topic.
+    pub(super) async fn shared_with(
+        run: &Rc<Run>,
+        act: &Act<'_>,
+        script: &Script,
+        config: BTreeMap<String, String>,
+    ) -> Result<Option<Self>, Failure> {
         let plan = &run.cluster.plan;
         if !plan.bucket && matches!(script.keeping, Keeping::Tiered | Keeping::Folded) {
             act.skip("the cluster has no bucket");
             return Ok(None);
         }
         // Faults that destroy a replica rely on a second one.
-        let topic = topic_of(run, script, script.replicas.max(2).min(plan.nodes));
+        let mut topic = topic_of(run, script, script.replicas.max(2).min(plan.nodes));
+        topic.config.extend(config);
         let site = Self { run: Rc::clone(run), cluster: Rc::clone(&run.cluster), topic };
         site.until("it is created", async || site.cluster.try_create(&site.topic).await).await?;
         Ok(Some(site))

@@ -85,7 +85,11 @@ const STEPS: [(Step, usize); 7] = [
 ];
 
 /// Gives a request of a client its time limit.
-async fn in_time<T>(site: &Site, what: &str, work: impl Future<Output = T>) -> Result<T, Failure> {
+pub(super) async fn in_time<T>(
+    site: &Site,
+    what: &str,
+    work: impl Future<Output = T>,
+) -> Result<T, Failure> {
     let limit = Duration::from_millis(site.run.scenario.lasts_ms) + PATIENCE;
     timeout(limit, Box::pin(work)).await.map_err(|_elapsed| {
         let name = &site.topic.name;
@@ -172,13 +176,28 @@ impl Witness {
     }
 
     pub(super) async fn play_calmly(&mut self, steps: u32) -> Result<(), Failure> {
-        let weighted = STEPS.iter().flat_map(|(step, weight)| std::iter::repeat_n(*step, *weight));
-        let choices: Vec<Step> = weighted.collect();
         for _ in 0..steps {
-            let step = choices[self.random.index(choices.len())];
+            let step = self.any_step();
             Box::pin(self.take(step)).await?;
         }
         Ok(())
+    }
+
+    /// For a log whose start moves, which its scene has to read itself.
+    pub(super) async fn play_without_reads(&mut self, steps: u32) -> Result<(), Failure> {
+        for _ in 0..steps {
+            let step = self.any_step();
+            if !matches!(step, Step::Read) {
+                Box::pin(self.take(step)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    fn any_step(&mut self) -> Step {
+        let weighted = STEPS.iter().flat_map(|(step, weight)| std::iter::repeat_n(*step, *weight));
+        let choices: Vec<Step> = weighted.collect();
+        choices[self.random.index(choices.len())]
     }
 
     /// Plays the steps of a script, and leaves the cluster with all its nodes and replicas.
@@ -217,7 +236,7 @@ impl Witness {
         0..self.site.topic.partitions
     }
 
-    fn any_partition(&mut self) -> i32 {
+    pub(super) fn any_partition(&mut self) -> i32 {
         let partitions = Vec::from_iter(self.partitions());
         partitions[self.random.index(partitions.len())]
     }
@@ -247,12 +266,24 @@ impl Witness {
         let key = if self.random.one_in(3) { 0 } else { self.records };
         let mut value = self.records.to_be_bytes().to_vec();
         value.resize(value.len() + bytes, b'.');
-        Written { partition, offset: -1, key: key.to_string(), value, transaction }
+        let drafted_at = self.site.run.now();
+        Written { partition, offset: -1, key: key.to_string(), value, transaction, drafted_at }
     }
 
     pub(super) async fn write(&mut self, partition: i32) -> Result<(), Failure> {
         let bytes = self.random.index(400);
         self.write_bytes(partition, bytes).await
+    }
+
+    /// Only a wrong clock may cost the producer its sequence numbers here.
+    pub(super) async fn write_in_sequence(&mut self, partition: i32) -> Result<(), Failure> {
+        let record = self.draft(partition, 0, None);
+        match in_time(&self.site, "a write", send(&mut self.writer, record)).await? {
+            Ok(record) => self.ledger.add(record),
+            Err(why) if self.site.run.has_happened("clock-jump") => tolerate(&self.site, &why)?,
+            Err(why) => return Err(why.into()),
+        }
+        Ok(())
     }
 
     pub(super) async fn write_ballast(&mut self, mib: u8) -> Result<(), Failure> {
@@ -470,7 +501,7 @@ impl Witness {
         self.ledger.divide_open();
     }
 
-    /// Continues in a fork with the same transactional ids. All transactions must have ended.
+    /// Continues in another topic with the same transactional ids, which aborts open transactions.
     pub(super) async fn follow(&mut self, fork: String, ledger: Ledger) -> Result<(), Failure> {
         self.site.topic.name = fork;
         self.ledger = ledger;
@@ -504,6 +535,12 @@ impl Witness {
 
     /// Old and new producers write to every partition, and then the whole log is judged.
     pub(super) async fn finish(&mut self) -> Result<(), Failure> {
+        self.write_everywhere().await?;
+        Box::pin(self.check_group()).await?;
+        self.read_back().await
+    }
+
+    pub(super) async fn write_everywhere(&mut self) -> Result<(), Failure> {
         // An open transaction may get more records before its producer learns of the cut.
         for _ in 0..self.random.below(3) {
             Box::pin(self.take(Step::WriteInTransaction)).await?;
@@ -519,12 +556,16 @@ impl Witness {
         for partition in self.partitions() {
             self.write(partition).await?;
         }
-        Box::pin(self.check_group()).await?;
-        self.read_back().await
+        Ok(())
     }
 
     /// Judges the whole log as soon as its transactions have their markers.
     pub(super) async fn read_back(&mut self) -> Result<(), Failure> {
+        self.all_stable().await?;
+        self.judge(&BTreeMap::new()).await
+    }
+
+    pub(super) async fn all_stable(&mut self) -> Result<(), Failure> {
         let site = self.site.clone();
         let ends = self.ends(Isolation::Uncommitted).await?;
         let attempt = async || {
@@ -535,8 +576,7 @@ impl Witness {
             Err(format!("its partitions end at {ends:?}, but are stable up to {stable:?}"))
         };
         let wanted = format!("{} has no open transaction", site.topic.name);
-        eventually(&site.run, Rule::Recovery, &wanted, attempt).await?;
-        self.judge(&BTreeMap::new()).await
+        eventually(&site.run, Rule::Recovery, &wanted, attempt).await
     }
 }
 

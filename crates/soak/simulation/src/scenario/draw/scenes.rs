@@ -5,7 +5,7 @@ use walrus_types::chance::Chance;
 use super::{dice::Dice, links};
 use crate::scenario::{
     Scenario,
-    scenes::{Damage, Harm, Keeping, Newcomer, ObjectKind, Scene, Script},
+    scenes::{Damage, Harm, Keeping, Limit, Newcomer, ObjectKind, Scene, Script},
 };
 
 type Draw = fn(&mut Dice<'_>) -> Scene;
@@ -14,6 +14,16 @@ const SEEDS: u64 = 1_000_000;
 const ON_NODES: &[Keeping] = &[Keeping::Plain, Keeping::Plain, Keeping::Compacted];
 const ANYWHERE: &[Keeping] = &[Keeping::Plain, Keeping::Compacted, Keeping::Tiered];
 const HARMS: &[Harm] = &[Harm::Lost, Harm::Lost, Harm::FlippedBit];
+/// No record of a run gets a week old, whatever the clocks show.
+const LIMITS: &[Limit] = &[
+    Limit::Time { ms: 1000 },
+    Limit::Time { ms: 4000 },
+    Limit::Time { ms: 7 * 86_400_000 },
+    Limit::Size { bytes: 1500 },
+    Limit::Size { bytes: 3000 },
+];
+/// Separates the numbers for the scene of retention from all others of a seed.
+const RETENTION_STREAM: u64 = 0x7265_7465_6e74_696f;
 
 const IN_ANY_CLUSTER: &[Draw] = &[
     |dice| Scene::Uncut { script: script(dice, &[2, 3], ON_NODES) },
@@ -49,8 +59,18 @@ const WITH_A_SMALL_RING: &[Draw] = &[|dice| Scene::GrowMetadata {
 }];
 
 impl Scene {
-    /// One or two scenes for a third of the seeds, and a link for some of the others.
+    /// Retention has its own numbers and comes last, so it changes no other event of a seed.
     pub(super) fn draw_some(random: &mut Chance, scenario: &Scenario) -> Vec<Self> {
+        let mut scenes = Self::draw_cuts_or_link(random, scenario);
+        let random = &mut Chance::seeded(Chance::seeded(scenario.seed ^ RETENTION_STREAM).draw());
+        if random.one_in(6) {
+            scenes.push(retention(&mut Dice { random, scenario }));
+        }
+        scenes
+    }
+
+    /// One or two scenes for a third of the seeds, and a link for some of the others.
+    fn draw_cuts_or_link(random: &mut Chance, scenario: &Scenario) -> Vec<Self> {
         if !random.one_in(3) {
             let link = links::draw(random, scenario);
             return link.map(|link| Self::Link { link }).into_iter().collect();
@@ -102,6 +122,14 @@ fn with_slow_repair(dice: &mut Dice<'_>) -> Script {
     Script { segment_bytes: None, ballast_mib, ..script(dice, &[2], &[Keeping::Plain]) }
 }
 
+fn retention(dice: &mut Dice<'_>) -> Scene {
+    let is_tiered = dice.scenario.cluster.bucket && dice.random.one_in(2);
+    let keeping = if is_tiered { Keeping::Tiered } else { Keeping::Plain };
+    let partitions = dice.pick(&[1, 1, 2]);
+    let script = Script { partitions, ..script(dice, &[2, 3], &[keeping]) };
+    Scene::Retention { script, limit: dice.pick(LIMITS), recreates: dice.random.one_in(3) }
+}
+
 fn restore(dice: &mut Dice<'_>, keepings: &[Keeping]) -> Scene {
     use ObjectKind::{Manifest, Segment, Snapshot, Tail};
     let script = script(dice, &[1, 1, 1, 3], keepings);
@@ -129,12 +157,21 @@ mod tests {
             for event in Scenario::of_seed(seed).events {
                 if let Action::Scene(scene) = event.action {
                     kinds.insert(discriminant(&scene));
-                    has_scene = true;
+                    has_scene |= !matches!(scene, Scene::Retention { .. });
                 }
             }
             seeds += u32::from(has_scene);
         }
         assert!((300..500).contains(&seeds), "{seeds}");
-        assert!(kinds.len() >= 13, "{}", kinds.len());
+        assert!(kinds.len() >= 14, "{}", kinds.len());
+    }
+
+    #[test]
+    fn about_one_seed_in_six_deletes_records() {
+        let events = (0..900).flat_map(|seed| Scenario::of_seed(seed).events);
+        let scenes =
+            events.filter(|event| matches!(event.action, Action::Scene(Scene::Retention { .. })));
+        let seeds = scenes.count();
+        assert!((110..190).contains(&seeds), "{seeds}");
     }
 }
