@@ -103,8 +103,15 @@ impl Replicas {
         }
         let segment = self.store.segment(id);
         let _held = segment.held_for(Purpose::Repair, None);
-        let extent = on_disk(&segment, |segment| segment.end().and(segment.load())).await?;
+        let extent = on_disk(&segment, |segment| segment.load()).await?;
         if !extent.sealed {
+            let has_end = on_disk(&segment, |segment| Ok(segment.end().is_ok())).await?;
+            if !has_end {
+                if let Err(why) = self.find_rest(id, sealed, extent.end).await {
+                    return Ok(Scrubbed::Damaged { offsets: extent.end..sealed.end, why });
+                }
+                truncate_damaged_end(&segment, extent.end).await?;
+            }
             // The file is missing or short: it is completed as after a start.
             self.jobs.spawn(Arc::clone(self).finish_later(id, sealed.leader == self.me.node));
             return Ok(Scrubbed::NotYet);
@@ -119,8 +126,7 @@ impl Replicas {
         let offsets = first.from.offset..last.to.offset;
         let mut refusals = Vec::new();
         let mut left = parts;
-        let others = sealed.replicas.iter().filter(|replica| **replica != self.me).copied();
-        let mut sources: Vec<_> = others.map(Source::Replica).collect();
+        let mut sources = self.other_replicas(sealed);
         sources.extend(Object::of(&self.state(), id).map(Source::Bucket));
         for source in &sources {
             // Batches with valid checksums are replaced only by those that have the digest.
@@ -143,12 +149,31 @@ impl Replicas {
             let why = copied.err().map_or(OTHER_DIGEST.into(), |why| why.to_string());
             refusals.push(format!("{source}: {why}"));
         }
-        let why = if refusals.is_empty() {
-            "no other node has a replica".into()
-        } else {
-            refusals.join("; ")
-        };
-        Ok(Scrubbed::Damaged { offsets, why })
+        Ok(Scrubbed::Damaged { offsets, why: why_unhealed(&refusals) })
+    }
+
+    fn other_replicas(&self, sealed: &Sealed) -> Vec<Source> {
+        let others = sealed.replicas.iter().filter(|replica| **replica != self.me).copied();
+        others.map(Source::Replica).collect()
+    }
+
+    /// Checks that the records from `from` on can be copied from another replica, or are not needed.
+    /// Until then a damaged end stays in the file, so that health keeps reporting it.
+    async fn find_rest(&self, id: SegmentId, sealed: &Sealed, from: Offset) -> Result<(), String> {
+        let chain = self.chain(id.partition);
+        let gap = chain.as_deref().and_then(|chain| chain.gaps().get(&id.into()));
+        let records_end = gap.map_or(sealed.end, |gap| gap.from);
+        if from >= records_end {
+            return Ok(());
+        }
+        let mut refusals = Vec::new();
+        for source in self.other_replicas(sealed) {
+            match self.batches_of(source, id, from..sealed.end).await {
+                Ok(_batches) => return Ok(()),
+                Err(why) => refusals.push(format!("{source}: {why}")),
+            }
+        }
+        Err(why_unhealed(&refusals))
     }
 
     /// Reads the whole segment from `source`, and compares its digest.
@@ -209,6 +234,23 @@ impl Replicas {
         let batches = self.sources.read(address, Wanted::Batches(request)).await?;
         if batches.is_empty() { Err(lacks(from)) } else { Ok(batches) }
     }
+}
+
+fn why_unhealed(refusals: &[String]) -> String {
+    if refusals.is_empty() { "no other node has a replica".into() } else { refusals.join("; ") }
+}
+
+/// Removes the damaged bytes after the last intact batch. They hide where the file ended, which
+/// matters only until the metadata has the end of the segment.
+async fn truncate_damaged_end(segment: &Arc<Segment>, end: Offset) -> Result<(), PeerError> {
+    let damaged = Arc::clone(segment);
+    let truncated = blocking(move || damaged.truncate(end, Box::new(|_durable_with_the_seal| {})));
+    truncated.await?.map_err(PeerError::failed)?;
+    tracing::warn!(
+        segment = %segment.id(), %end,
+        "truncated the damaged end of a segment; missing records are copied from another replica"
+    );
+    Ok(())
 }
 
 fn lacks(from: Offset) -> PeerError {

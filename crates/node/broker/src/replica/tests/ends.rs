@@ -349,3 +349,43 @@ async fn no_producer_state_is_made_up_for_a_segment_that_will_get_a_gap() {
     replicas.store.set_lost([(segment(0, 1), Loss::GivenUp)].into());
     assert!(replicas.fetch_producers(P, Offset(4)).await.is_err());
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_file_that_ends_inside_a_batch_is_completed_once_another_replica_has_the_rest() {
+    let mut world = World::new();
+    let id = segment(0, 1);
+    world.node(2).feed(0, 40, 20).await;
+    world.node(3).feed(0, 26, 20).await;
+    world.kill(3).await;
+    // A clean stop leaves nothing in the WAL that could restore the batch.
+    let opened =
+        walrus_storage::store::Store::open(fs::disk(Backend::Auto), &world.path(3), config());
+    opened.unwrap().0.close().unwrap();
+    let folder = world.path(3).join(TOPIC.0.hyphenated().to_string());
+    let path = folder.join("0/00000000000000000000.1.log");
+    let bytes = fs::read(&path).unwrap();
+    fs::write(&path, &bytes[..bytes.len() - 5]).unwrap();
+    let old = world.metadata.clone();
+    world.planned(40);
+    world.tell(2, &old);
+    world.node(2).until_sealed(id).await;
+    world.start(3);
+
+    let node = world.node(3);
+    let mut pace = Pace::new(1 << 30);
+    let source = world.others.0.lock().remove(&port(2)).unwrap();
+    let scrubbed = node.replicas.scrub(id, &mut pace, &|_bytes| {}).await;
+    let missing = Offset(24)..Offset(40);
+    assert!(
+        matches!(&scrubbed, Scrubbed::Damaged { offsets, .. } if *offsets == missing),
+        "{scrubbed:?}"
+    );
+
+    world.others.0.lock().insert(port(2), source);
+    let began = std::time::Instant::now();
+    while node.replicas.scrub(id, &mut pace, &|_bytes| {}).await != Scrubbed::Intact {
+        assert!(began.elapsed() < SOON, "the segment is not healed");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    assert_eq!(node.bases(id), world.node(2).bases(id));
+}

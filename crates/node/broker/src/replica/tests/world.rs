@@ -89,7 +89,7 @@ pub(super) fn config() -> StoreConfig {
 
 /// Replicas by port.
 #[derive(Default)]
-pub(super) struct Others(Mutex<BTreeMap<u16, Arc<Replicas>>>);
+pub(super) struct Others(pub(super) Mutex<BTreeMap<u16, Arc<Replicas>>>);
 
 pub(super) fn port(number: i32) -> u16 {
     6000 + u16::try_from(number).unwrap()
