@@ -137,11 +137,12 @@ impl Holdings {
 impl Search<'_> {
     /// Takes one segment after the other, and then the tail.
     fn plan(&self, chain: &Chain, known: &Chain, preference: Preference) -> Plan {
-        let start = self.first_readable(chain, known);
+        let pieces = self.usable_pieces(chain);
+        let start = self.first_readable(chain, known, &pieces);
         let mut sealed = self.segments_from(start, chain, known, preference);
         let sealed_end = sealed.last().map_or(start, |last| last.end);
         let sealed_epoch = sealed.last().map(|last| last.key.epoch);
-        let mut tail = tail(&self.usable_pieces(chain), sealed_end, sealed_epoch);
+        let mut tail = tail(&pieces, sealed_end, sealed_epoch);
 
         let log_start = chain.log_start().max(start);
         let end = tail.last().map_or(sealed_end, |(_, last)| last.to).max(log_start);
@@ -165,10 +166,21 @@ impl Search<'_> {
     }
 
     /// Where the restored log can begin. Without its oldest segments that is later than in the chain.
-    fn first_readable(&self, chain: &Chain, known: &Chain) -> Offset {
-        let mut bases = chain.chain().map(|link| link.key().base);
-        let first = bases.find(|base| !self.candidates(chain, known, *base).is_empty());
-        first.unwrap_or(chain.open().key.base)
+    fn first_readable(&self, chain: &Chain, known: &Chain, pieces: &[(usize, Piece)]) -> Offset {
+        for base in chain.chain().map(|link| link.key().base) {
+            if !self.candidates(chain, known, base).is_empty() {
+                return base;
+            }
+            // `bucket status` counts the tails of a segment that waits for its upload. Leftover
+            // pieces of a lost object do not count, because they would cost all later segments.
+            if let Some((_, last)) = tail(pieces, base, None).last()
+                && last.to > chain.log_start()
+                && last.is_needed(self.snapshot) == Some(true)
+            {
+                return base;
+            }
+        }
+        chain.open().key.base
     }
 
     /// The entries that follow each other from `start` to the first gap.

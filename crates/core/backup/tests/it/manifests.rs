@@ -7,13 +7,14 @@ use walrus_backup::{
     names::{Object, ObjectName},
     restore::{Holdings, Plan},
     sweep::{Sweep, Window},
+    tail::Piece,
 };
 use walrus_metadata::{Archived, BucketChange, Chain, Command, Metadata, Prune, Refold};
 use walrus_testing::{
     metadata::{NOW, apply, cluster, member, partition, register, seal, upgrade},
     seeds::{self, Reached},
 };
-use walrus_types::{Epoch, Offset, TimestampMs, chance::Chance};
+use walrus_types::{Epoch, NodeId, Offset, TimestampMs, chance::Chance};
 
 /// One partition with ten records in each segment, and its bucket.
 #[derive(Clone)]
@@ -107,11 +108,24 @@ impl World {
         );
     }
 
+    /// Seals a segment without uploading it. Returns a piece with its first six records.
+    fn seal_with_tail(&mut self) -> Piece {
+        let segment = self.chain().open().key.of(partition(0));
+        seal(&mut self.metadata, &[1], &[1]);
+        let from = segment.base;
+        Piece { segment, leader: NodeId(1), from, to: from.plus(6), position: 0, bytes: 1 }
+    }
+
     fn plan(&self) -> Plan {
+        self.plan_with(Vec::new())
+    }
+
+    fn plan_with(&self, pieces: Vec<(usize, Piece)>) -> Plan {
         let id = partition(0);
         let names = self.segments.keys().chain(self.manifests.keys());
         let objects = names.map(|name| (*name, 101)).collect();
-        let mut holdings = Holdings { objects, ..Holdings::default() };
+        let pieces = [(id, pieces)].into();
+        let mut holdings = Holdings { objects, pieces, ..Holdings::default() };
         for (name, bytes) in &self.manifests {
             holdings.manifests.add(
                 &self.metadata,
@@ -191,6 +205,35 @@ fn a_restore_ends_before_a_missing_segment_and_does_without_any_manifest() {
         let mut world = world.clone();
         world.manifests.remove(name);
         assert_eq!((world.plan().log_start, world.plan().end), (Offset(0), Offset(3_000)));
+    }
+}
+
+#[test]
+fn a_restore_begins_with_the_tails_of_an_oldest_segment_that_waits_for_its_upload() {
+    for (later_segments, expected_missing) in [(0, 6..10), (2, 6..30)] {
+        let mut world = World::new(0);
+        let piece = world.seal_with_tail();
+        world.write(later_segments);
+        let plan = world.plan_with(vec![(0, piece)]);
+        assert_eq!((plan.log_start, plan.end), (Offset(0), Offset(6)));
+        let missing = Offset(expected_missing.start)..Offset(expected_missing.end);
+        assert_eq!(plan.missing(world.chain()), [missing]);
+    }
+}
+
+#[test]
+fn the_tails_of_a_lost_or_deleted_oldest_segment_do_not_cost_the_later_ones() {
+    let mut deleted = World::new(0);
+    let piece = deleted.seal_with_tail();
+    deleted.write(2);
+    let mut lost = deleted.clone();
+    lost.change(BucketChange::Uploaded { segment: piece.segment, digest: 7.into() });
+    let expected = deleted.chain().open().key.epoch;
+    let prune = Prune { partition: partition(0), expected, log_start: piece.to };
+    apply(&mut deleted.metadata, &Command::Prune(vec![prune]));
+    for world in [lost, deleted] {
+        let plan = world.plan_with(vec![(0, piece)]);
+        assert_eq!((plan.log_start, plan.end), (Offset(10), Offset(30)));
     }
 }
 
