@@ -90,6 +90,11 @@ impl Bucket {
         self.objects.lock().get(name).map(|object| object.bytes.clone())
     }
 
+    /// Creates or replaces an object.
+    pub fn insert(&self, name: &str, bytes: Bytes) {
+        self.keep(&Path::from(name), bytes);
+    }
+
     /// Returns whether the object existed.
     pub fn remove(&self, name: &str) -> bool {
         self.objects.lock().remove(name).is_some()
@@ -149,9 +154,13 @@ impl Bucket {
     }
 
     fn put(&self, location: &Path, bytes: Bytes) -> PutResult {
-        let name = location.to_string();
-        self.timeline.trace(name.as_bytes());
+        self.timeline.trace(location.to_string().as_bytes());
         self.timeline.trace(&bytes);
+        self.keep(location, bytes);
+        PutResult { e_tag: None, version: None, extensions: Extensions::default() }
+    }
+
+    fn keep(&self, location: &Path, bytes: Bytes) {
         let meta = ObjectMeta {
             location: location.clone(),
             last_modified: DateTime::<Utc>::from(UNIX_EPOCH + self.timeline.wall_clock()),
@@ -159,8 +168,7 @@ impl Bucket {
             e_tag: None,
             version: None,
         };
-        self.objects.lock().insert(name, Object { bytes, meta });
-        PutResult { e_tag: None, version: None, extensions: Extensions::default() }
+        self.objects.lock().insert(location.to_string(), Object { bytes, meta });
     }
 
     fn get(&self, location: &Path, options: &GetOptions) -> Result<GetResult> {

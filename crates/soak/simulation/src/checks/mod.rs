@@ -5,6 +5,7 @@
 //! | derived state is a function of the log | `derived/` | responses, state files and objects with `reference.rs` |
 //! | what a running node has is readable | `readable.rs` | the drives with what consumers get |
 //! | health is true | `health.rs` | the verdict with probes |
+//! | every response is one that a client can handle | `lost.rs` | a lost object with the response to a Fetch |
 //! | the bucket restores at any moment | `restore/` | a restored cluster with the log |
 //!
 //! `observer.rs` keeps the batches of each partition as they were before compaction. Each check
@@ -14,6 +15,7 @@ mod ask;
 mod batch;
 mod derived;
 mod health;
+pub(crate) mod lost;
 mod minority;
 mod observer;
 mod partition;

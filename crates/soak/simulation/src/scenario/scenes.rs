@@ -41,7 +41,8 @@ pub(crate) enum Scene {
     GiveUpDisk {
         script: Script,
     },
-    /// The bucket loses a segment that no node has, and the log starts behind it.
+    /// The bucket loses a segment that no node has, and the log starts behind it. Last, the cluster
+    /// loses its claim to the bucket.
     SkipObject {
         script: Script,
         harm: Harm,

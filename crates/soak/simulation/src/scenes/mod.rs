@@ -11,6 +11,7 @@
 //! | `ledger.rs` | judges what was read |
 //! | `copies.rs` | fork, undelete and restore |
 //! | `objects.rs` | harms objects of the bucket, and skips a lost one |
+//! | `takeover.rs` | takes the bucket away from a cluster that still runs |
 //! | `losses.rs` | lost nodes and disks |
 //! | `retention.rs` | retention, DeleteRecords, and a new topic with an old name |
 //! | `growth.rs` | large metadata |
@@ -24,6 +25,7 @@ mod losses;
 mod objects;
 mod retention;
 mod site;
+mod takeover;
 mod witness;
 
 use std::rc::Rc;

@@ -9,9 +9,11 @@ use walrus_types::{PartitionIndex, TopicPartition, chance::Chance};
 
 use super::{
     site::{Site, plan_with_bucket},
+    takeover,
     witness::Witness,
 };
 use crate::{
+    checks,
     clients::{Session, bounds},
     operator::{act::Act, target::wrapping},
     outcome::{Failure, Rule},
@@ -128,6 +130,7 @@ pub(super) async fn skip(
     let entries = site.until("a segment is only in the bucket", attempt).await?;
     let lost = &entries[witness.random.index(entries.len())];
     inflict(&site, &path_of(lost), harm, witness.random.below(BATCH_BYTES_MIN));
+    checks::lost::fetch(run, &site.cluster, &site.topic, lost.object.name.segment.base).await?;
     let to = lost.object.end;
     let topic = &site.topic.name;
     let request = |to| TaskRequest::Skip { topic: topic.clone(), partition: PartitionIndex(0), to };
@@ -147,5 +150,5 @@ pub(super) async fn skip(
     act.took_effect(&[]);
     witness.ledger.give_up(0, &(0..to.0));
     Box::pin(witness.finish()).await?;
-    site.close().await
+    Box::pin(takeover::close(&mut witness, PREFIX)).await
 }

@@ -154,16 +154,25 @@ impl Site {
 
     /// Ends a cluster of the scene's own, which has to become healthy first.
     pub(super) async fn close(&self) -> Result<(), Failure> {
+        self.settle().await?;
+        self.retire();
+        Ok(())
+    }
+
+    /// Waits until a cluster of the scene's own is healthy. This may delete the topic.
+    pub(super) async fn settle(&self) -> Result<(), Failure> {
         self.all_ready().await?;
         // Health warns of an unsafe seal for as long as its segment exists.
         if self.chains().await?.iter().any(|chain| chain.losses().iter().next().is_some()) {
             self.delete().await?;
         }
-        Box::pin(self.cluster.healthy()).await?;
+        Box::pin(self.cluster.healthy()).await
+    }
+
+    pub(super) fn retire(&self) {
         for node in self.cluster.nodes() {
             node.retire();
         }
-        Ok(())
     }
 
     /// Repeats an attempt until it succeeds. `wanted` may call the topic "it".
