@@ -45,23 +45,14 @@ const ONCE_REAL: [(&str, &str); 13] = [
     ("damaged-log-votes", "a node whose log has lost entries votes on the end of a segment"),
 ];
 
-/// The further bugs that `walrus-sim` catches in code which real nodes run.
-const OF_COMPONENTS: [(&str, &str); 15] = [
+/// Bugs of `walrus-sim` that show in whole nodes too. `docs/internals/simulation.md` says why the
+/// others do not.
+const OF_COMPONENTS: [(&str, &str); 5] = [
     ("first-end", "a segment is sealed at the first end that a replica reports"),
     ("shortest-end", "a segment is sealed at the end of its shortest replica"),
-    ("seal-without-copies", "a segment is sealed before a write quorum has its records"),
-    ("append-after-proposal", "a leader appends to a segment whose roll it has proposed"),
-    ("lost-disk-votes", "a replica that has lost its disk votes on the end of a segment"),
-    ("answer-before-flush", "a replica answers a seal before it has flushed"),
     ("tail-sequences-kept", "the sequence numbers of truncated batches stay known"),
-    ("lease-after-proposal", "a node gets a lease after its fence was proposed"),
-    ("late-roll-accepted", "the metadata accepts the roll of a segment that is already sealed"),
     ("gap-accepted", "a replica accepts a batch that does not follow its last one"),
-    ("unknown-called-not-stored", "a batch with an unknown outcome is reported as not stored"),
-    ("gap-judged", "a batch is judged although an earlier one of its producer was rejected"),
-    ("failed-log-goes-on", "a leader continues after its log has failed"),
     ("released-before-flush", "the write-ahead log is released before segment files are flushed"),
-    ("control-record-lost", "a fence is lost when the write-ahead log is released"),
 ];
 
 /// The planted bugs that `walrus-simulation planted` must find, in groups, each with its effect.

@@ -4,7 +4,7 @@
 //! beyond it would make the group skip them. Each position has an epoch, which shows which cuts came
 //! after it, so the rule can be applied any number of times.
 
-use walrus_types::Offset;
+use walrus_types::{Offset, planted};
 
 use super::{Group, Phase};
 use crate::{
@@ -56,6 +56,9 @@ impl CommittedOffset {
 
     /// The lowest cut of its partition that came after the commit.
     fn later_cut(&self, topic: &str, partition: i32, cluster: &dyn Topics) -> Option<Offset> {
+        if planted::is("commit-not-lowered") {
+            return None;
+        }
         cluster.lost_from(topic, partition, self.epoch()?)
     }
 }
