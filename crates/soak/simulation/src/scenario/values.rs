@@ -1,40 +1,87 @@
-//! The values that a scenario file may have.
+//! The values that a scenario may have, whether it comes from a file or from shrinking.
 //!
 //! A run with another value would never end, blame the nodes for the mistake, or pass without the
-//! event or client that its author meant. A field has the same meaning wherever it stands, so the
+//! event or client that its author meant. A field has the same meaning wherever it stands, so most
 //! rules go by its name, and they also cover a new kind of event.
 
-use std::ops::RangeInclusive;
+use std::{collections::BTreeSet, ops::RangeInclusive};
 
 use anyhow::{Result, ensure};
 use serde_json::Value;
 
 use super::Scenario;
 
-const RUN_MS_MAX: u64 = 86_400_000;
+const NODES_MAX: u8 = 32;
+const RUN_MS: RangeInclusive<u64> = 0..=86_400_000;
 /// A run fails if an event has not ended 15 minutes after the last one was due.
-const SPAN_MS_MAX: u64 = 600_000;
+const SPAN_MS: RangeInclusive<u64> = 0..=600_000;
+
+/// The numbers that a field with this name may have. A test notices a name that no field has.
+const RANGES: &[(&str, RangeInclusive<u64>)] = &[
+    ("lasts-ms", RUN_MS),
+    ("at-ms", RUN_MS),
+    ("for-ms", SPAN_MS),
+    ("after-ms", SPAN_MS),
+    ("again-after-ms", SPAN_MS),
+    ("failover-ms", SPAN_MS),
+    ("down-ms", SPAN_MS),
+    ("stall-ms", SPAN_MS),
+    ("delay-ms", SPAN_MS),
+    ("every-ms", SPAN_MS),
+    ("pause-ms", SPAN_MS),
+    ("pauses-ms", SPAN_MS),
+    // A node makes a smaller ring 8 MiB large.
+    ("wal-ring-kib", (8 << 10)..=(1 << 20)),
+    // A leader remembers five batches of each producer.
+    ("in-flight", 1..=5),
+    ("members", 1..=32),
+    ("workers", 1..=16),
+    // These are the versions of Fetch that the consumers implement.
+    ("version", 11..=17),
+];
 
 impl Scenario {
-    /// Rejects a number that is out of range, and the name of a topic that the scenario lacks.
-    pub(crate) fn check_values(&self) -> Result<()> {
-        let topics: Vec<&str> = self.topics.iter().map(|topic| topic.name.as_str()).collect();
-        check(&serde_json::to_value(self)?, "", "", &topics)
+    /// Rejects a scenario whose run would say nothing about the nodes.
+    pub(crate) fn check(&self) -> Result<()> {
+        let nodes = self.cluster.nodes;
+        ensure!((1..=NODES_MAX).contains(&nodes), "cluster.nodes must be 1 to {NODES_MAX}");
+        ensure!(!self.topics.is_empty(), "it needs at least one topic");
+        let mut topics = Vec::new();
+        for topic in &self.topics {
+            let name = topic.name.as_str();
+            ensure!(!topics.contains(&name), "two topics are called {name}");
+            topics.push(name);
+            ensure!(topic.partitions > 0, "the topic {name} needs at least one partition");
+            ensure!(
+                (1..=i16::from(nodes)).contains(&topic.replicas),
+                "the topic {name} must have 1 to {nodes} replicas, because of cluster.nodes"
+            );
+            ensure!(
+                self.cluster.bucket || !topic.is_tiered(),
+                "the topic {name} is tiered, so cluster.bucket must be true"
+            );
+        }
+        let mut workloads = BTreeSet::new();
+        for workload in &self.workloads {
+            let name = &workload.name;
+            ensure!(workloads.insert(name), "two workloads are called {name}");
+        }
+        check_by_name(&serde_json::to_value(self)?, "", "", &topics)
     }
 }
 
-/// `field` is the last name in `path`.
-fn check(value: &Value, path: &str, field: &str, topics: &[&str]) -> Result<()> {
+/// Rejects a number that is out of range, and an unknown topic. `field` is the last name in `path`.
+fn check_by_name(value: &Value, path: &str, field: &str, topics: &[&str]) -> Result<()> {
     match value {
         Value::Object(fields) => {
             for (name, inner) in fields {
                 let path = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
-                check(inner, &path, name, topics)?;
+                check_by_name(inner, &path, name, topics)?;
             }
         }
         Value::Array(items) => {
             for (index, item) in items.iter().enumerate() {
-                check(item, &format!("{path}[{index}]"), field, topics)?;
+                check_by_name(item, &format!("{path}[{index}]"), field, topics)?;
             }
         }
         Value::Number(number) => {
@@ -60,20 +107,11 @@ fn check(value: &Value, path: &str, field: &str, topics: &[&str]) -> Result<()> 
 }
 
 fn range_of(field: &str) -> Option<RangeInclusive<u64>> {
-    match field {
-        "lasts-ms" | "at-ms" => Some(0..=RUN_MS_MAX),
-        "for-ms" | "after-ms" | "again-after-ms" | "failover-ms" | "delay-ms" | "every-ms"
-        | "pause-ms" | "pauses-ms" => Some(0..=SPAN_MS_MAX),
-        // A node makes a smaller ring 8 MiB large.
-        "wal-ring-kib" => Some((8 << 10)..=(1 << 20)),
-        // A leader remembers five batches of each producer.
-        "in-flight" => Some(1..=5),
-        "members" | "workers" => Some(1..=32),
-        // These are the versions of Fetch that the consumers implement.
-        "version" => Some(11..=17),
-        _ if field.ends_with("percent") => Some(0..=100),
-        _ => None,
+    if field.ends_with("percent") {
+        return Some(0..=100);
     }
+    let (_name, range) = RANGES.iter().find(|(name, _range)| *name == field)?;
+    Some(range.clone())
 }
 
 #[cfg(test)]
@@ -87,7 +125,16 @@ mod tests {
         let mut scenario = serde_json::to_value(Scenario::of_seed(1)).unwrap();
         scenario[field] = Value::Array(vec![item]);
         let scenario: Scenario = serde_json::from_value(scenario).unwrap();
-        scenario.check_values().unwrap_err().to_string()
+        scenario.check().unwrap_err().to_string()
+    }
+
+    #[test]
+    fn each_range_belongs_to_a_field_that_seeds_draw() {
+        let scenarios: Vec<Scenario> = (0..2000).map(Scenario::of_seed).collect();
+        let drawn = serde_json::to_string(&scenarios).unwrap();
+        for (name, _range) in RANGES {
+            assert!(drawn.contains(&format!("\"{name}\":")), "{name}");
+        }
     }
 
     #[test]

@@ -1,4 +1,7 @@
-//! Scenarios as YAML files, and the rules that make one valid.
+//! Scenarios as YAML files.
+//!
+//! serde rejects unknown fields, except in events, where `fields.rs` finds them.
+//! [`Scenario::check`] judges the values.
 
 use std::{
     collections::BTreeSet,
@@ -14,8 +17,6 @@ use super::fields;
 use crate::scenario::Scenario;
 
 const FILE_BYTES_MAX: u64 = 1 << 20;
-const NODES_MAX: u8 = 32;
-const WORKERS_MAX: usize = 16;
 
 /// Variants are written as maps, because serde cannot read YAML's tags inside a flattened field.
 pub(crate) fn to_yaml(scenario: &Scenario) -> Result<String> {
@@ -73,8 +74,7 @@ fn parse(bytes: &[u8]) -> Result<Scenario> {
     check_event_fields(&serde_yaml::from_str(text)?)?;
     let scenario: Scenario =
         singleton_map_recursive::deserialize(serde_yaml::Deserializer::from_str(text))?;
-    check(&scenario)?;
-    scenario.check_values()?;
+    scenario.check()?;
     Ok(scenario)
 }
 
@@ -82,46 +82,9 @@ fn parse(bytes: &[u8]) -> Result<Scenario> {
 fn check_event_fields(scenario: &Value) -> Result<()> {
     let events = scenario.get("events").and_then(Value::as_sequence);
     for (index, event) in events.into_iter().flatten().enumerate() {
-        // JSON lacks only keys that are lists or maps, and no event has those.
+        // The conversion fails only for a key that is a list or a map, which no event has.
         let event = serde_json::to_value(event).with_context(|| format!("events[{index}]"))?;
         fields::check(&event).with_context(|| format!("events[{index}]"))?;
-    }
-    Ok(())
-}
-
-/// Rejects a scenario that would break a rule although the nodes do nothing wrong.
-pub(crate) fn check(scenario: &Scenario) -> Result<()> {
-    let cluster = &scenario.cluster;
-    let nodes = cluster.nodes;
-    ensure!((1..=NODES_MAX).contains(&nodes), "cluster.nodes must be 1 to {NODES_MAX}");
-    ensure!(
-        (1..=WORKERS_MAX).contains(&cluster.workers),
-        "cluster.workers must be 1 to {WORKERS_MAX}"
-    );
-    ensure!(!scenario.topics.is_empty(), "it needs at least one topic");
-    let mut topics = BTreeSet::new();
-    for topic in &scenario.topics {
-        let name = topic.name.as_str();
-        ensure!(topics.insert(name), "two topics are called {name}");
-        ensure!(topic.partitions > 0, "the topic {name} needs at least one partition");
-        ensure!(
-            (1..=i16::from(nodes)).contains(&topic.replicas),
-            "the topic {name} must have 1 to {nodes} replicas, because of cluster.nodes"
-        );
-        ensure!(
-            cluster.bucket || !topic.is_tiered(),
-            "the topic {name} is tiered, so cluster.bucket must be true"
-        );
-    }
-    let mut workloads = BTreeSet::new();
-    for workload in &scenario.workloads {
-        let name = &workload.name;
-        ensure!(workloads.insert(name), "two workloads are called {name}");
-        ensure!(
-            scenario.topics.iter().any(|topic| topic.name == workload.topic),
-            "the workload {name} uses the unknown topic {}; the topics are {topics:?}",
-            workload.topic
-        );
     }
     Ok(())
 }

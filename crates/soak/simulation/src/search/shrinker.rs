@@ -6,7 +6,6 @@
 
 use std::collections::VecDeque;
 
-use super::file;
 use crate::scenario::{Event, Scenario};
 
 /// The number of seeds with which a step is tried.
@@ -118,14 +117,7 @@ impl Step {
             Self::RemoveWorkload(name) => {
                 smaller.workloads.retain(|workload| workload.name != *name);
             }
-            Self::RemoveTopic(name) => {
-                // An event or a workload may name a topic in any of its fields.
-                let users = serde_json::to_string(&(&scenario.events, &scenario.workloads)).ok()?;
-                if users.contains(&format!("\"{name}\"")) {
-                    return None;
-                }
-                smaller.topics.retain(|topic| topic.name != *name);
-            }
+            Self::RemoveTopic(name) => smaller.topics.retain(|topic| topic.name != *name),
             Self::Shorten => {
                 // The clients work until the last event in any case.
                 let last_ms = scenario.events.iter().map(|event| event.at_ms).max().unwrap_or(0);
@@ -138,7 +130,7 @@ impl Step {
             Self::RemoveNode if scenario.cluster.nodes <= 3 => smaller.cluster.nodes = 1,
             Self::RemoveNode => smaller.cluster.nodes -= 1,
         }
-        if smaller == *scenario || file::check(&smaller).is_err() {
+        if smaller == *scenario || smaller.check().is_err() {
             return None;
         }
         Some(smaller)
