@@ -99,7 +99,7 @@ async fn phases(run: &Rc<Run>) -> Result<(), Failure> {
     };
     let events = scenario.events.iter().map(start).collect();
     sleep(Duration::from_millis(scenario.lasts_ms)).await;
-    let last_ms = scenario.events.iter().map(|event| event.at_ms).max().unwrap_or(0);
+    let last_ms = scenario.events.iter().map(Event::latest_ms).max().unwrap_or(0);
     let until_last = Duration::from_millis(last_ms.saturating_sub(scenario.lasts_ms));
     finish(run, events, until_last + EVENTS_MAX, Rule::OperationsEnd).await?;
 
