@@ -32,7 +32,10 @@ const ANSWER_MAX: Duration = Duration::from_secs(5);
 const FETCH_BYTES: i32 = 256 << 10;
 
 /// Keeps one connection to each node that has answered.
-pub(super) struct Asker(BTreeMap<SocketAddr, Connection>);
+pub(crate) struct Asker {
+    client_id: &'static str,
+    connections: BTreeMap<SocketAddr, Connection>,
+}
 
 /// The arguments of a Fetch.
 #[derive(Debug, Clone, Copy)]
@@ -68,7 +71,11 @@ impl Reading<'_> {
 
 impl Asker {
     pub(super) const fn new() -> Self {
-        Self(BTreeMap::new())
+        Self::named("checks")
+    }
+
+    pub(crate) const fn named(client_id: &'static str) -> Self {
+        Self { client_id, connections: BTreeMap::new() }
     }
 
     /// Does not wait for records.
@@ -151,7 +158,7 @@ impl Asker {
     }
 
     /// A connection is kept only after a complete response, also if the caller stops waiting.
-    async fn ask<R: Request>(
+    pub(crate) async fn ask<R: Request>(
         &mut self,
         node: &Node,
         request: &R,
@@ -159,15 +166,15 @@ impl Asker {
     ) -> Result<R::Response, String> {
         let address = SocketAddr::new(node.machine.address(), CLIENT_PORT);
         let asking = async {
-            let mut connection = match self.0.remove(&address) {
+            let mut connection = match self.connections.remove(&address) {
                 Some(connection) => connection,
-                None => connect(address).await?,
+                None => connect(address, self.client_id).await?,
             };
             let mut responses = Vec::new();
             let exchanged =
                 connection.exchange(version, std::slice::from_ref(request), &mut responses).await;
             exchanged.map_err(|why| why.to_string())?;
-            self.0.insert(address, connection);
+            self.connections.insert(address, connection);
             Ok(responses.remove(0))
         };
         let outcome = timeout(ANSWER_MAX, Box::pin(asking)).await;
@@ -176,9 +183,9 @@ impl Asker {
     }
 }
 
-async fn connect(address: SocketAddr) -> Result<Connection, String> {
+async fn connect(address: SocketAddr, client_id: &'static str) -> Result<Connection, String> {
     let stream = TcpStream::connect(address).await.map_err(|why| why.to_string())?;
-    Ok(Connection::over(stream, address, "checks"))
+    Ok(Connection::over(stream, address, client_id))
 }
 
 fn name(partition: &Partition) -> TopicName {

@@ -11,7 +11,7 @@
 //! `observer.rs` keeps the batches of each partition as they were before compaction. Each check
 //! counts what it has compared, and what it had to skip.
 
-mod ask;
+pub(crate) mod ask;
 mod batch;
 mod derived;
 mod health;

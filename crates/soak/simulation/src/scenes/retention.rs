@@ -4,10 +4,8 @@
 //! acknowledged or seen before, and at most what a request or the limit allows. The ledger gives up
 //! the records below the start, and judges the rest.
 
-use std::{collections::BTreeMap, net::SocketAddr, ops::Range, rc::Rc, time::Duration};
+use std::{collections::BTreeMap, ops::Range, rc::Rc, time::Duration};
 
-use tokio::time::timeout;
-use walrus_host::net::TcpStream;
 use walrus_types::TopicId;
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
@@ -25,8 +23,9 @@ use super::{
     witness::{Witness, in_time},
 };
 use crate::{
-    clients::{Connection, Error, Record, Session, bounds, read_all},
-    node::{CLIENT_PORT, Node},
+    checks::ask::Asker,
+    clients::{Error, Record, Session, bounds, read_all},
+    node::Node,
     operator::act::{Act, eventually, sleep_ms},
     outcome::{Failure, Rule},
     run::Run,
@@ -37,13 +36,12 @@ use crate::{
 };
 
 const STEPS_PER_ROUND: u32 = 4;
-const ANSWER_MAX: Duration = Duration::from_secs(5);
 const REQUEST_TIMEOUT_MS: i32 = 3000;
 /// A marker, or a batch of the witness without its value, is smaller than this.
 const OVERHEAD_BYTES: u64 = 80;
 /// Retention also counts a batch and some markers that are not committed yet.
 const UNCOMMITTED_BYTES: u64 = 700;
-/// The time of retention follows a wrong clock slowly, so it gains less than this within a run.
+/// Retention follows a clock jump slowly, so a record seems at most this much older within a run.
 const CLOCK_GAIN: Duration = Duration::from_secs(3600);
 
 struct Story {
@@ -143,7 +141,7 @@ impl Story {
         let low_watermark = site.until("its records are deleted", attempt).await?;
         let least = start.known.max(before);
         if low_watermark < least {
-            let why = format!("DeleteRecords returns the start {low_watermark}, not {least}");
+            let why = format!("DeleteRecords returns the start {low_watermark}, below {least}");
             return Err(broken(site, partition, &why));
         }
         start.known = low_watermark;
@@ -203,17 +201,17 @@ impl Story {
             if id_of(site).await? == old { Err("it has its old id".to_owned()) } else { Ok(()) }
         };
         site.until("it is created again", attempt).await?;
-        // Until then, a node may acknowledge a write to the old topic.
+        // A node that does not know the new id may still acknowledge a write to the old topic.
         for node in site.cluster.nodes() {
             let attempt = async || {
                 let looking = node.inspect(|operator| async move { operator.broker.metadata() });
-                let has_forgotten = looking.await.is_some_and(|metadata| {
+                let knows_new_id = looking.await.is_some_and(|metadata| {
                     metadata.topic_named(&site.topic.name).is_some_and(|topic| topic.id != old)
                 });
-                if has_forgotten || node.is_retired() {
+                if knows_new_id || node.is_retired() {
                     return Ok(());
                 }
-                Err(format!("{} does not", node.name()))
+                Err(format!("{} does not know it", node.name()))
             };
             site.until("all nodes know its new id", attempt).await?;
         }
@@ -382,18 +380,7 @@ fn name_of(site: &Site) -> TopicName {
 
 /// Sends a request once to this node. A session would choose the node itself.
 async fn ask<R: Request>(node: &Node, version: i16, request: &R) -> Result<R::Response, String> {
-    let address = SocketAddr::new(node.machine.address(), CLIENT_PORT);
-    let asking = async {
-        let stream = TcpStream::connect(address).await.map_err(|why| why.to_string())?;
-        let mut connection = Connection::over(stream, address, "scene");
-        let mut responses = Vec::new();
-        let exchanged =
-            connection.exchange(version, std::slice::from_ref(request), &mut responses).await;
-        exchanged.map_err(|why| why.to_string())?;
-        Ok(responses.remove(0))
-    };
-    let outcome = timeout(ANSWER_MAX, Box::pin(asking)).await;
-    outcome.unwrap_or_else(|_elapsed| Err(format!("{} has not responded", node.name())))
+    Asker::named("scene").ask(node, request, version).await
 }
 
 #[cfg(test)]
