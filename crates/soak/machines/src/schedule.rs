@@ -12,7 +12,7 @@ use walrus_types::chance::Chance;
 const WAKE_MICROS: (u64, u64) = (5, 60);
 /// One in this many threads that wake another one loses its processor.
 const PREEMPTED_ONE_IN: u64 = 40;
-/// The same for a thread that starves.
+/// A starved thread stalls after one in this many of the wake-ups that it causes.
 const STALLED_ONE_IN: u64 = 2;
 
 /// Threads are numbered in the order of their starts.

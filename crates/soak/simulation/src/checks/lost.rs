@@ -1,4 +1,4 @@
-//! An error of the store is never "no data".
+//! A Fetch from an object that the bucket has lost must not look like the end of the log.
 
 use std::time::Duration;
 
@@ -21,7 +21,8 @@ use crate::{
 const EMPTY_MAX: Duration = Duration::from_secs(20);
 
 /// Fetches from an object of the first partition that is lost or damaged, on a cluster without other
-/// faults. The leader has to return an error, or the records from its cache.
+/// faults. The leader has to return an error, or the records from its cache. A request without a
+/// response also counts as an error.
 pub(crate) async fn fetch(
     run: &Run,
     cluster: &Cluster,

@@ -1,4 +1,4 @@
-//! A cluster whose bucket another one has taken over changes nothing there.
+//! Checks that a cluster changes nothing in its bucket after another cluster has taken it over.
 
 use std::collections::BTreeSet;
 
@@ -39,7 +39,7 @@ pub(super) async fn close(witness: &mut Witness, prefix: &str) -> Result<(), Fai
         site.delete().await?;
     }
     let purge = TaskRequest::Purge { topic: site.topic.name.clone() };
-    let refusal = site.task(&purge).await.err();
+    let rejection = site.task(&purge).await.err();
     sleep_ms(UPLOADED_MS).await;
     let after = BTreeSet::from_iter(bucket.objects());
     if before != after {
@@ -51,7 +51,7 @@ pub(super) async fn close(witness: &mut Witness, prefix: &str) -> Result<(), Fai
         )));
     }
     site.run.count("takeovers of a bucket", 1);
-    site.run.count("takeovers of a bucket: rejected purges", refusal.is_some().into());
+    site.run.count("takeovers of a bucket: rejected purges", rejection.is_some().into());
     site.retire();
     Ok(())
 }

@@ -183,7 +183,7 @@ impl Witness {
         Ok(())
     }
 
-    /// For a log whose start moves, which its scene has to read itself.
+    /// Skips the reads, because they would miss the records that retention has deleted.
     pub(super) async fn play_without_reads(&mut self, steps: u32) -> Result<(), Failure> {
         for _ in 0..steps {
             let step = self.any_step();
@@ -275,7 +275,7 @@ impl Witness {
         self.write_bytes(partition, bytes).await
     }
 
-    /// Only a wrong clock may cost the producer its sequence numbers here.
+    /// Writes without replacing the producer. Only a clock jump excuses a rejected sequence number.
     pub(super) async fn write_in_sequence(&mut self, partition: i32) -> Result<(), Failure> {
         let record = self.draft(partition, 0, None);
         match in_time(&self.site, "a write", send(&mut self.writer, record)).await? {

@@ -54,10 +54,10 @@ fn play_in(mut command: Command, source: &Source) -> Result<Outcome> {
     command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(errors.try_clone()?);
     let mut child = command.spawn().context("cannot start a process for a run")?;
     let status = wait(&mut child).context("cannot wait for the process of a run")?;
-    if status.is_some_and(interrupt::has_ended) && !interrupt::has_come() {
+    if status.is_some_and(interrupt::has_killed) && !interrupt::has_come() {
         thread::sleep(SIGNAL_LAG_MAX);
     }
-    if status.is_none_or(interrupt::has_ended) && interrupt::has_come() {
+    if status.is_none_or(interrupt::has_killed) && interrupt::has_come() {
         return Err(Interrupted.into());
     }
     Ok(judge(status, &tail(&mut output, OUTPUT_BYTES_MAX)?, &tail(&mut errors, ERROR_BYTES_MAX)?))

@@ -36,7 +36,7 @@ pub(super) fn has_come() -> bool {
 }
 
 /// Whether one of the signals has ended a child.
-pub(super) fn has_ended(status: ExitStatus) -> bool {
+pub(super) fn has_killed(status: ExitStatus) -> bool {
     status.signal().is_some_and(|signal| SIGNALS.contains(&signal))
 }
 

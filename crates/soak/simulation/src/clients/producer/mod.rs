@@ -45,7 +45,7 @@ pub(crate) struct Producer {
     /// `max.in.flight.requests.per.connection`, at most 5.
     pub(super) in_flight: usize,
     pub(super) compression: Compression,
-    /// [`Producer::recorded`] takes the promise for all records from this.
+    /// The value at the call of [`Producer::recorded`] decides what the checker demands of all records.
     pub(super) acks: Acks,
     topic: String,
     topic_id: TopicId,

@@ -43,7 +43,7 @@ impl Producing {
             self.deliver(&mut producer).await?;
             producer.session.pause(pause_ms / 2, pause_ms * 3 / 2).await;
         }
-        // Only this shows that each partition commits records again.
+        // Only `acks=all` shows that each partition commits records again after the faults.
         producer.acks = Acks::All;
         drafts.enqueue_everywhere(&mut producer);
         producer.flush().await

@@ -27,7 +27,7 @@ use crate::{
 };
 
 const PARTITION: i32 = 0;
-/// So many records are put quickly, so that most of them are returned before the first event.
+/// The writer sends this many records quickly, so that GET returns most before the first event.
 const QUICK_RECORDS: usize = 60;
 /// A record that was lost between two nodes returns after 5 s. A delayed GET may take it once more.
 const EMPTY_FOR: Duration = Duration::from_secs(12);

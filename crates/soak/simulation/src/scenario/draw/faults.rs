@@ -189,8 +189,8 @@ fn power_cut(target: Target, dice: &mut Dice<'_>) -> Fault {
     Fault::PowerCut { target, for_ms: down_ms(dice), again_after_ms: again(dice) }
 }
 
-/// The main thread does most of a start, and little afterwards. A single stall is shorter than a
-/// lease, because a node that is fenced starts again, which would repair what the race has left.
+/// The main thread (0) works mostly while a node starts, so it starves only after a kill. A single
+/// stall is shorter than a lease, because a fenced node starts again, which would hide the race.
 fn starve_thread(down_ms: Option<u64>, dice: &mut Dice<'_>) -> Fault {
     let threads: &[usize] =
         if down_ms.is_some() { &[0, 0, 0, 0, 1, 2] } else { &[1, 2, 3, 4, 5, 6] };

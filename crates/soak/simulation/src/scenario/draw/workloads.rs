@@ -41,8 +41,8 @@ pub(super) fn draw(random: &mut Chance, scenario: &Scenario) -> Vec<Workload> {
     workloads
 }
 
-/// Adds clients that one seed in five has. They have their own generator, so that a further one
-/// does not change the rest of a scenario.
+/// Adds each of three clients to one seed in five. A separate generator draws them, so that a
+/// change of this list does not change the rest of a scenario.
 fn add_occasional(workloads: &mut Vec<Workload>, scenario: &Scenario) {
     let random = &mut Chance::seeded(Chance::seeded(scenario.seed).draw() ^ OCCASIONAL_STREAM);
     for kind in [Kind::Text, weak_producer(random), Kind::Inspector] {
