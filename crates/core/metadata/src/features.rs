@@ -172,6 +172,8 @@ pub enum Feature {
     ResentLetters,
     /// Topics have Redpanda's names for the configs of schema validation.
     RedpandaConfigs,
+    /// One record of the metadata log's ring has several entries that are not committed.
+    LogRewrite,
 }
 
 impl Feature {
@@ -214,7 +216,8 @@ impl Feature {
             | Self::KeptMarkers
             | Self::ReleasedGroups
             | Self::ResentLetters
-            | Self::RedpandaConfigs => FeatureLevel(4),
+            | Self::RedpandaConfigs
+            | Self::LogRewrite => FeatureLevel(4),
         }
     }
 }

@@ -53,7 +53,9 @@ async fn warn_while_full(mut pressure: watch::Receiver<Pressure>) -> io::Result<
         }
         tracing::warn!(
             "the metadata log has been full for {WARN_AFTER:?}; check this node's disk, and that \
-             a majority of the metadata quorum is reachable"
+             a majority of the metadata quorum is reachable. If the term keeps rising, elections \
+             are using up the rest of the log, and a restart does not free it: see \"A full \
+             metadata log\" in docs/operate.md"
         );
         pressure.wait_for(has_room).await.map_err(io::Error::other)?;
     }
@@ -89,6 +91,10 @@ async fn trim(
                 raft.trigger().snapshot().await.map_err(io::Error::other)?;
             }
             log.free_if_without_entries().await?;
+            let may_rewrite = views.borrow().features().allows(Feature::LogRewrite);
+            if may_rewrite {
+                log.rewrite_uncommitted().await?;
+            }
             if has_files {
                 log.move_to_file(applied).await?;
             }

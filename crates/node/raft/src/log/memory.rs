@@ -51,6 +51,8 @@ pub enum LogInconsistency {
     /// An entry that is still needed is damaged.
     #[error("entry {index} is damaged")]
     Lost { index: u64 },
+    #[error("a record with several entries is damaged")]
+    LostRewritten,
 }
 
 impl Memory {
@@ -76,6 +78,12 @@ impl Memory {
             Record::TruncateFrom(index) => self.truncate_from(index),
             Record::PurgeTo(log_id) => self.purge(log_id),
             Record::FiledTo(index) => self.set_filed(index),
+            Record::Rewritten(entries) => {
+                for entry in entries {
+                    self.replay(at, Record::Log { entry, committed: None })?;
+                }
+            }
+            Record::LostRewritten => return Err(LogInconsistency::LostRewritten),
         }
         Ok(())
     }
@@ -225,6 +233,28 @@ impl Memory {
 
     pub(super) fn has_entries_in_ring(&self) -> bool {
         self.in_ring().next().is_some()
+    }
+
+    /// One record with all entries that only the ring has. `None` if there are none, if one is
+    /// committed, or if they have more than `bytes_max`.
+    pub(super) fn rewritten(&self, bytes_max: u64) -> Option<wal::Entry> {
+        let commands: usize = self.in_ring().map(|kept| command_bytes(&kept.entry)).sum();
+        if !self.has_entries_in_ring()
+            || self.has_committed_in_ring()
+            || commands as u64 > bytes_max
+        {
+            return None;
+        }
+        let entries: Vec<Entry> = self.in_ring().map(|kept| kept.entry.clone()).collect();
+        Some(records::rewritten(&entries)).filter(|record| record.body.len() as u64 <= bytes_max)
+    }
+
+    /// The record of [`Memory::rewritten`] is durable at `at`. The WAL completes in order, so that
+    /// record has every entry of the ring that became durable before it.
+    pub(super) fn set_rewritten(&mut self, at: Lsn) {
+        for kept in &mut self.entries {
+            kept.at = kept.at.map(|before| before.max(at));
+        }
     }
 
     /// Whether the log has this entry, and it is not durable yet.

@@ -6,10 +6,12 @@
 //! entries to a file, markers of both and the vote are written, and the WAL releases all that is older.
 //!
 //! Where to read next: `records.rs` has the format, `memory.rs` the effect of each record.
+//! `rewrite.rs` frees a ring whose entries are not committed.
 
 mod files;
 mod memory;
 mod records;
+mod rewrite;
 
 use std::{
     fmt::Debug,
@@ -207,6 +209,11 @@ impl LogStore {
     async fn release(&self, change: impl FnOnce(&mut Memory)) -> io::Result<()> {
         let _alone = self.shared.marking.lock().await;
         change(&mut self.shared.memory.lock());
+        self.mark_and_release().await
+    }
+
+    /// Writes the markers, and releases what is not needed then. The caller holds `marking`.
+    async fn mark_and_release(&self) -> io::Result<()> {
         let markers = self.shared.memory.lock().markers();
         // They are queued together, because each group takes a page of the ring.
         let written = try_join_all(markers.into_iter().map(|marker| self.write_durably(marker)));

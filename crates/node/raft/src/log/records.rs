@@ -1,4 +1,4 @@
-//! The WAL records: log entry, vote, truncation, purge, move to files.
+//! The WAL records: log entry, vote, truncation, purge, move to files, rewritten entries.
 //!
 //! ```text
 //!  kind 16  log entry   u8   0 blank, 1 command, 2 membership
@@ -11,6 +11,8 @@
 //!  kind 18  truncate    u64  entries from this index on are gone
 //!  kind 19  purge       term, storage id, index: entries up to here are gone
 //!  kind 20  filed       u64  entries up to this index are in files (`files.rs`)
+//!  kind 21  rewritten   body: postcard of a list of entries, which replace those from the first
+//!                       one on (`rewrite.rs`; from feature level 4 on)
 //! ```
 //!
 //! Numbers are little-endian. The committed index is part of the entries, because it is not worth a
@@ -30,6 +32,7 @@ const VOTE: u8 = KIND_FIRST + 1;
 const TRUNCATE: u8 = KIND_FIRST + 2;
 const PURGE: u8 = KIND_FIRST + 3;
 const FILED: u8 = KIND_FIRST + 4;
+const REWRITTEN: u8 = KIND_FIRST + 5;
 
 const BLANK: u8 = 0;
 const COMMAND: u8 = 1;
@@ -49,6 +52,9 @@ pub(super) enum Record {
     TruncateFrom(u64),
     PurgeTo(LogId),
     FiledTo(u64),
+    Rewritten(Vec<Entry>),
+    /// The record was durable but its body is damaged.
+    LostRewritten,
 }
 
 pub(super) fn log(entry: &Entry, committed: Option<u64>) -> wal::Entry {
@@ -84,6 +90,11 @@ pub(super) fn filed_to(index: u64) -> wal::Entry {
     bare(FILED, &index.to_le_bytes())
 }
 
+pub(super) fn rewritten(entries: &[Entry]) -> wal::Entry {
+    let body = postcard::to_stdvec(entries).expect("entries are plain data");
+    wal::Entry { kind: REWRITTEN, head: EntryHead::new(&[]), body: Bytes::from(body) }
+}
+
 fn bare(kind: u8, head: &[u8]) -> wal::Entry {
     wal::Entry { kind, head: EntryHead::new(head), body: Bytes::new() }
 }
@@ -113,6 +124,12 @@ pub(super) fn read(replayed: &Replayed<'_>) -> io::Result<Record> {
         TRUNCATE => Record::TruncateFrom(take_u64(&mut head)?),
         PURGE => Record::PurgeTo(take_log_id(&mut head)?),
         FILED => Record::FiledTo(take_u64(&mut head)?),
+        REWRITTEN => match replayed.body {
+            ReplayedBody::Intact(body) => {
+                Record::Rewritten(postcard::from_bytes(body).map_err(invalid)?)
+            }
+            ReplayedBody::Damaged { .. } => Record::LostRewritten,
+        },
         kind => {
             return Err(invalid(format!(
                 "the metadata log has a record of unknown kind {kind}; was it written by a newer version?"
