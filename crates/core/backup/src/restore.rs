@@ -22,6 +22,10 @@ use crate::{
     tail::Piece,
 };
 
+/// The most later segments that a plan gives up for the tails of an oldest segment without an object.
+/// Parallel uploads overtake it by a few. Beyond that, its upload is stuck or its object is lost.
+const OVERTAKING_SEGMENTS_MAX: usize = 8;
+
 /// What the bucket has that can be used.
 #[derive(Debug, Default)]
 pub struct Holdings {
@@ -138,7 +142,7 @@ impl Search<'_> {
     /// Takes one segment after the other, and then the tail.
     fn plan(&self, chain: &Chain, known: &Chain, preference: Preference) -> Plan {
         let pieces = self.usable_pieces(chain);
-        let start = self.first_readable(chain, known, &pieces);
+        let start = self.first_readable(chain, known, &pieces, preference);
         let mut sealed = self.segments_from(start, chain, known, preference);
         let sealed_end = sealed.last().map_or(start, |last| last.end);
         let sealed_epoch = sealed.last().map(|last| last.key.epoch);
@@ -166,21 +170,31 @@ impl Search<'_> {
     }
 
     /// Where the restored log can begin. Without its oldest segments that is later than in the chain.
-    fn first_readable(&self, chain: &Chain, known: &Chain, pieces: &[(usize, Piece)]) -> Offset {
+    fn first_readable(
+        &self,
+        chain: &Chain,
+        known: &Chain,
+        pieces: &[(usize, Piece)],
+        preference: Preference,
+    ) -> Offset {
+        let mut in_tails = None;
         for base in chain.chain().map(|link| link.key().base) {
             if !self.candidates(chain, known, base).is_empty() {
-                return base;
+                let Some(earlier) = in_tails else { return base };
+                let overtaking = self.segments_from(base, chain, known, preference).len();
+                return if overtaking > OVERTAKING_SEGMENTS_MAX { base } else { earlier };
             }
             // `bucket status` counts the tails of a segment that waits for its upload. Leftover
             // pieces of a lost object do not count, because they would cost all later segments.
-            if let Some((_, last)) = tail(pieces, base, None).last()
+            if in_tails.is_none()
+                && let Some((_, last)) = tail(pieces, base, None).last()
                 && last.to > chain.log_start()
                 && last.is_needed(self.snapshot) == Some(true)
             {
-                return base;
+                in_tails = Some(base);
             }
         }
-        chain.open().key.base
+        in_tails.unwrap_or(chain.open().key.base)
     }
 
     /// The entries that follow each other from `start` to the first gap.

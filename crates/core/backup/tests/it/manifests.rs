@@ -210,7 +210,7 @@ fn a_restore_ends_before_a_missing_segment_and_does_without_any_manifest() {
 
 #[test]
 fn a_restore_begins_with_the_tails_of_an_oldest_segment_that_waits_for_its_upload() {
-    for (later_segments, expected_missing) in [(0, 6..10), (2, 6..30)] {
+    for (later_segments, expected_missing) in [(0, 6..10), (2, 6..30), (8, 6..90)] {
         let mut world = World::new(0);
         let piece = world.seal_with_tail();
         world.write(later_segments);
@@ -219,6 +219,17 @@ fn a_restore_begins_with_the_tails_of_an_oldest_segment_that_waits_for_its_uploa
         let missing = Offset(expected_missing.start)..Offset(expected_missing.end);
         assert_eq!(plan.missing(world.chain()), [missing]);
     }
+}
+
+#[test]
+fn the_tails_of_an_oldest_segment_whose_upload_is_stuck_do_not_cost_many_later_ones() {
+    let mut world = World::new(0);
+    let piece = world.seal_with_tail();
+    world.write(9);
+    let plan = world.plan_with(vec![(0, piece)]);
+    assert_eq!((plan.log_start, plan.end), (Offset(10), Offset(100)));
+    let missing = Offset(0)..Offset(10);
+    assert_eq!(plan.missing(world.chain()), [missing]);
 }
 
 #[test]
