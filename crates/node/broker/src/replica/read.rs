@@ -3,7 +3,7 @@
 use std::{fmt::Display, sync::Arc};
 
 use bytes::Bytes;
-use walrus_storage::segment::{CHUNK_BYTES_MAX, Chunk, Held, Purpose, Segment};
+use walrus_storage::segment::{CHUNK_BYTES_MAX, Chunk, Held, Purpose, ReadError, Segment};
 use walrus_types::{Offset, SegmentId, StorageId};
 
 use super::{
@@ -105,11 +105,22 @@ impl Replicas {
                 }
                 let segment = self.store.segment(id);
                 let looked = Arc::clone(&segment);
-                let here = blocking(move || looked.end()).await?.map_err(|why| refused(&why))?;
+                let here = blocking(move || intact_end(&looked)).await?;
+                let here = here.map_err(|why| refused(&why))?;
                 Ok((segment, here.min(end)))
             }
             SegmentState::Dropped | SegmentState::Unknown => Err(refused(&"unknown segment")),
         }
+    }
+}
+
+/// The end of the intact batches of a sealed segment. Damaged bytes after them are no reason to
+/// withhold them, because this disk may have their only copy. Blocks on the disk.
+fn intact_end(segment: &Arc<Segment>) -> Result<Offset, ReadError> {
+    // `Segment::end` comes first, because it reports the damage to the scrubber.
+    match segment.end() {
+        Err(ReadError::Damaged { .. }) => Ok(segment.load()?.end),
+        other => other,
     }
 }
 

@@ -38,6 +38,10 @@ pub enum Scrubbed {
         offsets: Range<Offset>,
         why: String,
     },
+    /// Damaged bytes at the end of the file were removed. The records from `end` on are being copied.
+    Truncated {
+        end: Offset,
+    },
     /// The segment is open, or is being completed on this disk.
     NotYet,
     /// This broker has no replica of it any more.
@@ -82,8 +86,11 @@ impl Replicas {
     }
 
     fn own_sealed(&self, id: SegmentId) -> Result<Sealed, Scrubbed> {
-        match segment_state(self.chain(id.partition).as_deref(), id) {
-            SegmentState::Sealed(sealed) if self.holds(sealed) => Ok(sealed.clone()),
+        let chain = self.chain(id.partition);
+        // An unconfirmed copy counts too: with a damaged end, nothing else can complete it.
+        let is_member = self.is_member_in(chain.as_deref(), id);
+        match segment_state(chain.as_deref(), id) {
+            SegmentState::Sealed(sealed) if is_member => Ok(sealed.clone()),
             SegmentState::Open(_) => Err(Scrubbed::NotYet),
             SegmentState::Sealed(_) | SegmentState::Dropped | SegmentState::Unknown => {
                 Err(Scrubbed::Gone)
@@ -114,7 +121,8 @@ impl Replicas {
             }
             // The file is missing or short: it is completed as after a start.
             self.jobs.spawn(Arc::clone(self).finish_later(id, sealed.leader == self.me.node));
-            return Ok(Scrubbed::NotYet);
+            let end = extent.end;
+            return Ok(if has_end { Scrubbed::NotYet } else { Scrubbed::Truncated { end } });
         }
         let digest = sealed.digest.or(extent.digest.map(Digest::from));
         let Some(parts) = check(&segment, extent, digest, pace, read).await? else {
@@ -167,7 +175,13 @@ impl Replicas {
             return Ok(());
         }
         let mut refusals = Vec::new();
-        for source in self.other_replicas(sealed) {
+        // The completion asks unconfirmed members as well.
+        let members = chain.map(|chain| chain.members(id.into())).unwrap_or_default();
+        for member in members {
+            if member.node == self.me.node {
+                continue;
+            }
+            let source = Source::Replica(member);
             match self.batches_of(source, id, from..sealed.end).await {
                 Ok(_batches) => return Ok(()),
                 Err(why) => refusals.push(format!("{source}: {why}")),

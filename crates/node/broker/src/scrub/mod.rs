@@ -8,7 +8,7 @@ mod due;
 mod states;
 
 use std::{
-    collections::{BTreeSet, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     sync::Arc,
     time::Duration,
 };
@@ -19,7 +19,7 @@ use walrus_admin_api::{
     event::Severity,
     scrub::{DamageKind, DamagedSegment},
 };
-use walrus_types::{SegmentId, TimestampMs};
+use walrus_types::{Offset, SegmentId, TimestampMs};
 
 use self::states::States;
 use crate::{
@@ -45,6 +45,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         due: VecDeque::new(),
         searched: (broker.clock.now(), Instant::now()),
         suspects: BTreeSet::new(),
+        truncated: BTreeMap::new(),
         retry: (Instant::now(), RETRY.0),
         states: States::default(),
     };
@@ -64,6 +65,8 @@ struct Scrubber<'a> {
     due: VecDeque<(SegmentId, u64)>,
     searched: (TimestampMs, Instant),
     suspects: BTreeSet<SegmentId>,
+    /// Where damaged ends were removed, until their segments are complete. At most [`SUSPECTS_MAX`].
+    truncated: BTreeMap<SegmentId, Offset>,
     /// The last attempt to heal known damage, and the pause after it.
     retry: (Instant, Duration),
     states: States,
@@ -158,17 +161,31 @@ impl Scrubber<'_> {
         let node = broker.identity.node;
         match scrubbed {
             Scrubbed::NotYet => return false,
+            Scrubbed::Truncated { end } => {
+                if self.truncated.len() < SUSPECTS_MAX {
+                    self.truncated.insert(id, end);
+                }
+                return false;
+            }
             Scrubbed::Gone => {
+                self.truncated.remove(&id);
                 debug!(segment = %id, "a segment was deleted before its check");
                 broker.scrubs.set(id, None);
                 return true;
             }
             Scrubbed::Intact => {
                 broker.scrubs.set(id, state_damage);
+                if let Some(end) = self.truncated.remove(&id) {
+                    let what = format!(
+                        "a segment of {topic}/{partition} was damaged from offset {end} on, on \
+                         the disk of {node}, and was healed"
+                    );
+                    report_healed(broker, id, what);
+                }
             }
             Scrubbed::Healed { offsets, source } => {
                 broker.scrubs.set(id, state_damage);
-                broker.scrubs.count(|view| view.healed += 1);
+                self.truncated.remove(&id);
                 let from = offsets.start;
                 let last = offsets.end.plus(-1);
                 let what = format!(
@@ -176,8 +193,7 @@ impl Scrubber<'_> {
                      {node} and were healed from {source}"
                 );
                 walrus_types::rare::Branch::ScrubHealsRecords.reached();
-                warn!(segment = %id, "{what}; if this happens again, replace the disk");
-                node_events::add_own(broker, Severity::Warn, what);
+                report_healed(broker, id, what);
             }
             Scrubbed::Damaged { offsets, why } => {
                 let from = offsets.start;
@@ -200,4 +216,10 @@ impl Scrubber<'_> {
         broker.scrubs.count(|view| view.checked_segments += 1);
         true
     }
+}
+
+fn report_healed(broker: &Arc<Broker>, id: SegmentId, what: String) {
+    broker.scrubs.count(|view| view.healed += 1);
+    warn!(segment = %id, "{what}; if this happens again, replace the disk");
+    node_events::add_own(broker, Severity::Warn, what);
 }

@@ -350,10 +350,9 @@ async fn no_producer_state_is_made_up_for_a_segment_that_will_get_a_gap() {
     assert!(replicas.fetch_producers(P, Offset(4)).await.is_err());
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_file_that_ends_inside_a_batch_is_completed_once_another_replica_has_the_rest() {
+/// Node 2 has 40 records. Node 3 is stopped, and its file ends inside the batch at offset 24.
+async fn with_a_damaged_end() -> World {
     let mut world = World::new();
-    let id = segment(0, 1);
     world.node(2).feed(0, 40, 20).await;
     world.node(3).feed(0, 26, 20).await;
     world.kill(3).await;
@@ -365,6 +364,13 @@ async fn a_file_that_ends_inside_a_batch_is_completed_once_another_replica_has_t
     let path = folder.join("0/00000000000000000000.1.log");
     let bytes = fs::read(&path).unwrap();
     fs::write(&path, &bytes[..bytes.len() - 5]).unwrap();
+    world
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_file_that_ends_inside_a_batch_is_completed_once_another_replica_has_the_rest() {
+    let mut world = with_a_damaged_end().await;
+    let id = segment(0, 1);
     let old = world.metadata.clone();
     world.planned(40);
     world.tell(2, &old);
@@ -382,9 +388,54 @@ async fn a_file_that_ends_inside_a_batch_is_completed_once_another_replica_has_t
     );
 
     world.others.0.lock().insert(port(2), source);
+    let scrubbed = node.replicas.scrub(id, &mut pace, &|_bytes| {}).await;
+    assert_eq!(scrubbed, Scrubbed::Truncated { end: Offset(24) });
     let began = std::time::Instant::now();
     while node.replicas.scrub(id, &mut pace, &|_bytes| {}).await != Scrubbed::Intact {
         assert!(began.elapsed() < SOON, "the segment is not healed");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    assert_eq!(node.bases(id), world.node(2).bases(id));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_batches_before_a_damaged_end_can_be_copied_after_the_seal() {
+    let mut world = with_a_damaged_end().await;
+    world.planned(40);
+    world.start(3);
+    let request = ReadRequest {
+        segment: segment(0, 1),
+        storage: disk(3),
+        from: Offset(0),
+        to: Offset(40),
+        bytes_max: 1 << 20,
+    };
+    let bytes = world.node(3).replicas.read(request).await.unwrap();
+    let last = walrus_types::batch::batches(&bytes).flatten().last();
+    assert_eq!(last.map(|(header, _)| header.end()), Some(Offset(24)));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_unconfirmed_copy_with_a_damaged_end_is_completed() {
+    let mut world = with_a_damaged_end().await;
+    let id = segment(0, 1);
+    let old = world.metadata.clone();
+    let changes = vec![(CONFIG.to_owned(), Some(FeatureLevel::NEWEST.to_string()))];
+    let upgrade = SetConfigs { resource: ConfigResource::Cluster, changes };
+    world.apply(&Command::SetConfigs(vec![upgrade]));
+    world.fence_in_metadata(writer(1, 1));
+    let coverage = Coverage::Narrow(vec![member(2)]);
+    world.roll(40, placement(writer(2, 1), &[1, 2, 3]), Reason::Failover, coverage);
+    assert!(world.metadata.partition(P).unwrap().unconfirmed(id.into()).contains(&member(3)));
+    world.tell(2, &old);
+    world.node(2).until_sealed(id).await;
+    world.start(3);
+
+    let node = world.node(3);
+    let mut pace = Pace::new(1 << 30);
+    let began = std::time::Instant::now();
+    while node.replicas.scrub(id, &mut pace, &|_bytes| {}).await != Scrubbed::Intact {
+        assert!(began.elapsed() < SOON, "the copy is not completed");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     assert_eq!(node.bases(id), world.node(2).bases(id));
