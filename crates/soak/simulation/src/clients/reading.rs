@@ -73,6 +73,38 @@ pub(super) async fn read_range(
     Ok(records)
 }
 
+/// Reads `stable` with `read_committed`. Returns `None` if the last stable offset falls to the log
+/// start meanwhile: a new leader may know a transaction that began in deleted records.
+pub(crate) async fn read_stable(
+    session: &mut Session,
+    topic: &str,
+    partition: i32,
+    stable: &Range<i64>,
+) -> Result<Option<Vec<Record>>, Error> {
+    let isolation = Isolation::Committed;
+    let mut consumer = Consumer::new(topic, Fetching::plain(isolation), None);
+    consumer.seek(partition, Position::at(stable.start));
+    let mut records = Vec::new();
+    while consumer.is_before(partition, stable.end) {
+        let end = known_bounds(session, topic, partition, isolation).await?.end;
+        if end < stable.end {
+            // The start may advance at any time, so it is requested after the end.
+            let start = known_bounds(session, topic, partition, isolation).await?.start;
+            if start == 0 || end > start {
+                return Err(Error::Invalid(format!(
+                    "the last stable offset of {topic}/{partition} goes back from {} to {end}",
+                    stable.end
+                )));
+            }
+            session.count("retention: last stable offsets that fall to the log start");
+            return Ok(None);
+        }
+        records.extend(consumer.poll(session).await?);
+    }
+    records.retain(|record| record.offset < stable.end);
+    Ok(Some(records))
+}
+
 pub(super) async fn known_bounds(
     session: &mut Session,
     topic: &str,

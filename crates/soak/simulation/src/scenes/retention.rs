@@ -24,7 +24,7 @@ use super::{
 };
 use crate::{
     checks::ask::Asker,
-    clients::{Error, Record, Session, bounds, read_all},
+    clients::{Error, Record, Session, bounds, read_all, read_stable},
     node::Node,
     operator::act::{Act, eventually, sleep_ms},
     outcome::{Failure, Rule},
@@ -252,7 +252,8 @@ async fn log_of(
     session.persist(async |session| bounds(session, topic, partition, isolation).await).await
 }
 
-/// Reads again for as long as the start advances meanwhile. That ends, because nobody writes.
+/// Reads again for as long as the start advances meanwhile, or the last stable offset falls to it.
+/// That ends, because nobody writes.
 async fn read_steadily(
     session: &mut Session,
     topic: &str,
@@ -263,6 +264,7 @@ async fn read_steadily(
         let stable = log_of(session, topic, partition, Isolation::Committed).await?;
         let start = stable.start;
         let reading = Box::pin(read_once(session, topic, partition, limit, stable)).await;
+        let Some(reading) = reading.transpose() else { continue };
         if reading.as_ref().is_err_and(|why| why.code() != Some(ResponseError::OffsetOutOfRange)) {
             return reading;
         }
@@ -283,8 +285,10 @@ async fn read_once(
     partition: i32,
     limit: Limit,
     stable: Range<i64>,
-) -> Result<Reading, Error> {
-    let committed = read_all(session, topic, partition, Isolation::Committed).await?;
+) -> Result<Option<Reading>, Error> {
+    let Some(committed) = read_stable(session, topic, partition, &stable).await? else {
+        return Ok(None);
+    };
     let mut bytes_max = 0;
     if matches!(limit, Limit::Size { .. }) {
         let end = log_of(session, topic, partition, Isolation::Uncommitted).await?.end;
@@ -293,7 +297,7 @@ async fn read_once(
             bytes_max += record.value.map_or(0, |value| value.len() as u64);
         }
     }
-    Ok(Reading { stable, committed, bytes_max })
+    Ok(Some(Reading { stable, committed, bytes_max }))
 }
 
 /// Asks a drawn node for a deleted offset. A follower learns the start from the metadata, so it may
