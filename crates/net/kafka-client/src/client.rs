@@ -54,6 +54,8 @@ pub struct Client {
     security: Security,
     nodes: Arc<Mutex<BTreeMap<i32, Endpoint>>>,
     connections: Arc<Mutex<BTreeMap<Endpoint, Slot>>>,
+    /// The address that has served the last request for any node.
+    preferred: Arc<Mutex<Option<Endpoint>>>,
 }
 
 /// The connection to an address. The lock is held while the connection is being made.
@@ -71,7 +73,8 @@ impl Client {
         let nodes = Arc::default();
         let connections = Arc::default();
         let security = Security::default();
-        Self { bootstrap: bootstrap.into(), limits, security, nodes, connections }
+        let preferred = Arc::default();
+        Self { bootstrap: bootstrap.into(), limits, security, nodes, connections, preferred }
     }
 
     /// This client with TLS and a login. Its connections are its own.
@@ -100,15 +103,32 @@ impl Client {
 
     /// Sends a request to the first node that responds.
     pub(crate) async fn ask_any<R: Ask>(&self, request: &R) -> Result<R::Response, Error> {
-        let known: Vec<Endpoint> = lock(&self.nodes).values().cloned().collect();
         let mut first = None;
-        for address in self.bootstrap.iter().chain(&known) {
-            match self.ask_at(address, request, self.limits.answer).await {
+        for address in self.addresses_to_try() {
+            match self.ask_at(&address, request, self.limits.answer).await {
                 Err(why) if why.is_unreachable() => first = first.or(Some(why)),
-                answered => return answered,
+                answered => {
+                    // A node that rejects the login, for example, must not stay the first choice.
+                    *lock(&self.preferred) = if answered.is_ok() { Some(address) } else { None };
+                    return answered;
+                }
             }
         }
         Err(first.expect("bootstrap is not empty, so at least one address has failed"))
+    }
+
+    /// The bootstrap addresses, and then those of the metadata. The preferred one comes first,
+    /// because each request would otherwise wait for the time limit of each machine that is gone.
+    fn addresses_to_try(&self) -> Vec<Endpoint> {
+        let mut addresses = self.bootstrap.to_vec();
+        addresses.extend(lock(&self.nodes).values().cloned());
+        let preferred = lock(&self.preferred).clone();
+        if let Some(preferred) = preferred
+            && let Some(index) = addresses.iter().position(|address| *address == preferred)
+        {
+            addresses[..=index].rotate_right(1);
+        }
+        addresses
     }
 
     /// Sends a request to a node of the metadata.

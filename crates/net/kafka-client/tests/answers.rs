@@ -1,13 +1,19 @@
 //! How the client handles responses that are wrong, late or missing. The node is a listener of the
 //! test, on loopback.
 
-use std::time::Duration;
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
 
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::{TcpListener, TcpStream},
 };
-use walrus_kafka_client::{At, Client, Error, Limits};
+use walrus_kafka_client::{At, Client, Endpoint, Error, Limits};
 use walrus_wire::{
     kafka_protocol::{
         messages::{
@@ -38,7 +44,7 @@ async fn request(stream: &mut TcpStream) -> std::io::Result<i32> {
 
 /// A node that says what it supports, and then answers everything with what `answer` makes of the
 /// correlation id. It closes the connection after an empty answer.
-async fn node(answer: impl Fn(i32) -> Vec<u8> + Send + 'static) -> Client {
+async fn listen(answer: impl Fn(i32) -> Vec<u8> + Send + 'static) -> Endpoint {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address = listener.local_addr().expect("an address").to_string();
     tokio::spawn(async move {
@@ -54,7 +60,12 @@ async fn node(answer: impl Fn(i32) -> Vec<u8> + Send + 'static) -> Client {
             }
         }
     });
-    Client::new(vec![address.parse().expect("an address")], LIMITS)
+    address.parse().expect("an address")
+}
+
+/// A client of one such node.
+async fn node(answer: impl Fn(i32) -> Vec<u8> + Send + 'static) -> Client {
+    Client::new(vec![listen(answer).await], LIMITS)
 }
 
 fn framed(id: i32, body: &[u8]) -> Vec<u8> {
@@ -93,6 +104,26 @@ async fn a_request_to_a_silent_node_times_out() {
     let why = client.topics().await.expect_err("it never answers");
     assert!(matches!(why, Error::NoAnswer { api: "Metadata", .. }), "{why}");
     assert!(why.is_unreachable());
+}
+
+#[tokio::test]
+async fn a_node_that_has_failed_is_not_asked_again_while_another_responds() {
+    let requests = Arc::new(AtomicUsize::new(0));
+    let counter = Arc::clone(&requests);
+    let failing = listen(move |_| {
+        counter.fetch_add(1, Ordering::SeqCst);
+        Vec::new()
+    })
+    .await;
+    let working = listen(|id| {
+        encode(id, 12, &MetadataResponse::default()).expect("it can be encoded").to_vec()
+    })
+    .await;
+    let client = Client::new(vec![failing, working], Limits::default());
+    for _ in 0..3 {
+        client.controller().await.expect("the second node responds");
+    }
+    assert_eq!(requests.load(Ordering::SeqCst), 1);
 }
 
 #[tokio::test]
