@@ -22,6 +22,7 @@ mod reading;
 mod records;
 mod session;
 mod text;
+mod unanswered;
 mod witness;
 mod workloads;
 

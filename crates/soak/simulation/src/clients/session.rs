@@ -16,6 +16,7 @@ use walrus_wire::kafka_protocol::{
 use super::{
     connection::{Connection, name_of, text, topic_name},
     error::Error,
+    unanswered::Unanswered,
 };
 use crate::{cluster::Cluster, node::CLIENT_PORT, run::Run};
 
@@ -32,6 +33,7 @@ pub(crate) struct Session {
     /// The workload or scene, for the history and for messages.
     pub(super) name: String,
     pub(super) random: Chance,
+    pub(super) unanswered: Unanswered,
     cluster: Rc<Cluster>,
     connections: BTreeMap<i32, Connection>,
     topics: BTreeMap<String, Routes>,
@@ -76,6 +78,7 @@ impl Session {
             run: Rc::clone(run),
             name: name.to_owned(),
             random: run.world.new_random(),
+            unanswered: Unanswered::new(cluster),
             cluster: Rc::clone(cluster),
             connections: BTreeMap::new(),
             topics: BTreeMap::new(),
@@ -229,10 +232,8 @@ impl Session {
         let known = self.connections.remove(&node);
         let address = self.address_of(node)?;
         let sending = async {
-            let mut connection = match known {
-                Some(connection) => connection,
-                None => Connection::open(address).await?,
-            };
+            let mut connection = reuse_or_open(node, known, Ok(address), &self.unanswered).await?;
+            self.unanswered.note_sent(node);
             connection.send(version, requests).await?;
             Ok::<Connection, Error>(connection)
         };
@@ -250,13 +251,15 @@ impl Session {
         by_node: BTreeMap<i32, Vec<R>>,
         within: Duration,
     ) -> Vec<Exchange<R::Response>> {
+        let unanswered = &self.unanswered;
         let mut calls = Vec::new();
         for (node, requests) in by_node {
             let known = self.connections.remove(&node);
             let address = self.address_of(node);
             calls.push(async move {
                 let mut responses = Vec::new();
-                let talk = talk(known, address, version, &requests, &mut responses);
+                let talk =
+                    talk(node, known, address, unanswered, version, &requests, &mut responses);
                 let ended = timeout(within, talk).await.unwrap_or_else(|_elapsed| {
                     let what = format!("node {node} has not responded to {}", name_of::<R>());
                     Err(Error::Unanswered(format!("{what} within {within:?}")))
@@ -278,18 +281,33 @@ impl Session {
     }
 }
 
-/// Returns the connection if it can be used again.
-async fn talk<R: Request>(
+async fn reuse_or_open(
+    node: i32,
     known: Option<Connection>,
     address: Result<SocketAddr, Error>,
+    unanswered: &Unanswered,
+) -> Result<Connection, Error> {
+    if let Some(connection) = known {
+        return Ok(connection);
+    }
+    let connection = Connection::open(address?).await?;
+    unanswered.note_connected(node);
+    Ok(connection)
+}
+
+/// Returns the connection if it can be used again.
+async fn talk<R: Request>(
+    node: i32,
+    known: Option<Connection>,
+    address: Result<SocketAddr, Error>,
+    unanswered: &Unanswered,
     version: i16,
     requests: &[R],
     responses: &mut Vec<R::Response>,
 ) -> Result<Connection, Error> {
-    let mut connection = match known {
-        Some(connection) => connection,
-        None => Connection::open(address?).await?,
-    };
+    let mut connection = reuse_or_open(node, known, address, unanswered).await?;
+    unanswered.note_sent(node);
     connection.exchange(version, requests, responses).await?;
+    unanswered.note_answered(node);
     Ok(connection)
 }

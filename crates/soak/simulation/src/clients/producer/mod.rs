@@ -64,8 +64,6 @@ pub(crate) struct Producer {
     open: Option<Open>,
     /// Whether a request of this epoch may still be on its way into a later transaction.
     needs_new_epoch: bool,
-    /// Whether a Produce has had no response, so that it may still arrive between later ones.
-    has_lost_request: bool,
     writer: Option<Writer>,
 }
 
@@ -109,7 +107,6 @@ impl Producer {
             acked_at: BTreeMap::new(),
             open: None,
             needs_new_epoch: false,
-            has_lost_request: false,
             writer: None,
         };
         if producer.guarantee != Guarantee::Plain {
@@ -221,15 +218,12 @@ impl Producer {
             self.forget_sent();
             return Error::worst(errors);
         }
-        // The flag stays set if the caller cancels the wait.
-        let had_lost_request = mem::replace(&mut self.has_lost_request, true);
         let sent_at = self.session.run.now();
         let exchanges = self.session.exchange(self.version, requests, ANSWER_MAX).await;
         let took = self.session.run.now().saturating_sub(sent_at);
-        self.has_lost_request =
-            had_lost_request || exchanges.iter().any(|exchange| exchange.error.is_some());
         for exchange in exchanges {
-            if !had_lost_request {
+            // An older batch that arrives in between makes the node forget its rejection.
+            if !self.session.unanswered.may_arrive_at(exchange.node) {
                 errors.extend(gaps::check(exchange.node, &exchange.responses, took).err());
             }
             for (batches, response) in wave[&exchange.node].iter().zip(&exchange.responses) {
