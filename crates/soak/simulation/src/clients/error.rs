@@ -83,6 +83,14 @@ impl Error {
     }
 }
 
+/// The result for the one thing that a request has named.
+pub(super) fn only<'a, T>(about: &str, results: &'a [T]) -> Result<&'a T, Error> {
+    match results {
+        [result] => Ok(result),
+        _ => Err(Error::missing(about)),
+    }
+}
+
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

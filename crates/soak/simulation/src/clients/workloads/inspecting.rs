@@ -40,7 +40,7 @@ use super::job::Job;
 use crate::{
     clients::{
         connection::{text, topic_name},
-        error::Error,
+        error::{Error, only},
         session::{ANSWER_MAX, Session, Target},
     },
     node::ADMIN_PORT,
@@ -275,14 +275,6 @@ impl Inspector<'_> {
             return self.job.name.clone();
         }
         wanted[self.session.random.index(wanted.len())].name.clone()
-    }
-}
-
-/// The result for the one thing that a request has named.
-fn only<'a, T>(about: &str, results: &'a [T]) -> Result<&'a T, Error> {
-    match results {
-        [result] => Ok(result),
-        _ => Err(Error::missing(about)),
     }
 }
 

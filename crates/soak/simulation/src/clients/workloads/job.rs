@@ -24,6 +24,25 @@ impl Job {
         self.run.phase() >= phase
     }
 
+    /// Creates a topic with as many replicas as that of the workload, and repeats that until it
+    /// exists. It has no retention, because a jump of a clock would then delete records.
+    pub(super) async fn create_topic(
+        &self,
+        name: &str,
+        partitions: i32,
+        configs: &[(&str, &str)],
+    ) -> Result<(), Error> {
+        let mut config = BTreeMap::from([("retention.ms".to_owned(), "-1".to_owned())]);
+        config.extend(configs.iter().map(|&(key, value)| (key.to_owned(), value.to_owned())));
+        let topic =
+            Topic { name: name.to_owned(), partitions, replicas: self.topic.replicas, config };
+        let mut session = self.session();
+        while let Err(why) = Box::pin(self.run.cluster.try_create(&topic)).await {
+            session.back_off(Error::Excused(why)).await?;
+        }
+        Ok(())
+    }
+
     /// The end of each partition, after all writers and their transactions have ended.
     pub(super) async fn final_ends(&self) -> Result<BTreeMap<i32, i64>, Error> {
         self.run.reached(Phase::Written).await;

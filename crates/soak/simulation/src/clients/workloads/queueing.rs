@@ -127,7 +127,7 @@ impl Queue<'_> {
                     }
                 }
                 Err(why) => {
-                    self.tolerate(&why)?;
+                    tolerate(self.job, &why)?;
                     // The nodes that the client began with may have been replaced.
                     client = run.cluster.kafka();
                 }
@@ -140,7 +140,7 @@ impl Queue<'_> {
     async fn occupy(&self) -> Result<(), Error> {
         while !self.is_done.get() {
             if let Err(why) = Box::pin(self.live()).await {
-                self.tolerate(&why)?;
+                tolerate(self.job, &why)?;
                 self.pause().await;
             }
         }
@@ -216,27 +216,27 @@ impl Queue<'_> {
         }
     }
 
-    fn tolerate(&self, why: &ClientError) -> Result<(), Error> {
-        let is_unreadable =
-            matches!(why, ClientError::Malformed { .. } | ClientError::Records { .. });
-        let is_final = matches!(
-            why.code(),
-            Some(
-                ResponseError::UnknownServerError
-                    | ResponseError::CorruptMessage
-                    | ResponseError::InvalidRequest
-            )
-        );
-        let is_excused = self.job.run.damage_explains(why.code());
-        if is_unreadable || (is_final && !is_excused) {
-            return Err(Error::Invalid(why.to_string()));
-        }
-        self.job.run.note_trouble(&self.job.name, why);
-        Ok(())
-    }
-
     async fn pause(&self) {
         let pause_ms = self.random.borrow_mut().between(100, 500);
         sleep(Duration::from_millis(pause_ms)).await;
     }
+}
+
+/// Fails for an error that would end a real worker.
+pub(super) fn tolerate(job: &Job, why: &ClientError) -> Result<(), Error> {
+    let is_unreadable = matches!(why, ClientError::Malformed { .. } | ClientError::Records { .. });
+    let is_final = matches!(
+        why.code(),
+        Some(
+            ResponseError::UnknownServerError
+                | ResponseError::CorruptMessage
+                | ResponseError::InvalidRequest
+        )
+    );
+    let is_excused = job.run.damage_explains(why.code());
+    if is_unreadable || (is_final && !is_excused) {
+        return Err(Error::Invalid(why.to_string()));
+    }
+    job.run.note_trouble(&job.name, why);
+    Ok(())
 }

@@ -5,7 +5,7 @@
 
 use std::{
     cell::{Cell, RefCell},
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     time::Duration,
 };
 
@@ -23,7 +23,7 @@ use crate::{
     },
     outcome::Rule,
     run::Phase,
-    scenario::{Topic, workloads::Isolation},
+    scenario::workloads::Isolation,
 };
 
 const PARTITION: i32 = 0;
@@ -58,22 +58,11 @@ pub(super) async fn work(job: &Job) -> Result<(), Error> {
     Box::pin(read_back(job)).await
 }
 
-/// REGISTER would leave the retention on, and a jump of a clock would then delete records.
+/// REGISTER would leave the retention on.
 async fn create_topic(job: &Job) -> Result<(), Error> {
-    let config =
-        [("retention.ms", "-1"), ("segment.ms", "5000"), ("walrus.rollover.leader", "rotate")];
-    let topic = Topic {
-        name: job.name.clone(),
-        partitions: 1,
-        replicas: job.topic.replicas,
-        config: BTreeMap::from(config.map(|(key, value)| (key.to_owned(), value.to_owned()))),
-    };
     job.run.history.record_first(Entry::Retained { t: 0, topic: job.name.clone() });
-    let mut session = job.session();
-    while let Err(why) = Box::pin(job.run.cluster.try_create(&topic)).await {
-        session.back_off(Error::Excused(why)).await?;
-    }
-    Ok(())
+    let configs = [("segment.ms", "5000"), ("walrus.rollover.leader", "rotate")];
+    job.create_topic(&job.name, 1, &configs).await
 }
 
 impl Queue<'_> {
