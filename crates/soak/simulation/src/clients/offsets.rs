@@ -3,8 +3,11 @@
 use std::{collections::BTreeMap, ops::Range};
 
 use walrus_wire::kafka_protocol::messages::{
-    BrokerId, GroupId, ListOffsetsRequest, OffsetCommitRequest, OffsetFetchRequest,
-    OffsetForLeaderEpochRequest,
+    BrokerId, DescribeShareGroupOffsetsRequest, GroupId, ListOffsetsRequest, OffsetCommitRequest,
+    OffsetFetchRequest, OffsetForLeaderEpochRequest,
+    describe_share_group_offsets_request::{
+        DescribeShareGroupOffsetsRequestGroup, DescribeShareGroupOffsetsRequestTopic,
+    },
     list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic},
     offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
     offset_fetch_request::OffsetFetchRequestTopic,
@@ -13,7 +16,7 @@ use walrus_wire::kafka_protocol::messages::{
 
 use super::{
     connection::{text, topic_name},
-    error::Error,
+    error::{Error, only},
     session::{ANSWER_MAX, Leader, Session, Target},
 };
 use crate::scenario::workloads::Isolation;
@@ -188,6 +191,29 @@ pub(crate) async fn committed_offsets(
         }
     }
     Ok(positions)
+}
+
+/// The start offset of a share group in a partition; -1 if it has none.
+pub(super) async fn queue_start(
+    session: &mut Session,
+    group: &str,
+    topic: &str,
+    partition: i32,
+) -> Result<i64, Error> {
+    let wanted = DescribeShareGroupOffsetsRequestTopic::default()
+        .with_topic_name(topic_name(topic))
+        .with_partitions(vec![partition]);
+    let wanted = DescribeShareGroupOffsetsRequestGroup::default()
+        .with_group_id(GroupId(text(group)))
+        .with_topics(Some(vec![wanted]));
+    let request = DescribeShareGroupOffsetsRequest::default().with_groups(vec![wanted]);
+    let response = session.ask(Target::Group(group), 0, &request).await?;
+    let about = format!("DescribeShareGroupOffsets of {group}");
+    let described = only(&about, &response.groups)?;
+    Error::check(described.error_code, &about)?;
+    let found = only(&about, &only(&about, &described.topics)?.partitions)?;
+    Error::check(found.error_code, &about)?;
+    Ok(found.start_offset)
 }
 
 /// Checks that a response has a code for each of the `requested` partitions, and that all are 0.

@@ -23,10 +23,20 @@ pub(crate) enum Kind {
     Queue(Queueing),
     /// PUT and GET of the text protocol. It creates a topic with the name of the workload, and as
     /// many replicas as `topic` has.
-    Text,
+    Text(NoHabits),
     /// The reading requests of dashboards and tools.
-    Inspector,
+    Inspector(NoHabits),
+    /// A share group that gives up records. It creates its own topic and a dead letter topic, with
+    /// as many replicas as `topic` has.
+    DeadLetters(NoHabits),
+    /// Kafka's admin requests, on topics, groups, quotas and users of its own.
+    Administrator(NoHabits),
 }
+
+/// A variant without content would accept any field.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct NoHabits {}
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
@@ -188,5 +198,16 @@ mod tests {
         serde_yaml::from_str::<Workload>(yaml).unwrap();
         let error = serde_yaml::from_str::<Workload>(&yaml.replace("gives", "give")).unwrap_err();
         assert!(error.to_string().contains("unknown field `give-up-ms`"), "{error}");
+    }
+
+    #[test]
+    fn a_workload_without_habits_rejects_any_habit() {
+        for kind in ["text", "inspector", "dead-letters", "administrator"] {
+            let yaml = format!("name: client\ntopic: orders\nkind: {kind}\n");
+            serde_yaml::from_str::<Workload>(&yaml).unwrap();
+            let error =
+                serde_yaml::from_str::<Workload>(&format!("{yaml}pause-ms: 5")).unwrap_err();
+            assert!(error.to_string().contains("unknown field `pause-ms`"), "{error}");
+        }
     }
 }

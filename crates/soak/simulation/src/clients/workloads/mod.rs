@@ -1,11 +1,13 @@
 //! The clients of a scenario. Each works through the phases of a run, whichever others there are.
 
+mod administering;
 mod consuming;
 mod copying;
 mod drafts;
 mod grouping;
 mod inspecting;
 mod job;
+mod letters;
 mod producing;
 mod queueing;
 mod text;
@@ -41,9 +43,14 @@ pub(crate) enum Role {
 impl Workload {
     pub(crate) const fn role(&self) -> Role {
         match &self.kind {
-            Kind::Producer(_) | Kind::Transactions(_) | Kind::Text => Role::Writes,
+            Kind::Producer(_) | Kind::Transactions(_) | Kind::Text(_) => Role::Writes,
             Kind::Group(group) if group.copy.is_some() => Role::Writes,
-            Kind::Consumer(_) | Kind::Group(_) | Kind::Queue(_) | Kind::Inspector => Role::Reads,
+            Kind::Consumer(_)
+            | Kind::Group(_)
+            | Kind::Queue(_)
+            | Kind::Inspector(_)
+            | Kind::DeadLetters(_)
+            | Kind::Administrator(_) => Role::Reads,
         }
     }
 
@@ -57,8 +64,10 @@ impl Workload {
             Kind::Consumer(habits) => Box::pin(habits.work(&job)).await,
             Kind::Group(habits) => Box::pin(habits.work(&job)).await,
             Kind::Queue(habits) => Box::pin(habits.work(&job)).await,
-            Kind::Text => Box::pin(text::work(&job)).await,
-            Kind::Inspector => Box::pin(inspecting::work(&job)).await,
+            Kind::Text(_) => Box::pin(text::work(&job)).await,
+            Kind::Inspector(_) => Box::pin(inspecting::work(&job)).await,
+            Kind::DeadLetters(_) => Box::pin(letters::work(&job)).await,
+            Kind::Administrator(_) => Box::pin(administering::work(&job)).await,
         };
         worked.map_err(|why| Rule::Protocol.broken(format!("{}: {why}", job.name)))
     }
@@ -70,8 +79,10 @@ impl Workload {
             Kind::Producer(_)
             | Kind::Consumer(_)
             | Kind::Queue(_)
-            | Kind::Text
-            | Kind::Inspector => false,
+            | Kind::Text(_)
+            | Kind::Inspector(_)
+            | Kind::DeadLetters(_)
+            | Kind::Administrator(_) => false,
         }
     }
 }
@@ -112,9 +123,11 @@ mod tests {
 
     #[test]
     fn about_one_seed_in_five_has_each_occasional_client() {
-        let kinds: [fn(&Kind) -> bool; 3] = [
-            |kind| *kind == Kind::Text,
-            |kind| *kind == Kind::Inspector,
+        let kinds: [fn(&Kind) -> bool; 5] = [
+            |kind| matches!(kind, Kind::Text(_)),
+            |kind| matches!(kind, Kind::Inspector(_)),
+            |kind| matches!(kind, Kind::DeadLetters(_)),
+            |kind| matches!(kind, Kind::Administrator(_)),
             |kind| matches!(kind, Kind::Producer(habits) if habits.acks != Acks::All),
         ];
         let scenarios: Vec<Scenario> = (0..500).map(Scenario::of_seed).collect();
@@ -131,7 +144,7 @@ mod tests {
             let Scenario { topics, workloads, .. } = Scenario::of_seed(seed);
             let names: BTreeSet<&str> = workloads.iter().map(|each| each.name.as_str()).collect();
             assert_eq!(names.len(), workloads.len(), "seed {seed}");
-            assert!((2..=9).contains(&workloads.len()), "seed {seed}");
+            assert!((2..=11).contains(&workloads.len()), "seed {seed}");
             for topic in &topics {
                 let writes =
                     |each: &Workload| each.role() == Role::Writes && each.topic == topic.name;

@@ -7,7 +7,7 @@ use crate::scenario::{
     Scenario, Topic,
     workloads::{
         Acks, Compression, Consuming, Copying, Fetching, GroupProtocol, Grouping, Isolation, Kind,
-        Producing, Queueing, Transacting, TransactionProtocol, Workload,
+        NoHabits, Producing, Queueing, Transacting, TransactionProtocol, Workload,
     },
 };
 
@@ -41,11 +41,18 @@ pub(super) fn draw(random: &mut Chance, scenario: &Scenario) -> Vec<Workload> {
     workloads
 }
 
-/// Adds each of three clients to one seed in five. A separate generator draws them, so that a
+/// Adds each of five clients to one seed in five. A separate generator draws them, so that a
 /// change of this list does not change the rest of a scenario.
 fn add_occasional(workloads: &mut Vec<Workload>, scenario: &Scenario) {
     let random = &mut Chance::seeded(Chance::seeded(scenario.seed).draw() ^ OCCASIONAL_STREAM);
-    for kind in [Kind::Text, weak_producer(random), Kind::Inspector] {
+    let kinds = [
+        Kind::Text(NoHabits {}),
+        weak_producer(random),
+        Kind::Inspector(NoHabits {}),
+        Kind::DeadLetters(NoHabits {}),
+        Kind::Administrator(NoHabits {}),
+    ];
+    for kind in kinds {
         let topic = &scenario.topics[random.index(scenario.topics.len())];
         if random.one_in(5) {
             add(workloads, topic, kind);
@@ -73,8 +80,10 @@ fn add(workloads: &mut Vec<Workload>, topic: &Topic, kind: Kind) {
         Kind::Group(group) if group.copy.is_some() => "copier",
         Kind::Group(_) => "group",
         Kind::Queue(_) => "queue",
-        Kind::Text => "text",
-        Kind::Inspector => "inspector",
+        Kind::Text(_) => "text",
+        Kind::Inspector(_) => "inspector",
+        Kind::DeadLetters(_) => "letters",
+        Kind::Administrator(_) => "administrator",
     };
     let name = format!("{word}-{}", workloads.len() + 1);
     workloads.push(Workload { name, topic: topic.name.clone(), kind });
