@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 
 use openraft::{ReadPolicy, async_runtime::WatchReceiver as _};
 use tokio::time::{Instant, sleep, timeout};
-use walrus_metadata::Metadata;
+use walrus_metadata::{Command, Feature, Metadata};
 
 use crate::{
     message::{Request, Response},
@@ -32,10 +32,13 @@ impl MetadataNode {
             let mut last = self.last_read.lock().await;
             while last.is_none_or(|began| began <= called) {
                 let began = Instant::now();
-                match quorum.read_index().await {
-                    Some(index) => *last = Some(self.applied(index).await.map(|_| began).ok()?),
-                    None => sleep(RETRY_AFTER).await,
+                if let Some(index) = quorum.read_index().await {
+                    self.applied(index).await.ok()?;
+                    *last = Some(began);
+                    // This read began after the call, even if the clock shows the same time.
+                    break;
                 }
+                sleep(RETRY_AFTER).await;
             }
             Some(self.state())
         });
@@ -45,6 +48,21 @@ impl MetadataNode {
             .flatten()
             .flatten()
             .ok_or(NotCurrent)
+    }
+
+    /// As [`MetadataNode::current`], but at every feature level. A change is computed from this
+    /// metadata, because an older view could find that there is nothing to do.
+    pub async fn current_for_change(&self) -> Result<Arc<Metadata>, NotCurrent> {
+        if self.state().features().allows(Feature::Settings) {
+            return self.current().await;
+        }
+        // A leader below level 3 does not know `ReadIndex`. An empty command serves as well, because
+        // this node applies all earlier commands before it.
+        let empty = Command::SetConfigs(Vec::new());
+        match timeout(READ_MAX, Box::pin(self.propose(&empty))).await {
+            Ok(Ok(_)) => Ok(self.state()),
+            Ok(Err(_)) | Err(_) => Err(NotCurrent),
+        }
     }
 }
 
