@@ -45,6 +45,7 @@ mod secured;
 mod segments;
 mod several_disks;
 mod signals;
+mod stale_metadata;
 mod steering;
 mod stream;
 mod stream_lists;

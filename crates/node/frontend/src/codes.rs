@@ -15,7 +15,7 @@ use walrus_metadata::{
 };
 use walrus_queues::Refused;
 use walrus_quotas::QuotaRefusal;
-use walrus_raft::ProposeError;
+use walrus_raft::{NotCurrent, ProposeError};
 use walrus_replication::{OffsetOutOfRange, SequenceError};
 use walrus_security::Refusal as SecurityRefusal;
 use walrus_transactions::TransactionError;
@@ -374,6 +374,12 @@ impl From<ProposeError> for Refusal {
             | ProposeError::Stopped(_) => ResponseError::RequestTimedOut,
         };
         Self::new(code, error.to_string())
+    }
+}
+
+impl From<NotCurrent> for Refusal {
+    fn from(error: NotCurrent) -> Self {
+        Self::new(ResponseError::RequestTimedOut, error.to_string())
     }
 }
 

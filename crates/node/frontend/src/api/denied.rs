@@ -19,7 +19,7 @@ use walrus_wire::{
     },
 };
 
-use crate::{access::needs, api::Head, net::replies::Reply};
+use crate::{access::needs, api::Head, codes::Refusal, net::replies::Reply};
 
 /// The response to a request that needs a permission on the cluster and no other, if the client
 /// lacks it.
@@ -27,7 +27,11 @@ pub(super) fn check(head: &Head, body: &Body) -> Option<Reply> {
     if !needs(head.api).is_only_cluster() {
         return None;
     }
-    let refusal = &head.access.cluster().err()?;
+    response(head, body, &head.access.cluster().err()?)
+}
+
+/// The response that rejects such a request as a whole. `None` if its handler does that.
+pub(super) fn response(head: &Head, body: &Body, refusal: &Refusal) -> Option<Reply> {
     let code = refusal.code.code();
     let words = refusal.words();
     Some(match body {

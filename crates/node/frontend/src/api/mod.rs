@@ -4,6 +4,7 @@
 //! and appending a batch) runs in [`begin`]. The part that may take long (waiting for replicas or
 //! new records) is returned as [`Reply::Later`].
 
+mod catch_up;
 mod changes;
 mod cluster;
 mod configs;
@@ -141,6 +142,11 @@ async fn dispatch(
     changes::audit(frontend, client, api, &body);
     if let Some(reply) = denied::check(&head, &body) {
         return reply;
+    }
+    if let Some(limit) = catch_up::time_limit(&body)
+        && let Err(why) = catch_up::within(frontend, limit).boxed().await
+    {
+        return catch_up::failed(&head, &body, &why.into());
     }
     match body {
         Body::Produce(body) => produce::begin(frontend, client, head, body).await,
