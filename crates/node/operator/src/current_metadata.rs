@@ -1,47 +1,39 @@
-//! Lets a node catch up with the controller before it answers an operator.
+//! Lets a node catch up with the metadata quorum before it answers an operator.
 
 use std::sync::Arc;
 
-use tokio::time::timeout;
 use walrus_admin_api::{ApiError, Code};
-use walrus_broker::ask::{self, ANSWER_MAX, AskError};
 use walrus_metadata::{Feature, Metadata};
 
-use crate::{Operator, unavailable::Unavailable};
+use crate::Operator;
 
-/// Asks a node for the version of its metadata.
+/// Asks a node for the version of its metadata. Only nodes of version 0.3 send this.
 #[derive(Debug, Default)]
 pub(crate) struct GetMetadataVersion;
 
 impl Operator {
-    /// The metadata, with all that was changed through other nodes before this call.
+    /// The metadata for a response, with all that was changed through other nodes before this call.
+    /// Below feature level 3 it may be older, because catching up would write to the metadata log.
     ///
     /// # Errors
-    /// The controller does not respond, or this node does not catch up.
+    /// As [`Operator::metadata_for_change`].
     pub async fn current_metadata(&self) -> Result<Arc<Metadata>, ApiError> {
-        self.need_quorum()?;
         let own = self.broker.metadata();
-        let is_controller = self.controller() == Some(self.broker.identity.node);
-        // An older controller does not know the question.
-        if is_controller || !own.features().allows(Feature::Settings) {
-            return Ok(own);
+        if own.features().allows(Feature::Settings) {
+            return self.metadata_for_change().await;
         }
-        self.catch_up().await.map_err(|why| {
-            let what = format!("the metadata of this node may be outdated: {why}");
-            ApiError::new(Code::Unavailable, what).hint("try again in a moment")
-        })
+        self.need_quorum()?;
+        Ok(own)
     }
 
-    async fn catch_up(&self) -> Result<Arc<Metadata>, Unavailable> {
-        let version = match ask::controller(&self.broker, GetMetadataVersion, ANSWER_MAX).await {
-            Err(AskError::NoController) => {
-                return Err(Unavailable::because("a controller is being elected"));
-            }
-            response => response?,
-        };
-        timeout(ANSWER_MAX, self.broker.raft.applied(version))
-            .await
-            .map_err(|_elapsed| Unavailable::because("it lags behind the controller"))?
-            .map_err(Unavailable::because)
+    /// The metadata from which a change is computed. It has all that was acknowledged before this
+    /// call, at every feature level.
+    ///
+    /// # Errors
+    /// There is no metadata quorum, or this node does not catch up with it.
+    pub async fn metadata_for_change(&self) -> Result<Arc<Metadata>, ApiError> {
+        self.need_quorum()?;
+        let current = self.broker.raft.current_for_change().await;
+        current.map_err(|why| ApiError::new(Code::Unavailable, why.to_string()))
     }
 }

@@ -32,7 +32,7 @@ pub(super) async fn alter(
 ) -> Answer<RulesChanged> {
     let add: Vec<_> = add.into_iter().map(rule).collect::<Result<_, _>>()?;
     let remove: Vec<_> = remove.into_iter().map(rule).collect::<Result<_, _>>()?;
-    let metadata = operator.broker.metadata();
+    let metadata = operator.metadata_for_change().await?;
     let known = metadata.security().rules();
     let count = |rules: &[security::Rule], is_known| {
         let changed = rules.iter().filter(|rule| known.contains(*rule) == is_known).count();

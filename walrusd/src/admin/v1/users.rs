@@ -84,6 +84,7 @@ pub(super) async fn set(
             .then(|| role.parse())
             .transpose()
             .map_err(|why| bad(format!("{why}")))?;
+        operator.metadata_for_change().await?;
         changes.extend(role_changes(&operator, &name, role)?);
     }
     if changes.is_empty() {
@@ -106,7 +107,7 @@ pub(super) async fn delete(
     Sent(DeleteRequest {}): Sent<DeleteRequest>,
 ) -> Answer<User> {
     let name = name_of(named)?;
-    let metadata = operator.broker.metadata();
+    let metadata = operator.metadata_for_change().await?;
     let known = metadata.security().users().get(&name).map(|user| shown(&name, user));
     let known = known.ok_or_else(|| {
         ApiError::new(Code::NotFound, format!("there is no user {name}"))
@@ -158,7 +159,7 @@ pub(super) async fn delete_token(
     Sent(DeleteRequest {}): Sent<DeleteRequest>,
 ) -> Answer<Token> {
     let name = name_of(named)?;
-    let metadata = operator.broker.metadata();
+    let metadata = operator.metadata_for_change().await?;
     let known = metadata.security().tokens().get(&name).map(|stored| token(&name, stored));
     let known = known.ok_or_else(|| {
         ApiError::new(Code::NotFound, format!("there is no token {name}"))

@@ -51,7 +51,7 @@ async fn draft(operator: &Arc<Operator>, edits: Vec<Edit>) -> Result<Draft, ApiE
     if settings.sum::<usize>() > SETTINGS_MAX {
         return Err(refusal(format!("a request can change {SETTINGS_MAX} settings at most")));
     }
-    let metadata = operator.current_metadata().await?;
+    let metadata = operator.metadata_for_change().await?;
     let operator = Arc::clone(operator);
     let parses_schemas = edits.iter().any(|edit| matches!(edit, Edit::Schema { .. }));
     let job = move || Draft::of(&operator, metadata, edits);

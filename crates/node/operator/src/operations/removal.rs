@@ -53,6 +53,7 @@ async fn set_removed(operator: &Operator, id: NodeId) -> Result<RaftId, ApiError
 /// # Errors
 /// A reason against the removal, as in a plan; `NotFound` if the node is already removed.
 pub async fn unregister(operator: &Arc<Operator>, id: NodeId) -> Result<(), ApiError> {
+    operator.metadata_for_change().await?;
     let look = Look::take(operator).await?;
     let planned = node_change::plan(look.facts(), id, Change::Remove)?;
     if let Some(first) = planned.refusals.into_iter().next() {

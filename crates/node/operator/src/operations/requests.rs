@@ -162,6 +162,8 @@ async fn judge(
     operator: &Arc<Operator>,
     wanted: &Wanted,
 ) -> Result<(Look, Judged, Vec<Sketch>), ApiError> {
+    // Another node may have become the controller without this one knowing it.
+    operator.current_metadata().await?;
     let mut planner = kinds::planner(wanted);
     let clients = match planner.clients_at() {
         Some(node) => clients_of(operator, node).await,
