@@ -201,6 +201,16 @@ impl Session {
         node.map(|node| node.id.0).ok_or_else(|| Error::Unanswered("there is no node".to_owned()))
     }
 
+    /// A random node other than this one, unless the cluster has no other.
+    pub(super) fn other_node(&mut self, avoided: i32) -> i32 {
+        let mut others: Vec<i32> = self.cluster.nodes().iter().map(|node| node.id.0).collect();
+        others.retain(|node| *node != avoided);
+        if others.is_empty() {
+            return avoided;
+        }
+        others[self.random.index(others.len())]
+    }
+
     pub(super) fn address_of(&self, id: i32) -> Result<SocketAddr, Error> {
         let node = self.cluster.node(NodeId(id));
         let node = node.ok_or_else(|| Error::Unanswered(format!("node {id} is gone")))?;

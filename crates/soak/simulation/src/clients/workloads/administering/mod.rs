@@ -59,12 +59,13 @@ pub(super) async fn work(job: &Job) -> Result<(), Error> {
     let first = administrator.session.random.index(SUBJECTS.len());
     let mut acknowledged = Vec::new();
     for number in 0..OBJECTS_MAX {
-        let object = Object {
+        let mut object = Object {
             subject: SUBJECTS[(first + number) % SUBJECTS.len()],
             name: format!("{}-{number}", job.name),
             topic: job.name.clone(),
+            set_through: None,
         };
-        match Box::pin(administrator.change(&object)).await? {
+        match Box::pin(administrator.change(&mut object)).await? {
             Some(state) => acknowledged.push((object, state)),
             None => job.run.count("administrator: unknown outcomes", 1),
         }
@@ -82,7 +83,7 @@ pub(super) async fn work(job: &Job) -> Result<(), Error> {
 
 impl Administrator<'_> {
     /// Makes an object, and perhaps removes it. Returns its last state, if that is known.
-    async fn change(&mut self, object: &Object) -> Result<Option<State>, Error> {
+    async fn change(&mut self, object: &mut Object) -> Result<Option<State>, Error> {
         if matches!(object.subject, Subject::Partitions | Subject::TopicConfig) {
             self.job.create_topic(&object.name, 1, &[]).await?;
         }
@@ -101,7 +102,7 @@ impl Administrator<'_> {
         }
     }
 
-    async fn repeat(&mut self, object: &Object, state: State) -> Result<Outcome, Error> {
+    async fn repeat(&mut self, object: &mut Object, state: State) -> Result<Outcome, Error> {
         let mut outcome = Outcome::AcknowledgedAtOnce;
         loop {
             let result = match state {

@@ -28,13 +28,16 @@ use crate::clients::{
     connection::{text, topic_name},
     error::{Error, only},
     offsets::{Committer, Position, commit_offsets, committed_offsets, queue_start},
-    session::{Session, Target},
+    session::{ANSWER_MAX, Session, Target},
 };
 
 const TOPIC_CONFIG: Config = Config { resource_type: 2, key: "max.message.bytes", value: "65536" };
 const GROUP_CONFIG: Config =
     Config { resource_type: 32, key: "share.delivery.count.limit", value: "7" };
 const GROWN_PARTITIONS: u8 = 2;
+/// The operations of IncrementalAlterConfigs.
+const SET: i8 = 0;
+const DELETE: i8 = 1;
 const QUOTA_ENTITY: &str = "client-id";
 const QUOTA_KEY: &str = "producer_byte_rate";
 const QUOTA_RATE: f64 = 1e6;
@@ -73,20 +76,28 @@ pub(super) struct Object {
     pub(super) name: String,
     /// The empty topic in which a group gets the offset 0.
     pub(super) topic: String,
+    /// The node that got the last request to set the config. Another node gets its removal.
+    pub(super) set_through: Option<i32>,
 }
 
 impl Subject {
     pub(super) const fn is_removable(self) -> bool {
-        !matches!(self, Self::Partitions | Self::TopicConfig | Self::GroupConfig)
+        !matches!(self, Self::Partitions)
     }
 }
 
 impl Object {
-    pub(super) async fn make(&self, session: &mut Session) -> Done {
+    pub(super) async fn make(&mut self, session: &mut Session) -> Done {
         match self.subject {
             Subject::Partitions => self.add_partition(session).await,
-            Subject::TopicConfig => self.replace_configs(session, &TOPIC_CONFIG).await,
-            Subject::GroupConfig => self.set_config(session, &GROUP_CONFIG).await,
+            Subject::TopicConfig => {
+                let node = self.node_to_set(session).await?;
+                self.replace_configs(session, node, &TOPIC_CONFIG, SET).await
+            }
+            Subject::GroupConfig => {
+                let node = self.node_to_set(session).await?;
+                self.alter_config(session, node, &GROUP_CONFIG, SET).await
+            }
             Subject::Quota => {
                 self.alter_quota(session, OpData::default().with_value(QUOTA_RATE)).await
             }
@@ -102,8 +113,14 @@ impl Object {
 
     pub(super) async fn remove(&self, session: &mut Session) -> Done {
         match self.subject {
-            Subject::Partitions | Subject::TopicConfig | Subject::GroupConfig => {
-                unreachable!("{self:?} is not removable")
+            Subject::Partitions => unreachable!("{self:?} is not removable"),
+            Subject::TopicConfig => {
+                let node = self.node_to_remove(session);
+                self.replace_configs(session, node, &TOPIC_CONFIG, DELETE).await
+            }
+            Subject::GroupConfig => {
+                let node = self.node_to_remove(session);
+                self.alter_config(session, node, &GROUP_CONFIG, DELETE).await
             }
             Subject::Quota => self.alter_quota(session, OpData::default().with_remove(true)).await,
             Subject::User => self.delete_password(session).await,
@@ -144,22 +161,47 @@ impl Object {
         Error::check(only(about, &response.results)?.error_code, about)
     }
 
-    async fn replace_configs(&self, session: &mut Session, config: &Config) -> Done {
+    async fn node_to_set(&mut self, session: &mut Session) -> Result<i32, Error> {
+        let node = session.find(Target::Any).await?;
+        self.set_through = Some(node);
+        Ok(node)
+    }
+
+    /// Chooses a node that may not know the config yet.
+    fn node_to_remove(&self, session: &mut Session) -> i32 {
+        session.other_node(self.set_through.expect("a config is set before it is removed"))
+    }
+
+    /// AlterConfigs deletes a config by leaving it out.
+    async fn replace_configs(
+        &self,
+        session: &mut Session,
+        node: i32,
+        config: &Config,
+        operation: i8,
+    ) -> Done {
         let entry = alter_configs_request::AlterableConfig::default()
             .with_name(text(config.key))
             .with_value(Some(text(config.value)));
         let resource = alter_configs_request::AlterConfigsResource::default()
             .with_resource_type(config.resource_type)
             .with_resource_name(text(&self.name))
-            .with_configs(vec![entry]);
+            .with_configs(if operation == SET { vec![entry] } else { Vec::new() });
         let request = AlterConfigsRequest::default().with_resources(vec![resource]);
-        let response = session.ask(Target::Any, 2, &request).await?;
+        let response = session.ask_node(node, 2, request, ANSWER_MAX).await?;
         let about = "AlterConfigs";
         Error::check(only(about, &response.responses)?.error_code, about)
     }
 
-    async fn set_config(&self, session: &mut Session, config: &Config) -> Done {
+    async fn alter_config(
+        &self,
+        session: &mut Session,
+        node: i32,
+        config: &Config,
+        operation: i8,
+    ) -> Done {
         let entry = incremental_alter_configs_request::AlterableConfig::default()
+            .with_config_operation(operation)
             .with_name(text(config.key))
             .with_value(Some(text(config.value)));
         let resource = incremental_alter_configs_request::AlterConfigsResource::default()
@@ -167,7 +209,7 @@ impl Object {
             .with_resource_name(text(&self.name))
             .with_configs(vec![entry]);
         let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
-        let response = session.ask(Target::Any, 1, &request).await?;
+        let response = session.ask_node(node, 1, request, ANSWER_MAX).await?;
         let about = "IncrementalAlterConfigs";
         Error::check(only(about, &response.responses)?.error_code, about)
     }
