@@ -82,29 +82,10 @@ impl Clock {
         EXPECTED.known().unwrap_or_else(wall)
     }
 
-    /// Wall time from now on without jumps, for deadlines that are computed from a wall time.
-    pub fn steady(self) -> Steady {
-        Steady { clock: self, began: self.now(), at: self.uptime() }
-    }
-
     /// Time since the broker started. It includes time in which the machine was suspended, so that
     /// a lease does not survive a suspend. Changes of the wall clock do not affect it.
     pub fn uptime(self) -> UptimeMs {
         UptimeMs(since_boot_ms().saturating_sub(self.origin_ms))
-    }
-}
-
-/// See [`Clock::steady`].
-#[derive(Debug, Clone, Copy)]
-pub struct Steady {
-    clock: Clock,
-    began: TimestampMs,
-    at: UptimeMs,
-}
-
-impl Steady {
-    pub fn now(self) -> TimestampMs {
-        TimestampMs(self.began.0.saturating_add_unsigned(self.clock.uptime().since(self.at)))
     }
 }
 

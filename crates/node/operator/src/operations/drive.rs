@@ -6,12 +6,14 @@ use futures::future::join_all;
 use tokio::time::sleep;
 use tracing::{info, warn};
 use walrus_admin_api::ApiError;
-use walrus_broker::clock::Steady;
 use walrus_metadata::{Command, EndOperation, Operation, Outcome, Reply};
-use walrus_types::{Epoch, NodeId, Offset, OperationId, SegmentId, TopicPartition, UptimeMs};
+use walrus_types::{
+    Epoch, NodeId, Offset, OperationId, SegmentId, TimestampMs, TopicPartition, UptimeMs,
+};
 
 use super::{
     Look,
+    ages::Ages,
     kinds::{progress, runner, transfer_raft::may_lead},
     progress::Next,
     refusal::{membership_unchanged, not_begun, not_proposed, unexpected},
@@ -39,25 +41,23 @@ pub(crate) async fn run(operator: Arc<Operator>) {
 async fn drive(operator: &Arc<Operator>) {
     let mut views = operator.broker.raft.watch();
     let mut requested = Requested::new();
-    let mut steady = operator.broker.clock.steady();
+    let mut ages = Ages::default();
     loop {
         let metadata = Arc::clone(&views.borrow_and_update());
+        ages.update(&metadata, operator.broker.clock.uptime());
         let running = metadata.operations().iter().filter(|(_, known)| known.is_running());
         let running: Vec<(OperationId, Arc<Operation>)> =
             running.map(|(id, known)| (*id, Arc::clone(known))).collect();
         requested.retain(|id, _| running.iter().any(|(known, _)| known == id));
         if running.is_empty() {
             match views.changed().await {
-                Ok(()) => {
-                    steady = operator.broker.clock.steady();
-                    continue;
-                }
+                Ok(()) => continue,
                 Err(_the_group_stopped) => return,
             }
         }
         if operator.broker.controller.is_controller() {
             for (id, operation) in &running {
-                if let Err(why) = carry_on(operator, *id, operation, steady, &mut requested).await {
+                if let Err(why) = carry_on(operator, *id, operation, &ages, &mut requested).await {
                     warn!(operation = %id, %why, "the next step of the operation failed; trying again");
                 }
             }
@@ -70,11 +70,13 @@ async fn carry_on(
     operator: &Arc<Operator>,
     id: OperationId,
     operation: &Operation,
-    steady: Steady,
+    ages: &Ages,
     requested: &mut Requested,
 ) -> Result<(), ApiError> {
     let look = Look::take(operator).await?;
-    let now = progress(operation, look.facts(), steady.now());
+    let age_ms = ages.age_ms(id, operator.broker.clock.uptime());
+    let time = TimestampMs(operation.began_at.0.saturating_add_unsigned(age_ms));
+    let now = progress(operation, look.facts(), time);
     match now.next {
         Next::Wait => Ok(()),
         Next::End(outcome) => end(operator, id, outcome).await,

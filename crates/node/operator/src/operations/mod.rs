@@ -15,6 +15,7 @@
 //! step. [`node_change`] has the effects of drains, undrains and removals. The other modules carry
 //! the decisions out.
 
+mod ages;
 pub(crate) mod census;
 pub mod documents;
 pub(crate) mod drive;

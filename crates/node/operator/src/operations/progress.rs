@@ -85,13 +85,19 @@ pub(super) fn steered(
     next: Next,
 ) -> Progress {
     let mut progress = until_none_left(operation.segments, left, what, next);
-    let is_late = now.0.saturating_sub(operation.began_at.0) > USUAL_MS;
-    if left > 0 && is_late {
-        let error = ApiError::new(Code::Unavailable, "the operation takes longer than it should");
-        let hint = "look for nodes that are down, cut off or full: walrusctl cluster health";
-        progress.blockers.push(error.hint(hint));
+    if left > 0 {
+        progress.blockers.extend(lateness(operation.began_at, now));
     }
     progress
+}
+
+/// The blocker of work that takes seconds, if it has been due for too long.
+pub(super) fn lateness(due_at: TimestampMs, now: TimestampMs) -> Option<ApiError> {
+    if now.0.saturating_sub(due_at.0) <= USUAL_MS {
+        return None;
+    }
+    let error = ApiError::new(Code::Unavailable, "the operation takes longer than it should");
+    Some(error.hint("look for nodes that are down, cut off or full: walrusctl cluster health"))
 }
 
 /// A number with its noun.

@@ -1,6 +1,6 @@
 //! Each node rolls the partitions that it leads for running rollovers. The operation contains the
 //! schedule: the first partitions are due at its start, the others one after the other, by each
-//! node's own clock.
+//! node's uptime. A restart loses nothing, because it ends the epochs that the node has led.
 
 use std::{sync::Arc, time::Duration};
 
@@ -9,8 +9,9 @@ use tokio::time::sleep;
 use tracing::debug;
 use walrus_metadata::{Metadata, Operation, Target, Work};
 use walrus_replication::RollReason;
-use walrus_types::TimestampMs;
+use walrus_types::UptimeMs;
 
+use super::ages::Ages;
 use crate::operator::Operator;
 
 /// The interval of checks while rollovers run.
@@ -28,20 +29,19 @@ pub(crate) async fn run(operator: Arc<Operator>) {
 
 async fn roll(operator: &Arc<Operator>) {
     let mut views = operator.broker.raft.watch();
-    let mut steady = operator.broker.clock.steady();
+    let mut ages = Ages::default();
     loop {
         let metadata = Arc::clone(&views.borrow_and_update());
-        let due = due(&metadata, operator.broker.identity.node, steady.now());
+        let now = operator.broker.clock.uptime();
+        ages.update(&metadata, now);
+        let due = due(&metadata, operator.broker.identity.node, &ages, now);
         let begun = stream::iter(due).map(|target| begin(operator, target));
         begun.buffer_unordered(BEGIN_MAX).collect::<()>().await;
         if metadata.operations().iter().any(|(_, known)| running(known).is_some()) {
             // The next partitions become due by time, without a change of the metadata.
             sleep(TICK).await;
-        } else {
-            if views.changed().await.is_err() {
-                return;
-            }
-            steady = operator.broker.clock.steady();
+        } else if views.changed().await.is_err() {
+            return;
         }
     }
 }
@@ -60,11 +60,11 @@ fn running(operation: &Operation) -> Option<&walrus_metadata::Rollover> {
 }
 
 /// The partitions of running rollovers that are due, led by `node` and not rolled yet.
-fn due(metadata: &Metadata, node: walrus_types::NodeId, now: TimestampMs) -> Vec<Target> {
+fn due(metadata: &Metadata, node: walrus_types::NodeId, ages: &Ages, now: UptimeMs) -> Vec<Target> {
     let mut found = Vec::new();
-    for (_, operation) in metadata.operations() {
+    for (id, operation) in metadata.operations() {
         let Some(rollover) = running(operation) else { continue };
-        let since = u64::try_from(now.0.saturating_sub(operation.began_at.0)).unwrap_or(0);
+        let since = ages.age_ms(*id, now);
         let is_open_here = |target: &&Target| {
             let chain = metadata.partition(target.partition);
             chain.is_some_and(|chain| {
@@ -93,7 +93,7 @@ async fn begin(operator: &Arc<Operator>, target: Target) {
 #[cfg(test)]
 mod tests {
     use walrus_metadata::{BeginOperation, Command, Rollover};
-    use walrus_types::{Epoch, NodeId, PartitionIndex, PlanId};
+    use walrus_types::{Epoch, NodeId, PartitionIndex, PlanId, TimestampMs};
 
     use super::{super::node_change::tests::World, *};
 
@@ -114,13 +114,17 @@ mod tests {
             actor: "ann".into(),
             reason: String::new(),
             segments: 3,
-            at: TimestampMs(10_000),
+            // The controller's wall clock has no part in the schedule.
+            at: TimestampMs(3_600_000),
         }));
+        let mut ages = Ages::default();
+        ages.update(&world.metadata, UptimeMs(10_000));
+        ages.update(&world.metadata, UptimeMs(10_500));
         let at = |world: &World, node, ms| {
-            let due = due(&world.metadata, NodeId(node), TimestampMs(ms));
+            let due = due(&world.metadata, NodeId(node), &ages, UptimeMs(ms));
             due.iter().map(|target| target.partition.topic.0.as_u128()).collect::<Vec<_>>()
         };
-        // One per second, the first at once. A clock that is behind delays nothing.
+        // One per second, the first at once.
         for (node, ms, expected) in [
             (1, 10_000, &[1][..]),
             (1, 0, &[1]),

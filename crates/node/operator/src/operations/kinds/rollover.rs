@@ -12,7 +12,7 @@ use crate::operations::{
     kind::{Planner, Runner},
     node_change::{self, Facts},
     plan::{Judged, Known, partition_name, these, whole},
-    progress::{Next, Progress, counted, moving, over},
+    progress::{Next, Progress, counted, lateness, moving, over},
 };
 
 /// What an operator asks for.
@@ -83,8 +83,8 @@ impl Runner for Running<'_> {
         }
     }
 
-    fn progress(&self, _operation: &Operation, facts: Facts<'_>, _now: TimestampMs) -> Progress {
-        let Rollover { targets, total, .. } = self.rollover;
+    fn progress(&self, operation: &Operation, facts: Facts<'_>, now: TimestampMs) -> Progress {
+        let Rollover { targets, total, per_minute } = self.rollover;
         let is_open = |target: &&Target| {
             let chain = facts.metadata.partition(target.partition);
             chain.is_some_and(|chain| chain.open().key.epoch <= target.epoch)
@@ -96,8 +96,11 @@ impl Runner for Running<'_> {
             return over(total, now, Outcome::Done);
         }
         let left = u64::try_from(left).unwrap_or(u64::MAX);
+        let takes_ms = total * 60_000 / u64::from(*per_minute).max(1);
+        let all_due_at = TimestampMs(operation.began_at.0.saturating_add_unsigned(takes_ms));
+        let blockers = lateness(all_due_at, now).into_iter().collect();
         let now = format!("{} of {total} left to roll", counted(left, "partition"));
-        moving(total, left, now, vec![], Next::Wait)
+        moving(total, left, now, blockers, Next::Wait)
     }
 }
 

@@ -177,6 +177,17 @@ fn a_rollover_counts_what_has_another_epoch_or_is_gone() {
 }
 
 #[test]
+fn a_rollover_names_a_blocker_a_minute_after_its_schedule_has_ended() {
+    let topic = TopicId(uuid::Uuid::from_u128(1));
+    let partition = TopicPartition { topic, partition: PartitionIndex(0) };
+    let targets = vec![Target { partition, epoch: Epoch(1) }];
+    let work = Work::Rollover(Rollover { targets, total: 1, per_minute: 1 });
+    let world = begun(World::of(3).topic(3, &[1, 2, 3]), work, 1);
+    assert!(look(&world, 121_000).blockers.is_empty());
+    assert_eq!(look(&world, 121_001).blockers.len(), 1);
+}
+
+#[test]
 fn a_voter_has_some_time_to_lead() {
     let to = NodeId(2);
     let mut world = begun(World::of(3), Work::TransferRaft { to }, 1);
