@@ -155,13 +155,17 @@ impl Shards<Shard> {
         applied.map_err(|_behind| Unready::NotHere(Unavailable::NoLease))?;
         let shard = self.shard(broker, transactional_id).await?;
         let sender = Sender { transactional_id, producer: *producer, connection: None };
-        let decided = shard.decide(transactional_id, |coordinator, at, out| {
-            if !add {
-                return coordinator.verify(sender, partitions);
-            }
-            let serial = coordinator.add(sender, partitions, at, out)?;
-            Ok(vec![Some(serial); partitions.len()])
-        });
+        // Every transaction without KIP-890 waits for this response, so only a rejection asks the
+        // followers.
+        let includes_all = |serials: &Vec<Option<i64>>| serials.iter().all(Option::is_some);
+        let decided =
+            shard.decide_with_lease(transactional_id, includes_all, |coordinator, at, out| {
+                if !add {
+                    return coordinator.verify(sender, partitions);
+                }
+                let serial = coordinator.add(sender, partitions, at, out)?;
+                Ok(vec![Some(serial); partitions.len()])
+            });
         decided.await
     }
 }

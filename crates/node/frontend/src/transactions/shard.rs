@@ -163,35 +163,61 @@ impl Shard {
     /// Runs a request about a transactional id, and returns its result when that is committed. If
     /// the previous transaction is being completed, the request waits for that and runs again.
     ///
+    /// A result without a record of its own waits until followers have confirmed this coordinator.
+    /// A lease can outlast a failover, and the producer may have continued at the successor (L6).
+    ///
     /// # Errors
     /// [`Unready`]: the request may still take effect.
     pub async fn decide<T>(
         &self,
         id: &str,
+        request: impl FnMut(&mut Coordinator, At, &mut Vec<Effect>) -> Result<T, TransactionError>,
+    ) -> Result<Result<T, TransactionError>, Unready> {
+        self.decide_with_lease(id, |_| false, request).await
+    }
+
+    /// As [`Self::decide`], but the results that `is_lease_enough` accepts need only a valid lease.
+    pub(super) async fn decide_with_lease<T>(
+        &self,
+        id: &str,
+        is_lease_enough: fn(&T) -> bool,
         mut request: impl FnMut(&mut Coordinator, At, &mut Vec<Effect>) -> Result<T, TransactionError>,
     ) -> Result<Result<T, TransactionError>, Unready> {
         let deadline = Instant::now() + COMPLETION_MAX;
-        let (result, append) = loop {
+        let (result, earlier, append) = loop {
             let completed = self.completed.notified();
             let decided = self.now(|coordinator, at, out| {
-                (request(coordinator, at, out), coordinator.uncommitted(id))
+                let earlier = coordinator.uncommitted(id);
+                (request(coordinator, at, out), earlier, coordinator.uncommitted(id))
             });
-            let (result, append) = decided.ok_or_else(|| self.core.lock().gone())?;
+            let (result, earlier, append) = decided.ok_or_else(|| self.core.lock().gone())?;
             if !matches!(result, Err(TransactionError::Concurrent)) {
-                break (result, append);
+                break (result, earlier, append);
             }
             if timeout_at(deadline, completed).await.is_err() {
                 return Ok(result);
             }
         };
-        let Some(append) = append else {
-            // Only this node's memory says so (L6).
-            return self.partition.check_lease().map(|()| result).map_err(Unready::NotHere);
-        };
+        if let Some(append) = append {
+            self.wait_for_commit(append).await?;
+        }
+        let has_own_record = append != earlier;
+        if has_own_record {
+            return Ok(result);
+        }
+        if result.as_ref().is_ok_and(is_lease_enough) {
+            self.partition.check_lease().map_err(Unready::NotHere)?;
+        } else {
+            Box::pin(self.partition.confirm()).await.map_err(Unready::NotHere)?;
+        }
+        Ok(result)
+    }
+
+    async fn wait_for_commit(&self, append: AppendId) -> Result<(), Unready> {
         let mut committed = self.committed.subscribe();
         let known = committed.wait_for(|newest| newest.is_none_or(|newest| newest >= append)).await;
         let is_committed = known.is_ok_and(|newest| newest.is_some());
-        if is_committed { Ok(result) } else { Err(self.core.lock().gone()) }
+        if is_committed { Ok(()) } else { Err(self.core.lock().gone()) }
     }
 
     /// Reads the state, including changes that are not committed yet.
