@@ -33,7 +33,17 @@ pub(super) struct Permits(BTreeMap<ProducerId, Kept>);
 struct Kept {
     /// `None` after a marker.
     epoch: Option<ProducerEpoch>,
+    /// The highest number in a permit or a marker.
     serial: i64,
+    /// Whether a coordinator has sent the marker of that transaction.
+    is_decided: bool,
+}
+
+impl Kept {
+    /// Whether the transaction with this number is known to accept no more batches.
+    const fn is_over(self, serial: i64) -> bool {
+        serial < self.serial || (serial == self.serial && self.is_decided)
+    }
 }
 
 impl Permits {
@@ -47,23 +57,41 @@ impl Permits {
 
 impl PartitionLeader {
     /// Lets the producer open a transaction. Returns false if a marker was appended since the
-    /// coordinator was asked: it has to be asked again.
+    /// coordinator was asked, or if the transaction is over: it has to be asked again.
     pub fn permit(&mut self, permit: Permit) -> bool {
         let Permit { producer, serial, asked_at } = permit;
         let transactions = self.producers.transactions();
         let last = transactions.last_markers().get(&producer.id);
-        if last.is_some_and(|last| last.offset >= asked_at) && !planted::is("old-permit-used") {
+        let is_overtaken = last.is_some_and(|last| last.offset >= asked_at);
+        let is_over = self.permits.0.get(&producer.id).is_some_and(|kept| kept.is_over(serial));
+        if (is_overtaken || is_over) && !planted::is("old-permit-used") {
             return false;
         }
+        self.keep(producer.id, Kept { epoch: Some(producer.epoch), serial, is_decided: false });
+        true
+    }
+
+    /// A coordinator has sent the marker of the transaction with this number. A replaced
+    /// coordinator still confirms that transaction while its lease lasts, but no second marker
+    /// would follow, so the leader has to reject such a permit.
+    pub fn note_marker(&mut self, producer: ProducerId, serial: i64) {
+        match self.permits.0.get_mut(&producer) {
+            Some(kept) if kept.is_over(serial) => {}
+            Some(kept) => *kept = Kept { serial, is_decided: true, ..*kept },
+            None => self.keep(producer, Kept { epoch: None, serial, is_decided: true }),
+        }
+    }
+
+    fn keep(&mut self, producer: ProducerId, kept: Kept) {
+        let transactions = self.producers.transactions();
         let Permits(permits) = &mut self.permits;
         if permits.len() >= 2 * OPEN_TRANSACTIONS_MAX {
             permits.retain(|producer, _| transactions.open().contains_key(producer));
         }
-        permits.insert(producer.id, Kept { epoch: Some(producer.epoch), serial });
-        true
+        permits.insert(producer, kept);
     }
 
-    /// Whether the transaction with this number is over, because the next one has a permit. Its
+    /// Whether the transaction with this number is over, because a later one is known. Its
     /// marker must not be appended again.
     #[must_use]
     pub fn is_late_marker(&self, producer: ProducerId, serial: i64) -> bool {
@@ -87,5 +115,74 @@ impl PartitionLeader {
             return Err(AppendRefusal::TooManyTransactions);
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use walrus_types::{
+        Epoch, NodeId, StorageId, TimestampMs, UptimeMs,
+        batch::BatchHeader,
+        marker::{self, Ending, Marker},
+    };
+
+    use super::*;
+    use crate::{Acks, Limits, OpenSegment, ProducerTable, ReplicaId, RollLimits};
+
+    fn leader() -> PartitionLeader {
+        let me = ReplicaId { node: NodeId(1), storage: StorageId::default() };
+        let segment = OpenSegment {
+            epoch: Epoch(0),
+            base: Offset::ZERO,
+            replicas: vec![me],
+            write_quorum: 1,
+        };
+        let roll = RollLimits {
+            bytes: 1 << 40,
+            entries: 1 << 40,
+            age_ms: 1 << 40,
+            interval_ms: 1,
+            burst: 1,
+        };
+        let limits = Limits { min_insync: 1, roll };
+        PartitionLeader::open(
+            me,
+            &segment,
+            Offset::ZERO,
+            ProducerTable::default(),
+            limits,
+            UptimeMs(0),
+        )
+    }
+
+    fn permit(leader: &mut PartitionLeader, producer: Producer, serial: i64) -> bool {
+        let asked_at = leader.cursors().log_end();
+        leader.permit(Permit { producer, serial, asked_at })
+    }
+
+    #[test]
+    fn a_transaction_gets_no_permit_after_its_marker() {
+        for had_permit in [false, true] {
+            let mut leader = leader();
+            let producer = Producer::new(7, 1);
+            if had_permit {
+                assert!(permit(&mut leader, producer, 5));
+            }
+            let abort = Marker { ending: Ending::Abort, coordinator_epoch: 2 };
+            let header =
+                BatchHeader::parse(&marker::build(producer, abort, TimestampMs(1))).unwrap();
+            leader.note_marker(producer.id, 5);
+            leader.append(&header, Acks::All, UptimeMs(0)).unwrap();
+
+            assert!(!permit(&mut leader, producer, 5));
+            assert!(matches!(leader.check_permit(producer), Err(AppendRefusal::Unverified)));
+            assert!(!leader.is_late_marker(producer.id, 5), "the marker may be sent again");
+
+            assert!(permit(&mut leader, producer, 6));
+            leader.note_marker(producer.id, 5);
+            assert!(!permit(&mut leader, producer, 5));
+            assert!(permit(&mut leader, producer, 6));
+            assert!(leader.check_permit(producer).is_ok());
+        }
     }
 }

@@ -49,7 +49,7 @@ impl Partition {
         let clock = self.context.clock;
         let batch = Prepared::own(&marker::build(producer, marker, clock.now()));
         let mut core = self.core.lock();
-        let is_due = self.is_due(&core, producer.id, sender)?;
+        let is_due = self.is_due(&mut core, producer.id, sender)?;
         Ok(is_due.then(|| self.append_locked(&mut core, batch, None, Acks::All, clock.uptime())))
     }
 
@@ -63,12 +63,13 @@ impl Partition {
         producer: ProducerId,
         sender: MarkerSender,
     ) -> Result<bool, AppendFailure> {
-        self.is_due(&self.core.lock(), producer, sender)
+        self.is_due(&mut self.core.lock(), producer, sender)
     }
 
+    /// The leader also learns here that the transaction of a coordinator's marker is over.
     fn is_due(
         &self,
-        core: &Core,
+        core: &mut Core,
         producer: ProducerId,
         sender: MarkerSender,
     ) -> Result<bool, AppendFailure> {
@@ -84,6 +85,7 @@ impl Partition {
         if divided_at.is_some() {
             return Err(AppendFailure::Busy);
         }
+        core.leader.note_marker(producer, serial);
         // A partition becomes a mirror only when it has no open transaction.
         Ok(core.leader.written_by() != WrittenBy::Link
             && !core.leader.is_late_marker(producer, serial))
