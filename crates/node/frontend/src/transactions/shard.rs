@@ -198,6 +198,10 @@ impl Shard {
                 return Ok(result);
             }
         };
+        // The caller runs the request again with a producer id, so this result needs no confirmation.
+        if matches!(result, Err(TransactionError::NeedsProducerId)) {
+            return Ok(result);
+        }
         if let Some(append) = append {
             self.wait_for_commit(append).await?;
         }
