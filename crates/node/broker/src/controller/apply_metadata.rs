@@ -75,7 +75,8 @@ fn name_internal_topics(broker: &Broker, now: &Metadata) {
 fn carry(broker: &Arc<Broker>, old: &Metadata, new: &Metadata, difference: Difference) {
     match difference {
         Difference::TopicRemoved(topic) => remove_topic(broker, &topic),
-        Difference::TopicConfigs(id) => {
+        // A new topic may have been loaded and then changed before this task has seen it.
+        Difference::TopicAdded(id) | Difference::TopicConfigs(id) => {
             if let Some(topic) = new.topic(id) {
                 set_limits(broker, topic);
             }
@@ -93,10 +94,8 @@ fn carry(broker: &Arc<Broker>, old: &Metadata, new: &Metadata, difference: Diffe
                 prune(broker, gone.clone());
             }
             let led = broker.partitions().loaded(id);
-            if let Some(partition) = &led
-                && !chain.is_reopened_since(partition.marks().epoch)
-            {
-                partition.move_log_start(chain.log_start());
+            if let Some(partition) = &led {
+                partition.follow_log_start(chain);
             }
             match led.filter(|partition| chain.open().key.epoch > partition.marks().epoch) {
                 Some(partition) => {
@@ -123,20 +122,15 @@ fn carry(broker: &Arc<Broker>, old: &Metadata, new: &Metadata, difference: Diffe
                 spawn_blocking(move || remove_unused_revisions(&broker, id));
             }
         }
-        Difference::TopicAdded(_)
-        | Difference::Node(_)
-        | Difference::Security
-        | Difference::Operation(_) => {}
+        Difference::Node(_) | Difference::Security | Difference::Operation(_) => {}
     }
 }
 
-fn set_limits(broker: &Broker, topic: &Arc<Topic>) {
-    let view = broker.view(topic);
-    let limits = broker.leader_limits(&view.config);
+fn set_limits(broker: &Broker, topic: &Topic) {
     for (index, _) in topic.partitions() {
         let partition = TopicPartition { topic: topic.id, partition: *index };
         if let Some(partition) = broker.partitions().loaded(partition) {
-            partition.set_limits(limits, broker.clock.uptime());
+            broker.obey_configs(&partition);
         }
     }
 }

@@ -50,13 +50,25 @@ impl Broker {
                 Err(_) => {}
             }
             let partition = loaded?;
-            // A fence, a roll or a cut that was applied before or during the load has not reached
-            // this partition, because it was not registered yet.
+            // A config, a log start, a fence, a roll or a cut that was applied before or during the
+            // load has not reached this partition, because it was not registered yet.
+            self.obey_configs(&partition);
+            if let Some(chain) = self.metadata().partition(id) {
+                partition.follow_log_start(chain);
+            }
             self.look_at_members(&partition);
             roll::settle(self, &partition, partition.marks().epoch).await;
             self.obey_cuts(&partition);
             Ok(partition)
         })
+    }
+
+    /// Gives the partition the limits that follow from the current configs of its topic.
+    pub(crate) fn obey_configs(&self, partition: &Partition) {
+        // The metadata is read under the lock, so an older version never replaces a newer one.
+        let mut core = partition.core.lock();
+        let Some(topic) = self.topic_by_id(partition.id().topic) else { return };
+        core.leader.set_limits(self.leader_limits(&topic.config), self.clock.uptime());
     }
 
     /// Like [`Broker::partition`], but fails without a lease: the high watermark is then up to

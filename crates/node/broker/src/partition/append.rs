@@ -19,10 +19,10 @@ use tokio::{
 };
 use tracing::error;
 use walrus_controller::liveness::PartitionLease;
-use walrus_metadata::Placement;
+use walrus_metadata::{Chain, Placement};
 use walrus_replication::{
-    Accepted, Acks, Advance, AppendFailure, AppendRefusal, Limits, OpenSegment, PartitionLeader,
-    Phase, ReplicaId, UptimeMs, isr::OutOfSync,
+    Accepted, Acks, Advance, AppendFailure, AppendRefusal, OpenSegment, PartitionLeader, Phase,
+    ReplicaId, UptimeMs, isr::OutOfSync,
 };
 use walrus_storage::{
     segment::{AppendError, Segment},
@@ -480,11 +480,6 @@ impl Partition {
         self.core.lock().leader.cursors().live_replicas()
     }
 
-    /// Applies changed settings of the topic.
-    pub fn set_limits(&self, limits: Limits, now: UptimeMs) {
-        self.core.lock().leader.set_limits(limits, now);
-    }
-
     /// Removes the state of producers without batches for `expiration_ms`.
     pub fn expire_producers(&self, expiration_ms: u64, now: TimestampMs) {
         self.core.lock().leader.expire_producers(expiration_ms, now);
@@ -497,6 +492,14 @@ impl Partition {
         let mut core = self.core.lock();
         let high_watermark = core.leader.cursors().high_watermark();
         core.leader.move_log_start(to.min(high_watermark));
+    }
+
+    /// Applies the log start offset of `chain`, unless a link has reopened the log since this
+    /// leader's epoch.
+    pub(crate) fn follow_log_start(&self, chain: &Chain) {
+        if !chain.is_reopened_since(self.marks().epoch) {
+            self.move_log_start(chain.log_start());
+        }
     }
 
     /// The in-sync replicas, including this broker.
