@@ -89,11 +89,12 @@ codes! {
         ProducerStateLost = "producer_state_lost", "warning",
             means "the only `.state` file of a compacted segment was damaged. The partition \
                 continues without its sequence numbers",
-            remedy "check the disk. The finding ends after an hour";
+            remedy "check the disk. The finding ends after an hour, or when the topic is deleted";
         PartitionFailing = "partition_failing", "critical",
-            means "the node has failed to open, read or search a partition, or to load a \
-                coordinator from it, for 10 seconds, and clients keep trying; the finding goes \
-                with the first success, or 15 seconds after the last attempt",
+            means "the node has failed to open, read or search a partition, to commit a batch that \
+                its followers reject, or to load a coordinator from it, for 10 seconds, and \
+                clients keep trying; the finding goes with the first success, or 15 seconds after \
+                the last attempt",
             remedy "the message names the cause: a replica that is down, a disk, the bucket. \
                 `walrusctl node drain` lets another node serve the partition";
         BucketSegmentUnreadable = "bucket_segment_unreadable", "critical",
