@@ -17,7 +17,7 @@ use tracing::{debug, info, warn};
 use walrus_metadata::NodeState;
 use walrus_raft::{Lane, Quorum, RaftId, RaftPeer};
 use walrus_replication::Refusal;
-use walrus_types::ClusterId;
+use walrus_types::{BrokerEpoch, ClusterId};
 
 use crate::{
     controller::ControllerState,
@@ -181,7 +181,11 @@ impl PeerNode {
             Some(known) if known.state == NodeState::Removed && known.storage == storage => {
                 Err(HelloRefusal::Removed { node, storage })
             }
-            Some(known) if known.state != NodeState::Removed && known.storage != storage => {
+            Some(known)
+                if known.state != NodeState::Removed
+                    && known.storage != storage
+                    && !may_have_replaced(from, known.broker_epoch) =>
+            {
                 Err(HelloRefusal::OtherStorage { node, known: known.storage, given: storage })
             }
             _ if metadata.spent(storage).is_some() => Err(HelloRefusal::Removed { node, storage }),
@@ -214,6 +218,14 @@ impl PeerNode {
             Err(why) => JoinAnswer::Refused(format!("malformed: {why}")),
         }
     }
+}
+
+/// Whether the broker may have taken over the id after a removal that this node has missed. It can
+/// be the controller, which alone sends the missing metadata, so its connection has to be accepted.
+///
+/// A successor has joined the cluster, and has registered with a later broker epoch.
+fn may_have_replaced(from: &PeerIdentity, known: BrokerEpoch) -> bool {
+    from.cluster.is_some() && from.broker_epoch > known
 }
 
 /// A removed broker may have connected before the metadata was open. After a recovery it has a

@@ -7,7 +7,7 @@ use walrus_host::net::TcpListener;
 use walrus_metadata::{Address, Addresses, Command, NodeChange, Register, Reply, SetNodeState};
 use walrus_raft::{Identity, MetadataNode, RaftConfig, Start, Transport};
 use walrus_storage::disk::{Disk, SimDisk};
-use walrus_types::{BrokerEpoch, NodeId, StorageId};
+use walrus_types::{NodeId, StorageId};
 
 use super::*;
 use crate::{peer::server, tasks::Tasks};
@@ -172,6 +172,24 @@ async fn the_id_of_a_removed_node_is_free_for_another_disk_and_its_disk_is_not()
     };
     assert!(matches!(welcomed(0x52), Err(HelloRefusal::Removed { .. })));
     assert_eq!(welcomed(0x92), Ok(()));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_that_has_missed_a_replacement_accepts_the_successor() {
+    let first = founder().await;
+    let mut second = Node::start(2, 0x52, None).await;
+    second.join(first.port).await.unwrap();
+    second.register().await;
+    let storage = StorageId(Uuid::from_u128(0x92));
+    let successor = PeerIdentity { storage, broker_epoch: BrokerEpoch(2), ..second.peers.me() };
+    eventually("the registration", || first.metadata().state().nodes().len() == 2).await;
+    assert_eq!(first.serves.judge(&successor), Ok(()));
+    assert!(!first.serves.is_of_cluster(&successor));
+    let wiped = PeerIdentity { cluster: None, ..successor };
+    let not_later = PeerIdentity { broker_epoch: BrokerEpoch(1), ..successor };
+    for from in [wiped, not_later] {
+        assert!(matches!(first.serves.judge(&from), Err(HelloRefusal::OtherStorage { .. })));
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
