@@ -31,7 +31,7 @@ pub(crate) use self::{
     error::Error,
     offsets::{Committer, Position, bounds, commit_offsets, committed_offsets},
     producer::{Guarantee, Producer, Transactional},
-    reading::{read_all, read_back, read_stable},
+    reading::{known_bounds, read_all, read_back, read_stable},
     records::Record,
     session::Session,
     workloads::{Role, describe_topics},

@@ -105,7 +105,7 @@ pub(crate) async fn read_stable(
     Ok(Some(records))
 }
 
-pub(super) async fn known_bounds(
+pub(crate) async fn known_bounds(
     session: &mut Session,
     topic: &str,
     partition: i32,

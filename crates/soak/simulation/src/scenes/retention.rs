@@ -24,7 +24,7 @@ use super::{
 };
 use crate::{
     checks::ask::Asker,
-    clients::{Error, Record, Session, bounds, read_all, read_stable},
+    clients::{Error, Record, Session, known_bounds, read_all, read_stable},
     node::Node,
     operator::act::{Act, eventually, sleep_ms},
     outcome::{Failure, Rule},
@@ -123,7 +123,7 @@ impl Story {
     async fn delete_some(&mut self, partition: i32) -> Result<(), Failure> {
         let site = &self.site;
         let topic = site.topic.name.as_str();
-        let asking = log_of(&mut self.session, topic, partition, Isolation::Uncommitted);
+        let asking = known_bounds(&mut self.session, topic, partition, Isolation::Uncommitted);
         let log = in_time(site, "ListOffsets", asking).await??;
         let random = &mut self.witness.random;
         let length = log.end.saturating_sub(log.start).max(0).cast_unsigned();
@@ -243,15 +243,6 @@ fn broken(site: &Site, partition: i32, why: &str) -> Failure {
     Rule::History.broken(format!("{}/{partition}: {why}", site.topic.name))
 }
 
-async fn log_of(
-    session: &mut Session,
-    topic: &str,
-    partition: i32,
-    isolation: Isolation,
-) -> Result<Range<i64>, Error> {
-    session.persist(async |session| bounds(session, topic, partition, isolation).await).await
-}
-
 /// Reads again for as long as the start advances meanwhile, or the last stable offset falls to it.
 /// That ends, because nobody writes.
 async fn read_steadily(
@@ -261,14 +252,14 @@ async fn read_steadily(
     limit: Limit,
 ) -> Result<Reading, Error> {
     loop {
-        let stable = log_of(session, topic, partition, Isolation::Committed).await?;
+        let stable = known_bounds(session, topic, partition, Isolation::Committed).await?;
         let start = stable.start;
         let reading = Box::pin(read_once(session, topic, partition, limit, stable)).await;
         let Some(reading) = reading.transpose() else { continue };
         if reading.as_ref().is_err_and(|why| why.code() != Some(ResponseError::OffsetOutOfRange)) {
             return reading;
         }
-        let later = log_of(session, topic, partition, Isolation::Committed).await?.start;
+        let later = known_bounds(session, topic, partition, Isolation::Committed).await?.start;
         if later < start {
             let why = format!("the start of {topic}/{partition} goes back from {start} to {later}");
             return Err(Error::Invalid(why));
@@ -291,7 +282,7 @@ async fn read_once(
     };
     let mut bytes_max = 0;
     if matches!(limit, Limit::Size { .. }) {
-        let end = log_of(session, topic, partition, Isolation::Uncommitted).await?.end;
+        let end = known_bounds(session, topic, partition, Isolation::Uncommitted).await?.end;
         bytes_max = OVERHEAD_BYTES * end.abs_diff(stable.start);
         for record in read_all(session, topic, partition, Isolation::Uncommitted).await? {
             bytes_max += record.value.map_or(0, |value| value.len() as u64);
