@@ -35,7 +35,7 @@ pub(crate) struct Started {
 
 /// An operation that has ended.
 pub(crate) struct Ended {
-    /// `Other` if so many operations have followed that the cluster has dropped this one.
+    /// `Other` if the metadata, which keeps only the newest operations, does not have it any more.
     pub(crate) state: OperationState,
     /// The result in the cluster's words.
     pub(crate) result: String,
