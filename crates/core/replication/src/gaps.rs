@@ -65,6 +65,9 @@ impl<K: Ord> Gaps<K> {
         if refused.get().is_before(batch, now) && !planted::is("gap-judged") {
             return Some(refused.get().why.clone());
         }
+        if refused.get().outranks(batch, now) {
+            return None;
+        }
         // The producer sends the refused batch again, or has given it up.
         refused.remove();
         None
@@ -76,6 +79,10 @@ impl<K: Ord> Gaps<K> {
         if !is_idempotent || !why.is_retriable() || why.stored() != Stored::No {
             return;
         }
+        let key = (of, batch.producer_id);
+        if self.refused.get(&key).is_some_and(|refused| refused.outranks(batch, now)) {
+            return;
+        }
         if self.refused.len() >= REFUSED_MAX {
             self.refused.retain(|_, refused| refused.is_fresh(now));
         }
@@ -83,7 +90,7 @@ impl<K: Ord> Gaps<K> {
             let epoch = batch.producer_epoch;
             let sequence = batch.base_sequence;
             let refused = Refused { epoch, sequence, at: now, why: why.clone() };
-            self.refused.insert((of, batch.producer_id), refused);
+            self.refused.insert(key, refused);
         }
     }
 }
@@ -91,6 +98,12 @@ impl<K: Ord> Gaps<K> {
 impl Refused {
     fn is_fresh(&self, now: UptimeMs) -> bool {
         now.since(self.at) <= FOLLOWS_MS
+    }
+
+    /// Whether `batch` has an older producer epoch. Such a batch comes from a zombie or was delayed,
+    /// so it says nothing about what the current producer has in flight.
+    fn outranks(&self, batch: &BatchHeader, now: UptimeMs) -> bool {
+        self.is_fresh(now) && batch.producer_epoch < self.epoch
     }
 
     /// Whether `batch` was sent after this one, in the same producer epoch.
@@ -143,6 +156,16 @@ mod tests {
             let next = gaps.follows_refused("a", &batch(0, 20), UptimeMs(now));
             assert_eq!(next.is_some(), is_refused || of == "b", "{case}");
         }
+    }
+
+    #[test]
+    fn a_batch_of_an_older_epoch_neither_ends_nor_replaces_a_refusal() {
+        let now = UptimeMs(1_000);
+        let mut gaps = Gaps::default();
+        gaps.refused((), &batch(1, 10), &BUSY, now);
+        assert_eq!(gaps.follows_refused((), &batch(0, 50), now), None);
+        gaps.refused((), &batch(0, 50), &BUSY, now);
+        assert_eq!(gaps.follows_refused((), &batch(1, 11), now), Some(BUSY));
     }
 
     #[test]
