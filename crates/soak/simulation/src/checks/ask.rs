@@ -85,6 +85,16 @@ impl Asker {
         partition: &Partition,
         reading: Reading<'_>,
     ) -> Result<Fetched, String> {
+        self.fetch_or_code(node, partition, reading).await?.map_err(|code| rejection(node, code))
+    }
+
+    /// The same, but the error code of the partition is an inner error.
+    pub(super) async fn fetch_or_code(
+        &mut self,
+        node: &Node,
+        partition: &Partition,
+        reading: Reading<'_>,
+    ) -> Result<Result<Fetched, ResponseError>, String> {
         let wanted = FetchPartition::default()
             .with_partition(partition.index)
             .with_fetch_offset(reading.from.0)
@@ -97,17 +107,19 @@ impl Asker {
         let response = self.ask(node, &request, 12).await?;
         accepted(node, response.error_code)?;
         let found = only(response.responses.into_iter().flat_map(|topic| topic.partitions))?;
-        accepted(node, found.error_code)?;
+        if let Some(code) = ResponseError::try_from_code(found.error_code) {
+            return Ok(Err(code));
+        }
         let aborted = found.aborted_transactions.unwrap_or_default().into_iter().map(|listed| {
             Listed { producer: listed.producer_id.0, first: Offset(listed.first_offset) }
         });
-        Ok(Fetched {
+        Ok(Ok(Fetched {
             log_start: Offset(found.log_start_offset),
             last_stable: Offset(found.last_stable_offset),
             high_watermark: Offset(found.high_watermark),
             aborted: aborted.collect(),
             batches: Batch::intact(&found.records.unwrap_or_default()),
-        })
+        }))
     }
 
     /// ListOffsets by time, with `read_uncommitted`.
@@ -199,8 +211,12 @@ fn only<T>(mut partitions: impl Iterator<Item = T>) -> Result<T, String> {
 fn accepted(node: &Node, code: i16) -> Result<(), String> {
     match ResponseError::try_from_code(code) {
         None => Ok(()),
-        Some(error) => Err(format!("{} answers {error:?}", node.name())),
+        Some(error) => Err(rejection(node, error)),
     }
+}
+
+pub(super) fn rejection(node: &Node, code: ResponseError) -> String {
+    format!("{} answers {code:?}", node.name())
 }
 
 /// Kafka's -1 means that there is none.

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use walrus_kafka_client::Isolation;
+use walrus_kafka_client::{Isolation, ResponseError};
 use walrus_types::Offset;
 
 use super::{
-    ask::{Asker, Reading},
+    ask::{Asker, Reading, rejection},
     partition::Partition,
     probe::patiently,
 };
@@ -21,8 +21,8 @@ use crate::{
 const EMPTY_MAX: Duration = Duration::from_secs(20);
 
 /// Fetches from an object of the first partition that is lost or damaged, on a cluster without other
-/// faults. The leader has to return an error, or the records from its cache. A request without a
-/// response also counts as an error.
+/// faults. The leader has to report the failure of its storage, or return the records from its cache.
+/// After any other error, and after a request without a response, the check asks again.
 pub(crate) async fn fetch(
     run: &Run,
     cluster: &Cluster,
@@ -35,12 +35,15 @@ pub(crate) async fn fetch(
         let view = partition.view(cluster).await.ok_or("no node serves")?;
         let leader = view.leader(cluster)?;
         let reading = Reading::of_leader(from, Isolation::Uncommitted);
-        match asker.fetch(&leader, &partition, reading).await {
+        match asker.fetch_or_code(&leader, &partition, reading).await? {
             Ok(fetched) if fetched.batches.is_empty() => {
                 Err(format!("{} returns no records and no error", leader.name()))
             }
             Ok(_cached) => Ok("harmed objects: fetches from the cache"),
-            Err(_rejected) => Ok("harmed objects: fetches with an error"),
+            Err(ResponseError::KafkaStorageError | ResponseError::CorruptMessage) => {
+                Ok("harmed objects: fetches with an error")
+            }
+            Err(other) => Err(rejection(&leader, other)),
         }
     };
     let outcome = Box::pin(patiently(EMPTY_MAX, attempt)).await.map_err(|why| {
