@@ -186,6 +186,9 @@ fn run(args: RunArgs) -> Result<Verdict> {
     let source = args.seed.map(Source::Seed).or(args.file.map(Source::File));
     let source = source.context("give --seed or a scenario file")?;
     let scenario = source.scenario()?;
+    if let Source::File(path) = &source {
+        file::check_configs(path, &scenario)?;
+    }
     print(&report::scenario(&scenario))?;
     if let Some(filter) = args.logs {
         logs::print(filter);

@@ -285,12 +285,7 @@ struct Launch {
 
 impl Launch {
     fn config(&self) -> anyhow::Result<Config> {
-        let mut sections: BTreeMap<&str, BTreeMap<&str, &str>> = BTreeMap::new();
-        for (key, value) in &self.plan.settings {
-            let (section, name) = key.split_once('.').context("a setting has a section")?;
-            sections.entry(section).or_default().insert(name, value);
-        }
-        walrus_host::fs::write(Path::new(SETTINGS_FILE), serde_yaml::to_string(&sections)?)?;
+        walrus_host::fs::write(Path::new(SETTINGS_FILE), self.plan.settings_file()?)?;
         let flags = Args::try_parse_from(&self.arguments)?.flags;
         let mut config = Config::load(&flags, &BTreeMap::new())?;
         // This is below the least value of the setting, so that the ring wraps within a run.

@@ -3,6 +3,7 @@
 //! A seed draws a scenario (`draw/`). A scenario is also a YAML file, so that one which has
 //! failed can be shrunk, kept as a test, and edited. Nothing here knows how it is played.
 
+mod configs;
 mod draw;
 pub(crate) mod faults;
 pub(crate) mod links;
@@ -14,6 +15,7 @@ pub(crate) mod workloads;
 
 use std::collections::BTreeMap;
 
+use anyhow::{Context as _, Result};
 use serde::{Deserialize, Serialize};
 use walrus_types::NodeId;
 
@@ -90,6 +92,18 @@ impl ClusterPlan {
     pub(crate) fn rack_of(&self, node: NodeId) -> Option<String> {
         let at = usize::try_from(node.0 - 1).ok()?.checked_rem(self.racks.len())?;
         Some(self.racks[at].clone())
+    }
+
+    /// The text of the configuration file of each node.
+    pub(crate) fn settings_file(&self) -> Result<String> {
+        let mut sections: BTreeMap<&str, BTreeMap<&str, &str>> = BTreeMap::new();
+        for (key, value) in &self.settings {
+            let (section, name) = key.split_once('.').with_context(|| {
+                format!("the setting {key} needs a section, as in segments.check-ms")
+            })?;
+            sections.entry(section).or_default().insert(name, value);
+        }
+        Ok(serde_yaml::to_string(&sections)?)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Scenarios as YAML files.
 //!
 //! serde rejects unknown fields, except in events, where `fields.rs` finds them.
-//! [`Scenario::check`] judges the values.
+//! [`Scenario::check`] and [`Scenario::check_configs`] judge the values.
 
 use std::{
     collections::BTreeSet,
@@ -30,7 +30,17 @@ pub(crate) fn read(path: &Path) -> Result<Scenario> {
     File::open(path)
         .and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes))
         .with_context(|| format!("cannot read {}", path.display()))?;
-    parse(&bytes).with_context(|| format!("{} is not a valid scenario", path.display()))
+    parse(&bytes).with_context(|| not_valid(path))
+}
+
+/// This is no part of [`read`], because shrinking reads the file again after a run. The node's
+/// parser then sees only simulated files.
+pub(crate) fn check_configs(path: &Path, scenario: &Scenario) -> Result<()> {
+    scenario.check_configs().with_context(|| not_valid(path))
+}
+
+fn not_valid(path: &Path) -> String {
+    format!("{} is not a valid scenario", path.display())
 }
 
 /// These files, and the YAML files in these directories. Each has been read, so that a mistake
@@ -47,7 +57,7 @@ pub(crate) fn find(paths: &[PathBuf]) -> Result<Vec<PathBuf>> {
         }
     }
     for file in &files {
-        read(file)?;
+        check_configs(file, &read(file)?)?;
         // The process of its run reads it again.
         ensure!(file.is_file(), "{} is a pipe or a device; save it as a file", file.display());
     }
@@ -99,6 +109,7 @@ mod tests {
             let scenario = Scenario::of_seed(seed);
             let yaml = to_yaml(&scenario).unwrap();
             assert_eq!(parse(yaml.as_bytes()).unwrap(), scenario, "seed {seed}");
+            scenario.check_configs().unwrap();
         }
     }
 
@@ -107,6 +118,34 @@ mod tests {
         let scenario = Scenario::of_seed(1);
         let yaml = format!("\u{feff}{}", to_yaml(&scenario).unwrap().replace('\n', "\r\n"));
         assert_eq!(parse(yaml.as_bytes()).unwrap(), scenario);
+    }
+
+    fn mistake(scenario: &Scenario) -> String {
+        format!("{:#}", scenario.check_configs().unwrap_err())
+    }
+
+    #[test]
+    fn a_setting_that_a_node_would_reject_is_named() {
+        for (key, value, expected) in [
+            ("segments.check-ms", "soon", "segments.check-ms must be"),
+            ("segments.colour", "red", "segments.colour is not a setting"),
+            ("colour", "red", "the setting colour needs a section"),
+        ] {
+            let mut scenario = Scenario::of_seed(1);
+            scenario.cluster.settings.insert(key.to_owned(), value.to_owned());
+            let error = mistake(&scenario);
+            assert!(error.starts_with(&format!("cluster.settings: {expected}")), "{error}");
+        }
+    }
+
+    #[test]
+    fn a_topic_config_that_a_node_would_reject_is_named() {
+        for name in ["segment.ms", "colour"] {
+            let mut scenario = Scenario::of_seed(1);
+            scenario.topics[0].config.insert(name.to_owned(), "red".to_owned());
+            let error = mistake(&scenario);
+            assert!(error.starts_with("topics[0].config: ") && error.contains(name), "{error}");
+        }
     }
 
     #[test]
