@@ -101,6 +101,18 @@ impl Wal {
         self.append_over(entry, done, 0)
     }
 
+    /// As [`Wal::append`] for a few small entries, which are queued in one step so that they do not
+    /// take a group each. The limit of the queue does not apply to them.
+    ///
+    /// # Errors
+    /// [`AppendRefused`]; no entry is queued then, and no `done` is called.
+    pub fn append_together(&self, entries: Vec<(Entry, Done)>) -> Result<(), AppendRefused> {
+        for (entry, _) in &entries {
+            self.admit(entry, 0, usize::MAX)?;
+        }
+        self.append_admitted(entries).map_err(|(failed, _)| AppendRefused::Failed(failed))
+    }
+
     /// As [`Wal::append`], with `over_bytes` more room in the queue.
     pub(crate) fn append_over(
         &self,

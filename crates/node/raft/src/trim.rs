@@ -72,6 +72,9 @@ async fn trim(
     let mut purged_for = None;
     let mut tried = None::<Instant>;
     loop {
+        if views.borrow().features().allows(Feature::LogRewrite) {
+            log.allow_rewrites();
+        }
         let snapshot = metrics.borrow_watched().snapshot.map(|last| last.index);
         let has_files = views.borrow().features().allows(Feature::LogFiles);
         // Without files only a snapshot frees the ring, and only if no entry stays.
@@ -91,10 +94,7 @@ async fn trim(
                 raft.trigger().snapshot().await.map_err(io::Error::other)?;
             }
             log.free_if_without_entries().await?;
-            let may_rewrite = views.borrow().features().allows(Feature::LogRewrite);
-            if may_rewrite {
-                log.rewrite_uncommitted().await?;
-            }
+            log.rewrite_uncommitted().await?;
             if has_files {
                 log.move_to_file(applied).await?;
             }

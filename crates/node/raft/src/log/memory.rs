@@ -29,6 +29,15 @@ pub(super) struct Memory {
     committed: Option<u64>,
     /// Entries whose bodies are damaged, as found by replay.
     lost: BTreeSet<u64>,
+    replayed: MarkerPositions,
+}
+
+/// Where replay found the last marker of each kind.
+#[derive(Debug, Default)]
+struct MarkerPositions {
+    purged: Option<Lsn>,
+    filed: Option<Lsn>,
+    vote: Option<Lsn>,
 }
 
 #[derive(Debug)]
@@ -74,10 +83,19 @@ impl Memory {
                 let entry = Entry::new(log_id, Payload::Blank);
                 self.entries.push_back(Kept { entry, at: Some(at) });
             }
-            Record::Vote(vote) => self.set_vote(vote),
+            Record::Vote(vote) => {
+                self.set_vote(vote);
+                self.replayed.vote = Some(at);
+            }
             Record::TruncateFrom(index) => self.truncate_from(index),
-            Record::PurgeTo(log_id) => self.purge(log_id),
-            Record::FiledTo(index) => self.set_filed(index),
+            Record::PurgeTo(log_id) => {
+                self.purge(log_id);
+                self.replayed.purged = Some(at);
+            }
+            Record::FiledTo(index) => {
+                self.set_filed(index);
+                self.replayed.filed = Some(at);
+            }
             Record::Rewritten(entries) => {
                 for entry in entries {
                     self.replay(at, Record::Log { entry, committed: None })?;
@@ -235,14 +253,11 @@ impl Memory {
         self.in_ring().next().is_some()
     }
 
-    /// One record with all entries that only the ring has. `None` if there are none, if one is
-    /// committed, or if they have more than `bytes_max`.
+    /// One record with all entries that only the ring has. `None` if there are none, or if they
+    /// have more than `bytes_max`.
     pub(super) fn rewritten(&self, bytes_max: u64) -> Option<wal::Entry> {
         let commands: usize = self.in_ring().map(|kept| command_bytes(&kept.entry)).sum();
-        if !self.has_entries_in_ring()
-            || self.has_committed_in_ring()
-            || commands as u64 > bytes_max
-        {
+        if !self.has_entries_in_ring() || commands as u64 > bytes_max {
             return None;
         }
         let entries: Vec<Entry> = self.in_ring().map(|kept| kept.entry.clone()).collect();
@@ -289,6 +304,12 @@ impl Memory {
         let filed = self.filed.map(records::filed_to);
         let vote = self.vote.as_ref().map(records::vote);
         [purged, filed, vote].into_iter().flatten().collect()
+    }
+
+    /// Where the markers begin that replay has found.
+    pub(super) fn replayed_markers(&self) -> Option<Lsn> {
+        let MarkerPositions { purged, filed, vote } = self.replayed;
+        [purged, filed, vote].into_iter().flatten().min()
     }
 
     /// The oldest WAL position that is needed if the markers begin at `markers` and are durable.

@@ -2,8 +2,8 @@
 //!
 //! All records go through one WAL, so they become durable in the order in which openraft writes
 //! them. Entries are readable at once, and a callback reports their flush; saving a vote waits for
-//! the flush. Entries are also kept in memory until they are purged. After a purge, or a move of
-//! entries to a file, markers of both and the vote are written, and the WAL releases all that is older.
+//! the flush. Entries are also kept in memory until they are purged. After a vote, a purge, or a move
+//! of entries to a file, markers of all three are written, and the WAL releases all that is older.
 //!
 //! Where to read next: `records.rs` has the format, `memory.rs` the effect of each record.
 //! `rewrite.rs` frees a ring whose entries are not committed.
@@ -18,11 +18,10 @@ use std::{
     io,
     ops::RangeBounds,
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, atomic::AtomicBool},
     time::Duration,
 };
 
-use futures::future::try_join_all;
 pub use memory::LogInconsistency;
 use openraft::{
     OptionalSend, RaftLogReader,
@@ -91,8 +90,11 @@ struct Shared {
     wal: Wal,
     files: EntryFiles,
     memory: Mutex<Memory>,
-    /// Held from a change of the markers to their flush, so that no older vote is written last.
+    /// Held from a change of the markers to the release, and while any other record is queued. So
+    /// no older vote is written last, and no record takes the room of a rewrite.
     marking: AsyncMutex<()>,
+    /// Whether the feature level permits the record of `rewrite.rs`.
+    may_rewrite: AtomicBool,
     /// Notified when records become durable, because the WAL's queue may have room then.
     progress: Notify,
     pressure: watch::Sender<Pressure>,
@@ -124,11 +126,16 @@ impl LogStore {
         if let Some(what) = broken.or(added.err()).or(memory.finish().err()) {
             return Err(LogOpenError::Inconsistent { dir, what });
         }
+        // A crash can lose a release. It is repeated without new markers, which may have no room.
+        if let Some(markers) = memory.replayed_markers() {
+            wal.release(memory.needed_from(markers));
+        }
         let shared = Shared {
             wal,
             files,
             memory: Mutex::new(memory),
             marking: AsyncMutex::default(),
+            may_rewrite: AtomicBool::new(false),
             progress: Notify::new(),
             pressure: watch::Sender::new(Pressure::Room),
         };
@@ -209,20 +216,45 @@ impl LogStore {
     async fn release(&self, change: impl FnOnce(&mut Memory)) -> io::Result<()> {
         let _alone = self.shared.marking.lock().await;
         change(&mut self.shared.memory.lock());
-        self.mark_and_release().await
-    }
-
-    /// Writes the markers, and releases what is not needed then. The caller holds `marking`.
-    async fn mark_and_release(&self) -> io::Result<()> {
-        let markers = self.shared.memory.lock().markers();
-        // They are queued together, because each group takes a page of the ring.
-        let written = try_join_all(markers.into_iter().map(|marker| self.write_durably(marker)));
-        if let Some(first) = written.await?.into_iter().min() {
-            let needed_from = self.shared.memory.lock().needed_from(first);
+        if let Some(markers) = self.write_markers().await? {
+            self.rewrite_if_half_full().await?;
+            let needed_from = self.shared.memory.lock().needed_from(markers);
             self.shared.wal.release(needed_from);
         }
         self.gauge();
         Ok(())
+    }
+
+    /// Returns where the markers begin, when they are durable. They are queued in one step, because
+    /// each group takes a page of the ring.
+    async fn write_markers(&self) -> io::Result<Option<Lsn>> {
+        let markers = self.shared.memory.lock().markers();
+        let mut records = Vec::new();
+        let mut flushes = Vec::new();
+        for marker in markers {
+            let (done, flush) = self.flush_callback();
+            records.push((marker, done));
+            flushes.push(flush);
+        }
+        self.shared.wal.append_together(records).map_err(io::Error::other)?;
+        let mut first = None;
+        for flush in flushes {
+            let at = flush.await.map_err(io::Error::other)??;
+            first = first.or(Some(at));
+        }
+        Ok(first)
+    }
+
+    /// The callback for a record, and the receiver of the record's position when it is durable.
+    fn flush_callback(&self) -> (Done, Flush) {
+        let (sender, receiver) = oneshot::channel();
+        let shared = Arc::clone(&self.shared);
+        let done: Done = Box::new(move |result| {
+            shared.progress.notify_waiters();
+            // The receiver is gone if the node has stopped.
+            let _unreceived = sender.send(result.map_err(io::Error::other));
+        });
+        (done, receiver)
     }
 
     /// The last vote, durable or not.
@@ -278,25 +310,11 @@ impl LogStore {
     }
 
     /// Queues a record and waits until it is durable.
+    #[cfg(test)]
     async fn write_durably(&self, record: wal::Entry) -> io::Result<Lsn> {
-        let (sender, receiver) = oneshot::channel();
-        let sender = Arc::new(Mutex::new(Some(sender)));
-        self.write(record, || {
-            let sender = Arc::clone(&sender);
-            let shared = Arc::clone(&self.shared);
-            Box::new(move |result| {
-                shared.progress.notify_waiters();
-                if let Some(sender) = sender.lock().take() {
-                    // The receiver is gone if openraft has stopped.
-                    let _unreceived = sender.send(result);
-                }
-            })
-        })
-        .await?;
-        match receiver.await {
-            Ok(result) => result.map_err(io::Error::other),
-            Err(_) => Err(io::Error::other("the write-ahead log dropped a record")),
-        }
+        let (done, flush) = self.flush_callback();
+        self.shared.wal.append(record, done).map_err(io::Error::other)?;
+        flush.await.map_err(io::Error::other)?
     }
 }
 
@@ -338,9 +356,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
-        let _alone = self.shared.marking.lock().await;
-        self.shared.memory.lock().set_vote(*vote);
-        self.write_durably(records::vote(vote)).await.map(drop)
+        self.release(|memory| memory.set_vote(*vote)).await
     }
 
     /// The committed index only saves work after a restart, so it is written with the next entry.
@@ -358,6 +374,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
+        let _alone = self.shared.marking.lock().await;
         let mut entries = entries.into_iter().peekable();
         let nothing = entries.peek().is_none();
         // The WAL completes in order, so the last entry's flush covers all of them.
@@ -382,6 +399,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     /// Does not wait for the flush: later records become durable after this one.
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
+        let _alone = self.shared.marking.lock().await;
         let from = last.map_or(0, |last| last.index + 1);
         self.shared.memory.lock().truncate_from(from);
         let shared = Arc::clone(&self.shared);
@@ -395,6 +413,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 }
 
+type Flush = oneshot::Receiver<io::Result<Lsn>>;
 type Callback = Arc<Mutex<Option<IOFlushed<TypeConfig>>>>;
 
 fn entry_callback(shared: &Arc<Shared>, index: u64, callback: Option<Callback>) -> Done {

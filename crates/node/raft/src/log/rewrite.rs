@@ -4,53 +4,79 @@
 //! and each vote takes at least a page. Such entries are written again at the end of the ring. They
 //! go into one record, because replay drops all entries after the one that it reads: a crash between
 //! two records would lose entries that this node has acknowledged.
+//!
+//! The record follows the markers of a release, and is written only if it fits. So the release needs
+//! no room after it. Each vote is a release, so votes cannot outrun the task that frees the ring.
 
-use std::{io, sync::Arc};
+use std::{io, sync::atomic::Ordering};
 
-use tokio::sync::oneshot;
-use walrus_storage::wal::{AppendRefused, Done, Lsn};
+use walrus_storage::{
+    disk::ALIGN_BYTES,
+    wal::{self, AppendRefused},
+};
 
-use super::LogStore;
+use super::{Flush, LogStore};
 
 /// The rewritten entries take one of this many parts of the ring at most, which is half a file.
 const REWRITES_PER_RING: u64 = 8;
+const PAGE_BYTES: u64 = ALIGN_BYTES as u64;
+/// A page each for the record's headers, the mark of an idle WAL, and the reserved end of the file.
+const SPARE_BYTES: u64 = 3 * PAGE_BYTES;
+
+/// The size of the largest record that is certain to fit into the last of the ring's four files,
+/// if no other record is queued.
+fn record_bytes_max(ring_bytes: u64, used_bytes: u64) -> u64 {
+    // The first page of a file is its header.
+    let start = used_bytes.max(ring_bytes / 4 * 3 + PAGE_BYTES);
+    ring_bytes.saturating_sub(start + SPARE_BYTES).min(ring_bytes / REWRITES_PER_RING)
+}
 
 impl LogStore {
+    /// Reports that the feature level permits the record.
+    pub(crate) fn allow_rewrites(&self) {
+        self.shared.may_rewrite.store(true, Ordering::Relaxed);
+    }
+
     /// Frees a half-full ring that has only a few entries, none of them committed.
     pub(crate) async fn rewrite_uncommitted(&self) -> io::Result<()> {
+        let has_committed = self.shared.memory.lock().has_committed_in_ring();
+        if has_committed || !self.is_time_to_rewrite() || self.rewritten().is_none() {
+            return Ok(());
+        }
+        self.release(|_unchanged| {}).await
+    }
+
+    /// The caller holds `marking` and its markers are durable, so no other record is queued.
+    pub(super) async fn rewrite_if_half_full(&self) -> io::Result<()> {
         if !self.is_time_to_rewrite() {
             return Ok(());
         }
-        // Votes and the leader's entries wait, so that they do not take the room of the markers.
-        let _alone = self.shared.marking.lock().await;
         let Some(durable) = self.queue_rewritten()? else { return Ok(()) };
         let at = durable.await.map_err(io::Error::other)??;
         self.shared.memory.lock().set_rewritten(at);
-        self.mark_and_release().await
+        Ok(())
     }
 
-    /// In the last quarter of the ring the record could take the room that a commit needs.
     fn is_time_to_rewrite(&self) -> bool {
         let stats = self.wal_stats();
-        (stats.ring_bytes / 2..=stats.ring_bytes / 4 * 3).contains(&stats.ring_used_bytes)
+        let is_half_full = stats.ring_used_bytes >= stats.ring_bytes / 2;
+        is_half_full && self.shared.may_rewrite.load(Ordering::Relaxed)
     }
 
-    /// Queues the record, if there is one and the WAL's queue has room for it.
-    fn queue_rewritten(&self) -> io::Result<Option<oneshot::Receiver<io::Result<Lsn>>>> {
-        let bytes_max = self.wal_stats().ring_bytes / REWRITES_PER_RING;
-        let (sender, receiver) = oneshot::channel();
-        let shared = Arc::clone(&self.shared);
-        let done: Done = Box::new(move |result| {
-            shared.progress.notify_waiters();
-            // The receiver is gone if the node has stopped.
-            let _unreceived = sender.send(result.map_err(io::Error::other));
-        });
-        // The lock is held until the record is queued. Otherwise the record could follow a later
-        // entry or truncation in the WAL, and replay would undo that.
-        let memory = self.shared.memory.lock();
-        let Some(record) = memory.rewritten(bytes_max) else { return Ok(None) };
+    /// The record, if there are entries and it fits.
+    fn rewritten(&self) -> Option<wal::Entry> {
+        let stats = self.wal_stats();
+        let bytes_max = record_bytes_max(stats.ring_bytes, stats.ring_used_bytes);
+        self.shared.memory.lock().rewritten(bytes_max)
+    }
+
+    /// Queues the record, if there is one and the WAL's queue has room for it. Without `marking` it
+    /// could follow a later entry or truncation in the WAL, and replay would undo that.
+    fn queue_rewritten(&self) -> io::Result<Option<Flush>> {
+        let Some(record) = self.rewritten() else { return Ok(None) };
+        let (done, flush) = self.flush_callback();
         match self.shared.wal.append(record, done) {
-            Ok(()) => Ok(Some(receiver)),
+            Ok(()) => Ok(Some(flush)),
             Err(AppendRefused::Full) => Ok(None),
             Err(refused) => Err(io::Error::other(refused)),
         }
@@ -61,7 +87,7 @@ impl LogStore {
 mod tests {
     #![expect(clippy::disallowed_methods, reason = "`tokio::test` builds a runtime")]
 
-    use std::{path::Path, time::Duration};
+    use std::{path::Path, sync::Arc, time::Duration};
 
     use openraft::{entry::RaftEntry as _, storage::RaftLogStorage as _};
     use uuid::Uuid;
@@ -70,7 +96,7 @@ mod tests {
     use super::*;
     use crate::{
         config::RaftConfig,
-        log::records,
+        log::{PRESSURE_POLL, records},
         types::{Entry, LeaderId, LogId, Payload, Proposal, RaftId, Vote},
     };
 
@@ -81,7 +107,9 @@ mod tests {
         let disk: Arc<dyn Disk> = Arc::new(disk.clone());
         disk.create_dir_all(Path::new("/raft_meta")).unwrap();
         let config = RaftConfig::with_ring(128 << 10);
-        LogStore::open(disk, Path::new("/raft_meta/wal"), &config).unwrap().0
+        let (log, _) = LogStore::open(disk, Path::new("/raft_meta/wal"), &config).unwrap();
+        log.allow_rewrites();
+        log
     }
 
     fn log_id(term: u64, index: u64) -> LogId {
@@ -122,6 +150,65 @@ mod tests {
         assert_eq!(log_ids(&log), ids);
         assert_eq!(log.vote(), Some(Vote::new(200, MEMBER)));
         assert_eq!(log.shared.memory.lock().committed_index(), None);
+    }
+
+    #[tokio::test]
+    async fn votes_and_markers_free_the_ring_without_the_task_that_trims_it() {
+        let disk = SimDisk::new(7);
+        let mut log = open(&disk);
+        for index in 0..4 {
+            append(&log, log_id(1, index), 100).await;
+        }
+        log.shared.memory.lock().set_committed(Some(2));
+        log.move_to_file(1).await.unwrap();
+        let elections = async {
+            for term in 2..=100 {
+                log.save_vote(&Vote::new(term, MEMBER)).await.unwrap();
+                log.purge(log_id(1, 0)).await.unwrap();
+            }
+        };
+        tokio::time::timeout(Duration::from_secs(30), elections).await.expect("the ring is full");
+        log.close();
+
+        let log = open(&disk);
+        assert_eq!(log_ids(&log), [log_id(1, 1), log_id(1, 2), log_id(1, 3)]);
+        assert_eq!(log.vote(), Some(Vote::new(100, MEMBER)));
+    }
+
+    #[tokio::test]
+    async fn a_release_that_a_restart_has_lost_is_repeated_without_new_markers() {
+        let disk = SimDisk::new(7);
+        let log = open(&disk);
+        append(&log, log_id(1, 0), 100).await;
+        let markers = log.write_durably(records::vote(&Vote::new(2, MEMBER))).await.unwrap();
+        log.queue_rewritten().unwrap().unwrap().await.unwrap().unwrap();
+        log.close();
+
+        let log = open(&disk);
+        let released = async {
+            while log.wal_stats().released != markers {
+                tokio::time::sleep(PRESSURE_POLL).await;
+            }
+        };
+        tokio::time::timeout(Duration::from_secs(30), released).await.expect("nothing is released");
+        log.close();
+        assert_eq!(log.wal_stats().entries, 0);
+        assert_eq!(log_ids(&open(&disk)), [log_id(1, 0)]);
+    }
+
+    #[test]
+    fn a_rewrite_is_no_larger_than_the_rest_of_the_last_file() {
+        for (ring_kib, used_kib, record_kib) in [
+            (128, 64, 16),
+            (128, 96, 16),
+            (128, 104, 12),
+            (128, 116, 0),
+            (128, 128, 0),
+            (16_384, 8_192, 2_048),
+            (16_384, 16_000, 372),
+        ] {
+            assert_eq!(record_bytes_max(ring_kib << 10, used_kib << 10), record_kib << 10);
+        }
     }
 
     #[tokio::test]
