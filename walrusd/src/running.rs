@@ -82,7 +82,7 @@ impl Running {
         show(&operator, &data_dir, &clients, peer_port.address(), admin, begun);
         // After the node is ready, because this takes a second on a slow disk.
         operator.broker.store.each().for_each(|store| store.make_all_files());
-        let ending = tokio::select! {
+        let mut ending = tokio::select! {
             ending = until_it_ends(&clients, &operator, &tasks, peer_port, signals, &health) => ending,
             why = features::follow(&operator, &mut data_dir) => Ending::Failed(why),
         };
@@ -91,15 +91,13 @@ impl Running {
         match &ending {
             Ending::Asked => {
                 Signals::install().context("cannot install signal handlers")?.exit_on_next();
-                health.drain();
-                hand_over(&operator.broker, patience / 2).await;
+                ending = leave(&operator.broker, &health, patience / 2).await;
             }
             Ending::Disks(why) => step_back(&operator.broker, &health, why).await,
             Ending::Fenced => health.starting("restarting with a new broker epoch"),
             Ending::Failed(why) => {
                 Signals::install().context("cannot install signal handlers")?.exit_on_next();
-                error!(why, "the node failed and stops; all acknowledged records are on disk");
-                health.fail(why);
+                report_failure(&health, why);
             }
         }
         operator.broker.drain();
@@ -140,6 +138,31 @@ async fn abort(task: tokio::task::JoinHandle<()>, name: &str) {
     {
         error!(%why, name, "a task panicked");
     }
+}
+
+/// Hands the partition leaders over before a stop, for `limit` at most.
+///
+/// A node whose log or metadata fails gives up, and the stop becomes a failure. It could not finish
+/// its rolls, and its heartbeats would keep the controller from replacing it.
+async fn leave(broker: &Arc<Broker>, health: &Health, limit: Duration) -> Ending {
+    health.drain();
+    let failed = async {
+        while log_failure(broker).is_none() {
+            tokio::time::sleep(FAILURE_LOOK).await;
+        }
+    };
+    tokio::select! {
+        () = hand_over(broker, limit) => {}
+        () = failed => {}
+    }
+    let Some(why) = log_failure(broker) else { return Ending::Asked };
+    report_failure(health, &why);
+    Ending::Failed(why)
+}
+
+fn report_failure(health: &Health, why: &str) {
+    error!(why, "the node failed and stops; all acknowledged records are on disk");
+    health.fail(why);
 }
 
 /// Prepares a restart within the process.
@@ -253,20 +276,24 @@ async fn accept(clients: &[ClientPort], frontend: &Arc<Frontend>, tasks: &Tasks)
 
 /// Waits until a disk or the metadata has failed.
 async fn failure(broker: &Broker) -> Ending {
-    let fatal = broker.raft.fatal();
     loop {
-        if let Some(why) = broker.store.first().failed() {
-            return Ending::Failed(format!("the log failed: {why}"));
+        if let Some(why) = log_failure(broker) {
+            return Ending::Failed(why);
         }
         if let Some(why) = broker.disks.restart_reason() {
             return Ending::Disks(why);
         }
-        let dead = fatal.borrow().clone();
-        if let Some(why) = dead {
-            return Ending::Failed(format!("the metadata log failed: {why}"));
-        }
         tokio::time::sleep(FAILURE_LOOK).await;
     }
+}
+
+/// Why the log on the first disk or the metadata log has failed, if one has.
+fn log_failure(broker: &Broker) -> Option<String> {
+    if let Some(why) = broker.store.first().failed() {
+        return Some(format!("the log failed: {why}"));
+    }
+    let why = broker.raft.fatal().borrow().clone()?;
+    Some(format!("the metadata log failed: {why}"))
 }
 
 /// Writes the last bytes of the log and marks the stop as clean.
