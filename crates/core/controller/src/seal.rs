@@ -79,6 +79,8 @@ pub struct ForcedSeal {
     segments: BTreeMap<SegmentId, SegmentSeal>,
     /// Busiest first. May still contain finished ones.
     order: Vec<SegmentId>,
+    /// Only these nodes are asked again. None is ever removed, because a node that has voted may
+    /// have to confirm its log end later.
     asked: BTreeMap<NodeId, Asked>,
     is_done: bool,
 }
@@ -197,9 +199,11 @@ impl ForcedSeal {
         effects
     }
 
-    /// `node` is reachable again and gets its request at once.
+    /// `node` is reachable again and gets its request at once, or as soon as a report is needed.
     pub fn reached(&mut self, node: NodeId, now: UptimeMs) -> Vec<Effect> {
-        self.asked.remove(&node);
+        if let Some(asked) = self.asked.get_mut(&node) {
+            asked.wait_ms = 0;
+        }
         self.ask(&BTreeSet::from([node]), now)
     }
 
@@ -281,7 +285,7 @@ impl ForcedSeal {
                 continue;
             }
             let wait_ms = self.asked.get(&node).map_or(ASK_AGAIN_MS, |asked| asked.wait_ms * 2);
-            let asked = Asked { at: now, wait_ms: wait_ms.min(ASK_AGAIN_MAX_MS) };
+            let asked = Asked { at: now, wait_ms: wait_ms.clamp(ASK_AGAIN_MS, ASK_AGAIN_MAX_MS) };
             self.asked.insert(node, asked);
             effects.push(Effect::AskFence { node, segments });
         }

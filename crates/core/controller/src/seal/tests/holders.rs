@@ -39,6 +39,23 @@ fn who_alone_holds_the_end_is_asked_again_before_a_narrow_seal() {
 }
 
 #[test]
+fn a_replica_that_restarts_after_its_vote_is_asked_to_confirm_it() {
+    check(
+        2,
+        2,
+        &[
+            ("2 has 5", ""),
+            ("reach 2", ""),
+            ("at 499", "ask 1"),
+            ("at 500", "ask 2"),
+            ("at 699", ""),
+            ("at 700", "ask 2"),
+            ("2 has 5", "end 5 on 2, short"),
+        ],
+    );
+}
+
+#[test]
 fn what_was_said_again_before_copies_or_of_another_end_is_asked_anew() {
     // Who held it may have lost its disk while the copies failed.
     check(
