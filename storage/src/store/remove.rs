@@ -1,8 +1,7 @@
 //! Deletes segments, partitions and topics, and lists those on disk.
 
 use std::{
-    collections::BTreeSet,
-    collections::HashMap,
+    collections::{BTreeMap, BTreeSet, HashMap},
     io,
     path::Path,
     sync::{Arc, Weak},
@@ -183,6 +182,28 @@ impl Store {
             .filter_map(|name| path::parse_log(partition, name))
             .filter(has_all)
             .collect())
+    }
+
+    /// Those of [`Store::segments_with_state`] whose logs have the size that `sizes` gives them.
+    /// Reads none of these files. A log that cannot be opened does not count.
+    ///
+    /// # Errors
+    /// The error of the disk.
+    pub fn complete_segments(
+        &self,
+        partition: TopicPartition,
+        sizes: &BTreeMap<SegmentId, u64>,
+    ) -> io::Result<Vec<SegmentId>> {
+        let mut complete = Vec::new();
+        for id in self.segments_with_state(partition)? {
+            let Some(size) = sizes.get(&id) else { continue };
+            let log = path::file(&self.shared().dir, id, FileKind::Log);
+            let file = self.shared().disk.open(&log, crate::disk::OpenMode::Read);
+            if file.and_then(|file| file.len_bytes()).is_ok_and(|bytes| bytes == *size) {
+                complete.push(id);
+            }
+        }
+        Ok(complete)
     }
 }
 

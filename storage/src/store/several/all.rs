@@ -1,6 +1,10 @@
 //! The operations of a [`Store`] that concern all disks of a node.
 
-use std::{collections::BTreeSet, io, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io,
+    sync::Arc,
+};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -133,6 +137,14 @@ impl Stores {
 
     pub fn segments_with_state(&self, partition: TopicPartition) -> io::Result<Vec<SegmentId>> {
         self.union(|store| store.segments_with_state(partition))
+    }
+
+    pub fn complete_segments(
+        &self,
+        partition: TopicPartition,
+        sizes: &BTreeMap<SegmentId, u64>,
+    ) -> io::Result<Vec<SegmentId>> {
+        self.union(|store| store.complete_segments(partition, sizes))
     }
 
     /// The stores that may have a segment. The others are spared a deletion, which would erase their

@@ -5,7 +5,11 @@
 //! [`Replicas::finish_all_sealed`] compares the chains with this disk. Nothing is truncated
 //! before the `Roll` is applied, because until then another end may be decided.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use bytes::Bytes;
 use tracing::{debug, error, info, warn};
@@ -367,7 +371,8 @@ impl Replicas {
                     && chain.gaps().get(key).is_none();
                 !is_own_work && chain.is_member(**key, self.me)
             });
-            let held: Vec<_> = shared.map(|(key, _)| key.of(partition)).collect();
+            let held: BTreeMap<_, _> =
+                shared.map(|(key, sealed)| (key.of(partition), sealed.bytes)).collect();
             tokio::task::consume_budget().await;
             if held.is_empty() {
                 continue;
@@ -380,15 +385,18 @@ impl Replicas {
     }
 }
 
-/// Those of a partition's segments whose files are not sealed, newest first. Only a complete segment
-/// gets its producer state, so older ones that have it are not opened: damage there is found by reads
-/// and by the scrubber. Blocks on the disk.
-pub(super) fn unfinished(store: &Stores, held: &[SegmentId]) -> Vec<SegmentId> {
-    let Some(newest) = held.last() else { return Vec::new() };
+/// Those of a partition's segments whose files are not sealed, newest first. `held` has their sizes
+/// in the metadata. Blocks on the disk.
+///
+/// Older ones that have all their files and that size are not read: damage there is found by reads
+/// and by the scrubber. The files alone prove nothing, because the index and the producer state
+/// remain when a damaged write-ahead log takes the last records away.
+pub(super) fn unfinished(store: &Stores, held: &BTreeMap<SegmentId, u64>) -> Vec<SegmentId> {
+    let Some(newest) = held.keys().next_back() else { return Vec::new() };
     // Without the list each one is opened, which reports the error.
     let complete =
-        BTreeSet::from_iter(store.segments_with_state(newest.partition).unwrap_or_default());
-    let doubtful = held.iter().rev().filter(|id| *id == newest || !complete.contains(id));
+        BTreeSet::from_iter(store.complete_segments(newest.partition, held).unwrap_or_default());
+    let doubtful = held.keys().rev().filter(|id| *id == newest || !complete.contains(*id));
     doubtful.copied().filter(|id| !is_sealed(store, *id)).collect()
 }
 

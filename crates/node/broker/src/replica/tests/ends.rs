@@ -72,7 +72,7 @@ async fn what_happened_while_a_node_was_away_is_made_up_for_after_its_start() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_start_opens_only_the_newest_segment_and_those_that_lack_a_file() {
+async fn a_start_reads_only_the_newest_segment_and_those_that_lack_a_file_or_records() {
     let mut world = World::new();
     let all = [1, 2, 3, 4].map(|epoch| segment(i64::from(epoch - 1) * 2, epoch));
     for id in all {
@@ -93,6 +93,9 @@ async fn a_start_opens_only_the_newest_segment_and_those_that_lack_a_file() {
         fs::write(file(id, "index"), "").unwrap();
     }
     walrus_host::fs::remove_file(file(all[1], "state")).unwrap();
+    let size = |id| u64::try_from(fs::read(file(id, "log")).unwrap().len()).unwrap();
+    let held = BTreeMap::from(all.map(|id| (id, size(id))));
+    fs::write(file(all[0], "log"), "").unwrap();
     let (store, _) = walrus_storage::store::Store::open(
         walrus_host::fs::disk(Backend::Auto),
         &world.path(2),
@@ -100,7 +103,7 @@ async fn a_start_opens_only_the_newest_segment_and_those_that_lack_a_file() {
     )
     .unwrap();
     let store = Stores::new("data".into(), store);
-    assert_eq!(crate::replica::end::unfinished(&store, &all), [all[3], all[1]]);
+    assert_eq!(crate::replica::end::unfinished(&store, &held), [all[3], all[1], all[0]]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
