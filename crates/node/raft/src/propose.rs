@@ -92,6 +92,8 @@ pub(crate) struct Proposer {
     under_way: Arc<Semaphore>,
     command_bytes_max: usize,
     patience: Duration,
+    /// How long a leader that was replaced still has for its response.
+    replaced_patience: Duration,
     pub(crate) stops: StopSignal,
 }
 
@@ -133,6 +135,7 @@ impl Proposer {
             under_way: Arc::new(Semaphore::new(units)),
             command_bytes_max: config.command_bytes_max.min(fits),
             patience: config.propose_timeout,
+            replaced_patience: Duration::from_millis(config.election_timeout_ms),
             stops,
         }
     }
@@ -274,7 +277,9 @@ impl Proposer {
         })
     }
 
-    /// Sends a request to another member. `None` if it did not leave this node.
+    /// Sends a request to the leader. `None` if it did not leave this node.
+    ///
+    /// A leader that hangs keeps its connections open, so the wait also ends when it is replaced.
     pub(crate) async fn ask(
         &self,
         to: Destination,
@@ -283,7 +288,13 @@ impl Proposer {
     ) -> Option<Result<Response, RequestError>> {
         let limit = until.saturating_duration_since(Instant::now());
         let bytes = message::encode(request);
-        match self.transport.call(to, Lane::Control, bytes, limit).await {
+        let asked = to.member;
+        let called = tokio::select! {
+            biased;
+            called = self.transport.call(to, Lane::Control, bytes, limit) => called,
+            Some(replaced) = self.until_replaced(asked) => Err(replaced),
+        };
+        match called {
             Ok(answer) => Some(message::decode(&answer).map_err(RequestError::Response)),
             Err(CallError::NotSent(why)) => {
                 tracing::debug!(%why, "cannot reach the leader of the metadata quorum");
@@ -291,6 +302,22 @@ impl Proposer {
             }
             Err(why @ CallError::NoAnswer(_)) => Some(Err(RequestError::Call(why))),
         }
+    }
+
+    /// Waits until another member leads, and `asked` has had time to respond. `None` if Raft stops
+    /// first.
+    async fn until_replaced(&self, asked: RaftId) -> Option<CallError> {
+        let mut metrics = self.raft.server_metrics();
+        loop {
+            let leader = metrics.borrow_watched().current_leader;
+            if leader.is_some_and(|leader| leader != asked) {
+                break;
+            }
+            metrics.changed().await.ok()?;
+        }
+        // A leader that has handed over still responds, and that keeps the outcome known.
+        sleep(self.replaced_patience).await;
+        Some(CallError::NoAnswer("another node has become the controller".to_owned()))
     }
 
     /// Waits until the ring has room for this many bytes.

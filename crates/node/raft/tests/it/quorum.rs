@@ -7,7 +7,7 @@ use walrus_raft::{MembershipError, ProposeError, QuorumMember, RaftConfig, vote_
 use walrus_types::limits::VOTERS_MAX;
 
 use crate::{
-    hub::{Quorum, id},
+    hub::{Quorum, SOON, id},
     world::{create, register, small},
 };
 
@@ -121,6 +121,20 @@ fn a_new_leader_that_has_caught_up_has_all_that_anybody_was_told_of() {
         assert_eq!(life.state().topics_total(), usize::try_from(round).unwrap());
         group.start(leader);
     }
+}
+
+#[test]
+fn a_proposal_does_not_wait_for_a_silent_leader_that_was_replaced() {
+    let group = Quorum::of(3, RaftConfig { propose_timeout: 2 * SOON, ..small() });
+    group.life(1).propose(&register(1)).unwrap();
+    let silent = group.leader().unwrap();
+    let other = if silent == 1 { 2 } else { 1 };
+    group.isolate(silent);
+    let began = Instant::now();
+    let outcome = make(&group, other, 1);
+    assert!(began.elapsed() < SOON, "it has waited for its timeout");
+    // On a busy machine, the election can end before the proposal begins.
+    assert!(matches!(outcome, Ok(()) | Err(ProposeError::Unknown)), "{outcome:?}");
 }
 
 #[test]
