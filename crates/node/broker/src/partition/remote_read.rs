@@ -7,9 +7,9 @@ use bytes::Bytes;
 use tokio::time::Instant;
 use tracing::debug;
 use walrus_backup::names::Object;
-use walrus_metadata::{Chain, Metadata, ReplicaId};
+use walrus_metadata::Chain;
 use walrus_storage::segment::{Chunk, HeldFor};
-use walrus_types::{NodeId, Offset, TimestampMs, TopicPartition, batch::BatchHeader};
+use walrus_types::{Offset, TimestampMs, TopicPartition, batch::BatchHeader};
 
 use super::{
     Attempt, Partition,
@@ -21,6 +21,7 @@ use crate::{
     peer::PeerError,
     replica::{
         PeerSources, Sources as _,
+        asking::{first_success, reading_order},
         messages::{ReadRequest, Wanted},
     },
 };
@@ -193,8 +194,8 @@ pub async fn read(
 ) -> Result<Chunk, FetchFailure> {
     let metadata = broker.metadata();
     let id = place.segment.id();
-    let sources = PeerSources(Arc::clone(&broker.peers));
-    let mut refused = Vec::new();
+    let sources = &PeerSources(Arc::clone(&broker.peers));
+    let mut requests = Vec::new();
     for holder in reading_order(&metadata, &place.holders, broker.identity.node) {
         let node = metadata.node(holder.node).filter(|node| node.storage == holder.storage);
         let Some(node) = node else { continue };
@@ -206,13 +207,18 @@ pub async fn read(
             to: place.end,
             bytes_max: u32::try_from(bytes_max).unwrap_or(u32::MAX),
         });
-        let read = sources.read(at, wanted).await.and_then(|bytes| chunk(bytes, from));
-        match read {
-            Ok(chunk) if chunk.total > 0 => return Ok(chunk),
-            Ok(_nothing) => refused.push(format!("{} has no such records", holder.node)),
-            Err(why) => refused.push(format!("{}: {why}", holder.node)),
-        }
+        requests.push(async move {
+            match sources.read(at, wanted).await.and_then(|bytes| chunk(bytes, from)) {
+                Ok(chunk) if chunk.total > 0 => Ok(chunk),
+                Ok(_nothing) => Err(format!("{} has no such records", holder.node)),
+                Err(why) => Err(format!("{}: {why}", holder.node)),
+            }
+        });
     }
+    let mut refused = match first_success(requests).await {
+        Ok(chunk) => return Ok(chunk),
+        Err(refused) => refused,
+    };
     if refused.is_empty() {
         refused.push("no other node has a replica".to_owned());
     }
@@ -223,16 +229,6 @@ pub async fn read(
     );
     debug!(segment = %id, %why, "cannot read a segment from another broker");
     Err(FetchFailure::Storage(why.into()))
-}
-
-/// The replicas on other nodes. Those on fenced nodes come last, because such a node may be silent,
-/// and then each fetch would wait for its timeout.
-fn reading_order(metadata: &Metadata, holders: &[ReplicaId], me: NodeId) -> Vec<ReplicaId> {
-    let mut others = holders.to_vec();
-    others.retain(|holder| holder.node != me);
-    others
-        .sort_by_key(|holder| !metadata.node(holder.node).is_some_and(|node| node.state.serves()));
-    others
 }
 
 /// Checks that a response has whole batches with the right offsets.
@@ -254,32 +250,12 @@ fn chunk(bytes: Bytes, from: Offset) -> Result<Chunk, PeerError> {
 
 #[cfg(test)]
 mod tests {
-    use walrus_metadata::{Command, Fence};
-    use walrus_testing::cluster::TestCluster;
-    use walrus_types::{
-        BrokerEpoch,
-        batch::{build, plain_header},
-    };
+    use walrus_types::batch::{build, plain_header};
 
     use super::*;
 
     fn batch(base: i64, count: i32) -> Vec<u8> {
         build(&BatchHeader { base_offset: Offset(base), ..plain_header(count) }, b"records")
-    }
-
-    #[test]
-    fn replicas_on_fenced_nodes_are_read_last() {
-        let mut world = TestCluster::with_topics(&[]);
-        for number in 2..=4 {
-            world.register(number);
-        }
-        let holders = [1, 2, 3, 4]
-            .map(NodeId)
-            .map(|node| ReplicaId { node, storage: world.metadata.node(node).unwrap().storage });
-        let fence = Fence { node: NodeId(2), broker_epoch: BrokerEpoch(1), at: TimestampMs(0) };
-        world.apply(&Command::Fence(fence));
-        let order = reading_order(&world.metadata, &holders, NodeId(1));
-        assert_eq!(order, [holders[2], holders[3], holders[1]]);
     }
 
     #[test]

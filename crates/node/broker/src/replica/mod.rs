@@ -24,6 +24,7 @@
 
 mod answer;
 mod append;
+pub(crate) mod asking;
 mod consumers;
 mod copy;
 mod end;

@@ -18,6 +18,7 @@ use walrus_types::{Offset, SegmentId, TopicPartition, planted};
 
 use super::{
     Replicas,
+    asking::{first_success, reading_order},
     copy::peer_address,
     jobs::blocking,
     messages::{ProducersRequest, Wanted},
@@ -351,14 +352,18 @@ impl Replicas {
             return Err(PeerError::Failed(format!("no sealed segment ends at {end}")));
         };
         let segment = key.of(id);
-        let mut failed = "no other broker has a replica".to_owned();
-        for member in chain.members(key).into_iter().filter(|member| member.node != self.me.node) {
-            match self.ask_member_for_table(&metadata, segment, member, end).await {
-                Ok(table) => return Ok(table),
-                Err(why) => failed = format!("{}: {why}", member.node),
-            }
+        let metadata = &metadata;
+        let mut requests = Vec::new();
+        for member in reading_order(metadata, &chain.members(key), self.me.node) {
+            requests.push(async move {
+                let asked = self.ask_member_for_table(metadata, segment, member, end).await;
+                asked.map_err(|why| format!("{}: {why}", member.node))
+            });
         }
-        Err(PeerError::NotReady(failed))
+        first_success(requests).await.map_err(|mut failures| {
+            let last = failures.pop();
+            PeerError::NotReady(last.unwrap_or_else(|| "no other broker has a replica".to_owned()))
+        })
     }
 
     /// Asks `holder` for the producer state at the end of `segment`.
