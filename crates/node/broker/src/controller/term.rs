@@ -265,6 +265,8 @@ impl<C: Cluster> ControllerTerm<C> {
         self.review(&metadata);
         let mut alone = is_alone(&metadata);
         loop {
+            // The last other broker is still a member of the metadata quorum after its removal.
+            let needs_ticks = !alone || self.cluster.members().len() > 1;
             tokio::select! {
                 changed = views.changed() => {
                     if changed.is_err() {
@@ -278,7 +280,14 @@ impl<C: Cluster> ControllerTerm<C> {
                 Some(event) = self.under_way.join_next() => self.ended(whole(event)),
                 // A gap in the ticks looks like a suspended process: the watch then starts to
                 // count again.
-                _ = ticks.tick(), if !alone => self.tick(),
+                _ = ticks.tick(), if needs_ticks => {
+                    if alone {
+                        // A single broker sends no heartbeats, so a whole tick would fence it.
+                        self.look_at_members(self.cluster.uptime());
+                    } else {
+                        self.tick();
+                    }
+                }
             }
         }
     }
@@ -406,9 +415,7 @@ impl<C: Cluster> ControllerTerm<C> {
             self.fence(fence);
         }
         self.look_at_disks(now);
-        if self.membership_at.is_some_and(|at| now >= at) {
-            self.look_at_members(now);
-        }
+        self.look_at_members(now);
         let fails_over = self.sealing.values().any(|began| now.since(*began) < SEAL_WAIT_MS);
         if self.balance_at.is_some_and(|at| now >= at) && !fails_over {
             self.look_at_balance(now);

@@ -16,6 +16,9 @@ const CHANGE_MAX: Duration = Duration::from_secs(10);
 impl<C: Cluster> ControllerTerm<C> {
     /// Changes the metadata quorum if necessary, one change at a time.
     pub(super) fn look_at_members(&mut self, now: UptimeMs) {
+        if self.membership_at.is_none_or(|at| now < at) {
+            return;
+        }
         self.membership_at = Some(UptimeMs(now.0 + MEMBERSHIP_EACH_MS));
         let members = self.cluster.members().into_iter().map(|member| Member {
             node: member.peer.node,

@@ -1,7 +1,7 @@
 //! The controller in a cluster that answers by script.
 
 use walrus_controller::liveness::{Answer, Heartbeat};
-use walrus_metadata::quorum::MembershipChange;
+use walrus_metadata::{NodeChange, SetNodeState, quorum::MembershipChange};
 use walrus_raft::RaftPeer;
 use walrus_replication::isr::LagReport;
 use walrus_types::ClusterId;
@@ -280,6 +280,27 @@ async fn a_learner_that_is_heard_is_given_a_vote_one_at_a_time() {
     settle(&mut controller).await;
     let promoted = MembershipChange::Promote(fake::member(2).storage);
     assert_eq!(cluster.log.lock().membership_changes, [promoted]);
+}
+
+#[tokio::test]
+async fn a_removed_broker_leaves_the_metadata_quorum_even_if_only_one_remains() {
+    let cluster = Fake::of(fake::cluster(2, 0));
+    cluster.log.lock().members = voters(&[1, 2]);
+    cluster.apply(&fake::fence(2, 1));
+    let remove = SetNodeState { node: NodeId(2), expected: None, change: NodeChange::Remove };
+    cluster.apply(&Command::SetNodeState(remove));
+    assert!(is_alone(&cluster.metadata()));
+    let changed = async {
+        while cluster.log.lock().membership_changes.is_empty() {
+            sleep(TICK / 10).await;
+        }
+    };
+    tokio::select! {
+        () = controller(&cluster).run() => panic!("the term has ended"),
+        waited = timeout(Duration::from_secs(10), changed) => waited.unwrap(),
+    }
+    let expelled = MembershipChange::Expel(fake::member(2).storage);
+    assert_eq!(cluster.log.lock().membership_changes, [expelled]);
 }
 
 #[tokio::test]
