@@ -30,8 +30,9 @@ pub(super) struct SegmentSeal {
     asked_again: Option<(Offset, UptimeMs)>,
     by_hand: bool,
     phase: Phase,
-    /// What was last reported to the operator.
-    shown: Vec<(ReplicaId, Problem)>,
+    /// The missing votes that were last reported to the operator. A seal can be blocked although
+    /// none is missing.
+    shown: Option<Vec<(ReplicaId, Problem)>>,
 }
 
 #[derive(Debug, Clone)]
@@ -108,7 +109,7 @@ impl SegmentSeal {
             asked_again: None,
             by_hand: false,
             phase: Phase::Open,
-            shown: Vec::new(),
+            shown: None,
         }
     }
 
@@ -408,8 +409,11 @@ impl SegmentSeal {
         if now.since(self.since) < after_ms {
             return None;
         }
-        let blocked = self.blocked().filter(|blocked| blocked.missing != self.shown)?;
-        self.shown.clone_from(&blocked.missing);
+        let blocked = self.blocked()?;
+        if self.shown.as_ref() == Some(&blocked.missing) {
+            return None;
+        }
+        self.shown = Some(blocked.missing.clone());
         Some(blocked)
     }
 

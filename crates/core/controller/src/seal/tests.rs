@@ -312,6 +312,23 @@ fn votes_that_contradict_what_is_known_to_be_committed_decide_nothing() {
 }
 
 #[test]
+fn a_blocked_seal_is_reported_even_if_every_replica_has_voted() {
+    let blocked = "3 of 2 required votes; \
+                   no replica has all committed records, which end at offset 106";
+    check(
+        3,
+        2,
+        &[
+            ("3 has 4 of 6", ""),
+            ("2 has 5", ""),
+            ("1 has 5", ""),
+            ("at 2000", blocked),
+            ("at 4000", ""),
+        ],
+    );
+}
+
+#[test]
 fn a_replica_whose_log_has_lost_entries_has_no_vote_but_its_records_count() {
     // M21: n1 and n2 have acknowledged 5 records, and n3 is behind.
     let blocked = "ask 1, 1 of 2 required votes; n1: no response; \
