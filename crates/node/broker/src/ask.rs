@@ -5,12 +5,14 @@
 //! [`Service::decode`] and answers with [`Request::reply`]. The requests and their handlers are in
 //! the crates above, and [`rpc`] carries the bytes.
 
-use std::{fmt::Display, time::Duration};
+use std::{fmt::Display, future::pending, time::Duration};
 
 use bytes::Bytes;
 use futures::future::join_all;
 use serde::{Serialize, de::DeserializeOwned};
+use tokio::{sync::watch, time::sleep};
 use walrus_admin_api::group::Missing;
+use walrus_raft::{LeaderAndTerm, RaftId};
 use walrus_types::NodeId;
 
 use crate::{
@@ -144,7 +146,8 @@ pub async fn node<R: Request>(
     send(broker, node, R::SERVICE, &payload, limit).await?.decode::<R>(node)
 }
 
-/// Sends a request to the leader of the metadata quorum.
+/// Sends a request to the leader of the metadata quorum. The wait also ends when it is replaced,
+/// because a node that hangs keeps its connections open.
 ///
 /// # Errors
 /// [`AskError`].
@@ -154,7 +157,25 @@ pub async fn controller<R: Request>(
     limit: Duration,
 ) -> Result<R::Response, AskError> {
     let leader = broker.raft.quorum().leader_node().ok_or(AskError::NoController)?;
-    node(broker, leader, request, limit).await
+    let member = broker.metadata().node(leader).map(|known| RaftId::from(known.storage));
+    tokio::select! {
+        biased;
+        response = node(broker, leader, request, limit) => response,
+        () = until_replaced(broker.raft.leadership(), member) => {
+            let why = format!("{leader}: another node became the controller before it responded");
+            Err(RequestError::Failed(why).into())
+        }
+    }
+}
+
+/// Waits until another member than `asked` leads, and `asked` has had time to respond.
+async fn until_replaced(mut leadership: watch::Receiver<LeaderAndTerm>, asked: Option<RaftId>) {
+    let is_replaced = |now: &LeaderAndTerm| now.leader.is_some() && now.leader != asked;
+    let has_raft_stopped = leadership.wait_for(is_replaced).await.is_err();
+    if has_raft_stopped {
+        pending::<()>().await;
+    }
+    sleep(rpc::REPLACED_PATIENCE).await;
 }
 
 /// Sends a request to all other nodes that serve clients, at the same time.
@@ -309,6 +330,8 @@ impl Reply {
 #[cfg(test)]
 mod tests {
     use serde::Deserialize;
+    use tokio::time::timeout;
+    use walrus_types::StorageId;
 
     use super::*;
 
@@ -353,6 +376,19 @@ mod tests {
     fn a_response_is_read_as_it_was_given() {
         assert_eq!(CountInJson(1).reply(&300).decode::<CountInJson>(NodeId(2)), Ok(300));
         assert_eq!(CountInPostcard(1).reply(&300).decode::<CountInPostcard>(NodeId(2)), Ok(300));
+    }
+
+    #[tokio::test]
+    async fn the_wait_for_a_silent_controller_ends_when_another_is_elected() {
+        let member = |disk: u32| RaftId::from(StorageId(format!("{disk:032x}").parse().unwrap()));
+        let (publish, leadership) = watch::channel(LeaderAndTerm::default());
+        let mut waiting = Box::pin(until_replaced(leadership, Some(member(1))));
+        for leader in [None, Some(member(1))] {
+            publish.send_modify(|now| now.leader = leader);
+            assert!(timeout(rpc::REPLACED_PATIENCE * 2, &mut waiting).await.is_err());
+        }
+        publish.send_modify(|now| now.leader = Some(member(2)));
+        timeout(Duration::from_secs(30), waiting).await.unwrap();
     }
 
     #[test]

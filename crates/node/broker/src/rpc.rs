@@ -13,15 +13,20 @@
 //!  response  postcard(Answer), then the entry, the batches that were read, or a typed response
 //! ```
 
-use std::time::Duration;
+use std::{future::pending, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use walrus_metadata::Feature;
+use tokio::{sync::watch, time::sleep};
+use walrus_metadata::{Feature, Metadata};
 use walrus_raft::{CallError, Lane};
-use walrus_types::{NodeId, Offset, TopicId};
+use walrus_types::{BrokerEpoch, NodeId, Offset, TopicId};
 
 use crate::{broker::Broker, disks::keeper::Leave, peer::Subject, replica::Piece};
+
+/// How long a broker that has lost its role still has for its response. If it is running, the
+/// response keeps the outcome known.
+pub(crate) const REPLACED_PATIENCE: Duration = Duration::from_millis(500);
 
 /// A request to another broker.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,6 +69,20 @@ impl NodeRequest {
     const fn may_repeat(&self) -> bool {
         matches!(self, Self::Get { .. } | Self::Read { .. })
     }
+
+    /// Whether a client waits for the request, and only a leader or a coordinator can serve it. A
+    /// fenced broker is neither.
+    const fn needs_leader(&self) -> bool {
+        matches!(
+            self,
+            Self::Put { .. }
+                | Self::Get { .. }
+                | Self::Read { .. }
+                | Self::State { .. }
+                | Self::Transaction
+                | Self::Queue
+        )
+    }
 }
 
 /// The response to a [`NodeRequest`].
@@ -98,6 +117,9 @@ pub enum RequestError {
 }
 
 /// Sends a request to `node` and returns the response with its payload.
+///
+/// A broker that hangs keeps its connections open, so a request for a leader also ends when that
+/// broker is fenced.
 pub async fn ask(
     broker: &Broker,
     node: NodeId,
@@ -109,12 +131,23 @@ pub async fn ask(
     let known = metadata.node(node);
     let known = known
         .ok_or_else(|| RequestError::NotHere(format!("broker {node} is not in the cluster")))?;
+    if request.needs_leader() && !known.state.serves() {
+        return Err(RequestError::NotHere(format!("{node} is fenced")));
+    }
     let at = (known.addresses.peer.host.as_str(), known.addresses.peer.port);
     // A connection of its own, so that nobody waits behind a segment that is copied.
     let has_lane = metadata.features().allows(Feature::RequestLane);
     let lane = if has_lane { Lane::Request } else { Lane::Copy };
     let how = (lane, Subject::Rpc);
-    let asked = broker.peers.ask(at, Some(known.storage), how, join(request, payload), limit).await;
+    let body = join(request, payload);
+    let fenced = until_fenced(broker.raft.watch(), node, known.broker_epoch);
+    let asked = tokio::select! {
+        biased;
+        asked = broker.peers.ask(at, Some(known.storage), how, body, limit) => asked,
+        () = fenced, if request.needs_leader() => {
+            Err(CallError::NoAnswer("it was fenced before it responded".to_owned()))
+        }
+    };
     let (_peer, bytes) = asked.map_err(|why| match why {
         CallError::NotSent(why) => RequestError::NotHere(format!("{node}: {why}")),
         CallError::NoAnswer(why) if request.may_repeat() => {
@@ -130,6 +163,23 @@ pub async fn ask(
         (Answer::Failed(why), _) => Err(RequestError::Failed(format!("{node}: {why}"))),
         done => Ok(done),
     }
+}
+
+/// Waits until this broker epoch of `node` has ended, and the node has had time to respond.
+async fn until_fenced(
+    mut views: watch::Receiver<Arc<Metadata>>,
+    node: NodeId,
+    broker_epoch: BrokerEpoch,
+) {
+    let has_ended = |metadata: &Arc<Metadata>| {
+        let known = metadata.node(node);
+        known.is_none_or(|known| !known.state.serves() || known.broker_epoch != broker_epoch)
+    };
+    let has_raft_stopped = views.wait_for(has_ended).await.is_err();
+    if has_raft_stopped {
+        pending::<()>().await;
+    }
+    sleep(REPLACED_PATIENCE).await;
 }
 
 /// Serves a request of another broker with `carry_out`.
@@ -159,7 +209,29 @@ fn split<T: DeserializeOwned>(bytes: &Bytes) -> Result<(T, Bytes), postcard::Err
 
 #[cfg(test)]
 mod tests {
+    use tokio::time::{Instant, timeout};
+    use walrus_metadata::{Command, Fence};
+    use walrus_testing::cluster::TestCluster;
+    use walrus_types::TimestampMs;
+
     use super::*;
+
+    #[tokio::test]
+    async fn the_wait_for_a_silent_leader_ends_soon_after_it_is_fenced() {
+        let mut world = TestCluster::with_topics(&[]);
+        world.register(2);
+        let (publish, views) = watch::channel(Arc::new(world.metadata.clone()));
+        let node = NodeId(2);
+        let broker_epoch = BrokerEpoch(1);
+        let mut waiting = Box::pin(until_fenced(views, node, broker_epoch));
+        assert!(timeout(REPLACED_PATIENCE * 2, &mut waiting).await.is_err(), "it still serves");
+
+        world.apply(&Command::Fence(Fence { node, broker_epoch, at: TimestampMs(0) }));
+        let fenced_at = Instant::now();
+        publish.send(Arc::new(world.metadata.clone())).unwrap();
+        timeout(Duration::from_secs(30), waiting).await.unwrap();
+        assert!(fenced_at.elapsed() >= REPLACED_PATIENCE, "it had no time to respond");
+    }
 
     #[test]
     fn a_request_of_a_later_version_is_answered_and_not_carried_out() {
