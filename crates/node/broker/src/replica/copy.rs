@@ -17,6 +17,7 @@ use walrus_types::{NodeId, Offset, batch, batch::BatchHeader};
 
 use super::{
     Replicas,
+    asking::reading_order,
     messages::{self, CopyOrder, CopyReply, PeerAddress, ProducersRequest, ReadRequest, Wanted},
     open::{SegmentState, segment_state},
     segment::{NotTaken, Replica},
@@ -177,12 +178,11 @@ impl Replicas {
         if let Some(gap) = gap.filter(|gap| replica.marks().end >= gap.from) {
             return self.fill_gap(replica, gap, sealed).await;
         }
-        let mut others = chain.map(|chain| chain.members(id.into())).unwrap_or_default();
-        others.retain(|member| member.node != self.me.node);
-        // The former leader usually has all of it.
-        others.sort_by_key(|member| member.node != sealed.leader);
+        let mut members = chain.map(|chain| chain.members(id.into())).unwrap_or_default();
+        // The former leader usually has all of it, so it comes first unless it is fenced.
+        members.sort_by_key(|member| member.node != sealed.leader);
         let mut failed = "no other broker has a replica".to_owned();
-        for source in others {
+        for source in reading_order(&metadata, &members, self.me.node) {
             let Some(at) = peer_address(&metadata, source) else { continue };
             match self.copy_until_durable(replica, (source, at), sealed.end).await {
                 Ok(()) => return Ok(()),
