@@ -1,7 +1,10 @@
 //! What a leader does for the bucket: it seals old segments, drops replicas that local retention
 //! does not keep, and measures how old the records are that the bucket lacks.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use tokio::time::sleep;
 use tracing::debug;
@@ -30,20 +33,25 @@ struct Look {
     prunes: Vec<Prune>,
     /// Partitions whose open segment is of an earlier broker epoch. Loading one seals that segment.
     to_load: Vec<(TopicView, i32)>,
+    /// Open segments of unloaded partitions without readable records. Each is read only once.
+    empty: BTreeSet<SegmentId>,
 }
 
 pub(super) async fn run(backup: &Backup<'_>) {
     let broker = backup.broker;
     let mut exposures = BTreeMap::new();
-    let mut is_first = true;
+    let mut empty = BTreeSet::new();
     loop {
         let looks = Arc::clone(broker);
         let sent = backup.sent.lock().clone();
-        let look = spawn_blocking(move || look(&looks, exposures, &sent, is_first));
-        let Ok(Look { exposures: next, drops, prunes, to_load }) = look.await else { return };
-        (exposures, is_first) = (next, false);
+        let look = spawn_blocking(move || look(&looks, exposures, &sent, &empty));
+        let Ok(found) = look.await else { return };
+        let Look { drops, prunes, to_load, .. } = found;
+        exposures = found.exposures;
+        empty = found.empty;
         for (topic, index) in to_load {
-            is_first |= broker.partition(&topic, index).await.is_err();
+            // The next look finds the partition again if it cannot be loaded.
+            drop(broker.partition(&topic, index).await);
         }
         // After a takeover the objects may be deleted. Failures are repeated by the next look.
         if !drops.is_empty()
@@ -66,7 +74,7 @@ fn look(
     broker: &Broker,
     mut exposures: BTreeMap<TopicPartition, Exposure>,
     sent: &BTreeMap<TopicPartition, Sent>,
-    is_first: bool,
+    empty: &BTreeSet<SegmentId>,
 ) -> Look {
     broker.bucket.reader.set_disk_full(broker.store.first().disk_full());
     let metadata = broker.metadata();
@@ -99,9 +107,12 @@ fn look(
             if let Some(partition) = &loaded {
                 exposure.committed(partition.high_watermark_seen(), now);
                 roll_if_old(broker, partition, roll_ms);
-            } else if is_first && broker.store.segment(open).end().is_ok_and(|end| end > open.base)
+            } else if !empty.contains(&open)
+                && broker.store.segment(open).end().is_ok_and(|end| end > open.base)
             {
                 look.to_load.push((topic.clone(), index.0));
+            } else {
+                look.empty.insert(open);
             }
             let in_tails = sent.get(&id).filter(|sent| sent.segment.base == stored);
             let since = exposure.since(in_tails.map_or(stored, |sent| sent.end));
