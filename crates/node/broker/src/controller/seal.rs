@@ -1,4 +1,4 @@
-//! Seals all segments that a fenced broker left open: fences the replicas, copies missing records
+//! Seals the segments that a fenced broker left open: fences the replicas, copies missing records
 //! between them, proposes rolls, and reads each outcome from the metadata.
 //!
 //! [`ForcedSeal`] decides. Everything in progress ends with the [`Seal`]; the next controller
@@ -59,7 +59,7 @@ enum Event {
 /// A refused roll and the reason.
 type Refused = (SegmentId, String);
 
-/// Seals all open segments of one broker epoch.
+/// Seals open segments of one broker epoch.
 pub(super) struct Seal<C> {
     cluster: Arc<C>,
     state: Arc<ControllerState>,
@@ -86,7 +86,7 @@ pub(super) struct Seal<C> {
 }
 
 impl<C: Cluster> Seal<C> {
-    /// Starts to seal `unsealed`, the segments that the fenced broker epoch `leader` leads.
+    /// Starts to seal `unsealed`, segments that the fenced broker epoch `leader` leads.
     pub(super) fn begin(
         cluster: Arc<C>,
         state: Arc<ControllerState>,
@@ -127,6 +127,9 @@ impl<C: Cluster> Seal<C> {
     /// Runs until everything is sealed.
     pub(super) async fn run(mut self) {
         let mut views = self.cluster.views();
+        // A broker may have returned since `begin`.
+        views.mark_changed();
+        let segments = self.left.len();
         let mut ticks = tokio::time::interval(TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         while self.machine.remaining() > 0 {
@@ -143,7 +146,7 @@ impl<C: Cluster> Seal<C> {
             }
         }
         let took_ms = self.cluster.uptime().since(self.begun);
-        info!(node = %self.leader.node, broker_epoch = %self.leader.broker_epoch, took_ms, "all open segments of the fenced broker are sealed");
+        info!(node = %self.leader.node, broker_epoch = %self.leader.broker_epoch, segments, took_ms, "a seal of segments of the fenced broker has ended");
     }
 
     fn metadata(&self) -> Arc<Metadata> {

@@ -180,6 +180,14 @@ async fn deposed(
     leadership.wait_for(|leads| !leads.is_self || leads.term != term).await.map(drop)
 }
 
+/// The segments of one seal. Those with a single replica have a seal of their own, because it ends
+/// when their node returns, and must begin again if that node fails while the others are blocked.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct SealKey {
+    leader: Leader,
+    has_single_replica: bool,
+}
+
 /// The end of a task.
 enum Event {
     Fenced((NodeId, BrokerEpoch)),
@@ -188,7 +196,7 @@ enum Event {
         ended: BrokerEpoch,
         gone: Gone,
     },
-    Sealed(Leader),
+    Sealed(SealKey),
     MembershipChanged {
         done: bool,
     },
@@ -221,7 +229,7 @@ struct ControllerTerm<C> {
     fencing: BTreeSet<(NodeId, BrokerEpoch)>,
     probing: BTreeSet<(NodeId, BrokerEpoch)>,
     /// With the time at which each seal began.
-    sealing: BTreeMap<Leader, UptimeMs>,
+    sealing: BTreeMap<SealKey, UptimeMs>,
     /// The next check of the metadata quorum; `None` while a change is in progress.
     membership_at: Option<UptimeMs>,
     balance: Balance,
@@ -315,27 +323,31 @@ impl<C: Cluster> ControllerTerm<C> {
     fn begin_seals(&mut self, metadata: &Metadata) {
         let over = metadata.leases().map(|(leader, _)| leader);
         let over: Vec<Leader> = over.filter(|leader| !metadata.may_lead(*leader)).collect();
-        for leader in over {
-            if self.sealing.contains_key(&leader) {
+        let keys_of =
+            |leader| [false, true].map(|has_single_replica| SealKey { leader, has_single_replica });
+        for key in over.into_iter().flat_map(keys_of) {
+            if self.sealing.contains_key(&key) {
                 continue;
             }
-            let unsealed = Self::unsealed(metadata, leader);
+            let unsealed = Self::unsealed(metadata, key);
             if unsealed.is_empty() {
                 continue;
             }
-            self.sealing.insert(leader, self.cluster.uptime());
+            self.sealing.insert(key, self.cluster.uptime());
             let cluster = Arc::clone(&self.cluster);
             let state = Arc::clone(&self.state);
-            let seal = Seal::begin(cluster, state, leader, metadata, unsealed);
+            let seal = Seal::begin(cluster, state, key.leader, metadata, unsealed);
             self.under_way.spawn(async move {
                 seal.run().await;
-                Event::Sealed(leader)
+                Event::Sealed(key)
             });
         }
     }
 
-    fn unsealed(metadata: &Metadata, leader: Leader) -> Vec<UnsealedSegment> {
-        let open = metadata.led_by(|other| other == leader);
+    fn unsealed(metadata: &Metadata, key: SealKey) -> Vec<UnsealedSegment> {
+        let open = metadata.led_by(|other| other == key.leader);
+        let open =
+            open.filter(|(_, chain)| (chain.open().replicas.len() == 1) == key.has_single_replica);
         let open = open.filter(|(_, chain)| !metadata.is_left_to_its_node(chain));
         let unsealed_segment = |(id, chain): (TopicPartition, &Arc<walrus_metadata::Chain>)| {
             let topic = metadata.topic(id.topic)?;
@@ -382,8 +394,8 @@ impl<C: Cluster> ControllerTerm<C> {
                     self.fence(fence);
                 }
             }
-            Event::Sealed(leader) => {
-                self.sealing.remove(&leader);
+            Event::Sealed(key) => {
+                self.sealing.remove(&key);
                 let metadata = self.metadata();
                 self.begin_seals(&metadata);
             }

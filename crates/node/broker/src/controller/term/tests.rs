@@ -425,3 +425,26 @@ async fn a_seal_that_lacks_replicas_stops_neither_repair_nor_balance_of_other_pa
     }
     assert_eq!(controller.sealing.len(), 1);
 }
+
+#[tokio::test]
+async fn single_copies_are_sealed_again_if_their_node_fails_again_while_another_seal_is_blocked() {
+    let mut metadata = fake::cluster(4, 0);
+    fake::add_topic(&mut metadata, fake::partition(0).topic, &[4, 3], 1);
+    fake::add_topic(&mut metadata, walrus_types::TopicId::default(), &[4], 1);
+    fake::apply(&mut metadata, &fake::fence(4, 1));
+    let cluster = Fake::of(metadata);
+    cluster.down(3);
+    cluster.down(4);
+    let mut controller = controller(&cluster);
+    assert_eq!(controller.sealing.len(), 2);
+
+    cluster.apply(&fake::register(4, 2));
+    controller.review(&cluster.metadata());
+    let event = timeout(Duration::from_secs(10), controller.under_way.join_next()).await;
+    controller.ended(whole(event.unwrap().unwrap()));
+    assert_eq!(controller.sealing.len(), 1);
+
+    cluster.apply(&fake::fence(4, 2));
+    controller.review(&cluster.metadata());
+    assert_eq!(controller.sealing.len(), 2);
+}
