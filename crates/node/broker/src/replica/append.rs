@@ -38,7 +38,15 @@ impl Replicas {
         let answer = match self.take(id, &append, batch, back) {
             Ok(Some(position)) => AppendAnswer::Position(position),
             Ok(None) => return,
-            Err(refusal) => {
+            Err(mut refusal) => {
+                // `Fenced` restarts the leader's node, so the metadata has the last word. A replica
+                // that was opened after its seal does not know the broker epoch of its leader.
+                if refusal == Refusal::Fenced
+                    && let Err(sealed @ Refusal::Sealed { .. }) =
+                        self.refuse_unless_open(id, &append)
+                {
+                    refusal = sealed;
+                }
                 AppendAnswer::Refused { epoch: append.epoch, stream: append.stream, refusal }
             }
         };
@@ -82,7 +90,7 @@ impl Replicas {
         Err(Refusal::Busy)
     }
 
-    /// Checks a message about a segment that is not open here, by the metadata alone.
+    /// Checks a message by the metadata alone, without opening its segment.
     fn refuse_unless_open(&self, id: SegmentId, append: &Append) -> Result<(), Refusal> {
         let metadata = self.state();
         let chain = metadata.partition(id.partition);

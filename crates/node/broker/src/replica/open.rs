@@ -194,7 +194,7 @@ impl Replicas {
                 Ok((writer, record))
             }
             SegmentState::Sealed(sealed) if self.is_member_in(chain.as_deref(), id) => {
-                // The writer no longer matters: a sealed segment accepts no appends.
+                // The metadata lacks the broker epoch; `appended` rejects appends as sealed.
                 let writer = Writer { node: sealed.leader, broker_epoch: BrokerEpoch(0) };
                 let replicas = chain.iter().flat_map(|chain| chain.members(id.into())).collect();
                 let epoch = id.epoch;

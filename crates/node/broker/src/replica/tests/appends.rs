@@ -90,6 +90,17 @@ async fn a_segment_is_taken_when_the_roll_that_opened_it_is_applied_and_its_tabl
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_replica_that_is_opened_after_its_seal_does_not_fence_the_leader() {
+    let mut world = World::new();
+    world.planned(4);
+    let node = world.node(2);
+    // No running node has the records, so the replica stays open.
+    node.replicas.replica(segment(0, 1)).await.unwrap();
+    let late = node.refusal(writer(1, 1), 0, append(2, 1, 4, 4), None).await;
+    assert_eq!(late, Refusal::Sealed { end: Offset(4) });
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_is_no_member_keeps_nothing() {
     let mut world = World::new();
     world.register(4, 1);
