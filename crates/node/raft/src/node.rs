@@ -249,7 +249,7 @@ impl MetadataNode {
 
     /// Proposes a command through the current leader and returns the state machine's reply.
     /// [`MetadataNode::state`] contains its effect by then. Concurrent proposals share flushes. A
-    /// dropped future may still take effect.
+    /// dropped future may still take effect. [`Command::SetReplicas`] is split if it is too large.
     ///
     /// # Errors
     /// [`ProposeError`] says which errors leave the result open.

@@ -20,7 +20,7 @@ use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, oneshot, watch},
     time::{Instant, sleep, timeout_at},
 };
-use walrus_metadata::{Command, FeatureLevel, Metadata, Reply, features::Feature};
+use walrus_metadata::{Command, FeatureLevel, Metadata, Reply, SetReplicas, features::Feature};
 use walrus_storage::disk::ALIGN_BYTES;
 
 use crate::{
@@ -144,9 +144,42 @@ impl Proposer {
         Arc::clone(&self.views.borrow())
     }
 
+    /// Proposes a command. Replica changes that do not fit into one entry take several.
+    pub(crate) async fn propose(&self, command: &Command) -> Result<Reply, ProposeError> {
+        let proposed = self.propose_whole(command).await;
+        if let Command::SetReplicas(sets) = command
+            && matches!(proposed, Err(ProposeError::TooLarge { .. }))
+        {
+            return Box::pin(self.propose_in_parts(sets)).await;
+        }
+        proposed
+    }
+
+    /// Halves the list until its parts fit. Each change is applied on its own, so the result is
+    /// the same as that of one command.
+    async fn propose_in_parts(&self, sets: &[SetReplicas]) -> Result<Reply, ProposeError> {
+        let mut results = Vec::with_capacity(sets.len());
+        let mut todo = vec![sets];
+        while let Some(part) = todo.pop() {
+            match self.propose_whole(&Command::SetReplicas(part.to_vec())).await {
+                Ok(Reply::ReplicasSet(each)) => results.extend(each),
+                Ok(other) => return Ok(other),
+                Err(ProposeError::TooLarge { .. }) if part.len() > 1 => {
+                    let (first, second) = part.split_at(part.len() / 2);
+                    todo.extend([second, first]);
+                }
+                Err(why @ ProposeError::Stopped(_)) => return Err(why),
+                Err(why) if results.is_empty() => return Err(why),
+                // Earlier parts are applied, so the error must not say that nothing was proposed.
+                Err(_) => return Err(ProposeError::Unknown),
+            }
+        }
+        Ok(Reply::ReplicasSet(results))
+    }
+
     /// Proposes until the result is known or the timeout is over. This node's own state contains
     /// the effect when it returns.
-    pub(crate) async fn propose(&self, command: &Command) -> Result<Reply, ProposeError> {
+    async fn propose_whole(&self, command: &Command) -> Result<Reply, ProposeError> {
         let needs = command.needs();
         if needs > self.state().features().level() {
             return Err(ProposeError::NotFinalised { needs });

@@ -3,12 +3,14 @@
 use std::{path::Path, sync::Arc, time::Duration};
 
 use uuid::Uuid;
-use walrus_metadata::{Command, ConfigResource, SetConfigs};
+use walrus_metadata::{
+    Command, ConfigResource, ReplicasRefusal, Reply, SegmentKey, SetConfigs, SetReplicas,
+};
 use walrus_raft::{
     FileError, Identity, IdentityError, LogOpenError, MetadataNode, OpenError, ProposeError,
 };
 use walrus_storage::disk::{Disk, OpenMode, SimDisk, SimFaults};
-use walrus_types::{ClusterId, StorageId};
+use walrus_types::{ClusterId, Epoch, NodeId, Offset, ReplicaId, StorageId, TopicPartition};
 
 use crate::world::{CLUSTER, IDENTITY, STORAGE, register, sim_dir, small, start};
 
@@ -154,6 +156,24 @@ fn a_command_that_no_ring_holds_is_refused_before_it_is_proposed() {
     let set = SetConfigs { resource: ConfigResource::Cluster, changes };
     let refused = life.propose(&Command::SetConfigs(vec![set]));
     assert!(matches!(refused, Err(ProposeError::TooLarge { limit: 16_384, .. })), "{refused:?}");
+    life.stop();
+}
+
+#[test]
+fn replica_changes_that_exceed_one_entry_are_proposed_in_several() {
+    let life = start(Arc::new(SimDisk::new(1)), &sim_dir(), IDENTITY, small()).unwrap();
+    let replicas = vec![ReplicaId { node: NodeId(1), storage: STORAGE }];
+    let set = SetReplicas {
+        partition: TopicPartition::default(),
+        segment: SegmentKey { base: Offset(0), epoch: Epoch(0), revision: 0 },
+        expected: replicas.clone(),
+        replicas,
+        digest: None,
+    };
+    let command = Command::SetReplicas(vec![set; 1_000]);
+    assert!(command.encode().len() > 2 * small().command_bytes_max);
+    let each = vec![Err(ReplicasRefusal::UnknownPartition); 1_000];
+    assert_eq!(life.propose(&command), Ok(Reply::ReplicasSet(each)));
     life.stop();
 }
 
