@@ -3,7 +3,7 @@
 //! ```text
 //!  segments that need a copy (`holders.rs`): fewest copies first, internal topics first
 //!    -> a target with capacity: other rack, replica of the open segment, least copied to
-//!    -> a source with capacity: same rack as the target, least copied from
+//!    -> a source with capacity: same rack as the target, least copied from; else the bucket
 //! ```
 //!
 //! Contains the copies in progress and the recent load of each node, so that producers keep their
@@ -52,6 +52,8 @@ pub struct UnderReplicated<'a> {
     pub beside: &'a [ReplicaId],
     /// Whether it belongs to an internal topic.
     pub is_internal: bool,
+    /// Whether the bucket has it.
+    pub is_uploaded: bool,
     pub wish: Wish<'a>,
 }
 
@@ -60,7 +62,7 @@ pub struct UnderReplicated<'a> {
 pub struct CopyWanted {
     pub segment: SegmentId,
     pub bytes: u64,
-    /// In the order in which to try them.
+    /// In the order in which to try them. Empty if only the bucket can be read.
     pub sources: Vec<ReplicaId>,
     pub to: ReplicaId,
     /// The lower rate of the first source and the target.
@@ -70,7 +72,8 @@ pub struct CopyWanted {
 /// A copy in progress.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Making {
-    from: NodeId,
+    /// `None` is the bucket.
+    from: Option<NodeId>,
     to: NodeId,
 }
 
@@ -160,6 +163,9 @@ impl Repairs {
         short: &UnderReplicated<'_>,
         now: UptimeMs,
     ) -> Option<CopyWanted> {
+        if !holders.can_copy(short.replicas, short.is_uploaded) {
+            return None;
+        }
         let nodes = &holders.nodes;
         let kept = holders.counted(short.replicas);
         let has_room = |id: NodeId| self.has_room_at(id, now);
@@ -179,19 +185,22 @@ impl Repairs {
             let is_cut = !nodes.linked(source.node, to.node);
             (is_cut, is_far, !has_room(source.node), self.last_copy(source.node))
         });
-        let from = sources.first().filter(|source| has_room(source.node))?.node;
+        let from = sources.first().map(|source| source.node);
+        if from.is_some_and(|node| !has_room(node)) {
+            return None;
+        }
         self.making.insert(short.segment, Making { from, to: to.node });
-        for node in [from, to.node] {
+        for node in from.into_iter().chain([to.node]) {
             let bytes = self.owed(node, now).saturating_add(short.bytes);
             self.debts.insert(node, Debt { bytes, at: now });
         }
-        let bytes_per_second = self.rates.at(from).min(self.rates.at(to.node));
+        let bytes_per_second = self.rates.at(from.unwrap_or(to.node)).min(self.rates.at(to.node));
         let UnderReplicated { segment, bytes, .. } = *short;
         Some(CopyWanted { segment, bytes, sources, to, bytes_per_second })
     }
 
     fn has_room_at(&self, node: NodeId, now: UptimeMs) -> bool {
-        let takes_part = |making: &&Making| making.from == node || making.to == node;
+        let takes_part = |making: &&Making| making.from == Some(node) || making.to == node;
         // Less than a millisecond is left to pay.
         let is_paid = self.owed(node, now).saturating_mul(1_000) < self.rates.at(node);
         is_paid && self.making.values().filter(takes_part).count() < AT_ONCE

@@ -86,6 +86,13 @@ impl Holders {
         replicas.iter().copied().filter(|replica| self.can_give(*replica))
     }
 
+    /// Whether a copy can be made now, from a replica or else from the bucket. A previous replica
+    /// must stay in the set, because the metadata checks that.
+    pub(super) fn can_copy(&self, replicas: &[ReplicaId], is_uploaded: bool) -> bool {
+        self.sources(replicas).next().is_some()
+            || (is_uploaded && replicas.iter().any(|replica| self.worth(*replica) != Worth::Gone))
+    }
+
     /// The number of replicas that still have the data, even if they do not count.
     pub(super) fn left(&self, replicas: &[ReplicaId]) -> usize {
         let is_left = |replica: &&ReplicaId| {
@@ -96,9 +103,14 @@ impl Holders {
 
     /// How urgent a copy is, if one is needed and can be made now: the smaller, the more.
     #[must_use]
-    pub fn urgency(&self, replicas: &[ReplicaId], wish: Wish<'_>) -> Option<usize> {
+    pub fn urgency(
+        &self,
+        replicas: &[ReplicaId],
+        wish: Wish<'_>,
+        is_uploaded: bool,
+    ) -> Option<usize> {
         let is_possible =
-            self.sources(replicas).next().is_some() && !self.needed(replicas, wish).is_empty();
+            self.can_copy(replicas, is_uploaded) && !self.needed(replicas, wish).is_empty();
         is_possible.then(|| self.left(replicas))
     }
 

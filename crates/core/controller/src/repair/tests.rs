@@ -73,6 +73,7 @@ fn placed(
         replicas: &holders,
         beside: &beside,
         is_internal: false,
+        is_uploaded: false,
         wish: wish(target),
     };
     let wanted = repairs().plan(nodes, &[short], UptimeMs(5)).pop()?;
@@ -139,6 +140,7 @@ fn single_copies_come_first_and_internal_topics_before_others() {
             replicas,
             beside: &[],
             is_internal: number >= 2,
+            is_uploaded: false,
             wish: wish(3),
         })
         .collect();
@@ -157,6 +159,7 @@ fn ten(nodes: &Holders, repairs: &mut Repairs, bytes: u64, now: u64) -> Vec<i64>
             replicas: &holders,
             beside: &holders,
             is_internal: false,
+            is_uploaded: false,
             wish: wish(3),
         })
         .collect();
@@ -261,7 +264,7 @@ fn copies_keep_to_the_racks() {
     ] {
         let nodes = nodes(cluster);
         assert_eq!(placed(&nodes, holders, &[], 3), expected, "{cluster}");
-        let urgency = nodes.urgency(&replicas(holders), wish(3));
+        let urgency = nodes.urgency(&replicas(holders), wish(3), false);
         assert_eq!(urgency.is_some(), expected.is_some(), "{cluster}");
     }
 }
@@ -292,6 +295,7 @@ fn whoever_is_to_have_a_segment_by_name_is_given_it_and_then_alone_has_it() {
             replicas: &holders,
             beside: &[],
             is_internal: false,
+            is_uploaded: false,
             wish: Wish { target: 3, assigned: &assigned },
         };
         let wanted = repairs().plan(&nodes, &[short], UptimeMs(5));
@@ -318,9 +322,41 @@ fn a_replica_leaves_a_tight_disk_after_its_copy_and_never_at_the_cost_of_a_rack(
         let holders = nodes(words);
         let wish = wish(before.len());
         let before = replicas(before);
-        assert_eq!(holders.urgency(&before, wish), None, "{words}");
+        assert_eq!(holders.urgency(&before, wish, false), None, "{words}");
         let copy = holders.targets(&before, wish).first().map(|node| member(node.id.0));
         let copied = holders.regroup(&before, copy, wish);
         assert_eq!(holders.regroup(&copied, None, wish), replicas(after), "{words}");
     }
+}
+
+#[test]
+fn a_segment_without_a_running_replica_is_copied_from_the_bucket() {
+    let only = replicas(&[1]);
+    for (cluster, is_uploaded, is_copied) in [
+        ("1f30000 2", true, true),
+        ("1f30000 2", false, false),
+        // The node may still return.
+        ("1f10 2", true, false),
+        // The metadata would reject the new replica.
+        ("1x 2", true, false),
+    ] {
+        let holders = nodes(cluster);
+        assert_eq!(holders.urgency(&only, wish(1), is_uploaded).is_some(), is_copied, "{cluster}");
+        let short = UnderReplicated {
+            segment: segment(1),
+            bytes: 10,
+            replicas: &only,
+            beside: &[],
+            is_internal: false,
+            is_uploaded,
+            wish: wish(1),
+        };
+        let wanted = repairs().plan(&holders, &[short], UptimeMs(5));
+        assert_eq!(wanted.len(), usize::from(is_copied), "{cluster}");
+        assert!(wanted.iter().all(|copy| copy.to == member(2) && copy.sources.is_empty()));
+    }
+    let holders = nodes("1f30000 2");
+    let both = holders.regroup(&only, Some(member(2)), wish(1));
+    assert_eq!(both, replicas(&[1, 2]));
+    assert_eq!(holders.regroup(&both, None, wish(1)), replicas(&[2]));
 }

@@ -125,6 +125,7 @@ struct Lists {
     beside: Vec<ReplicaId>,
     target: usize,
     is_internal: bool,
+    is_uploaded: bool,
     assigned: Vec<ReplicaId>,
 }
 
@@ -143,6 +144,7 @@ impl Lists {
             },
             target: usize::from(topic.replicas_target),
             is_internal: topic.name.starts_with("__"),
+            is_uploaded: sealed.folder > 0,
             assigned: metadata.assigned(chain),
         })
     }
@@ -154,6 +156,7 @@ impl Lists {
             replicas: &self.members,
             beside: &self.beside,
             is_internal: self.is_internal,
+            is_uploaded: self.is_uploaded,
             wish: Wish { target: self.target, assigned: &self.assigned },
         }
     }

@@ -1,7 +1,7 @@
 //! Copies missing records of a segment from other replicas: before the controller seals it, to
 //! complete a sealed one, and to become a replica of it (`repair.rs`).
 
-use std::{fmt::Display, sync::Arc, time::Duration};
+use std::{fmt::Display, ops::Range, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -9,6 +9,7 @@ use tokio::{
     sync::oneshot,
     time::{Instant, sleep, sleep_until, timeout},
 };
+use walrus_backup::names::Object;
 use walrus_metadata::Metadata;
 use walrus_raft::Lane;
 use walrus_replication::{FenceAnswer, Refusal, ReplicaId};
@@ -73,7 +74,7 @@ pub(super) enum CopyError {
 }
 
 impl CopyError {
-    fn of_source(why: impl Display) -> Self {
+    pub(super) fn of_source(why: impl Display) -> Self {
         Self::Source(why.to_string())
     }
 
@@ -296,6 +297,24 @@ impl Replicas {
             }
         }
     }
+
+    /// The first batches of `offsets` in the object of a segment; at least one.
+    pub(super) async fn batches_in_bucket(
+        &self,
+        object: Object,
+        offsets: Range<Offset>,
+    ) -> Result<Bytes, PeerError> {
+        let from = offsets.start;
+        let bucket = self.bucket.get().ok_or_else(|| lacks(from))?;
+        let store = bucket.store().map_err(PeerError::failed)?;
+        let read = bucket.reader.read(&store, object, offsets, CHUNK_BYTES_MAX, None);
+        let chunk = read.await.map_err(PeerError::failed)?.ok_or_else(|| lacks(from))?;
+        Ok(chunk.bytes.concat().into())
+    }
+}
+
+pub(super) fn lacks(from: Offset) -> PeerError {
+    PeerError::failed(format!("it has no records from {from} on"))
 }
 
 /// The address of a replica's peer port, if its broker is in the cluster.

@@ -26,6 +26,7 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 use tracing::{debug, info, warn};
+use walrus_backup::names::Object;
 use walrus_metadata::{Digest, Sealed};
 use walrus_replication::{ProducerTable, ReplicaId};
 use walrus_storage::{
@@ -41,7 +42,7 @@ use super::{
     messages::{RepairOrder, RepairReply},
     open::{SegmentState, segment_state},
 };
-use crate::peer::PeerError;
+use crate::{bucket, peer::PeerError};
 
 /// Concurrent copies.
 const REPAIRS_MAX: usize = 8;
@@ -276,7 +277,7 @@ impl Replicas {
     ) -> Result<(), PeerError> {
         let metadata = self.state();
         let mut pace = Pace::new(order.bytes_per_second);
-        let mut failed = "no replica is in the cluster".to_owned();
+        let mut failed = "no replica can be read".to_owned();
         for source in &order.sources {
             let Some(at) = peer_address(&metadata, *source) else { continue };
             let source = (*source, at);
@@ -291,7 +292,43 @@ impl Replicas {
                 Err(CopyError::Here(why)) => return Err(why),
             }
         }
+        if let Some(object) = Object::of(&metadata, order.segment) {
+            match self.copy_from_bucket(object, segment, sealed.end, &mut pace).await {
+                Ok(table) => return self.close(segment, sealed.end, table).await,
+                Err(CopyError::Source(why)) => failed = format!("{failed}; the bucket: {why}"),
+                Err(CopyError::Here(why)) => return Err(why),
+            }
+        }
         Err(PeerError::Failed(failed))
+    }
+
+    /// Copies the missing batches from the segment's object, and returns its producer state.
+    async fn copy_from_bucket(
+        &self,
+        object: Object,
+        segment: &Arc<Segment>,
+        end: Offset,
+        pace: &mut Pace,
+    ) -> Result<Option<ProducerTable>, CopyError> {
+        let id = segment.id();
+        let bucket = self.bucket.get().ok_or_else(|| CopyError::of_source("it is not open yet"))?;
+        let footer = async { bucket::footer(&bucket.store()?, object).await }.await;
+        bucket.note_read(id.partition, object, &footer);
+        let footer = footer.map_err(CopyError::of_source)?;
+        let target = NewCopy(segment);
+        let mut from = target.end().map_err(CopyError::Here)?;
+        while from < end {
+            let read = self.batches_in_bucket(object, from..end).await;
+            let batches = read.map_err(CopyError::of_source)?;
+            self.store_batches(&target, &batches, end).await?;
+            let next = target.end().map_err(CopyError::Here)?;
+            if next <= from {
+                return Err(CopyError::Source(format!("no records from offset {from} on")));
+            }
+            from = next;
+            pace.passed(segment, batches.len()).await;
+        }
+        Ok(ProducerTable::decode(&footer.state).ok().filter(|table| table.end() == end))
     }
 
     /// The producer state at the end of the segment. It is optional: it can be rebuilt.

@@ -17,7 +17,7 @@ use walrus_types::{Offset, SegmentId, batch, hash::Hasher};
 
 use super::{
     Pace, Replicas,
-    copy::peer_address,
+    copy::{lacks, peer_address},
     jobs::blocking,
     messages::{ReadRequest, Wanted},
     open::{SegmentState, segment_state},
@@ -225,21 +225,15 @@ impl Replicas {
     }
 
     /// The first batches of `offsets`; at least one.
-    async fn batches_of(
+    pub(super) async fn batches_of(
         &self,
         source: Source,
         segment: SegmentId,
         Range { start: from, end: to }: Range<Offset>,
     ) -> Result<Bytes, PeerError> {
-        let source = match (source, self.bucket.get()) {
-            (Source::Replica(replica), _) => replica,
-            (Source::Bucket(_), None) => return Err(lacks(from)),
-            (Source::Bucket(object), Some(bucket)) => {
-                let store = bucket.store().map_err(PeerError::failed)?;
-                let read = bucket.reader.read(&store, object, from..to, CHUNK_BYTES_MAX, None);
-                let chunk = read.await.map_err(PeerError::failed)?;
-                return chunk.map(|chunk| chunk.bytes.concat().into()).ok_or_else(|| lacks(from));
-            }
+        let source = match source {
+            Source::Replica(replica) => replica,
+            Source::Bucket(object) => return self.batches_in_bucket(object, from..to).await,
         };
         let address = peer_address(&self.state(), source);
         let address = address.ok_or_else(|| PeerError::failed("it has another disk now"))?;
@@ -265,10 +259,6 @@ async fn truncate_damaged_end(segment: &Arc<Segment>, end: Offset) -> Result<(),
         "truncated the damaged end of a segment; missing records are copied from another replica"
     );
     Ok(())
-}
-
-fn lacks(from: Offset) -> PeerError {
-    PeerError::failed(format!("it has no records from {from} on"))
 }
 
 const fn whole(id: SegmentId, extent: Extent) -> DamagedPart {

@@ -246,7 +246,8 @@ fn not_needed(facts: Facts<'_>, id: NodeId, node: &Node) -> Vec<ApiError> {
         let error = ApiError::new(Code::LastCopy, what);
         found.push(error.hint(format!(
             "start walrusd on {id} again, so that other nodes can copy them; if it is lost for \
-             good, give their records up with walrusctl segment unsafe-seal and segment give-up"
+             good, segments that the bucket has are copied from there after repair.delay-ms; give \
+             up the others with walrusctl segment unsafe-seal and segment give-up"
         )));
     }
     if !holding.is_free() {

@@ -36,7 +36,7 @@ impl Survey {
         let mut sets = Vec::new();
         let mut oldest: BTreeMap<NodeId, BTreeSet<_>> = BTreeMap::new();
         // A cluster has far fewer sets of replicas than segments.
-        let mut judged: BTreeMap<(u8, &[ReplicaId]), _> = BTreeMap::new();
+        let mut judged: BTreeMap<(u8, &[ReplicaId], bool), _> = BTreeMap::new();
         for (partition, chain) in metadata.partitions() {
             let Some(topic) = metadata.topic(partition.topic) else { continue };
             let assigned = metadata.assigned(chain);
@@ -49,11 +49,13 @@ impl Survey {
             {
                 let id = key.of(partition);
                 let replicas = &*sealed.replicas;
-                let (urgency, kept, tight) =
-                    judged.entry((topic.replicas_target, replicas)).or_insert_with(|| {
+                let is_uploaded = sealed.folder > 0;
+                let (urgency, kept, tight) = judged
+                    .entry((topic.replicas_target, replicas, is_uploaded))
+                    .or_insert_with(|| {
                         let tight = holders.relief(replicas, wish).map(|(node, _)| node);
                         (
-                            holders.urgency(replicas, wish),
+                            holders.urgency(replicas, wish, is_uploaded),
                             holders.regroup(replicas, None, wish),
                             tight,
                         )
