@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use walrus_admin_api::{ApiError, Code, health::count, plan::Which};
+use walrus_admin_api::{ApiError, Code, health::count, plan::Which, topic::listed};
 use walrus_metadata::{
     Metadata, Operation, Outcome, Rollover, Target, Work, limits::OPERATION_TARGETS_MAX,
 };
@@ -98,10 +98,27 @@ impl Runner for Running<'_> {
         let left = u64::try_from(left).unwrap_or(u64::MAX);
         let takes_ms = total * 60_000 / u64::from(*per_minute).max(1);
         let all_due_at = TimestampMs(operation.began_at.0.saturating_add_unsigned(takes_ms));
-        let blockers = lateness(all_due_at, now).into_iter().collect();
+        let mut blockers = Vec::new();
+        if let Some(late) = lateness(all_due_at, now) {
+            let open = targets.iter().filter(is_open);
+            let names = open.filter_map(|target| with_leader(facts.metadata, target.partition));
+            let message = format!("{late}; not rolled yet: {}", listed(names, "none"));
+            blockers.push(ApiError { message, ..late });
+        }
         let now = format!("{} of {total} left to roll", counted(left, "partition"));
         moving(total, left, now, blockers, Next::Wait)
     }
+}
+
+/// The name of a partition with the node that has to roll it.
+fn with_leader(metadata: &Metadata, partition: TopicPartition) -> Option<String> {
+    let chain = metadata.partition(partition)?;
+    let name = partition_name(metadata, partition);
+    let leader = chain.open().leader.node;
+    if metadata.is_led(chain) {
+        return Some(format!("{name} (leader {leader})"));
+    }
+    Some(format!("{name} (no live leader, last {leader})"))
 }
 
 /// The partitions to roll, unless they are too many for one operation.

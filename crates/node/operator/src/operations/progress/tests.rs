@@ -188,6 +188,27 @@ fn a_rollover_names_a_blocker_a_minute_after_its_schedule_has_ended() {
 }
 
 #[test]
+fn a_late_rollover_names_the_first_partitions_that_are_left_with_their_leaders() {
+    let mut world = World::of(3);
+    let mut targets = Vec::new();
+    for (topic, leader) in (1..).zip([1, 2, 3, 1, 2, 3]) {
+        world = world.topic(1, &[leader]);
+        let topic = TopicId(uuid::Uuid::from_u128(topic));
+        let partition = TopicPartition { topic, partition: PartitionIndex(0) };
+        targets.push(Target { partition, epoch: Epoch(1) });
+    }
+    let work = Work::Rollover(Rollover { targets, total: 6, per_minute: 60 });
+    let mut world = begun(world, work, 6).roll(&[1]);
+    let fence = Fence { node: NodeId(3), broker_epoch: BrokerEpoch(1), at: TimestampMs(1) };
+    world.apply(&Command::Fence(fence));
+    assert_eq!(
+        look(&world, 100_000).blockers[0].message,
+        "the operation takes longer than it should; not rolled yet: t2/0 (leader n2), \
+         t3/0 (no live leader, last n3), t4/0 (leader n1), t5/0 (leader n2) and 1 more"
+    );
+}
+
+#[test]
 fn a_voter_has_some_time_to_lead() {
     let to = NodeId(2);
     let mut world = begun(World::of(3), Work::TransferRaft { to }, 1);
