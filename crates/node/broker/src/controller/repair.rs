@@ -11,7 +11,7 @@
 
 mod survey;
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, future::pending, sync::Arc, time::Duration};
 
 use tokio::time::{sleep, timeout};
 use tracing::{debug, info, warn};
@@ -302,7 +302,7 @@ pub(crate) async fn make<C: Cluster>(
     outcome.is_ok()
 }
 
-/// Repeats the request until the target has the whole segment.
+/// Repeats the request until the target has the whole segment, or is fenced.
 async fn copied<C: Cluster>(cluster: &C, wanted: &CopyWanted) -> Result<(u64, Digest), PeerError> {
     let order = RepairOrder {
         segment: wanted.segment,
@@ -333,8 +333,25 @@ async fn copied<C: Cluster>(cluster: &C, wanted: &CopyWanted) -> Result<(u64, Di
             sleep(ASK_AGAIN).await;
         }
     };
-    let made = timeout(COPY_MAX + 4 * at_rate, asking).await;
-    made.unwrap_or_else(|_elapsed| Err(late()))
+    tokio::select! {
+        biased;
+        () = until_down(cluster, wanted.to.node) => Err(PeerError::not_ready("it was fenced")),
+        made = timeout(COPY_MAX + 4 * at_rate, asking) => {
+            made.unwrap_or_else(|_elapsed| Err(late()))
+        }
+    }
+}
+
+/// Waits until the target is fenced or removed. Its requests can take a minute to time out, and
+/// meanwhile no other broker would get the segment.
+async fn until_down<C: Cluster>(cluster: &C, target: NodeId) {
+    let mut views = cluster.views();
+    let is_down =
+        |metadata: &Arc<Metadata>| metadata.node(target).is_none_or(|node| !node.state.serves());
+    let has_raft_stopped = views.wait_for(is_down).await.is_err();
+    if has_raft_stopped {
+        pending::<()>().await;
+    }
 }
 
 /// Adds the new replica by compare-and-set.

@@ -94,6 +94,19 @@ async fn a_copy_that_is_under_way_is_asked_for_again_and_one_that_fails_is_made_
 }
 
 #[tokio::test]
+async fn a_copy_goes_to_another_node_when_its_silent_target_is_fenced() {
+    let mut desk = Desk::of(grown(1));
+    let cluster = Arc::clone(&desk.cluster);
+    cluster.log.lock().hangs.insert(2);
+    let mut going = Box::pin(desk.go());
+    assert!(timeout(ASK_AGAIN, &mut going).await.is_err(), "node 2 is silent");
+    cluster.apply(&fake::fence(2, 1));
+    assert_eq!(timeout(ANSWER_MAX, going).await, Ok(1));
+    cluster.pass(1_000);
+    assert_eq!((desk.go().await, desk.holders(0)), (1, vec![1, 3]));
+}
+
+#[tokio::test]
 async fn a_target_that_is_not_ready_is_asked_again_at_once() {
     let mut desk = Desk::of(grown(1));
     desk.cluster.log.lock().repair_is_early = true;
