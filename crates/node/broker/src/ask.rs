@@ -5,7 +5,7 @@
 //! [`Service::decode`] and answers with [`Request::reply`]. The requests and their handlers are in
 //! the crates above, and [`rpc`] carries the bytes.
 
-use std::{fmt::Display, future::pending, time::Duration};
+use std::{fmt::Display, time::Duration};
 
 use bytes::Bytes;
 use futures::future::join_all;
@@ -18,6 +18,7 @@ use walrus_types::NodeId;
 use crate::{
     broker::Broker,
     rpc::{self, Answer, NodeRequest, RequestError},
+    wait,
 };
 
 /// The usual time limit of a request to another node.
@@ -169,12 +170,9 @@ pub async fn controller<R: Request>(
 }
 
 /// Waits until another member than `asked` leads, and `asked` has had time to respond.
-async fn until_replaced(mut leadership: watch::Receiver<LeaderAndTerm>, asked: Option<RaftId>) {
+async fn until_replaced(leadership: watch::Receiver<LeaderAndTerm>, asked: Option<RaftId>) {
     let is_replaced = |now: &LeaderAndTerm| now.leader.is_some() && now.leader != asked;
-    let has_raft_stopped = leadership.wait_for(is_replaced).await.is_err();
-    if has_raft_stopped {
-        pending::<()>().await;
-    }
+    wait::until(leadership, is_replaced).await;
     sleep(rpc::REPLACED_PATIENCE).await;
 }
 

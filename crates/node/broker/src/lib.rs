@@ -49,6 +49,7 @@ mod scrub_stats;
 pub mod settings;
 mod start;
 pub mod tasks;
+mod wait;
 mod waiting_events;
 mod watchers;
 

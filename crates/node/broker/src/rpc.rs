@@ -13,7 +13,7 @@
 //!  response  postcard(Answer), then the entry, the batches that were read, or a typed response
 //! ```
 
-use std::{future::pending, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -22,7 +22,7 @@ use walrus_metadata::{Feature, Metadata};
 use walrus_raft::{CallError, Lane};
 use walrus_types::{BrokerEpoch, NodeId, Offset, TopicId};
 
-use crate::{broker::Broker, disks::keeper::Leave, peer::Subject, replica::Piece};
+use crate::{broker::Broker, disks::keeper::Leave, peer::Subject, replica::Piece, wait};
 
 /// How long a broker that has lost its role still has for its response. If it is running, the
 /// response keeps the outcome known.
@@ -167,7 +167,7 @@ pub async fn ask(
 
 /// Waits until this broker epoch of `node` has ended, and the node has had time to respond.
 async fn until_fenced(
-    mut views: watch::Receiver<Arc<Metadata>>,
+    views: watch::Receiver<Arc<Metadata>>,
     node: NodeId,
     broker_epoch: BrokerEpoch,
 ) {
@@ -175,10 +175,7 @@ async fn until_fenced(
         let known = metadata.node(node);
         known.is_none_or(|known| !known.state.serves() || known.broker_epoch != broker_epoch)
     };
-    let has_raft_stopped = views.wait_for(has_ended).await.is_err();
-    if has_raft_stopped {
-        pending::<()>().await;
-    }
+    wait::until(views, has_ended).await;
     sleep(REPLACED_PATIENCE).await;
 }
 

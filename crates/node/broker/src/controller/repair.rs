@@ -11,7 +11,7 @@
 
 mod survey;
 
-use std::{collections::BTreeSet, future::pending, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use tokio::time::{sleep, timeout};
 use tracing::{debug, info, warn};
@@ -32,6 +32,7 @@ use crate::{
     controller::{cluster::Cluster, state::ControllerState},
     peer::PeerError,
     replica::messages::{RepairOrder, RepairReply},
+    wait,
 };
 
 /// Kafka's dynamic broker configs for the rate, which `kafka-reassign-partitions --throttle` sets.
@@ -345,13 +346,9 @@ async fn copied<C: Cluster>(cluster: &C, wanted: &CopyWanted) -> Result<(u64, Di
 /// Waits until the target is fenced or removed. Its requests can take a minute to time out, and
 /// meanwhile no other broker would get the segment.
 async fn until_down<C: Cluster>(cluster: &C, target: NodeId) {
-    let mut views = cluster.views();
     let is_down =
         |metadata: &Arc<Metadata>| metadata.node(target).is_none_or(|node| !node.state.serves());
-    let has_raft_stopped = views.wait_for(is_down).await.is_err();
-    if has_raft_stopped {
-        pending::<()>().await;
-    }
+    wait::until(cluster.views(), is_down).await;
 }
 
 /// Adds the new replica by compare-and-set.
