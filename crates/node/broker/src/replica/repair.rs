@@ -295,6 +295,7 @@ impl Replicas {
         // Local retention may have removed all replicas meanwhile. Then no copy can become one.
         let is_wanted = !self.sealed_record(order.segment)?.replicas.is_empty();
         if is_wanted && let Some(object) = Object::of(&self.state(), order.segment) {
+            info!(segment = %order.segment, why = failed, "copying a segment from the bucket");
             match self.copy_from_bucket(object, segment, sealed.end, &mut pace).await {
                 Ok(table) => return self.close(segment, sealed.end, table).await,
                 Err(CopyError::Source(why)) => failed = format!("{failed}; the bucket: {why}"),

@@ -1,5 +1,4 @@
-# A lost node has the only replica of an uploaded segment that should have two. The copy from the
-# bucket does not wait for repair.delay-ms.
+# A lost node has the only replica of an uploaded segment. The repair copies it from the bucket.
 seed: 22951
 lasts-ms: 35000
 cluster:

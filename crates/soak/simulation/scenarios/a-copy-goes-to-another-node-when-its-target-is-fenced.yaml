@@ -1,4 +1,4 @@
-# A lost node has the only replica of an uploaded segment. The repair copies it from the bucket.
+# The target of a copy dies. Another node must get the copy before the only replica is lost too.
 seed: 22619
 lasts-ms: 23000
 cluster:
