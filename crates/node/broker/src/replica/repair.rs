@@ -37,7 +37,7 @@ use walrus_types::{Offset, SegmentId, batch::BatchHeader, hash::Hasher};
 
 use super::{
     Replicas,
-    copy::{BUSY_PAUSE, CopyError, CopyTarget, NotStored, Pace, STORE_MAX, peer_address},
+    copy::{BUSY_PAUSE, CopyError, CopyTarget, NotStored, Pace, STORE_MAX, lacks, peer_address},
     jobs::blocking,
     messages::{RepairOrder, RepairReply},
     open::{SegmentState, segment_state},
@@ -326,7 +326,7 @@ impl Replicas {
             self.store_batches(&target, &batches, end).await?;
             let next = target.end().map_err(CopyError::Here)?;
             if next <= from {
-                return Err(CopyError::Source(format!("no records from offset {from} on")));
+                return Err(CopyError::of_source(lacks(from)));
             }
             from = next;
             pace.passed(segment, batches.len()).await;

@@ -225,7 +225,7 @@ impl Replicas {
     }
 
     /// The first batches of `offsets`; at least one.
-    pub(super) async fn batches_of(
+    async fn batches_of(
         &self,
         source: Source,
         segment: SegmentId,
