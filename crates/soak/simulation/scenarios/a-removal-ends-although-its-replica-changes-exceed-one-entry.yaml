@@ -1,4 +1,5 @@
-# The removed node has so many sealed segments that their replica changes exceed one entry of the small metadata ring.
+# A removal changes the replicas of many sealed segments. The list of changes is larger than one entry
+# of the small metadata ring, so the controller must propose it in parts.
 seed: 22441
 lasts-ms: 34000
 cluster:
