@@ -71,6 +71,38 @@ fn a_node_whose_terminal_is_gone_stops_cleanly() -> Result<()> {
     Ok(())
 }
 
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn a_node_whose_metadata_log_fails_after_its_hand_over_ends_with_1() -> Result<()> {
+    let folder = folder()?;
+    let settings =
+        NodeSettings::with("node: { test-hooks: true }\ntopics: { replication-factor: 1 }");
+    let mut cluster = Cluster::start(folder.path(), 3, &settings)?;
+    let controller = cluster.controller()?;
+    let stopping = controller % 3 + 1;
+    let admin = cluster.node(stopping).admin();
+    admin.document("/v1/topics")?;
+    // A task that never ends makes the stop last for all of `node.stop-ms`.
+    ensure!(admin.post("/test/hang", "")?.status == 202);
+    cluster.node(stopping).signal("TERM")?;
+    // The node responds to this request until its hand-over has ended.
+    until("the end of the hand-over", || {
+        admin.get("/v1/topics").is_ok_and(|response| response.status != 200)
+    })?;
+
+    let fault = r#"{"disk": {"fail_next_flush": true}, "expires_ms": 60000}"#;
+    ensure!(admin.post("/test/fault", fault)?.status == 200);
+    // Every node flushes its metadata log for a new topic.
+    let mut client = TextClient::connect(cluster.node(controller).client_address())?;
+    client.send(b"REGISTER late")?;
+
+    let status = cluster.node_mut(stopping).ended()?;
+    let log = cluster.node(stopping).log();
+    ensure!(status.code() == Some(1), "{status}:\n{log}");
+    ensure!(log.contains("the node failed and stops"), "{log}");
+    Ok(())
+}
+
 /// These nodes have the real lease.
 mod timing {
     use super::*;

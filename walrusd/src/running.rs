@@ -120,12 +120,12 @@ impl Running {
             Ending::Failed(why) => Err(anyhow::anyhow!("{why}")),
             // A new broker epoch would be rejected too, after a search for other nodes.
             Ending::Fenced if is_removed => {
-                close(operator, data_dir).await?;
+                close(operator, data_dir, &health, Ended::Fenced).await?;
                 Err(anyhow::anyhow!("{gone}"))
             }
-            Ending::Asked => close(operator, data_dir).await.map(|()| Ended::Asked),
+            Ending::Asked => close(operator, data_dir, &health, Ended::Asked).await,
             Ending::Fenced | Ending::Disks(_) => {
-                close(operator, data_dir).await.map(|()| Ended::Fenced)
+                close(operator, data_dir, &health, Ended::Fenced).await
             }
         }
     }
@@ -296,16 +296,29 @@ fn log_failure(broker: &Broker) -> Option<String> {
     Some(format!("the metadata log failed: {why}"))
 }
 
-/// Writes the last bytes of the log and marks the stop as clean.
-async fn close(operator: Arc<Operator>, mut data_dir: DataDir) -> Result<()> {
+/// Writes the last bytes of the log and marks the stop as clean, unless a log has failed during it.
+async fn close(
+    operator: Arc<Operator>,
+    mut data_dir: DataDir,
+    health: &Health,
+    ended: Ended,
+) -> Result<Ended> {
     operator.frontend.text_cursors.commit(&operator.frontend).await;
     if let Err(why) = operator.broker.time.save(0) {
         warn!(%why, "cannot save the time, which the next start compares with the clock");
+    }
+    // This comes before the shutdown of Raft, which must not be taken for a failure. A node that
+    // restarts needs no such check, because it opens both logs again.
+    if ended == Ended::Asked
+        && let Some(why) = log_failure(&operator.broker)
+    {
+        report_failure(health, &why);
+        return Err(anyhow::anyhow!("{why}"));
     }
     // Also if a request still uses the node: a fenced one opens both logs again in this process.
     operator.broker.raft.shutdown().await;
     close_store(Arc::clone(&operator.broker.disks)).await?;
     data_dir.mark_clean()?;
     info!("stopped");
-    Ok(())
+    Ok(ended)
 }
