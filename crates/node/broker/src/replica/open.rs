@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use tokio::{sync::OnceCell, time::Instant};
 use walrus_metadata::{Chain, Open, Sealed, SegmentKey};
 use walrus_replication::{OnDisk, OpenSegment, ReplicaSegment, Writer};
+use walrus_storage::store::Loss;
 use walrus_types::{BrokerEpoch, SegmentId};
 
 use super::{
@@ -183,8 +184,12 @@ impl Replicas {
                 if !record.replicas.iter().any(|member| member.node == self.me.node) {
                     return Err(OpenError::NotReplica);
                 }
-                if self.store.loss(id).is_some() {
-                    return Err(OpenError::Unreadable("it may be on a failed disk".into()));
+                if let Some(loss) = self.store.loss(id) {
+                    let why = match loss {
+                        Loss::Failed => "it may be on a failed disk",
+                        Loss::GivenUp => "it was given up with a disk that was removed",
+                    };
+                    return Err(OpenError::Unreadable(why.into()));
                 }
                 let leader = open.leader;
                 let writer = Writer { node: leader.node, broker_epoch: leader.broker_epoch };

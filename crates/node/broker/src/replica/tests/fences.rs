@@ -1,5 +1,6 @@
 use walrus_controller::seal::Report;
 use walrus_replication::{Acks, Held, Limits, PartitionLeader, Refusal, RollLimits, UptimeMs};
+use walrus_storage::store::Loss;
 use walrus_types::TimestampMs;
 
 use super::{super::*, world::*};
@@ -57,6 +58,20 @@ async fn a_segment_that_may_have_lost_its_last_batches_is_reported_as_unclean() 
     world.fence_in_metadata(writer(1, 1));
     let report = world.fence(2, &[segment(0, 1)]).await.unwrap().reports[0].1;
     assert!(matches!(report, Report::Unclean(Held { end: Offset(2), .. })), "{report:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_lost_open_segment_is_unreadable_and_blames_a_failed_disk_only_until_that_is_removed() {
+    let world = World::new();
+    let replicas = &world.node(2).replicas;
+    for (loss, cause) in [(Loss::Failed, "a failed disk"), (Loss::GivenUp, "was removed")] {
+        replicas.store.set_lost([(segment(0, 1), loss)].into());
+        let opened = replicas.may_open(segment(0, 1)).map(|_| ());
+        assert!(
+            matches!(&opened, Err(OpenError::Unreadable(why)) if why.contains(cause)),
+            "{opened:?}"
+        );
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
