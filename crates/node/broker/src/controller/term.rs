@@ -106,7 +106,11 @@ async fn serve_term<C: Cluster>(
     info!(term, after = ?before, "this node is now the controller");
     state.begin(term, before.map(|node| (node, state.times.silent_before_ms())), cluster.uptime());
     let _ends = EndTerm(state);
-    ControllerTerm::new(Arc::clone(cluster), Arc::clone(state)).run().await;
+    tokio::select! {
+        biased;
+        () = ControllerTerm::new(Arc::clone(cluster), Arc::clone(state)).run() => {}
+        () = upkeep::end_reassignments_while_alone(cluster) => {}
+    }
 }
 
 /// Ends the term in [`ControllerState`], however its task ends.

@@ -1,7 +1,7 @@
 //! The controller in a cluster that answers by script.
 
 use walrus_controller::liveness::{Answer, Heartbeat};
-use walrus_metadata::{NodeChange, SetNodeState, quorum::MembershipChange};
+use walrus_metadata::{Assign, Assignment, NodeChange, SetNodeState, quorum::MembershipChange};
 use walrus_raft::RaftPeer;
 use walrus_replication::isr::LagReport;
 use walrus_types::ClusterId;
@@ -301,6 +301,28 @@ async fn a_removed_broker_leaves_the_metadata_quorum_even_if_only_one_remains() 
     }
     let expelled = MembershipChange::Expel(fake::member(2).storage);
     assert_eq!(cluster.log.lock().membership_changes, [expelled]);
+}
+
+#[tokio::test]
+async fn a_controller_that_is_the_only_broker_ends_completed_reassignments() {
+    let cluster = Fake::of(fake::cluster(1, 1));
+    let state = ControllerState::new(NodeId(1), Clock::start(), Times::default());
+    let running = tokio::spawn(run(Arc::clone(&cluster), state));
+    cluster.leads(1, 4);
+    let partition = fake::partition(0);
+    let is_assigned = |metadata: &Metadata| {
+        metadata.partition(partition).is_some_and(|chain| chain.assignment().is_some())
+    };
+    let mut views = cluster.views();
+    // The first one is older than the term, and the second one begins during it.
+    for _ in 0..2 {
+        let assignment = Some(Assignment { to: vec![NodeId(1)], from: vec![NodeId(1)] });
+        cluster.apply(&Command::Assign(vec![Assign { partition, expected: None, assignment }]));
+        assert!(is_assigned(&cluster.metadata()));
+        let ended = views.wait_for(|metadata| !is_assigned(metadata));
+        assert!(timeout(Duration::from_secs(10), ended).await.is_ok(), "it is still assigned");
+    }
+    running.abort();
 }
 
 #[tokio::test]

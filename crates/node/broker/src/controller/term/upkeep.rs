@@ -3,15 +3,19 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tracing::{debug, info};
 use walrus_controller::placement::Move;
-use walrus_host::spawn_blocking_in;
+use walrus_host::{spawn_blocking, spawn_blocking_in};
 use walrus_replication::UptimeMs;
 
 use super::{BALANCE_EACH_MS, Cluster, ControllerTerm, Event, REPAIR_EACH_MS};
 use crate::{
-    controller::repair::{self, Survey},
+    controller::{
+        repair::{self, Survey},
+        seal::whole,
+    },
+    nodes::is_alone,
     peer::PeerError,
 };
 
@@ -91,5 +95,22 @@ impl<C: Cluster> ControllerTerm<C> {
                 Event::Copied { segment, is_made }
             });
         }
+    }
+}
+
+/// Ends the completed reassignments of a single broker, which makes no surveys. Returns when the
+/// metadata quorum has stopped.
+pub(super) async fn end_reassignments_while_alone<C: Cluster>(cluster: &Arc<C>) {
+    let mut views = cluster.views();
+    while views.wait_for(|metadata| is_alone(metadata)).await.is_ok() {
+        let metadata = Arc::clone(&views.borrow_and_update());
+        let arrived = whole(spawn_blocking(move || repair::arrived(&metadata)).await);
+        if !arrived.is_empty() {
+            repair::note_arrived(Arc::clone(cluster), arrived).await;
+        } else if views.changed().await.is_err() {
+            return;
+        }
+        // Each pass reads all partitions, so it must not follow every change.
+        sleep(Duration::from_millis(REPAIR_EACH_MS)).await;
     }
 }
