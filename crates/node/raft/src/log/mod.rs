@@ -374,7 +374,11 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        let _alone = self.shared.marking.lock().await;
+        let _alone = if planted::is("raft-ring-overfilled") {
+            None
+        } else {
+            Some(self.shared.marking.lock().await)
+        };
         let mut entries = entries.into_iter().peekable();
         let nothing = entries.peek().is_none();
         // The WAL completes in order, so the last entry's flush covers all of them.

@@ -14,6 +14,7 @@ use walrus_storage::{
     disk::ALIGN_BYTES,
     wal::{self, AppendRefused},
 };
+use walrus_types::planted;
 
 use super::{Flush, LogStore};
 
@@ -58,6 +59,10 @@ impl LogStore {
     }
 
     fn is_time_to_rewrite(&self) -> bool {
+        // A rewrite frees the ring too, and it needs the lock that `append` skips with this bug.
+        if planted::is("raft-ring-overfilled") {
+            return false;
+        }
         let stats = self.wal_stats();
         let is_half_full = stats.ring_used_bytes >= stats.ring_bytes / 2;
         is_half_full && self.shared.may_rewrite.load(Ordering::Relaxed)
