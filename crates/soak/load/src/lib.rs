@@ -11,6 +11,7 @@
 //! | [`verify`] | checks that every acknowledged record is stored once, at its offset |
 //! | [`groups`] | measures commits, heartbeats and rebalances of consumer groups |
 //! | [`work`] | runs the workloads of playbooks, and reads everything back at the end |
+//! | [`floor`] | serves producers with the least work that a flushing broker must do |
 //! | [`topic`] | creates and deletes topics |
 //!
 //! The other modules are their parts. Only the text protocol in [`work`] is specific to Walrus, so

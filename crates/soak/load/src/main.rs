@@ -53,6 +53,19 @@ Example: ten seconds of 1000 records per second
       "compression": [], "acks": "idempotent", "client_config": {}}}}'
   walrusctl history check orders.jsonl"#;
 
+const FLOOR_EXAMPLE: &str = "\
+With --peers, a node sends the requests to both others, and responds when it and one of them have
+flushed. All three end when one does.
+
+Example: one node
+  walrus-load floor --listen 127.0.0.1:9091 --file floor.log
+
+Example: three nodes
+  for port in 9091 9092 9093; do
+    walrus-load floor --listen 127.0.0.1:$port --file floor-$port.log \\
+      --peers 127.0.0.1:9091,127.0.0.1:9092,127.0.0.1:9093 &
+  done";
+
 /// Run workloads and benchmarks against a Kafka-compatible cluster
 #[derive(Debug, Parser)]
 #[command(name = "walrus-load", version, after_help = EXAMPLES)]
@@ -103,6 +116,7 @@ enum Command {
     /// Carry out the steps on standard input around a fault of a playbook
     Witness(WitnessSettings),
     /// Serve producers with nothing but a write and a flush, as the floor of a benchmark
+    #[command(after_help = FLOOR_EXAMPLE)]
     Floor(FloorSettings),
     /// Check that librdkafka accepts the properties of -X, without connecting
     CheckProperties,
