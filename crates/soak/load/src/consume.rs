@@ -31,9 +31,10 @@ pub struct ConsumeSettings {
     pub broker_pid: Vec<u32>,
 }
 
+/// The result of `consume` and of `fetch`.
 #[derive(Debug, Clone, Serialize)]
-pub struct ConsumeReport {
-    pub settings: ConsumeSettings,
+pub struct ConsumeReport<Settings = ConsumeSettings> {
+    pub settings: Settings,
     pub records: u64,
     pub bytes: u64,
     /// Time until the last record.
@@ -66,14 +67,23 @@ pub fn run(cluster: &Cluster, settings: &ConsumeSettings) -> Result<ConsumeRepor
     if wanted == 0 {
         bail!("topic {} is empty", settings.topics.topic);
     }
-    let meter = Meter::start(&settings.broker_pid)?;
+    measure(settings.clone(), &settings.broker_pid, || read(&consumer, settings, wanted))
+}
+
+/// Calls `read_all`, and measures what that costs the brokers and this process.
+pub(crate) fn measure<Settings>(
+    settings: Settings,
+    broker_pids: &[u32],
+    read_all: impl FnOnce() -> Result<Read>,
+) -> Result<ConsumeReport<Settings>> {
+    let meter = Meter::start(broker_pids)?;
     let own_cpu_s = process::usage(std::process::id())?.cpu_s;
-    let read = read(&consumer, settings, wanted)?;
+    let read = read_all()?;
     let client_cpu_s = process::usage(std::process::id())?.cpu_s - own_cpu_s;
     let broker = meter.map(Meter::finish).transpose()?;
     let seconds = read.took.as_secs_f64();
     Ok(ConsumeReport {
-        settings: settings.clone(),
+        settings,
         records: read.records,
         bytes: read.bytes,
         seconds,
@@ -99,11 +109,13 @@ fn records_there(consumer: &BaseConsumer, topics: &Topics) -> Result<u64> {
     Ok(records)
 }
 
-struct Read {
-    records: u64,
-    bytes: u64,
-    first: Duration,
-    took: Duration,
+/// What was read, and the times until the first and the last record.
+#[derive(Debug, Default)]
+pub(crate) struct Read {
+    pub(crate) records: u64,
+    pub(crate) bytes: u64,
+    pub(crate) first: Duration,
+    pub(crate) took: Duration,
 }
 
 fn read(consumer: &BaseConsumer, settings: &ConsumeSettings, wanted: u64) -> Result<Read> {
@@ -116,7 +128,7 @@ fn read(consumer: &BaseConsumer, settings: &ConsumeSettings, wanted: u64) -> Res
     let began = Instant::now();
     let deadline = began + Duration::from_secs(settings.timeout);
     consumer.assign(&assignment)?;
-    let mut read = Read { records: 0, bytes: 0, first: Duration::ZERO, took: Duration::ZERO };
+    let mut read = Read::default();
     while read.records < wanted {
         match consumer.poll(Duration::from_millis(200)) {
             Some(Ok(message)) => {

@@ -8,6 +8,7 @@
 //! | [`pauses`] | records every acknowledgement while the brokers are disturbed |
 //! | [`follow`] | measures pauses of a consumer behind a steady producer |
 //! | [`consume`] | measures the throughput of a consumer |
+//! | [`fetch`] | measures how fast brokers serve Fetch, without a consumer's work |
 //! | [`verify`] | checks that every acknowledged record is stored once, at its offset |
 //! | [`groups`] | measures commits, heartbeats and rebalances of consumer groups |
 //! | [`work`] | runs the workloads of playbooks, and reads everything back at the end |
@@ -20,6 +21,7 @@
 
 pub mod client;
 pub mod consume;
+pub mod fetch;
 pub mod floor;
 pub mod follow;
 pub mod groups;

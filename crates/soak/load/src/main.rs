@@ -16,6 +16,7 @@ use serde::Serialize;
 
 use walrus_load::client::Cluster;
 use walrus_load::consume::{self, ConsumeSettings};
+use walrus_load::fetch::{self, FetchSettings};
 use walrus_load::floor::{self, FloorSettings};
 use walrus_load::follow::{self, FollowSettings};
 use walrus_load::groups::commits::{self, CommitsSettings};
@@ -37,6 +38,7 @@ Examples:
   walrus-load produce -t load -p 6 --rate 5000 --linger-ms 0 --broker-pid 4711
   walrus-load roundtrip -t load --seconds 10
   walrus-load consume -t load -p 6
+  walrus-load fetch -t load --partition 0 --broker-pid 4711
   walrus-load follow -t load --rate 2000 --seconds 10
   sleep 10 | walrus-load pauses -t load -p 6 --rate 200
   walrus-load commits -t load -p 6 --consumers 64 --rate 10000
@@ -98,6 +100,8 @@ enum Command {
     Follow(FollowSettings),
     /// Measure the throughput of a consumer that reads whole topics
     Consume(ConsumeSettings),
+    /// Measure how fast brokers serve Fetch, with a client that reads only batch headers
+    Fetch(FetchSettings),
     /// Measure throughput and latency of offset commits, and check that they are stored
     Commits(CommitsSettings),
     /// Measure the cost of many consumer groups that only send heartbeats
@@ -203,6 +207,7 @@ fn main() -> Result<ExitCode> {
             output.write(&report)?;
         }
         Command::Consume(settings) => output.write(&consume::run(&cli.cluster, &settings)?)?,
+        Command::Fetch(settings) => output.write(&fetch::run(&cli.cluster, &settings)?)?,
         Command::Commits(settings) => {
             let mut report = commits::run(&cli.cluster, &settings)?;
             report.latency = keep(report.latency);

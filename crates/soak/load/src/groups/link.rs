@@ -31,6 +31,8 @@ pub struct Link {
     correlation_id: i32,
     out: BytesMut,
     read: BytesMut,
+    /// The size of the longest response so far.
+    longest_bytes: usize,
 }
 
 impl Link {
@@ -42,7 +44,7 @@ impl Link {
         stream.set_nodelay(true)?;
         let out = BytesMut::with_capacity(256);
         let read = BytesMut::with_capacity(4096);
-        Ok(Self { stream, correlation_id: 0, out, read })
+        Ok(Self { stream, correlation_id: 0, out, read, longest_bytes: 0 })
     }
 
     /// Sends a request and waits for its response. After an error the connection cannot be used.
@@ -79,6 +81,8 @@ impl Link {
     }
 
     async fn receive(&mut self) -> Result<bytes::Bytes> {
+        // This reuses the memory of earlier responses. Later, a part of this one would be copied.
+        self.read.reserve(self.longest_bytes);
         loop {
             if let Some(prefix) = self.read.first_chunk() {
                 let length = usize::try_from(i32::from_be_bytes(*prefix))?;
@@ -86,6 +90,7 @@ impl Link {
                     bail!("the response is too large: {length} bytes");
                 }
                 if self.read.len() >= 4 + length {
+                    self.longest_bytes = self.longest_bytes.max(4 + length);
                     let answer = self.read.split_to(4 + length).freeze();
                     return Ok(answer.slice(4..));
                 }

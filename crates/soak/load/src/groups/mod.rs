@@ -32,7 +32,7 @@ fn count(reasons: &mut Reasons, why: impl Into<String>) {
 }
 
 /// The name of an error code.
-fn name_of(code: i16) -> String {
+pub(crate) fn name_of(code: i16) -> String {
     ResponseError::try_from_code(code).map_or_else(|| format!("error {code}"), |e| format!("{e:?}"))
 }
 
