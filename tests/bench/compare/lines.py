@@ -11,6 +11,8 @@ import tempfile
 import threading
 import time
 
+import fetching
+
 KIB = 1024
 #: librdkafka's default, the Java client's default, and one between for many partitions.
 BATCH_BYTES, SMALL_BATCH_BYTES, STICKY_BATCH_BYTES = 1_000_000, 16_384, 131_072
@@ -97,32 +99,6 @@ def steady_5000(bench):
     """5,000 records of 1 KiB per second over 6 partitions, acks=all, no linger."""
     bench.create(bench.topic, 6)
     return bench.produce(bench.topic, 6, KIB, "--rate", 5000, "--linger-ms", 0)
-
-
-def consume_2gb(bench):
-    """A topic of 2 GB is read from its start: warm, and again first thing after a restart."""
-    records = bench.quicker(2_000_000, 100_000)
-    bench.create("load", 6)
-    bench.fill("load", 6, KIB, records)
-    bench.load("consume", "-t", "load", "-p", 6)  # Once unmeasured, so that warm means warm.
-    warm = bench.load("consume", "-t", "load", "-p", 6, *bench.meters())
-    bench.broker.stop()
-    bench.broker.start().ready("load", 6)
-    restarted = bench.load("consume", "-t", "load", "-p", 6, *bench.meters())
-    return {"warm": warm, "after_restart": restarted}
-
-
-def consume_cold(bench):
-    """A sealed segment of 1 GiB in the Java client's batches is read from the disk."""
-    records = bench.quicker(1_000_000, 100_000)
-    bench.create("load", 1)
-    bench.fill("load", 1, KIB, records + records // 10, "--batch-bytes", SMALL_BATCH_BYTES)
-    time.sleep(0.5)  # Walrus writes the last batches to their segments after the acks.
-    os.sync()
-    for log in bench.broker.folder.rglob("0*.log"):
-        with log.open("rb") as file:
-            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-    return bench.load("consume", "-t", "load", "-p", 1, "--records", records, *bench.meters())
 
 
 #: A segment of this size holds 1,000 records of 1 KiB. Kafka takes no smaller ones.
@@ -237,8 +213,10 @@ LINES = {
     "throughput-100": (throughput_100, WRITERS),
     "roundtrip": (roundtrip, WRITERS),
     "steady-5000": (steady_5000, WRITERS),
-    "consume-2gb": (consume_2gb, PEERS),
-    "consume-cold": (consume_cold, PEERS),
+    "consume-2gb": (fetching.warm, PEERS),
+    "consume-cold": (fetching.cold, PEERS),
+    "consume-one-of-six": (fetching.one_of_six, PEERS),
+    "consume-twice": (fetching.twice, PEERS),
     "rolls": (rolls, PEERS),
     "ready-empty": (ready_empty, PEERS),
     "ready-after-kill": (ready_after_kill, PEERS),

@@ -12,6 +12,7 @@ import time
 
 import cluster as clusters
 import faults
+import fetching
 import probe
 from lines import KIB, process, roundtrip, steady_5000, throughput_100, throughput_1k
 
@@ -278,6 +279,7 @@ LINES = {
     "throughput-1k": (throughput_1k_warm, ALL),
     "roundtrip": (roundtrip, ALL),
     "steady-5000": (steady_5000, ALL),
+    "consume-twice": (fetching.twice, BOTH),
     "failover-control": (control, BOTH),
     "failover-kill": (kill_leader, BOTH),
     "failover-controller": (kill_controller, BOTH),
@@ -292,6 +294,7 @@ LINES = {
 #: Lines that share a cluster, in their order.
 SITTINGS = [
     ["throughput-100", "throughput-1k", "roundtrip", "steady-5000"],
+    ["consume-twice"],
     ["failover-control", "failover-kill", "failover-controller", "failover-term", "failover-stop"],
     ["rollover"],
     ["join"],

@@ -17,6 +17,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 import brokers
+from fetching import evict
 from warming import COMPILING_MAX, compiling_s
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -159,10 +160,7 @@ def make_old(bench: Any) -> None:
         bench.fill("old", 6, 1024, int(bench.seconds * OLD_MB_PER_S * 1100), "--batch-bytes", 16_384)
         bench.has_old = True
         time.sleep(1)
-    os.sync()
-    for log in bench.broker.folder.rglob("0*.log"):
-        with contextlib.suppress(FileNotFoundError), log.open("rb") as file:
-            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+    evict(bench.broker.folder)
 
 
 @contextlib.contextmanager

@@ -62,6 +62,8 @@ TABLES = {
         Row("Batches of 128 KiB over 5,000 partitions, records/s", "1/sticky-5000", RATE),
         Row("Fetch 2 GB, warm, MB/s", "1/consume-2gb", "warm.mb_per_s"),
         Row("Fetch 1 GiB in batches of 16 KiB, cold, MB/s", "1/consume-cold", "mb_per_s"),
+        Row("… one partition of six, cold, MB/s", "1/consume-one-of-six", "mb_per_s"),
+        Row("Second pass of a fetch of 600 MB, read from the disk, %", "1/consume-twice", "second_pass.disk_percent"),
         Row("Ready after `kill -9` with 5,000 partitions, s", "1/ready-5000", "ready_s", 1),
     ]),
     "storage": Table((WALRUS, WALRUS_TWICE, KAFKA), [
@@ -102,10 +104,12 @@ SUMMARY = Table((WALRUS, KAFKA), [
 #: The lines whose results are recorded, each with the brokers that the page shows.
 SHOWN = {row.line: table.brokers for table in TABLES.values() for row in table.rows}
 
-#: What `run ab` compares. Larger is better.
+#: What `run ab` compares. Larger is better, except for the share that is read from the disk.
 AB = [
     Row("produce, one node, records/s", "1/throughput-1k", RATE),
     Row("fetch, one node, MB/s", "1/consume-2gb", "warm.mb_per_s"),
+    Row("cold fetch of one partition of six, MB/s", "1/consume-one-of-six", "mb_per_s"),
+    Row("second pass of a fetch, read from the disk, %", "1/consume-twice", "second_pass.disk_percent"),
     Row("produce, three nodes, records/s", "3/throughput-1k", RATE),
     Row("offset commits/s", "groups/commits-64", "commits_per_s"),
     Row("metadata commands/s", "3/raft", "commands_per_s"),

@@ -1,5 +1,6 @@
 """Makes the tables of docs/performance.md from the recorded results. `rows.py` lists their rows."""
 
+import itertools
 import json
 import pathlib
 import statistics
@@ -51,11 +52,25 @@ def cell(row: Row, runs: list[Any]) -> str:
     return text + ("†" if len(values) == 1 else "")
 
 
+def recorded(row: Row) -> Any:
+    """The results of the row's line. None if it was never measured."""
+    path = RESULTS / f"{row.line}.json"
+    return json.loads(path.read_text()) if path.exists() else None
+
+
+def measured(table: Table) -> Table:
+    """A new row or broker appears on the page with its first results."""
+    rows = [row for row in table.rows if recorded(row)]
+    names = {name for row in rows for name in recorded(row)["about"]}
+    return Table(tuple(broker for broker in table.brokers if broker in names), rows)
+
+
 def text_of(table: Table, machines: list[str]) -> str:
     """Adds the machines that it meets to `machines`; their letters follow that order."""
+    table = measured(table)
     lines, builds = [], []
     for row in table.rows:
-        found = json.loads((RESULTS / f"{row.line}.json").read_text())
+        found = recorded(row)
         used = sorted({about["machine"] for name, about in found["about"].items() if name in table.brokers})
         machines += [machine for machine in used if machine not in machines]
         build = " and ".join(found["about"][table.brokers[0]]["versions"]).replace("Walrus ", "")
@@ -68,6 +83,19 @@ def text_of(table: Table, machines: list[str]) -> str:
     else:
         lines = [[*line, last] for line, last in zip(lines, ["build", "---", *builds], strict=True)]
     return "\n".join(f"| {' | '.join(line)} |" for line in lines)
+
+
+def compared(row: Row, reports: dict[str, list[Any]]) -> str:
+    """The median of each side, and its ratio to each side before it. This is for the terminal."""
+    medians = {}
+    for side, of_side in reports.items():
+        if values := [value for report in of_side if (value := row.pick(report)) is not None]:
+            medians[side] = statistics.median(values)
+    parts = [f"{side} {median:,.{row.digits}f}" for side, median in medians.items()]
+    for base, side in itertools.combinations(medians, 2):
+        if medians[base]:
+            parts.append(f"{side}/{base} {medians[side] / medians[base]:.2f}")
+    return f"{row.title}: {', '.join(parts)}"
 
 
 def letter(machines: list[str], machine: str) -> str:
