@@ -17,6 +17,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 import brokers
+import cluster
 from fetching import evict
 from warming import COMPILING_MAX, compiling_s
 
@@ -59,18 +60,40 @@ class Floor(brokers.Broker):
     """`walrus-load floor`: reads a request, writes and flushes it, and responds."""
 
     name = "floor"
+    #: The walrus-load that `run` has built.
+    program: pathlib.Path
 
     def configure(self) -> None:
         pass
 
     def command(self) -> list[str]:
-        return [str(brokers.cargo_program("walrus-load")), "floor", "--listen", self.bootstrap, "--file", "log"]
+        words = [str(self.program), "floor", "--listen", self.bootstrap, "--file", "log"]
+        if self.founders:
+            words += ["--peers", ",".join(node.bootstrap for node in self.founders)]
+        return words
 
     def ready(self, topic: str | None = None, partitions: int = 0, timeout_s: float = 120) -> float:
-        brokers.until("the floor listens", lambda: "listening" in self.log(), timeout_s)
+        brokers.until("the floor listens", lambda: "listening" in self.log() or not self.running(), timeout_s)
+        if not self.running():
+            raise RuntimeError(f"the floor has ended\n{self.log_tail()}")
         return time.monotonic() - self.started_at
 
     version = staticmethod(brokers.Walrus.version)
+
+
+class FloorCluster(cluster.Cluster[Floor]):
+    """Three floors: each writes and flushes every request, and two have done so before the response."""
+
+    name = Floor.name
+    node_class = Floor
+
+    def ready(self, timeout_s: float = 120) -> float:
+        """A floor says that it listens when it has connected to the others."""
+        for node in self.nodes.values():
+            node.ready(timeout_s=timeout_s)
+        return time.monotonic() - self.started_at
+
+    version = staticmethod(Floor.version)
 
 
 def cost(pids: list[int]) -> tuple[float, dict[pathlib.Path, int]]:
@@ -115,7 +138,7 @@ class Clients:
                 "switches_per_record": round(switches / report["records"], 3)}
 
     def run(self, bench: Any, workload: Workload) -> Report:
-        if isinstance(bench.broker, Floor):
+        if bench.broker.name == Floor.name:
             # It takes the number of partitions from the name.
             return self.send(bench, {**workload.words, "topic": f"load-{workload.partitions}"})
         if bench not in self.topics:

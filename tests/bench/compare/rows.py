@@ -40,7 +40,7 @@ def ordinary(name: str) -> list[Row]:
 
 TABLES = {
     "ordinary": Table((WALRUS, KAFKA, FLOOR), ordinary("ordinary")),
-    "ordinary-3": Table((WALRUS, KAFKA), ordinary("ordinary-3")),
+    "ordinary-3": Table((WALRUS, KAFKA, FLOOR), ordinary("ordinary-3")),
     "ordinary-tls": Table((WALRUS_TLS, KAFKA_TLS), java("ordinary-tls")),
     "ordinary-3-tls": Table((WALRUS_TLS, KAFKA_TLS), java("ordinary-3-tls")),
     "disks": Table((WALRUS,), [
