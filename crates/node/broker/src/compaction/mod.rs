@@ -12,6 +12,7 @@ mod input;
 mod output;
 mod rate;
 mod run;
+mod worker;
 
 use std::{sync::Arc, time::Duration};
 

@@ -1,13 +1,12 @@
 //! One run over one partition.
 
-use std::{io, ops::Range, sync::Arc, thread};
+use std::{io, ops::Range, sync::Arc};
 
 use bytes::Bytes;
-use tokio::{sync::oneshot, time::Instant};
+use tokio::time::Instant;
 use walrus_compaction::{
     CompactionError, Joining, Marked, Marking, Plan, RECORDS_PER_RUN_MAX, Rewriting, groups,
 };
-use walrus_host::process;
 use walrus_metadata::{
     Chain, Command, Compact, CompactRefusal, CompactStep, ReplicaId, Reply, Sealed, SegmentKey,
 };
@@ -18,6 +17,7 @@ use super::{
     input::{Input, scratch_files},
     output::{Output, PIECE_BYTES},
     rate::bytes_per_second,
+    worker::Worker,
 };
 use crate::{
     Broker, TopicView,
@@ -80,6 +80,7 @@ pub(super) struct Run<'a> {
     /// The number of the run, and the revision of its segments.
     number: u32,
     pace: Pace,
+    worker: Worker,
 }
 
 impl<'a> Run<'a> {
@@ -92,8 +93,9 @@ impl<'a> Run<'a> {
         plan: Plan,
     ) -> Result<Self, RunError> {
         let pace = Pace::new(rate(broker));
-        let mut run =
-            Self { broker, topic, partition, chain, plan, number: chain.compaction_run(), pace };
+        let worker = Worker::start().map_err(RunError::Thread)?;
+        let number = chain.compaction_run();
+        let mut run = Self { broker, topic, partition, chain, plan, number, pace, worker };
         run.replicas(0..run.plan.inputs.len())?;
         run.propose(CompactStep::Begin(broker.leader())).await?;
         run.number += 1;
@@ -163,13 +165,13 @@ impl<'a> Run<'a> {
             );
             let mut input = Input::open(self.broker, self.partition.id(), &self.plan.inputs[at]);
             while let Some(pieces) = self.read(&mut input).await? {
-                marking = compute(move || {
+                let read = move || {
                     pieces.iter().try_for_each(|piece| marking.read(piece)).map(|()| marking)
-                })
-                .await?;
+                };
+                marking = self.worker.compute(read).await?;
             }
         }
-        compute(move || marking.finish()).await
+        self.worker.compute(move || marking.finish()).await
     }
 
     /// Rewrites some inputs as one segment, and returns its size.
@@ -201,7 +203,7 @@ impl<'a> Run<'a> {
                         .try_for_each(|piece| rewriting.read(piece, &marked.survivors))
                         .map(|()| rewriting)
                 };
-                rewriting = compute(read).await?;
+                rewriting = self.worker.compute(read).await?;
                 if rewriting.finished_bytes() >= PIECE_BYTES {
                     self.write(&mut output, rewriting.take()).await?;
                 }
@@ -287,20 +289,4 @@ fn rate(broker: &Broker) -> u64 {
         broker.identity.node,
         broker.settings().config.compaction.mib_per_second,
     )
-}
-
-/// Runs `work` on a thread of its own, which gives way to those that serve clients. A thread of the
-/// runtime could not get its priority back.
-async fn compute<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, CompactionError> + Send + 'static,
-) -> Result<T, RunError> {
-    const NICE: i32 = 10;
-    let (done, result) = oneshot::channel();
-    let started = thread::Builder::new().name("compaction".into()).spawn(move || {
-        // If the process is nicer already, this fails and nothing is lost.
-        let _lowered = process::set_niceness(NICE);
-        drop(done.send(work()));
-    });
-    started.map_err(RunError::Thread)?;
-    Ok(result.await.map_err(|_panicked| RunError::Stopped)??)
 }
