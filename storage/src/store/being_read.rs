@@ -1,7 +1,7 @@
 //! Keeps the handles of segments that consumers are reading.
 //!
 //! A consumer holds a sealed segment for one fetch only. Without another handle each fetch would load
-//! the whole index again, and lose its read-ahead.
+//! the whole index again.
 
 use std::collections::HashMap;
 

@@ -8,7 +8,7 @@ pub struct StoreConfig {
     /// The write-ahead log.
     pub wal: WalConfig,
     /// The memory for batches. When as many bytes wait to be written, producers wait; at twice this
-    /// an append is refused. Readers that lag may take 1.25 times as much again. At least 64 KiB.
+    /// an append is refused. Readers that lag may take half as much again. At least 64 KiB.
     pub tail_bytes_max: u64,
     /// Batches are written to their segments' files when this many bytes wait. At least 4 KiB.
     pub flush_bytes: u64,

@@ -6,7 +6,7 @@
 //! (`writer.rs`, `thread.rs`) writes the segment's file in large pieces, and the WAL is released
 //! behind it. Large batches skip the WAL (`direct/`). `recovery.rs` replays the WAL at a start.
 //! `budget.rs` limits memory, `reserve.rs` the use of the disk, `files.rs` the open files.
-//! `being_read.rs` and `read_ahead/` serve readers that lag. `control.rs` stores small control records.
+//! `being_read.rs` serves readers that lag. `control.rs` stores control records.
 //! `remove.rs` deletes segments, `pruned.rs` has the status of deletions, and `retained.rs` keeps
 //! the files of pruned segments for a grace time.
 //!
@@ -30,7 +30,6 @@ mod pages;
 mod present;
 mod progress;
 mod pruned;
-mod read_ahead;
 mod recovery;
 mod removal;
 mod remove;
@@ -279,7 +278,7 @@ impl Store {
         StoreStats {
             wal,
             direct: shared.direct.stats(),
-            read_ahead_bytes: shared.read_ahead.bytes(),
+            read_ahead_bytes: 0,
             tail_bytes: shared.budget.held(),
             unwritten_bytes: shared.budget.unwritten(),
             open_files: shared.files.count(),

@@ -10,7 +10,7 @@ pub struct StoreStats {
     pub wal: WalStats,
     /// Batches that were written straight to their files.
     pub direct: DirectStats,
-    /// The bytes that were read past the page cache for readers that are far behind.
+    /// Always 0: the kernel reads ahead for readers that lag, and the store does not.
     pub read_ahead_bytes: u64,
     /// The bytes of all batches in memory.
     pub tail_bytes: u64,

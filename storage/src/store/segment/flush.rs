@@ -252,7 +252,6 @@ impl Segment {
         let Some(work) = state.work.as_mut() else {
             return Swept::Idle;
         };
-        work.ahead.sweep();
         let was_used = std::mem::replace(&mut work.touched, false);
         if was_used || !work.is_at_rest(end) {
             return Swept::Busy;

@@ -6,7 +6,7 @@
 //!
 //! ```text
 //!  append.rs  cut.rs  read.rs  lookup.rs     operations for users
-//!  lagging.rs  check.rs                      read-ahead; finds and heals damage
+//!  check.rs                                  finds and heals damage
 //!  load.rs  piece.rs  flush.rs  hold.rs      state on disk; the writers' side; current users
 //!  state.rs   index.rs  scan.rs              positions; the sparse index; checks of a batch
 //!  path.rs    index_file.rs  state_file.rs   names and byte formats
@@ -23,7 +23,6 @@ mod handle;
 mod hold;
 pub(crate) mod index;
 pub(crate) mod index_file;
-mod lagging;
 mod load;
 mod lookup;
 pub(crate) mod path;

@@ -3,9 +3,10 @@
 //! A chunk takes one `pread`. The index gives a boundary at or before the wanted batch, and the
 //! headers in the buffer lead to the others. Each batch is checked before it is returned: its CRC,
 //! and the 17 bytes that the CRC does not cover against the expected offset and epoch. The batches
-//! of a chunk share one buffer. `lagging.rs` serves readers that are far behind.
+//! of a chunk share one buffer. The file is always read through the page cache, which then serves
+//! the next reader of the same batches.
 
-use std::io;
+use std::{io, sync::Arc};
 
 use bytes::Bytes;
 use walrus_types::{Offset, batch::HEADER_BYTES};
@@ -17,6 +18,7 @@ use super::{
     sizes::{in_file, in_memory},
     state::Work,
 };
+use crate::disk::DiskFile;
 
 /// The most that one read returns, unless a single batch is larger.
 pub const CHUNK_BYTES_MAX: usize = 1 << 20;
@@ -46,31 +48,27 @@ enum Plan {
 
 /// A part of the file that can be read.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct FilePart {
-    pub(super) start: Spot,
+struct FilePart {
+    start: Spot,
     /// The file has the log up to this position.
-    pub(super) limit: u64,
+    limit: u64,
     /// The offset at `limit`, where it is known.
     end: Option<Offset>,
     /// The number of cuts so far: another value later means that the part may have changed.
-    pub(super) cuts: u32,
+    cuts: u32,
 }
 
 /// The arguments of a read.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Wanted {
+struct Wanted {
     from: Offset,
     /// Exclusive.
     end: Offset,
     bytes_max: usize,
 }
 
-/// Fills a buffer from a position of the file. Returns the number of bytes, or `None` instead of
-/// waiting for the disk.
-type ReadAt<'a> = dyn FnMut(&mut [u8], u64) -> io::Result<Option<usize>> + 'a;
-
 /// The result of reading the file.
-pub(super) enum FromFile {
+enum FromFile {
     Read(Chunk, Spot),
     /// The read would have to wait for the disk.
     WouldBlock,
@@ -222,9 +220,7 @@ impl Segment {
         }
     }
 
-    pub(super) fn open_log(
-        &self,
-    ) -> Result<Option<std::sync::Arc<dyn crate::disk::DiskFile>>, ReadError> {
+    pub(super) fn open_log(&self) -> Result<Option<Arc<dyn DiskFile>>, ReadError> {
         self.shared.files.get(self.id).map_err(|source| self.io_error(source))
     }
 
@@ -234,31 +230,20 @@ impl Segment {
         part: &FilePart,
         cached: bool,
     ) -> Result<FromFile, ReadError> {
-        if let Some(read) = self.read_ahead(wanted, part, !cached) {
-            return Ok(read);
-        }
         let opened = if cached { self.shared.files.get_open(self.id) } else { self.open_log()? };
         let Some(file) = opened else {
             return Ok(if cached { FromFile::WouldBlock } else { FromFile::Bad(part.start) });
         };
-        self.look_ahead(&*file, part);
-        let read = self.read_with(wanted, part, cached, &mut |target, at| {
-            if cached {
-                file.read_at_cached(target, at)
-            } else {
-                file.read_at(target, at).map(Some)
-            }
-        });
-        read.map_err(|source| self.io_error(source))
+        self.read_batches(&*file, wanted, part, cached).map_err(|source| self.io_error(source))
     }
 
-    /// Reads the wanted batches with `read_at`.
-    pub(super) fn read_with(
+    /// Reads the wanted batches from `file`. If `cached`, it does not wait for the disk.
+    fn read_batches(
         &self,
+        file: &dyn DiskFile,
         wanted: &Wanted,
         part: &FilePart,
         cached: bool,
-        read_at: &mut ReadAt<'_>,
     ) -> io::Result<FromFile> {
         let mut start = part.start;
         let mut least = READ_BYTES_MIN;
@@ -268,7 +253,13 @@ impl Segment {
             let room = in_memory(part.limit - start.position);
             let length = (wanted.bytes_max + skipped).max(least).min(room);
             let mut buffer = self.shared.buffers.take(length);
-            let Some(read) = read_at(&mut buffer.as_mut()[..length], start.position)? else {
+            let target = &mut buffer.as_mut()[..length];
+            let read = if cached {
+                file.read_at_cached(target, start.position)?
+            } else {
+                Some(file.read_at(target, start.position)?)
+            };
+            let Some(read) = read else {
                 return Ok(FromFile::WouldBlock);
             };
             let bytes = &buffer.as_ref()[..read];

@@ -18,7 +18,6 @@ use super::{
     index::{Index, Spot},
     sizes::in_file,
 };
-use crate::store::read_ahead::Ahead;
 
 /// A segment's extent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -108,7 +107,6 @@ pub(crate) struct Work {
     pub(crate) touched: bool,
     /// Where the last reads from the file ended: a consumer continues there.
     pub(crate) hints: [Option<Spot>; 2],
-    pub(crate) ahead: Ahead,
     /// The store was asked to keep the handle for the next read.
     pub(crate) is_kept: bool,
 }
@@ -135,7 +133,6 @@ impl Work {
             dirty: false,
             touched: true,
             hints: [None; 2],
-            ahead: Ahead::None,
             is_kept: false,
         }
     }
@@ -172,7 +169,6 @@ impl Work {
         if self.digest.as_ref().is_some_and(|digest| digest.position > at) {
             self.digest = None;
         }
-        self.ahead = Ahead::None;
         for hint in &mut self.hints {
             *hint = hint.filter(|spot| spot.position <= at);
         }

@@ -5,3 +5,4 @@ mod failing;
 mod failures;
 mod healing;
 mod lagging;
+mod page_cache;

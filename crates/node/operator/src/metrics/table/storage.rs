@@ -198,7 +198,7 @@ pub(super) const STORAGE: &[Family] = &[
     ),
     Family::counter(
         "walrus_read_ahead_bytes_total",
-        "Bytes of segment files that were read past the page cache for readers that lag",
+        "Always 0, because the kernel reads ahead for consumers that lag",
         |node, out| out.known(node.facts.read_ahead_bytes),
     ),
     Family::counter(
