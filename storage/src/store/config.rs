@@ -42,7 +42,7 @@ impl Default for StoreConfig {
             checkpoint_age_ms: 1000,
             open_files_max: 512,
             index_interval_bytes: 16 << 10,
-            past_cache_bytes_per_s: 64 << 20,
+            past_cache_bytes_per_s: 8 << 20,
             reserve_bytes: 1 << 30,
         }
     }

@@ -1,8 +1,8 @@
 //! Decides whether segment files are written past the page cache.
 //!
-//! The page cache serves readers that are behind the hot tail. At hundreds of megabytes a second it
-//! is replaced within seconds and only costs time: on a virtual machine whose memory is allocated
-//! on demand, its new pages took a quarter of all CPU time.
+//! The page cache serves readers that are behind the hot tail, but its new pages cost time: on a
+//! virtual machine whose memory is allocated on demand, they took a fifth of all CPU time. So only a
+//! store that writes little writes through it.
 
 use std::time::Duration;
 

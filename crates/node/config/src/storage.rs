@@ -50,7 +50,7 @@ impl Default for StorageConfig {
             wal_ring_bytes: 512 * MIB,
             hot_tail_bytes: 64 * MIB,
             disk_reserve_bytes: 256 * MIB,
-            past_cache_bytes_per_s: 64 * MIB,
+            past_cache_bytes_per_s: 8 * MIB,
             open_files_max: 512,
             disable_io_uring: false,
             direct_writes: true,
@@ -122,8 +122,8 @@ impl Section for StorageConfig {
                 "storage.past-cache-bytes-per-s",
                 "Write rate from which segment files bypass the page cache, in bytes a second; 0: \
                  always",
-                "At high rates the cache loses records before consumers read them and only costs \
-                 CPU time. Raise it if consumers lag by seconds and memory is free.",
+                "New pages of the cache cost CPU time, and the first consumer that lags fills it \
+                 for the others. Raise it if that first read from the disk is too slow.",
                 bytes(past_cache_bytes_per_s, 0..=1024 * GIB),
             ),
             Setting::new(
