@@ -36,7 +36,7 @@ fn with(fault: DiskFault) {
 #[test]
 fn only_the_single_writer_of_a_quick_log_flushes_itself_and_its_hang_is_reported() {
     let disk = Arc::new(FaultyDisk::new(Arc::new(SimDisk::new(1)), &FAULTS));
-    let config = WalConfig { file_bytes: 256 << 10, ..WalConfig::small() };
+    let config = WalConfig { file_bytes: 1 << 20, ..WalConfig::small() };
     let (wal, _) = Wal::open(disk, "/wal".as_ref(), config, &mut |_| Ok(())).unwrap();
     let (report, hangs) = mpsc::channel();
     let writer = Caller::new(move || report.send(()).unwrap());
@@ -47,13 +47,19 @@ fn only_the_single_writer_of_a_quick_log_flushes_itself_and_its_hang_is_reported
 
     let cases: [(_, _, _, fn()); 3] = [
         ("a second writer", &other, 10, || {}),
-        ("a large entry", &writer, 130 << 10, || {}),
+        ("a large entry", &writer, 520 << 10, || {}),
         ("a leader with followers", &writer, 10, Caller::must_not_block),
     ];
     for (what, caller, bytes, then) in cases.repeat(10) {
         until_own();
         assert_eq!(append(&wal, caller, bytes, then), (false, true), "{what}");
     }
+
+    let writes_five_requests = (0..100).any(|_| {
+        until_own();
+        append(&wal, &writer, 480 << 10, || {}) == (true, true)
+    });
+    assert!(writes_five_requests);
 
     let is_reported = (0..100).any(|_| {
         until_own();

@@ -242,7 +242,7 @@ pub struct GroupWritten {
 
 /// Writes groups of the WAL durably, several at a time. They complete in any order.
 ///
-/// One thread owns it; while it is idle, another may write one group of 128 KiB at most.
+/// One thread owns it; while it is idle, another may write one group of 512 KiB at most.
 /// The real ones bypass the page cache, through io_uring or with pwrite, and
 /// flush with fdatasync. The simulated one completes in a seeded order.
 pub trait GroupWriter: fmt::Debug + Send {
@@ -293,5 +293,7 @@ pub trait Waker: fmt::Debug + Send + Sync {
 /// Direct writes must be aligned to this in memory address, length and offset.
 pub const ALIGN_BYTES: usize = 4096;
 
-/// Up to this size, a plain write of a group is quicker than one through io_uring.
-pub(crate) const SMALL_GROUP_BYTES: usize = 128 << 10;
+/// Up to this size, a group is written with a plain write, which any thread may do. It holds the
+/// five requests that a producer has in flight. Larger groups go through io_uring, so that the next
+/// one is packed meanwhile.
+pub(crate) const SMALL_GROUP_BYTES: usize = 512 << 10;

@@ -28,7 +28,7 @@ use crate::{
 };
 
 /// Larger groups get a buffer of huge pages, which takes all its memory at once.
-const SMALL_BYTES: usize = SMALL_GROUP_BYTES;
+const SMALL_BYTES: usize = 128 << 10;
 
 /// After a longer flush, callers do not wait for the next.
 const QUICK_FLUSH: Duration = Duration::from_millis(1);

@@ -103,7 +103,7 @@ impl Partition {
         let Some(followers) = &mut core.followers else { return };
         let now = self.context.clock.uptime();
         let bytes = u64::try_from(tail.batch.len()).unwrap_or(u64::MAX);
-        // The followers must get the batch during the flush here, not after it.
+        // The followers must get the batch during the flush here, and can commit it if that hangs.
         walrus_storage::wal::Caller::must_not_block();
         followers.senders.appended(tail.end, bytes, now, &mut followers.effects);
         self.carry_out_effects(core, Some(tail), now);
