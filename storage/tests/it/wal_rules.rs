@@ -92,6 +92,21 @@ fn what_was_appended_is_replayed_in_order() {
 }
 
 #[test]
+fn groups_that_are_too_large_for_a_plain_write_are_replayed_in_order() {
+    let config = WalConfig { file_bytes: 2 << 20, queue_bytes_max: 8 << 20, ..config() };
+    for backend in BACKENDS {
+        let dir = tempfile::tempdir().unwrap();
+        let (wal, ..) = open_with(dir.path(), backend, config).unwrap();
+        // Only groups above 512 KiB go through io_uring.
+        append(&wal, 0..4, 600 << 10);
+        append(&wal, 4..8, 500);
+        wal.close();
+        let (_, _, names) = open_with(dir.path(), backend, config).unwrap();
+        assert!(names.into_iter().eq(0..8));
+    }
+}
+
+#[test]
 fn an_append_without_a_wait_is_durable_after_close() {
     for backend in BACKENDS {
         let dir = tempfile::tempdir().unwrap();
