@@ -397,7 +397,24 @@ pub(super) fn unfinished(store: &Stores, held: &BTreeMap<SegmentId, u64>) -> Vec
     let complete =
         BTreeSet::from_iter(store.complete_segments(newest.partition, held).unwrap_or_default());
     let doubtful = held.keys().rev().filter(|id| *id == newest || !complete.contains(*id));
-    doubtful.copied().filter(|id| !is_sealed(store, *id)).collect()
+    let mut unsealed = Vec::new();
+    for id in doubtful.copied() {
+        if !is_sealed(store, id) {
+            unsealed.push(id);
+        } else if !complete.contains(&id)
+            && let Err(why) = read_last_batch(&store.segment(id))
+        {
+            warn!(segment = %id, %why, "cannot read the end of a sealed segment");
+        }
+    }
+    unsealed
+}
+
+/// A file that was cut inside a batch is still sealed, because its index says so. Like any read that
+/// meets damage, this one has the scrubber heal it at once.
+fn read_last_batch(segment: &Arc<Segment>) -> Result<(), ReadError> {
+    let end = segment.end()?;
+    segment.read(end.plus(-1).max(segment.id().base), end, 1).map(drop)
 }
 
 /// Segments of `new` that were open in `old` or had other replicas, with their leaders.

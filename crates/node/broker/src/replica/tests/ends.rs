@@ -1,9 +1,14 @@
+use std::path::PathBuf;
+
 use walrus_host::fs;
 use walrus_metadata::{
     Command, ConfigResource, Coverage, FeatureLevel, Prune, Reason, SetConfigs, features::CONFIG,
 };
 use walrus_replication::Refusal;
-use walrus_storage::{disk::Backend, store::Loss};
+use walrus_storage::{
+    disk::Backend,
+    store::{Loss, Store},
+};
 use walrus_types::ProducerId;
 
 use super::{super::*, world::*};
@@ -71,9 +76,8 @@ async fn what_happened_while_a_node_was_away_is_made_up_for_after_its_start() {
     assert_eq!(sequences(&node.table(segment(40, 2))), [34, 36, 38, 40, 42]);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_start_reads_only_the_newest_segment_and_those_that_lack_a_file_or_records() {
-    let mut world = World::new();
+/// Four sealed segments on the disk of node 2, which has stopped.
+async fn sealed_and_stopped(world: &mut World) -> [SegmentId; 4] {
     let all = [1, 2, 3, 4].map(|epoch| segment(i64::from(epoch - 1) * 2, epoch));
     for id in all {
         let base = id.base.0;
@@ -86,9 +90,38 @@ async fn a_start_reads_only_the_newest_segment_and_those_that_lack_a_file_or_rec
     let store = world.node(2).store.clone();
     world.kill(2).await;
     store.close().unwrap();
+    all
+}
+
+fn file_of(world: &World, id: SegmentId, kind: &str) -> PathBuf {
+    world.path(2).join(format!("{}/0/{:020}.{}.{kind}", TOPIC.0, id.base.0, id.epoch.0))
+}
+
+fn reopen(world: &World) -> Store {
+    Store::open(fs::disk(Backend::Auto), &world.path(2), config()).unwrap().0
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_start_gives_the_scrubber_each_segment_that_was_cut_inside_a_batch() {
+    let mut world = World::new();
+    let all = sealed_and_stopped(&mut world).await;
+    let log = |id| fs::read(file_of(&world, id, "log")).unwrap();
+    let held = BTreeMap::from(all.map(|id| (id, u64::try_from(log(id).len()).unwrap())));
+    for (id, bytes) in [(all[0], 10), (all[3], log(all[3]).len() - 1)] {
+        fs::write(file_of(&world, id, "log"), &log(id)[..bytes]).unwrap();
+    }
+    let store = reopen(&world);
+    let stores = Stores::new("data".into(), store.clone());
+    assert_eq!(crate::replica::end::unfinished(&stores, &held), []);
+    assert_eq!(store.take_damaged(), [all[0], all[3]]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_start_reads_only_the_newest_segment_and_those_that_lack_a_file_or_records() {
+    let mut world = World::new();
+    let all = sealed_and_stopped(&mut world).await;
     // Whatever is opened is found without its footer.
-    let dir = world.path(2).join(format!("{}/0", TOPIC.0));
-    let file = |id: SegmentId, kind| dir.join(format!("{:020}.{}.{kind}", id.base.0, id.epoch.0));
+    let file = |id, kind| file_of(&world, id, kind);
     for id in all {
         fs::write(file(id, "index"), "").unwrap();
     }
@@ -96,13 +129,7 @@ async fn a_start_reads_only_the_newest_segment_and_those_that_lack_a_file_or_rec
     let size = |id| u64::try_from(fs::read(file(id, "log")).unwrap().len()).unwrap();
     let held = BTreeMap::from(all.map(|id| (id, size(id))));
     fs::write(file(all[0], "log"), "").unwrap();
-    let (store, _) = walrus_storage::store::Store::open(
-        walrus_host::fs::disk(Backend::Auto),
-        &world.path(2),
-        config(),
-    )
-    .unwrap();
-    let store = Stores::new("data".into(), store);
+    let store = Stores::new("data".into(), reopen(&world));
     assert_eq!(crate::replica::end::unfinished(&store, &held), [all[3], all[1], all[0]]);
 }
 
