@@ -212,6 +212,10 @@ fn remove(facts: Facts<'_>, id: NodeId, node: &Node, plan: &mut Plan) {
         ));
     }
     plan.refusals.extend(not_the_last(facts, id));
+    if plan.refusals.is_empty() && node.state == NodeState::Active {
+        // The removal begins with a drain, and all other nodes may be draining too.
+        plan.refusals.extend(nowhere_to_go(facts, id, facts.census.holding(id).open));
+    }
     if plan.refusals.is_empty() {
         plan.refusals.extend(not_needed(facts, id, node));
         if let Some(member) = member.filter(|member| member.votes) {

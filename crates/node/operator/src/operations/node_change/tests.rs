@@ -179,6 +179,10 @@ fn the_only_node_is_neither_drained_nor_removed() {
     let left = World::of(2).fence(2).topic(1, &[1]);
     left.check(1, Change::Drain, false, &[Code::LastNode]);
     left.check(1, Change::Remove, true, &[Code::LastNode]);
+    // The other one is being removed too.
+    let both = World::of(2).topic(2, &[1, 2]).set(2, NodeChange::Drain);
+    both.check(1, Change::Drain, false, &[Code::LastNode]);
+    both.check(1, Change::Remove, true, &[Code::LastNode]);
 }
 
 #[test]
