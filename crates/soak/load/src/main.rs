@@ -101,6 +101,7 @@ enum Command {
     /// Measure the throughput of a consumer that reads whole topics
     Consume(ConsumeSettings),
     /// Measure how fast brokers serve Fetch, with a client that reads only batch headers
+    #[command(after_help = "Example:\n  walrus-load fetch -t load -p 6 --partition 0")]
     Fetch(FetchSettings),
     /// Measure throughput and latency of offset commits, and check that they are stored
     Commits(CommitsSettings),

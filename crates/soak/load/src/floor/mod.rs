@@ -59,9 +59,10 @@ pub struct FloorSettings {
 /// The file or the port cannot be opened, or a peer does not start or is lost.
 pub fn run(FloorSettings { listen, file, peers }: &FloorSettings) -> Result<()> {
     let members = if peers.is_empty() { None } else { Some(Members::new(*listen, peers)?) };
-    let log = Log::create(file, FILE_BYTES)?;
+    // A port that is taken must not leave the file behind.
     let listener =
         TcpListener::bind(listen).with_context(|| format!("cannot listen on {listen}"))?;
+    let log = Log::create(file, FILE_BYTES)?;
     let peers = members.map(Peers::connect).transpose()?;
     writeln!(std::io::stderr(), "listening on {listen}")?;
     Node { log, peers }.serve(listener)
