@@ -17,9 +17,9 @@ const BYTES_PER_S_MIN: f64 = 16_777_216.0;
 const BYTES_PER_S_MAX: f64 = 4e9;
 /// Work that has not asked for this long has ended, and so have producers.
 const ENDED: Duration = Duration::from_secs(1);
-/// Work that begins after a longer break is probably of another kind, and is judged anew. After a
+/// Work that begins after a longer break is probably of another kind, and is judged again. After a
 /// shorter one the rate still holds, or work that comes in short runs would never be slowed.
-const FORGOTTEN: Duration = Duration::from_secs(60);
+const LONG_BREAK: Duration = Duration::from_secs(60);
 /// Uploads and compaction must keep up with producers: they get this many times their bytes anyway.
 const CREDIT_TIMES: u64 = 2;
 const CREDIT_BYTES_MAX: u64 = 8 << 20;
@@ -76,7 +76,7 @@ impl Allowance {
 
     /// Counts work that was done, and returns the pause before the next.
     pub(super) fn spend(&mut self, bytes: u64, now: Duration) -> Duration {
-        if !self.has_worked_within(FORGOTTEN, now) {
+        if !self.has_worked_within(LONG_BREAK, now) {
             self.trials = Trials::new();
             self.set_rate(BYTES_PER_S_MAX);
         }

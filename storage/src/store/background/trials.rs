@@ -39,7 +39,7 @@ const FOR_SLOWER: u32 = 12;
 const FOR_ALIKE: u32 = 1;
 /// From here on the work is harmful.
 const EVIDENCE_ENOUGH: u32 = 8 * FOR_QUICKER;
-/// One lost trial does not acquit work that has long been harmful.
+/// Work that has long been harmful still counts as harmful after one lost trial.
 const EVIDENCE_MAX: u32 = EVIDENCE_ENOUGH + FOR_SLOWER + FOR_QUICKER;
 /// The share of the usual latency that remains after a pause with quicker appends.
 const USUAL_FADES_TO: f64 = 0.75;
@@ -113,7 +113,7 @@ impl Trials {
     }
 
     /// Judges a trial that is over, and begins one that is wanted. A worker goes on at `due`, and
-    /// none has been told to wait longer, so none wakes in the pause.
+    /// none has a longer pause, so none wakes in the pause.
     pub(super) fn advance(&mut self, due: Duration, now: Duration) {
         debug_assert!(due >= now, "work cannot go on in the past");
         if let Schedule::Running { begin } = self.schedule
