@@ -210,7 +210,7 @@ impl Store {
         self.shared().failed().or_else(wal)
     }
 
-    /// The segments in which a read or the recovery has found damage since the last call.
+    /// The segments in which loading, a read or the recovery has found damage since the last call.
     #[must_use]
     pub fn take_damaged(&self) -> Vec<SegmentId> {
         std::mem::take(&mut *self.shared().damaged.lock()).into_iter().collect()

@@ -71,7 +71,7 @@ pub(crate) struct Shared {
     failed: OnceLock<StoreFailed>,
     pub(super) deletions: Deletions,
     pub(super) retained: Retained,
-    /// Segments in which a read or the recovery has found damage; [`DAMAGED_MAX`] at most.
+    /// Segments in which loading, a read or the recovery has found damage; [`DAMAGED_MAX`] at most.
     pub(super) damaged: Mutex<BTreeSet<SegmentId>>,
     /// Sealed segments whose index was written without a digest, with their sizes.
     pub(super) without_digest: Mutex<Vec<(SegmentId, u64)>>,

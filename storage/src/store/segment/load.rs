@@ -97,6 +97,9 @@ impl Segment {
             known = Some(Known { end, sealed: false, end_damaged: end_unknown, digest: None });
             // A sealed file that ends inside a batch has lost its end, which can be healed.
             sealed = footer.filter(|footer| end_unknown && footer.bytes > bytes);
+            if sealed.is_some() {
+                self.shared.note_damage(self.id);
+            }
         }
         if let Some(footer) = sealed {
             *work = Work::at_rest(footer.bytes, interval);

@@ -362,23 +362,33 @@ impl Replicas {
         }
     }
 
-    /// Completes the sealed segments that this disk shares with others.
+    /// Completes the sealed segments that this disk shares with others. An only replica that lacks
+    /// records cannot be completed, so it is reported as damaged.
     pub(super) async fn finish_all_sealed(self: Arc<Self>) {
         for (partition, chain) in self.state().partitions() {
-            let shared = chain.sealed().iter().filter(|(key, sealed)| {
-                let is_own_work = *sealed.replicas == [self.me]
-                    && sealed.leader == self.me.node
-                    && chain.gaps().get(key).is_none();
-                !is_own_work && chain.is_member(**key, self.me)
-            });
-            let held: BTreeMap<_, _> =
-                shared.map(|(key, sealed)| (key.of(partition), sealed.bytes)).collect();
+            let mut held = BTreeMap::new();
+            let mut only_here = BTreeMap::new();
+            for (key, sealed) in chain.sealed() {
+                let is_only = *sealed.replicas == [self.me];
+                if is_only {
+                    only_here.insert(key.of(partition), sealed.bytes);
+                }
+                let is_own_work =
+                    is_only && sealed.leader == self.me.node && chain.gaps().get(key).is_none();
+                if !is_own_work && chain.is_member(*key, self.me) {
+                    held.insert(key.of(partition), sealed.bytes);
+                }
+            }
             tokio::task::consume_budget().await;
-            if held.is_empty() {
+            if held.is_empty() && only_here.is_empty() {
                 continue;
             }
             let store = self.store.clone();
-            for id in blocking(move || unfinished(&store, &held)).await.unwrap_or_default() {
+            let checked = blocking(move || {
+                report_shortened(&store, &only_here);
+                unfinished(&store, &held)
+            });
+            for id in checked.await.unwrap_or_default() {
                 self.finish_sealed(id).await;
             }
         }
@@ -393,28 +403,33 @@ impl Replicas {
 /// remain when a damaged write-ahead log takes the last records away.
 pub(super) fn unfinished(store: &Stores, held: &BTreeMap<SegmentId, u64>) -> Vec<SegmentId> {
     let Some(newest) = held.keys().next_back() else { return Vec::new() };
-    // Without the list each one is opened, which reports the error.
-    let complete =
-        BTreeSet::from_iter(store.complete_segments(newest.partition, held).unwrap_or_default());
+    let complete = complete(store, held);
     let doubtful = held.keys().rev().filter(|id| *id == newest || !complete.contains(*id));
-    let mut unsealed = Vec::new();
-    for id in doubtful.copied() {
-        if !is_sealed(store, id) {
-            unsealed.push(id);
-        } else if !complete.contains(&id)
-            && let Err(why) = read_last_batch(&store.segment(id))
-        {
-            warn!(segment = %id, %why, "cannot read the end of a sealed segment");
-        }
-    }
-    unsealed
+    doubtful.copied().filter(|id| !is_sealed(store, *id)).collect()
 }
 
-/// A file that was cut inside a batch is still sealed, because its index says so. Like any read that
-/// meets damage, this one has the scrubber heal it at once.
-fn read_last_batch(segment: &Arc<Segment>) -> Result<(), ReadError> {
-    let end = segment.end()?;
-    segment.read(end.plus(-1).max(segment.id().base), end, 1).map(drop)
+/// Reports those of a partition's segments as damaged whose files are shorter than `sizes` says.
+/// Loads only those that lack a file or have another size. Blocks on the disk.
+pub(super) fn report_shortened(store: &Stores, sizes: &BTreeMap<SegmentId, u64>) {
+    let complete = complete(store, sizes);
+    for (id, size) in sizes {
+        // Health has a finding of its own for the segments of a lost disk.
+        if complete.contains(id) || store.loss(*id).is_some() {
+            continue;
+        }
+        // A file that ends inside a batch keeps the size in its index, and the store reports it.
+        let segment = store.segment(*id);
+        if !segment.bytes().is_ok_and(|bytes| bytes >= *size) {
+            segment.report_damage();
+        }
+    }
+}
+
+/// Those of a partition's segments that have all their files and the size that `sizes` gives them.
+fn complete(store: &Stores, sizes: &BTreeMap<SegmentId, u64>) -> BTreeSet<SegmentId> {
+    let Some(first) = sizes.keys().next() else { return BTreeSet::new() };
+    // Without the list each one is opened, which reports the error.
+    BTreeSet::from_iter(store.complete_segments(first.partition, sizes).unwrap_or_default())
 }
 
 /// Segments of `new` that were open in `old` or had other replicas, with their leaders.

@@ -105,10 +105,13 @@ impl Replicas {
         pace: &mut Pace,
         read: Read<'_>,
     ) -> Result<Scrubbed, PeerError> {
+        let segment = self.store.segment(id);
+        if let Some(damaged) = self.short_only_replica(&segment, sealed).await? {
+            return Ok(damaged);
+        }
         if self.opened(id).is_some() {
             return Ok(Scrubbed::NotYet);
         }
-        let segment = self.store.segment(id);
         let _held = segment.held_for(Purpose::Repair, None);
         let extent = on_disk(&segment, |segment| segment.load()).await?;
         if !extent.sealed {
@@ -158,6 +161,28 @@ impl Replicas {
             refusals.push(format!("{source}: {why}"));
         }
         Ok(Scrubbed::Damaged { offsets, why: why_unhealed(&refusals) })
+    }
+
+    /// The damage of an only replica that lacks its last records. Its completion would wait for ever.
+    async fn short_only_replica(
+        &self,
+        segment: &Arc<Segment>,
+        sealed: &Sealed,
+    ) -> Result<Option<Scrubbed>, PeerError> {
+        let id = segment.id();
+        let chain = self.chain(id.partition);
+        let is_only = chain.is_some_and(|chain| chain.members(id.into()) == [self.me]);
+        // Health has a finding of its own for the segments of a lost disk.
+        if !is_only || self.store.loss(id).is_some() {
+            return Ok(None);
+        }
+        let extent = on_disk(segment, |segment| segment.load()).await?;
+        if !extent.sealed
+            && let Err(why) = self.find_rest(id, sealed, extent.end).await
+        {
+            return Ok(Some(Scrubbed::Damaged { offsets: extent.end..sealed.end, why }));
+        }
+        Ok(None)
     }
 
     fn other_replicas(&self, sealed: &Sealed) -> Vec<Source> {

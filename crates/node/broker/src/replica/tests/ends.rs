@@ -117,6 +117,40 @@ async fn a_start_gives_the_scrubber_each_segment_that_was_cut_inside_a_batch() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_only_replica_is_reported_wherever_its_file_was_cut() {
+    let mut world = World::new();
+    let all = sealed_and_stopped(&mut world).await;
+    let log = |id| fs::read(file_of(&world, id, "log")).unwrap();
+    let sizes = BTreeMap::from(all.map(|id| (id, u64::try_from(log(id).len()).unwrap())));
+    fs::write(file_of(&world, all[0], "log"), &log(all[0])[..10]).unwrap();
+    fs::write(file_of(&world, all[1], "log"), "").unwrap();
+    // This one lacks a file, but no record.
+    fs::remove_file(file_of(&world, all[2], "index")).unwrap();
+    let store = reopen(&world);
+    crate::replica::end::report_shortened(&Stores::new("data".into(), store.clone()), &sizes);
+    assert_eq!(store.take_damaged(), [all[0], all[1]]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_only_replica_that_lacks_records_is_damaged_from_the_start_on() {
+    let mut world = World::new();
+    world.kill(2).await;
+    world.fence_in_metadata(writer(1, 1));
+    world.fence_in_metadata(writer(3, 1));
+    world.roll(0, placement(writer(2, 1), &[2]), Reason::Failover, Coverage::Quorum);
+    let id = segment(0, world.open_epoch().0);
+    world.roll(4, placement(writer(2, 1), &[2]), Reason::Bytes, Coverage::Quorum);
+    world.start(2);
+    let node = world.node(2);
+    eventually("the report", || node.store.take_damaged() == [id]).await;
+    // A completion that waits for the records does not hide the damage.
+    node.replicas.replica(id).await.unwrap();
+    let scrubbed = node.replicas.scrub(id, &mut Pace::new(1 << 20), &|_bytes| {}).await;
+    let why = "no other node has a replica".to_owned();
+    assert_eq!(scrubbed, Scrubbed::Damaged { offsets: Offset(0)..Offset(4), why });
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_start_reads_only_the_newest_segment_and_those_that_lack_a_file_or_records() {
     let mut world = World::new();
     let all = sealed_and_stopped(&mut world).await;
