@@ -81,6 +81,11 @@ async fn open_readers(bootstrap: &str, settings: &FetchSettings) -> Result<Vec<R
         let count = i32::try_from(settings.topics.partitions).context("too many partitions")?;
         partitions.extend(0..count);
     }
+    ensure!(
+        !partitions.is_empty(),
+        "-p is the number of partitions, so -p 0 reads none; next: use --partition 0 for the first"
+    );
+    ensure!(settings.topics.topics > 0, "--topics is the number of topics, so 0 reads none");
     let mut link = connect_to_any(bootstrap).await?;
     let mut readers = Vec::new();
     for name in settings.topics.names() {
@@ -94,7 +99,11 @@ async fn open_readers(bootstrap: &str, settings: &FetchSettings) -> Result<Vec<R
             }
         }
     }
-    ensure!(!readers.is_empty(), "topic {} has no records to read", settings.topics.topic);
+    ensure!(
+        !readers.is_empty(),
+        "the chosen partitions of topic {} have no records to read",
+        settings.topics.topic
+    );
     Ok(readers)
 }
 
@@ -262,5 +271,24 @@ impl Reader {
         let position = self.positions.get_mut(&partition.partition_index);
         let position = position.context("it is in the response, but was not requested")?;
         position.advance(partition.records.as_deref().unwrap_or_default(), read)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn zero_partitions_are_rejected_before_a_broker_is_asked() {
+        let settings = FetchSettings {
+            topics: Topics::one("load", 0),
+            partition: Vec::new(),
+            records_each: None,
+            partition_bytes: 1,
+            timeout: 1,
+            broker_pid: Vec::new(),
+        };
+        let why = run(&Cluster::at(""), &settings).err().unwrap().to_string();
+        assert!(why.contains("use --partition 0"), "{why}");
     }
 }
