@@ -160,8 +160,8 @@ fn drained_text(node: NodeId, holding: Holding) -> String {
         format!("{node} is drained: it leads no partition and has no replica of an open segment\n");
     if holding.is_spare() {
         text + &format!(
-            "you can stop it for a while; its {sealed} sealed segments have replicas on other \
-             nodes\n"
+            "you can stop it for a while; its {sealed} sealed segments are also on other nodes \
+             or in the bucket\n"
         )
     } else {
         text + &format!(

@@ -139,7 +139,7 @@ pub struct Segments {
     pub repairable: u64,
     /// Segments with one replica whose topic has a greater replication factor.
     pub single: u64,
-    /// Segments without any replica on a live node.
+    /// Segments that neither a live node nor the bucket has.
     pub unreachable: u64,
     /// Segments that were sealed by force and may lack acknowledged records.
     pub losses: u64,

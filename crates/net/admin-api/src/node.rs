@@ -62,7 +62,7 @@ pub struct Holding {
     pub open: u64,
     /// Sealed segments of which the node has a replica.
     pub sealed: u64,
-    /// Segments without a replica on any other live node.
+    /// Segments that neither another live node nor the bucket has.
     pub sole: u64,
     /// Sealed segments that would have too few replicas without this node.
     #[serde(default)]
@@ -77,7 +77,7 @@ impl Holding {
     }
 
     /// Whether the node can stop for a while without an effect on clients: it has no open segment,
-    /// and other nodes have a replica of every sealed one.
+    /// and another node or the bucket has every sealed one.
     pub const fn is_spare(&self) -> bool {
         self.leads == 0 && self.open == 0 && self.sole == 0
     }

@@ -70,7 +70,7 @@ codes! {
             remedy "start the named nodes; if none is named, the topic wants more replicas than \
                 there are nodes: add one";
         Unreachable = "unreachable", "critical",
-            means "no running node has a copy of the segment",
+            means "neither a running node nor the bucket has a copy of the segment",
             remedy "start the named nodes, with the disks that they had; if they are lost for \
                 good, [give the records up](cuts.md#a-node-is-lost-for-good)";
         TransactionHangs = "transaction_hangs", "critical",

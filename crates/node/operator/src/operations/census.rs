@@ -13,7 +13,10 @@ use walrus_admin_api::{
 use walrus_metadata::{Metadata, Node, NodeState, ReplicaId, SegmentKey, SetReplicas, Topic};
 use walrus_types::{NodeId, PartitionIndex, StorageId, TopicPartition};
 
-use super::{racks::Racks, tally::Tally};
+use super::{
+    racks::Racks,
+    tally::{Alike, Tally},
+};
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Census {
@@ -151,7 +154,8 @@ fn take_with(
             }
             let sealed = tally.of(TopicPartition { topic: topic.id, partition: *index }).iter();
             let sealed = sealed.map(|sum| {
-                (&sum.replicas, Kind::Sealed { segments: sum.segments, bytes: sum.bytes })
+                let Alike { segments, bytes, is_uploaded, .. } = *sum;
+                (&sum.replicas, Kind::Sealed { segments, bytes, is_uploaded })
             });
             for (members, kind) in sealed.chain([(&chain.open().replicas, Kind::Open)]) {
                 let needs = count(&mut census, &states, members, kind, target, least);
@@ -182,7 +186,7 @@ fn take_with(
 #[derive(Debug, Clone, Copy)]
 enum Kind {
     Open,
-    Sealed { segments: u64, bytes: u64 },
+    Sealed { segments: u64, bytes: u64, is_uploaded: bool },
 }
 
 impl Kind {
@@ -196,7 +200,7 @@ impl Kind {
 struct Needs {
     /// Fewer live replicas than `min.insync.replicas`.
     insync: bool,
-    /// No live replica.
+    /// No live replica, and no copy in the bucket.
     any: bool,
     /// Too few replicas, and there are nodes for more.
     copies: bool,
@@ -266,6 +270,9 @@ fn count(
     let active = states.active;
     let live = members.iter().filter(|member| serves(member)).count();
     let is_open = matches!(kind, Kind::Open);
+    let is_uploaded = matches!(kind, Kind::Sealed { is_uploaded: true, .. });
+    // Reads and repairs turn to the bucket when no replica responds.
+    let sources = live + usize::from(is_uploaded);
     let segments = kind.segments();
     let all_if = |holds: bool| segments * u64::from(holds);
     for member in members {
@@ -277,14 +284,13 @@ fn count(
         } else {
             holding.open += 1;
         }
-        let others = live - usize::from(serves(member));
+        let others = sources - usize::from(serves(member));
         holding.sole += all_if(others == 0);
     }
     let needs = Needs {
         insync: is_open && live < min_insync,
-        any: live == 0,
-        // Without a live replica there is nothing to copy.
-        copies: live > 0 && live < target.min(active),
+        any: sources == 0,
+        copies: sources > 0 && live < target.min(active),
         nodes: live < target && live >= target.min(active),
     };
     let all = &mut census.segments;

@@ -246,12 +246,13 @@ fn not_needed(facts: Facts<'_>, id: NodeId, node: &Node) -> Vec<ApiError> {
         found.push(error.hint(format!("drain it first: walrusctl node drain {} --wait", id.0)));
     }
     if sole > 0 && !node.state.serves() {
-        let what = format!("{id} is fenced and has the only replica of {sole} segments");
+        let what = format!(
+            "{id} is fenced and has the only replica of {sole} segments, which are not in a bucket"
+        );
         let error = ApiError::new(Code::LastCopy, what);
         found.push(error.hint(format!(
             "start walrusd on {id} again, so that other nodes can copy them; if it is lost for \
-             good, segments that the bucket has are copied from there after repair.delay-ms; give \
-             up the others with walrusctl segment unsafe-seal and segment give-up"
+             good, give them up with walrusctl segment unsafe-seal and segment give-up"
         )));
     }
     if !holding.is_free() {

@@ -6,10 +6,11 @@ use std::{collections::BTreeMap, sync::Arc};
 use walrus_metadata::{Chain, Metadata, ReplicaId};
 use walrus_types::TopicPartition;
 
-/// Segments of a partition with the same replicas.
+/// Segments of a partition with the same replicas, of which the bucket has all or none.
 #[derive(Debug)]
 pub(super) struct Alike {
     pub(super) replicas: Arc<[ReplicaId]>,
+    pub(super) is_uploaded: bool,
     pub(super) segments: u64,
     pub(super) bytes: u64,
 }
@@ -39,8 +40,10 @@ fn sum_up(chain: &Chain) -> Box<[Alike]> {
     let mut all = BTreeMap::new();
     // Segments that only the bucket has need no replica.
     for (_, sealed) in chain.sealed().iter().filter(|(_, sealed)| !sealed.replicas.is_empty()) {
-        let none = || Alike { replicas: Arc::clone(&sealed.replicas), segments: 0, bytes: 0 };
-        let alike = all.entry(&sealed.replicas).or_insert_with(none);
+        let replicas = &sealed.replicas;
+        let is_uploaded = sealed.folder > 0;
+        let none = || Alike { replicas: Arc::clone(replicas), is_uploaded, segments: 0, bytes: 0 };
+        let alike = all.entry((replicas, is_uploaded)).or_insert_with(none);
         alike.segments += 1;
         alike.bytes += sealed.bytes;
     }

@@ -1,7 +1,7 @@
 use uuid::Uuid;
 use walrus_metadata::{
-    Addresses, Command, Coverage, Fence, Leader, NewTopic, NodeChange, Placement, Reason, Register,
-    Reply, Roll, SealedAt, SetNodeState, SetReplicas,
+    Addresses, BucketChange, Command, Coverage, Fence, Leader, NewTopic, NodeChange, Placement,
+    Reason, Register, Reply, Roll, SealedAt, SetNodeState, SetReplicas,
 };
 use walrus_raft::RaftPeer;
 use walrus_types::{
@@ -119,6 +119,22 @@ impl World {
         });
         let sets = sets.collect();
         self.apply(&Command::SetReplicas(sets));
+        self
+    }
+
+    /// Adds a bucket, and uploads the first topic's oldest segment.
+    fn upload_oldest(mut self) -> Self {
+        walrus_testing::metadata::upgrade(&mut self.metadata);
+        let partition =
+            TopicPartition { topic: TopicId(Uuid::from_u128(1)), partition: PartitionIndex(0) };
+        let chain = self.metadata.partition(partition).unwrap();
+        let segment = chain.sealed().iter().next().unwrap().0.of(partition);
+        let add = BucketChange::Add { url: "s3://bucket".into() };
+        for change in [add, BucketChange::Uploaded { segment, digest: 7.into() }] {
+            walrus_testing::metadata::apply(&mut self.metadata, &Command::Bucket(Box::new(change)));
+        }
+        let chain = self.metadata.partition(partition).unwrap();
+        assert!(chain.sealed().get(&segment.into()).unwrap().folder > 0, "it is uploaded");
         self
     }
 
@@ -246,6 +262,24 @@ fn a_fenced_node_with_the_last_copy_is_kept() {
     assert!(plan.refusals[0].message.contains("the only replica of 1 segments"), "{plan:?}");
     let copied = World::of(3).topic(2, &[3, 1]).roll(&[1, 2]).fence(3);
     copied.check(3, Change::Remove, true, &[Code::Needed]);
+}
+
+#[test]
+fn the_removal_of_a_lost_node_only_waits_for_the_copies_of_what_the_bucket_has() {
+    let uploaded = World::of(3).topic(1, &[3]).roll(&[1]).upload_oldest().fence(3);
+    uploaded.check(3, Change::Remove, true, &[Code::Needed]);
+    assert_eq!(census::spare(&uploaded.metadata, NodeId(3), 10), []);
+    let partly = World::of(3).topic(1, &[3]).roll(&[3]).roll(&[1]).upload_oldest().fence(3);
+    let plan = partly.check(3, Change::Remove, true, &[Code::LastCopy, Code::Needed]);
+    assert!(plan.refusals[0].message.contains("the only replica of 1 segments"), "{plan:?}");
+}
+
+#[test]
+fn an_uploaded_segment_of_a_lost_node_is_under_replicated_and_not_unreachable() {
+    let partly = World::of(3).topic(1, &[3]).roll(&[3]).roll(&[1]).upload_oldest().fence(3);
+    let census = census::take(&partly.metadata, |_| 1);
+    assert_eq!((census.segments.repairable, census.segments.unreachable), (1, 1));
+    assert_eq!(census.affected.repairable.nodes, [NodeId(3)]);
 }
 
 #[test]
