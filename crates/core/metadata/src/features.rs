@@ -174,6 +174,9 @@ pub enum Feature {
     RedpandaConfigs,
     /// One record of the metadata log's ring has several entries that are not committed.
     LogRewrite,
+    /// A node that is asked to copy a segment of which it is a replica checks its file, and has
+    /// damage healed. Older nodes may fail such a request for ever.
+    ReplicaChecks,
 }
 
 impl Feature {
@@ -217,7 +220,8 @@ impl Feature {
             | Self::ReleasedGroups
             | Self::ResentLetters
             | Self::RedpandaConfigs
-            | Self::LogRewrite => FeatureLevel(4),
+            | Self::LogRewrite
+            | Self::ReplicaChecks => FeatureLevel(4),
         }
     }
 }

@@ -8,7 +8,8 @@
 //!
 //! A copy continues when the request times out, and the next request, perhaps of another
 //! controller, finds it. Copies that never become replicas are deleted after the next start.
-//! Segments of which this broker is a replica are completed by `end.rs`, not here.
+//! Segments of which this broker is a replica are completed by `end.rs`, not here. A request for
+//! one of those only checks it: the controller asks for that before it drops another replica.
 //!
 //! A copy that was reported as complete may become a replica at any moment, so it is not deleted
 //! any more; one that is being deleted is not reported. [`RepairCopies`] keeps track.
@@ -56,8 +57,8 @@ const TABLE_PAUSE: Duration = Duration::from_millis(500);
 /// Length and checksum of a verified copy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Whole {
-    bytes: u64,
-    digest: Digest,
+    pub(super) bytes: u64,
+    pub(super) digest: Digest,
 }
 
 /// `None` while the copy is in progress.
@@ -136,18 +137,29 @@ impl Replicas {
         let replicas = Arc::clone(self);
         self.jobs.spawn(async move {
             let ordered = Leave { replicas: &replicas, id };
-            let outcome = replicas.make_whole(&order).await;
-            if outcome.is_ok() {
-                replicas.mark_reported(id);
-            }
+            let outcome = replicas.copy_or_check(&order).await;
             drop(ordered);
-            if let Err(why) = &outcome {
-                walrus_types::rare::Branch::RepairCopyFailed.reached();
-                warn!(segment = %id, %why, "copying a sealed segment failed");
-            }
             tell.send_replace(Some(outcome));
         });
         Ok(told)
+    }
+
+    async fn copy_or_check(self: &Arc<Self>, order: &RepairOrder) -> Result<Whole, PeerError> {
+        let id = order.segment;
+        if let Ok(sealed) = self.sealed_record(id)
+            && self.holds(&sealed)
+        {
+            return self.check_own(id, &sealed, &mut Pace::new(order.bytes_per_second)).await;
+        }
+        let outcome = self.make_whole(order).await;
+        match &outcome {
+            Ok(_) => self.mark_reported(id),
+            Err(why) => {
+                walrus_types::rare::Branch::RepairCopyFailed.reached();
+                warn!(segment = %id, %why, "copying a sealed segment failed");
+            }
+        }
+        outcome
     }
 
     /// The copy is about to be reported as complete.

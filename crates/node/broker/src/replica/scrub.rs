@@ -21,6 +21,7 @@ use super::{
     jobs::blocking,
     messages::{ReadRequest, Wanted},
     open::{SegmentState, segment_state},
+    repair::Whole,
 };
 use crate::peer::PeerError;
 
@@ -83,6 +84,26 @@ impl Replicas {
         });
         // What was deleted during the check looks damaged.
         self.own_sealed(id).err().unwrap_or(scrubbed)
+    }
+
+    /// Reads the whole replica from the disk. Damage is left to the scrubber, so that one task heals
+    /// a file and reports it; the controller repeats its request.
+    pub(super) async fn check_own(
+        &self,
+        id: SegmentId,
+        sealed: &Sealed,
+        pace: &mut Pace,
+    ) -> Result<Whole, PeerError> {
+        if self.opened(id).is_some() {
+            return Err(PeerError::not_ready("the replica is still being completed"));
+        }
+        let segment = self.store.segment(id);
+        let _held = segment.held_for(Purpose::Repair, None);
+        let found = find_whole(&segment, sealed, pace).await;
+        if matches!(found, Err(PeerError::Failed(_))) {
+            segment.report_damage();
+        }
+        found
     }
 
     fn own_sealed(&self, id: SegmentId) -> Result<Sealed, Scrubbed> {
@@ -315,6 +336,30 @@ async fn check(
     }
     on_disk(segment, move |segment| heal_index(segment, found)).await?;
     Ok(Some(Vec::new()))
+}
+
+/// Succeeds if the file has all records of the segment, and they are intact.
+async fn find_whole(
+    segment: &Arc<Segment>,
+    sealed: &Sealed,
+    pace: &mut Pace,
+) -> Result<Whole, PeerError> {
+    let extent = on_disk(segment, |segment| segment.load()).await?;
+    if !extent.sealed || extent.end != sealed.end {
+        return Err(PeerError::failed("the replica is incomplete"));
+    }
+    let known = sealed.digest.or(extent.digest.map(Digest::from));
+    let Some(damaged) = check(segment, extent, known, pace, &|_bytes| {}).await? else {
+        return Err(PeerError::not_ready("the replica is still being written"));
+    };
+    // The check has given an intact segment its digest, if it had none.
+    let digest = on_disk(segment, |segment| segment.load()).await?.digest;
+    match digest {
+        Some(digest) if damaged.is_empty() => {
+            Ok(Whole { bytes: extent.bytes, digest: Digest::from(digest) })
+        }
+        Some(_) | None => Err(PeerError::failed("the replica is damaged")),
+    }
 }
 
 /// Writes the index of an intact log again, unless it is intact too and has this digest.
