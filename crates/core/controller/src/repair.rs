@@ -4,6 +4,7 @@
 //!  segments that need a copy (`holders.rs`): fewest copies first, internal topics first
 //!    -> a target with capacity: other rack, replica of the open segment, least copied to
 //!    -> a source with capacity: same rack as the target, least copied from; else the bucket
+//!  segments that lose a replica without a copy -> a check of one that stays, counted like a copy
 //! ```
 //!
 //! Contains the copies in progress and the recent load of each node, so that producers keep their
@@ -57,12 +58,22 @@ pub struct UnderReplicated<'a> {
     pub wish: Wish<'a>,
 }
 
-/// A copy to make.
+/// What a node does with a segment. Either way it reads its whole file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Task {
+    /// It becomes a replica.
+    Copy,
+    /// It is a replica that stays, and shows that it is intact before another one is dropped.
+    Check,
+}
+
+/// A copy to make, or to check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CopyWanted {
+    pub task: Task,
     pub segment: SegmentId,
     pub bytes: u64,
-    /// In the order in which to try them. Empty if only the bucket can be read.
+    /// In the order in which to try them. Empty if only the bucket can be read, and for a check.
     pub sources: Vec<ReplicaId>,
     pub to: ReplicaId,
     /// The lower rate of the first source and the target.
@@ -72,7 +83,7 @@ pub struct CopyWanted {
 /// A copy in progress.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Making {
-    /// `None` is the bucket.
+    /// `None` for a copy from the bucket, and for a check.
     from: Option<NodeId>,
     to: NodeId,
 }
@@ -82,6 +93,8 @@ struct Making {
 struct Failed {
     again_at: UptimeMs,
     wait_ms: u64,
+    /// The node that has failed.
+    to: Option<NodeId>,
 }
 
 /// What a node has copied ahead of its rate. In bytes, so that a new rate applies at once.
@@ -108,10 +121,10 @@ impl Repairs {
         self.making.len()
     }
 
-    /// Whether any node can receive a copy now.
+    /// Whether any node can take part in a copy or a check now. One with a full disk can check.
     #[must_use]
     pub fn has_room(&self, holders: &Holders, now: UptimeMs) -> bool {
-        holders.nodes.iter().any(|node| node.takes_segments() && self.has_room_at(node.id, now))
+        holders.nodes.iter().any(|node| node.is_alive() && self.has_room_at(node.id, now))
     }
 
     /// The segments whose last copy failed and that are not tried again yet.
@@ -136,19 +149,29 @@ impl Repairs {
             if !self.has_room(holders, now) {
                 break;
             }
-            wanted.extend(self.place(holders, short, now));
+            // The list may name a segment twice, for two reasons.
+            if self.making.contains_key(&short.segment) {
+                continue;
+            }
+            let to_check = holders.to_check(short.replicas, short.wish, short.is_uploaded);
+            if to_check.is_empty() {
+                wanted.extend(self.place(holders, short, now));
+            } else {
+                wanted.extend(self.place_check(&to_check, short, now));
+            }
         }
         wanted
     }
 
     /// A copy was completed and added to the metadata, or it failed and is repeated later.
     pub fn ended(&mut self, segment: SegmentId, is_made: bool, now: UptimeMs) {
-        self.making.remove(&segment);
+        let to = self.making.remove(&segment).map(|making| making.to);
         let before = self.failed.remove(&segment);
         if !is_made {
             let doubled = before.map_or(AGAIN_MS_MIN, |failed| failed.wait_ms * 2);
             let wait_ms = doubled.min(AGAIN_MS_MAX);
-            self.failed.insert(segment, Failed { again_at: UptimeMs(now.0 + wait_ms), wait_ms });
+            let again_at = UptimeMs(now.0 + wait_ms);
+            self.failed.insert(segment, Failed { again_at, wait_ms, to });
         }
     }
 
@@ -189,6 +212,38 @@ impl Repairs {
         if from.is_some_and(|node| !has_room(node)) {
             return None;
         }
+        Some(self.begin(Task::Copy, short, sources, to, now))
+    }
+
+    /// Any intact replica is enough, so the one whose check has failed last is the last choice.
+    fn place_check(
+        &mut self,
+        staying: &[ReplicaId],
+        short: &UnderReplicated<'_>,
+        now: UptimeMs,
+    ) -> Option<CopyWanted> {
+        let failed = self.failed.get(&short.segment).and_then(|failed| failed.to);
+        let rank = |replica: &ReplicaId| {
+            let node = replica.node;
+            (failed == Some(node), !self.has_room_at(node, now), self.last_copy(node))
+        };
+        let to = staying.iter().copied().min_by_key(rank)?;
+        if !self.has_room_at(to.node, now) {
+            return None;
+        }
+        Some(self.begin(Task::Check, short, Vec::new(), to, now))
+    }
+
+    /// Counts the work against the rates of `to` and of the first source.
+    fn begin(
+        &mut self,
+        task: Task,
+        short: &UnderReplicated<'_>,
+        sources: Vec<ReplicaId>,
+        to: ReplicaId,
+        now: UptimeMs,
+    ) -> CopyWanted {
+        let from = sources.first().map(|source| source.node);
         self.making.insert(short.segment, Making { from, to: to.node });
         for node in from.into_iter().chain([to.node]) {
             let bytes = self.owed(node, now).saturating_add(short.bytes);
@@ -196,7 +251,7 @@ impl Repairs {
         }
         let bytes_per_second = self.rates.at(from.unwrap_or(to.node)).min(self.rates.at(to.node));
         let UnderReplicated { segment, bytes, .. } = *short;
-        Some(CopyWanted { segment, bytes, sources, to, bytes_per_second })
+        CopyWanted { task, segment, bytes, sources, to, bytes_per_second }
     }
 
     fn has_room_at(&self, node: NodeId, now: UptimeMs) -> bool {

@@ -11,6 +11,9 @@
 //! may lack the room, and all would be copied back afterwards. An operator who wants that drains or
 //! removes the lost nodes. If a partition is reassigned to named nodes, those get all of it, and
 //! then the others are dropped.
+//!
+//! The replicas that stay may have damage that nobody has found yet. So one that counts or drains
+//! is dropped only after one that stays was read whole: by the copy that made it, or by a check.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -42,6 +45,10 @@ enum Worth {
 pub struct Holders {
     pub(super) nodes: Nodes,
     worth: BTreeMap<ReplicaId, Worth>,
+    /// Whether the nodes can check their replicas on request.
+    has_checks: bool,
+    /// The draining nodes that an operator removes.
+    in_removal: BTreeSet<NodeId>,
 }
 
 impl Holders {
@@ -59,7 +66,54 @@ impl Holders {
             (Availability::Active | Availability::Fenced, _) => Worth::Counts,
         };
         let worth = nodes.iter().map(|node| (replica_on(node), worth(node))).collect();
-        Self { nodes, worth }
+        Self { nodes, worth, has_checks: false, in_removal: BTreeSet::new() }
+    }
+
+    /// For a cluster whose nodes can check their replicas. The nodes `in_removal` lose their
+    /// replicas even if too few nodes stay for the replication factor.
+    #[must_use]
+    pub fn with_checks(self, in_removal: BTreeSet<NodeId>) -> Self {
+        Self { has_checks: true, in_removal, ..self }
+    }
+
+    /// Whether one of `kept` must be read whole before they replace `replicas`.
+    #[must_use]
+    pub fn needs_check(
+        &self,
+        replicas: &[ReplicaId],
+        kept: &[ReplicaId],
+        is_uploaded: bool,
+    ) -> bool {
+        let mut dropped = replicas.iter().filter(|replica| !kept.contains(replica));
+        self.has_checks
+            && !is_uploaded
+            && dropped.any(|replica| matches!(self.worth(*replica), Worth::Counts | Worth::Leaving))
+    }
+
+    /// The replicas of which one should be checked now. A copy that is needed comes first, and
+    /// makes the check unnecessary.
+    pub(super) fn to_check(
+        &self,
+        replicas: &[ReplicaId],
+        wish: Wish<'_>,
+        is_uploaded: bool,
+    ) -> Vec<ReplicaId> {
+        let kept = self.regroup(replicas, None, wish);
+        if !self.needs_check(replicas, &kept, is_uploaded)
+            || !self.needed(replicas, wish).is_empty()
+        {
+            return Vec::new();
+        }
+        kept.into_iter().filter(|replica| self.is_at_hand(*replica)).collect()
+    }
+
+    /// How many other replicas must be readable before the one on a draining node is dropped.
+    fn enough_without(&self, node: NodeId, target: usize) -> usize {
+        if !self.in_removal.contains(&node) {
+            return target.max(1);
+        }
+        let staying = self.worth.values().filter(|worth| **worth == Worth::Counts).count();
+        target.min(staying).max(1)
     }
 
     fn worth(&self, replica: ReplicaId) -> Worth {
@@ -159,8 +213,9 @@ impl Holders {
 
     /// The new replica set of a sealed segment. `with` has received a complete copy.
     ///
-    /// On a cluster without a spare node a draining replica stays. At least one of the previous
-    /// replicas always stays, because the metadata checks where the copies came from.
+    /// On a cluster without a spare node a draining replica stays, unless its node is being removed.
+    /// At least one of the previous replicas always stays, because the metadata checks where the
+    /// copies came from.
     #[must_use]
     pub fn regroup(
         &self,
@@ -178,7 +233,7 @@ impl Holders {
         let replaced = if is_spare { self.replaced_by(new, &at_hand) } else { None };
         let stays = |replica: &ReplicaId| match self.worth(*replica) {
             Worth::Counts => Some(*replica) != replaced,
-            Worth::Leaving => at_hand.len() < target.max(1),
+            Worth::Leaving => at_hand.len() < self.enough_without(replica.node, target),
             Worth::Missing { .. } => copies < target.max(1),
             Worth::Gone => false,
         };

@@ -360,3 +360,97 @@ fn a_segment_without_a_running_replica_is_copied_from_the_bucket() {
     assert_eq!(both, replicas(&[1, 2]));
     assert_eq!(holders.regroup(&both, None, wish(1)), replicas(&[2]));
 }
+
+/// Like [`nodes`], in a cluster that checks replicas and removes these nodes.
+fn checking(words: &str, in_removal: &[i32]) -> Holders {
+    nodes(words).with_checks(in_removal.iter().map(|id| NodeId(*id)).collect())
+}
+
+/// A segment of one second at the rate of [`repairs`].
+fn sealed<'a>(number: i64, replicas: &'a [ReplicaId], wish: Wish<'a>) -> UnderReplicated<'a> {
+    UnderReplicated {
+        segment: segment(number),
+        bytes: 1_000,
+        replicas,
+        beside: &[],
+        is_internal: false,
+        is_uploaded: false,
+        wish,
+    }
+}
+
+fn tasks(wanted: &[CopyWanted]) -> Vec<(Task, i32)> {
+    wanted.iter().map(|wanted| (wanted.task, wanted.to.node.0)).collect()
+}
+
+#[test]
+fn a_replica_that_stays_is_checked_before_one_that_could_heal_it_is_dropped() {
+    for (cluster, holders, target, assigned, expected) in [
+        // A drain, a lower replication factor, and a tight disk.
+        ("1d 2 3", &[1, 2, 3][..], 2, &[][..], Some((Task::Check, 2))),
+        ("1 2", &[1, 2], 1, &[2], Some((Task::Check, 2))),
+        ("1t 2", &[1, 2], 1, &[], Some((Task::Check, 2))),
+        // The new copy is read whole.
+        ("1d 2 3", &[1, 2], 2, &[], Some((Task::Copy, 3))),
+        // Nothing is dropped.
+        ("1d 2", &[1, 2], 2, &[], None),
+        // A lost replica can heal nothing.
+        ("1f30000 2", &[1, 2], 1, &[], None),
+        ("1n 2", &[1, 2], 1, &[], None),
+    ] {
+        let holders = replicas(holders);
+        let assigned = replicas(assigned);
+        let short = sealed(1, &holders, Wish { target, assigned: &assigned });
+        let wanted = repairs().plan(&checking(cluster, &[]), &[short], UptimeMs(0));
+        assert_eq!(tasks(&wanted).pop(), expected, "{cluster}, {holders:?}");
+    }
+}
+
+#[test]
+fn no_check_is_needed_with_a_copy_in_the_bucket_or_with_older_nodes() {
+    let both = replicas(&[1, 2]);
+    let kept = replicas(&[2]);
+    assert!(checking("1d 2", &[]).needs_check(&both, &kept, false));
+    assert!(!checking("1d 2", &[]).needs_check(&both, &kept, true));
+    assert!(!nodes("1d 2").needs_check(&both, &kept, false));
+}
+
+#[test]
+fn a_node_in_removal_loses_its_replica_when_all_nodes_that_stay_have_one() {
+    for (cluster, expected) in [
+        ("1d 2", &[2][..]),
+        ("1d 2 3", &[1, 2]),
+        ("1d 2 3f10", &[1, 2]),
+        ("1d 2 3f30000", &[2]),
+        ("1d 2f10", &[1, 2]),
+        ("1d 2d", &[1, 2]),
+    ] {
+        let kept = checking(cluster, &[1]).regroup(&replicas(&[1, 2]), None, wish(2));
+        assert_eq!(kept, replicas(expected), "{cluster}");
+    }
+}
+
+#[test]
+fn checks_keep_to_the_rate_and_also_run_on_a_full_disk() {
+    let full = Node { disk_full: true, ..node("2") };
+    let nodes = Holders::new([node("1d"), full].into_iter().collect(), 30_000);
+    let nodes = nodes.with_checks([NodeId(1)].into());
+    let holders = replicas(&[1, 2]);
+    let short = [sealed(1, &holders, wish(2)), sealed(2, &holders, wish(2))];
+    let mut repairs = repairs();
+    for (now, expected) in [(0, 1), (999, 0), (1_000, 1)] {
+        assert_eq!(repairs.plan(&nodes, &short, UptimeMs(now)).len(), expected, "at {now}");
+    }
+}
+
+#[test]
+fn after_a_failed_check_another_replica_is_checked() {
+    let nodes = checking("1d 2 3", &[]);
+    let holders = replicas(&[1, 2, 3]);
+    let short = [sealed(1, &holders, wish(2)), sealed(2, &holders, wish(2))];
+    let mut repairs = repairs();
+    let first = repairs.plan(&nodes, &short, UptimeMs(0));
+    assert_eq!(tasks(&first), [(Task::Check, 2), (Task::Check, 3)]);
+    repairs.ended(segment(1), false, UptimeMs(0));
+    assert_eq!(tasks(&repairs.plan(&nodes, &short, UptimeMs(1_000))), [(Task::Check, 3)]);
+}

@@ -6,6 +6,9 @@
 //!  make:   request to the target until its copy is complete ──> SetReplicas, by compare-and-set
 //! ```
 //!
+//! A replica whose drop needs a check takes the way of a copy: the request goes to a replica that
+//! stays, which only reads its file.
+//!
 //! A controller inherits nothing from the previous one: the metadata shows which replicas are
 //! missing, and a target continues a copy that it had begun.
 
@@ -17,11 +20,11 @@ use tokio::time::{sleep, timeout};
 use tracing::{debug, info, warn};
 use walrus_controller::{
     placement::{Availability, Fullness, Node, Nodes},
-    repair::{CopyWanted, Holders, Rates, Repairs, UnderReplicated, Wish},
+    repair::{CopyWanted, Holders, Rates, Repairs, Task, UnderReplicated, Wish},
 };
 use walrus_metadata::{
     Assign, Command, Digest, Metadata, NodeState, Reply, Sealed, SegmentKey, SetReplicas, Steer,
-    Work,
+    Work, features::Feature,
 };
 use walrus_replication::{ReplicaId, UptimeMs};
 use walrus_types::{NodeId, SegmentId};
@@ -48,7 +51,7 @@ const ANSWER_MAX: Duration = Duration::from_secs(20);
 const ANSWERS_MISSED_MAX: u32 = 3;
 /// Time for a copy in addition to its length at the given rate.
 const COPY_MAX: Duration = Duration::from_secs(600);
-/// Pause between two requests to a target.
+/// Pause after a request to a target that got no response.
 const ASK_AGAIN: Duration = Duration::from_millis(200);
 
 /// Missing replicas, and the copies in progress.
@@ -193,7 +196,23 @@ fn view<C: Cluster>(cluster: &C, state: &ControllerState, metadata: &Metadata) -
         }
         node
     };
-    Holders::new(seen.iter().map(of_copies).collect(), cluster.repair_config().delay_ms)
+    let delay_ms = cluster.repair_config().delay_ms;
+    let holders = Holders::new(seen.iter().map(of_copies).collect(), delay_ms);
+    if metadata.features().allows(Feature::ReplicaChecks) {
+        holders.with_checks(in_removal(metadata))
+    } else {
+        holders
+    }
+}
+
+/// The brokers that a running operation removes.
+fn in_removal(metadata: &Metadata) -> BTreeSet<NodeId> {
+    let running = metadata.operations().iter().filter(|(_, operation)| operation.is_running());
+    let removed = running.filter_map(|(_, operation)| match operation.work {
+        Work::Remove { node, .. } => Some(node),
+        _ => None,
+    });
+    removed.collect()
 }
 
 /// The bytes of a broker's sealed segments that others could take now, counted until there are
@@ -279,7 +298,8 @@ enum RepairError {
     Metadata(String),
 }
 
-/// Copies a segment to a new replica and adds that to the metadata. Returns whether both succeeded.
+/// Has a segment copied or checked, and changes its replicas in the metadata. Returns whether both
+/// succeeded.
 pub(crate) async fn make<C: Cluster>(
     cluster: Arc<C>,
     state: Arc<ControllerState>,
@@ -289,16 +309,21 @@ pub(crate) async fn make<C: Cluster>(
     let to = wanted.to.node;
     let begun = cluster.uptime();
     let outcome = match copied(&*cluster, &wanted).await {
-        Ok((_bytes, digest)) => add(&*cluster, &state, &wanted, digest).await,
+        Ok((_bytes, digest)) => record(&*cluster, &state, &wanted, digest).await,
         Err(why) => Err(why.into()),
     };
-    match &outcome {
-        Ok(()) => info!(
+    match (wanted.task, &outcome) {
+        (Task::Copy, Ok(())) => info!(
             %segment, from = ?wanted.sources.first().map(|source| source.node.0), %to,
             bytes = wanted.bytes, took_ms = cluster.uptime().since(begun),
             "copied a sealed segment to a new replica"
         ),
-        Err(why) => warn!(%segment, %to, %why, "copying a sealed segment failed"),
+        (Task::Copy, Err(why)) => warn!(%segment, %to, %why, "copying a sealed segment failed"),
+        (Task::Check, Ok(())) => debug!(%segment, node = %to, "a replica that stays is intact"),
+        (Task::Check, Err(why)) => info!(
+            %segment, node = %to, %why,
+            "keeping a replica until one that stays is known to be intact; will retry"
+        ),
     }
     outcome.is_ok()
 }
@@ -320,15 +345,17 @@ async fn copied<C: Cluster>(cluster: &C, wanted: &CopyWanted) -> Result<(u64, Di
             let asked = timeout(ANSWER_MAX, cluster.repair(wanted.to.node, order.clone())).await;
             let why = match asked {
                 Ok(Ok(RepairReply::Whole { bytes, digest })) => return Ok((bytes, digest)),
-                Ok(Ok(RepairReply::UnderWay)) => None,
+                // The target has waited already. A check that ended during a pause would begin again.
+                Ok(Ok(RepairReply::UnderWay)) => {
+                    missed = 0;
+                    continue;
+                }
                 Ok(Err(why @ PeerError::Failed(_))) => return Err(why),
-                Ok(Err(why @ (PeerError::NotReady(_) | PeerError::NoAnswer(_)))) => Some(why),
-                Err(_elapsed) => Some(late()),
+                Ok(Err(why @ (PeerError::NotReady(_) | PeerError::NoAnswer(_)))) => why,
+                Err(_elapsed) => late(),
             };
-            missed = if why.is_some() { missed + 1 } else { 0 };
-            if missed >= ANSWERS_MISSED_MAX
-                && let Some(why) = why
-            {
+            missed += 1;
+            if missed >= ANSWERS_MISSED_MAX {
                 return Err(why);
             }
             sleep(ASK_AGAIN).await;
@@ -351,11 +378,27 @@ async fn until_down<C: Cluster>(cluster: &C, target: NodeId) {
     wait::until(cluster.views(), is_down).await;
 }
 
-/// Adds the new replica by compare-and-set.
-async fn add<C: Cluster>(
+/// Changes the replicas after `wanted.to` has read its whole file.
+async fn record<C: Cluster>(
     cluster: &C,
     state: &ControllerState,
     wanted: &CopyWanted,
+    digest: Digest,
+) -> Result<(), RepairError> {
+    if wanted.task == Task::Copy {
+        regroup(cluster, state, wanted, Some(wanted.to), digest).await?;
+    }
+    // The last of the previous replicas cannot leave in the command that adds a copy. It leaves now,
+    // because later the copy would have to be read again.
+    regroup(cluster, state, wanted, None, digest).await
+}
+
+/// Adds the replica `new` and drops those that are not needed, by compare-and-set.
+async fn regroup<C: Cluster>(
+    cluster: &C,
+    state: &ControllerState,
+    wanted: &CopyWanted,
+    new: Option<ReplicaId>,
     digest: Digest,
 ) -> Result<(), RepairError> {
     let metadata = Arc::clone(&cluster.views().borrow());
@@ -365,7 +408,12 @@ async fn add<C: Cluster>(
     let chain = chain.ok_or(RepairError::Deleted("partition"))?;
     let sealed = chain.sealed().get(&key(of)).ok_or(RepairError::Deleted("segment"))?;
     let wish = Wish { target: topic.replicas_target.into(), assigned: &metadata.assigned(chain) };
-    let now = view(cluster, state, &metadata).regroup(&sealed.replicas, Some(wanted.to), wish);
+    let holders = view(cluster, state, &metadata);
+    let now = holders.regroup(&sealed.replicas, new, wish);
+    if !now.contains(&wanted.to) && holders.needs_check(&sealed.replicas, &now, sealed.folder > 0) {
+        // The replica that was read is leaving too, so the next survey has another one checked.
+        return Ok(());
+    }
     let Some(set) = set_members(of, sealed, now, Some(digest)) else {
         return Ok(());
     };

@@ -18,9 +18,10 @@ const RELIEF_MAX: usize = 2;
 /// What has to be done.
 #[derive(Debug)]
 pub(crate) struct Survey {
-    /// Segments that need a copy which can be made now, the most urgent first.
+    /// Segments that need a copy which can be made now, the most urgent first. Then those that need
+    /// a check before they lose a replica.
     pub(crate) backlog: Vec<SegmentId>,
-    /// Replicas that are no longer needed, for one command.
+    /// Replicas that are no longer needed and can be dropped without a check, for one command.
     pub(crate) sets: Vec<SetReplicas>,
     pub(crate) arrived: Vec<Assign>,
 }
@@ -34,6 +35,7 @@ impl Survey {
     ) -> Self {
         let mut by_urgency: BTreeMap<(usize, bool), Vec<SegmentId>> = BTreeMap::new();
         let mut sets = Vec::new();
+        let mut to_check = Vec::new();
         let mut oldest: BTreeMap<NodeId, BTreeSet<_>> = BTreeMap::new();
         // A cluster has far fewer sets of replicas than segments.
         let mut judged: BTreeMap<(u8, &[ReplicaId], bool), _> = BTreeMap::new();
@@ -77,13 +79,18 @@ impl Survey {
                         few.pop_last();
                     }
                 }
-                if kept != replicas && sets.len() < CHANGES_PER_COMMAND_MAX {
+                if holders.needs_check(replicas, kept, is_uploaded) {
+                    if urgency.is_none() && !paused.contains(&id) && to_check.len() < BACKLOG_MAX {
+                        to_check.push(id);
+                    }
+                } else if kept != replicas && sets.len() < CHANGES_PER_COMMAND_MAX {
                     sets.extend(set_members(id, sealed, kept.clone(), None));
                 }
             }
         }
         let relief = oldest.into_values().flatten().map(|(_, id)| id);
-        let backlog = by_urgency.into_values().flatten().chain(relief).take(BACKLOG_MAX).collect();
+        let copies = by_urgency.into_values().flatten().chain(relief);
+        let backlog = copies.chain(to_check).take(BACKLOG_MAX).collect();
         Self { backlog, sets, arrived: arrived(metadata) }
     }
 }
