@@ -98,6 +98,26 @@ fn a_flipped_byte_is_found_and_healed_as_soon_as_another_replica_answers() -> Re
 
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
+fn a_removal_heals_the_last_replica_from_the_one_that_leaves() -> Result<()> {
+    let folder = folder()?;
+    let no_scrubs = format!("{SMALL_SEGMENTS}\nscrub: {{ period-ms: 0 }}");
+    let cluster = Cluster::start(folder.path(), 2, &NodeSettings::with(&no_scrubs))?;
+    let writing = Load::start(&cluster, "orders", 2)?;
+    until("sealed segments", || !files::sealed(&cluster, 1).is_empty())?;
+    writing.stop()?;
+    files::the_same_on_all(&cluster)?;
+    let (segment, _) = files::sealed(&cluster, 1).pop_first().context("it had one")?;
+    let intact = files::content(&cluster, 1, &segment)?;
+    flip(&cluster, 1, &segment)?;
+
+    let remove = ["node", "remove", "2", "--confirm=2", "--wait", "--timeout", "1m"];
+    expect(cluster.node(1).ctl(&remove)?, 0, &[])?;
+    ensure!(files::content(&cluster, 1, &segment)? == intact, "the last replica is damaged");
+    Ok(())
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn batches_with_valid_checksums_are_replaced_only_by_a_copy_that_has_the_digest() -> Result<()> {
     let folder = folder()?;
     let scrubs = format!("{SMALL_SEGMENTS}\nscrub: {{ period-ms: 1000 }}");

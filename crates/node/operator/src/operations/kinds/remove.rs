@@ -15,6 +15,7 @@ use crate::operations::{
     node_change::{self, Facts},
     plan::{Judged, Known},
     progress::{Next, Progress, counted, failed, moving, over},
+    removal::waits_for_checks,
 };
 
 /// What an operator asks for.
@@ -70,7 +71,7 @@ impl Planner for Request {
         let storage = node.storage;
         let work = (changes && refusals.is_empty()).then_some(Work::Remove { node: id, storage });
         let effects = first.into_iter().chain(effects).collect();
-        let segments = open + needed;
+        let segments = segments_left(facts, id);
         Ok(Judged {
             changes,
             effects,
@@ -127,7 +128,7 @@ impl Runner for Running {
             return failed(total, format!("node {id} does not exist"));
         };
         let Holding { leads, open, sealed, needed, .. } = facts.census.holding(id);
-        let left = open + needed;
+        let left = segments_left(facts, id);
         let own_step = |refusal: &&ApiError| matches!(refusal.code, Code::Needed | Code::LeadsRaft);
         let blockers: Vec<ApiError> =
             plan.refusals.iter().filter(|refusal| !own_step(refusal)).cloned().collect();
@@ -140,6 +141,13 @@ impl Runner for Running {
                 counted(leads, "partition")
             );
             return moving(total, left, now, blockers, Next::Wait);
+        }
+        if sealed > 0 && waits_for_checks(facts.metadata, id) {
+            let now = format!(
+                "{id} keeps its replicas of {} until one on another node is checked and intact",
+                counted(sealed, "sealed segment")
+            );
+            return moving(total, left, now, vec![], Next::Wait);
         }
         if leads_raft {
             let Some(to) = heir(facts, storage) else {
@@ -162,6 +170,12 @@ impl Runner for Running {
             Next::Remove(id),
         )
     }
+}
+
+/// The segments for which the removal of a node has to wait.
+fn segments_left(facts: Facts<'_>, id: NodeId) -> u64 {
+    let Holding { open, sealed, needed, .. } = facts.census.holding(id);
+    if waits_for_checks(facts.metadata, id) { open + sealed } else { open + needed }
 }
 
 /// The next controller when a node leaves: the live voter that lacks the fewest entries.
