@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use walrus_admin_api::{ApiError, Code, node::Change};
-use walrus_metadata::{Command, Metadata, NodeChange, Reply, SetNodeState, features::Feature};
+use walrus_metadata::{Command, NodeChange, Reply, SetNodeState};
 use walrus_raft::RaftId;
 use walrus_types::NodeId;
 
@@ -15,13 +15,6 @@ use crate::operator::Operator;
 
 /// Replica changes in one command, at most.
 const SETS_MAX: usize = 1_000;
-
-/// Whether the controller drops the sealed replicas of a node in removal, each after the check of
-/// one that stays. Those of a node that is down can heal nothing, so they are dropped at once.
-pub(super) fn waits_for_checks(metadata: &Metadata, id: NodeId) -> bool {
-    metadata.features().allows(Feature::ReplicaChecks)
-        && metadata.node(id).is_some_and(|node| node.state.serves())
-}
 
 /// Removes a node whose plan has no reasons against it. Only the leader of the metadata quorum can
 /// do this.
@@ -77,13 +70,9 @@ pub async fn unregister(operator: &Arc<Operator>, id: NodeId) -> Result<(), ApiE
 /// refuses to remove the node while others remain.
 async fn give_up_copies(operator: &Operator, id: NodeId) -> Result<(), ApiError> {
     loop {
-        let metadata = operator.broker.metadata();
-        let sets = census::spare(&metadata, id, SETS_MAX);
+        let sets = census::spare(&operator.broker.metadata(), id, SETS_MAX);
         if sets.is_empty() {
             return Ok(());
-        }
-        if waits_for_checks(&metadata, id) {
-            return Err(not_checked(id));
         }
         match operator.broker.raft.propose(&Command::SetReplicas(sets)).await {
             Ok(Reply::ReplicasSet(each)) if each.iter().any(Result::is_ok) => {}
@@ -93,12 +82,6 @@ async fn give_up_copies(operator: &Operator, id: NodeId) -> Result<(), ApiError>
             Err(why) => return Err(not_proposed(&why)),
         }
     }
-}
-
-fn not_checked(id: NodeId) -> ApiError {
-    let what = format!("{id} has replicas of sealed segments whose other replicas are not checked");
-    ApiError::new(Code::Needed, what)
-        .hint(format!("this checks them and removes the node: walrusctl node remove {}", id.0))
 }
 
 /// The metadata changed between the plan and the command.

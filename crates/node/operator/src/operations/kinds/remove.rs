@@ -5,7 +5,7 @@ use walrus_admin_api::{
     node::{Change, Holding},
     plan::Impact,
 };
-use walrus_metadata::{Metadata, NodeState, Operation, Outcome, Work};
+use walrus_metadata::{Metadata, NodeState, Operation, Outcome, Work, features::Feature};
 use walrus_raft::{QuorumMember, RaftId};
 use walrus_types::{NodeId, StorageId, TimestampMs};
 
@@ -15,7 +15,6 @@ use crate::operations::{
     node_change::{self, Facts},
     plan::{Judged, Known},
     progress::{Next, Progress, counted, failed, moving, over},
-    removal::waits_for_checks,
 };
 
 /// What an operator asks for.
@@ -170,6 +169,13 @@ impl Runner for Running {
             Next::Remove(id),
         )
     }
+}
+
+/// Whether the controller drops the sealed replicas of a node in removal, each after the check of
+/// one that stays. Those of a node that is down can heal nothing, so they are dropped at once.
+fn waits_for_checks(metadata: &Metadata, id: NodeId) -> bool {
+    metadata.features().allows(Feature::ReplicaChecks)
+        && metadata.node(id).is_some_and(|node| node.state.serves())
 }
 
 /// The segments for which the removal of a node has to wait.
