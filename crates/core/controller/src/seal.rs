@@ -20,6 +20,8 @@
 //!   those that confirm their records once more, and the metadata records it (M4). A replica that
 //!   alone has the last records and disappears loses its vote: if the other votes suffice, those
 //!   records were not committed.
+//! - A replica whose node is fenced after its vote counts as unreachable at once. Its vote stays
+//!   valid, unless only such replicas have the last records.
 //! - Up to `CHANGES_PER_COMMAND_MAX` rolls share a command, busiest partitions first (M18). A
 //!   proposal is repeated unchanged until its result is known; another epoch ends the seal of that
 //!   segment (I5).
@@ -204,7 +206,18 @@ impl ForcedSeal {
         if let Some(asked) = self.asked.get_mut(&node) {
             asked.wait_ms = 0;
         }
+        for segment in self.segments.values_mut() {
+            segment.set_unreachable(node, false);
+        }
         self.ask(&BTreeSet::from([node]), now)
+    }
+
+    /// `node` was fenced, so it may hang. No further copy from it or to it starts, until it
+    /// reports again or is [reached](ForcedSeal::reached).
+    pub fn unreachable(&mut self, node: NodeId) {
+        for segment in self.segments.values_mut() {
+            segment.set_unreachable(node, true);
+        }
     }
 
     /// Repeats what is due.

@@ -59,6 +59,8 @@ struct Voter {
     report: Result<Held, Problem>,
     /// It may have lost records that it had acknowledged, so its report is no vote.
     is_unclean: bool,
+    /// Its node was fenced after its last report.
+    is_unreachable: bool,
     again: Again,
     /// Since when it has been copying.
     copying: Option<UptimeMs>,
@@ -83,7 +85,8 @@ impl Voter {
 
     /// Whether a copy to it may start: not immediately after a failed one.
     const fn may_copy(&self, now: UptimeMs) -> bool {
-        self.copying.is_none() && (self.failures == 0 || now.since(self.failed_at) >= COPY_AGAIN_MS)
+        let has_paused = self.failures == 0 || now.since(self.failed_at) >= COPY_AGAIN_MS;
+        self.copying.is_none() && has_paused && !self.is_unreachable
     }
 }
 
@@ -96,6 +99,7 @@ impl SegmentSeal {
             replica: *replica,
             report: Err(Problem::Silent),
             is_unclean: false,
+            is_unreachable: false,
             again: Again::No,
             copying: None,
             failures: 0,
@@ -150,6 +154,7 @@ impl SegmentSeal {
         if voter.again == Again::Asked {
             voter.again = Again::Answered;
         }
+        voter.is_unreachable = false;
         voter.is_unclean |= matches!(report, Report::Unclean(_));
         voter.report = held.and_then(|held| match held {
             Held { storage: found, .. } if found != voter.replica.storage => {
@@ -159,6 +164,12 @@ impl SegmentSeal {
             Held { end, .. } if end < had => Err(Problem::Shrunk { had }),
             held => Ok(held),
         });
+    }
+
+    pub(super) fn set_unreachable(&mut self, node: NodeId, is_unreachable: bool) {
+        if let Some(voter) = self.voters.iter_mut().find(|voter| voter.replica.node == node) {
+            voter.is_unreachable = is_unreachable;
+        }
     }
 
     /// A copy ended, with what `node` has now if it succeeded.
@@ -282,7 +293,9 @@ impl SegmentSeal {
     fn more_can_hold(&self, end: Offset) -> bool {
         let behind = |voter: &&Voter| voter.end().is_some_and(|has| has < end);
         let mut behind = self.voters.iter().filter(behind);
-        behind.any(|voter| voter.copying.is_some() || voter.failures < COPY_TRIES)
+        let has_source = !self.sources(end).is_empty();
+        let may_try = |voter: &Voter| !voter.is_unreachable && voter.failures < COPY_TRIES;
+        behind.any(|voter| voter.copying.is_some() || (has_source && may_try(voter)))
     }
 
     /// Whether all replicas that have `end` have confirmed it, or some of them after a timeout. The
@@ -305,12 +318,14 @@ impl SegmentSeal {
         sure == holders || (sure > 0 && now.since(since) >= NARROW_AFTER_MS)
     }
 
-    /// Takes the votes from replicas that have `end` but have not confirmed it for a long time,
-    /// because records that nobody has cannot be the end. If the other votes suffice, they contain
-    /// everything committed (I4); else the operator sees which replicas are missing.
+    /// Takes the votes from replicas that have `end` but are all unreachable, or have not confirmed
+    /// it for a long time, because records that nobody has cannot be the end. If the other votes
+    /// suffice, they contain everything committed (I4); else the operator sees which replicas are
+    /// missing.
     fn miss_holders(&mut self, end: Offset, now: UptimeMs) {
         let waited = self.asked_again.map(|(_, since)| now.since(since));
-        if waited.is_none_or(|waited_ms| waited_ms < HOLDER_PATIENCE_MS) {
+        let is_early = waited.is_none_or(|waited_ms| waited_ms < HOLDER_PATIENCE_MS);
+        if is_early && !self.sources(end).is_empty() {
             return;
         }
         for voter in &mut self.voters {
@@ -339,7 +354,10 @@ impl SegmentSeal {
     /// Starts copies until `missing` are in progress; replicas that lack the least come first.
     fn copy(&mut self, end: Offset, missing: usize, now: UptimeMs, effects: &mut Vec<Effect>) {
         let under_way = self.voters.iter().filter(|voter| voter.copying.is_some()).count();
-        let holders: Vec<ReplicaId> = self.holders(end);
+        let sources = self.sources(end);
+        if sources.is_empty() {
+            return;
+        }
         let mut behind: Vec<&mut Voter> = self.voters.iter_mut().collect();
         behind.retain(|voter| voter.end().is_some_and(|has| has < end) && voter.may_copy(now));
         behind.sort_by_key(|voter| std::cmp::Reverse(voter.end()));
@@ -348,12 +366,18 @@ impl SegmentSeal {
             let turn = usize::try_from(voter.failures).expect("u32 fits in usize");
             effects.push(Effect::CopySuffix {
                 segment: self.unsealed.id,
-                from_member: holders[turn % holders.len()],
+                from_member: sources[turn % sources.len()],
                 to_member: voter.replica,
                 from: voter.end().expect("a replica that is behind has an end"),
                 to: end,
             });
         }
+    }
+
+    /// Replicas that have `end` and are not known to be unreachable.
+    fn sources(&self, end: Offset) -> Vec<ReplicaId> {
+        let can_give = |voter: &&Voter| voter.end() == Some(end) && !voter.is_unreachable;
+        self.voters.iter().filter(can_give).map(|voter| voter.replica).collect()
     }
 
     fn holders(&self, end: Offset) -> Vec<ReplicaId> {

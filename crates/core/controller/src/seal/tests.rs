@@ -6,6 +6,7 @@ use walrus_types::{BrokerEpoch, Epoch, StorageId, TimestampMs};
 use super::*;
 
 mod holders;
+mod unreachable;
 
 const BASE: Offset = Offset(100);
 
@@ -74,6 +75,10 @@ fn play(seal: &mut ForcedSeal, now: &mut UptimeMs, event: &str) -> Vec<Effect> {
         }
         ["copy", to, "fails"] => seal.copied(id(1), NodeId(number(to)), None, *now),
         ["reach", node] => seal.reached(NodeId(number(node)), *now),
+        ["fence", node] => {
+            seal.unreachable(NodeId(number(node)));
+            Vec::new()
+        }
         ["sealed"] => outcome(seal, Outcome::Sealed),
         ["other-epoch"] => outcome(seal, Outcome::OtherEpoch),
         ["refused"] => outcome(seal, Outcome::Refused),

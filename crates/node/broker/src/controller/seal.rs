@@ -35,6 +35,7 @@ use crate::{
         state::{Agreed, ControllerState},
     },
     peer::PeerError,
+    wait,
 };
 
 /// Interval of the timer.
@@ -200,7 +201,7 @@ impl<C: Cluster> Seal<C> {
         }
     }
 
-    /// Brokers may be back after a metadata change.
+    /// Brokers may be fenced or back after a metadata change.
     fn review(&mut self, metadata: &Metadata) {
         let broker_epochs = broker_epochs(metadata);
         if broker_epochs == self.broker_epochs {
@@ -210,6 +211,11 @@ impl<C: Cluster> Seal<C> {
         let known = std::mem::replace(&mut self.broker_epochs, broker_epochs);
         let now = self.cluster.uptime();
         let broker_epochs = self.broker_epochs.clone();
+        for node in known.keys() {
+            if !broker_epochs.contains_key(node) {
+                self.machine.unreachable(*node);
+            }
+        }
         for (node, broker_epoch) in broker_epochs {
             if known.get(&node) != Some(&broker_epoch) {
                 self.asked.remove(&node);
@@ -306,14 +312,19 @@ impl<C: Cluster> Seal<C> {
         let cluster = Arc::clone(&self.cluster);
         let places = Arc::clone(&self.copies);
         self.under_way.spawn(async move {
-            let Copying { segment, to_member, .. } = copying;
+            let Copying { segment, from_member, to_member, .. } = copying;
+            let source_gone = wait::until_gone(cluster.views(), from_member.node);
+            let target_gone = wait::until_gone(cluster.views(), to_member.node);
+            let copy = async {
+                // Once it has the order, the target watches the source. It may have all records by
+                // the time that the source is fenced.
+                let _place = wait::unless(source_gone, places.acquire()).await?;
+                cluster.copy(copying).await
+            };
             // [`ForcedSeal`] measures this time from the request, so waiting for a permit
             // counts.
             let patience = Duration::from_millis(COPY_PATIENCE_MS);
-            let copied = timeout(patience, async {
-                let _place = places.acquire().await;
-                cluster.copy(copying).await
-            });
+            let copied = timeout(patience, async { wait::unless(target_gone, Box::pin(copy)).await? });
             let held = match copied.await {
                 Ok(Ok(held)) => held,
                 Ok(Err(why)) => {

@@ -112,6 +112,32 @@ async fn the_successor_begins_at_the_greatest_end_on_members_that_live() {
 }
 
 #[tokio::test]
+async fn a_seal_goes_on_when_the_silent_target_of_its_copy_is_fenced() {
+    let cluster = killed(3, 1);
+    cluster.log.lock().ends.extend([((2, 0), 9), ((3, 0), 3)]);
+    let mut seal = begin(&cluster);
+    let mut answers = Vec::new();
+    while let Some(answer) = seal.under_way.join_next().await {
+        answers.push(answer);
+    }
+    cluster.log.lock().hangs.insert(3);
+    for answer in answers {
+        seal.ended(answer);
+    }
+    assert!(timeout(TICK, settle(&mut seal)).await.is_err(), "node 3 is silent");
+
+    cluster.apply(&fake::fence(3, 1));
+    let finish = async {
+        settle(&mut seal).await;
+        after(&mut seal, &cluster, 500).await;
+    };
+    timeout(Duration::from_millis(COPY_PATIENCE_MS / 2), finish).await.unwrap();
+    let roll = cluster.rolls()[0][0].clone();
+    assert_eq!(roll.sealed.end, Offset(9));
+    assert_eq!(roll.coverage, Coverage::Narrow(vec![fake::member(2)]));
+}
+
+#[tokio::test]
 async fn an_unknown_proposal_is_repeated_until_metadata_shows_it() {
     for fate in [Fate::Dropped, Fate::AnswerLost] {
         let cluster = killed(3, 3);
