@@ -23,7 +23,10 @@ use super::{
     open::{SegmentState, segment_state},
     segment::{NotTaken, Replica},
 };
-use crate::peer::{PeerError, Peers, Subject};
+use crate::{
+    peer::{PeerError, Peers, Subject},
+    wait,
+};
 
 /// Timeout of a read on another broker.
 const READ_MAX: Duration = Duration::from_secs(10);
@@ -157,7 +160,8 @@ impl Replicas {
         self.check_storage(to_storage)?;
         let replica = self.replica(id).await;
         let replica = replica.map_err(|why| PeerError::Failed(format!("{id}: {why}")))?;
-        let _turn = self.jobs.pull_turn().await;
+        let source_gone = wait::until_gone(self.metadata.clone(), from_member.node);
+        let _turn = wait::unless(source_gone, self.jobs.seal_turn()).await?;
         let copied = self.copy_until_durable(&replica, (from_member, from_addr), to).await;
         copied.map_err(|why| why.with_source(from_member.node))?;
         let held = match replica.answer_fence(&self.fences) {
@@ -216,7 +220,8 @@ impl Replicas {
         Err(CopyError::Here(PeerError::Failed(why)))
     }
 
-    /// Copies from `source` until the log of `target` ends at `to`.
+    /// Copies from `source` until the log of `target` ends at `to`. It fails as soon as the source is
+    /// fenced or restarts.
     pub(super) async fn copy_from<T: CopyTarget>(
         &self,
         (source, at): (ReplicaId, PeerAddress),
@@ -224,6 +229,7 @@ impl Replicas {
         to: Offset,
         mut pace: Option<&mut Pace>,
     ) -> Result<(), CopyError> {
+        let mut source_gone = Box::pin(wait::until_gone(self.metadata.clone(), source.node));
         loop {
             let from = target.end().map_err(CopyError::Here)?;
             if from >= to {
@@ -236,7 +242,8 @@ impl Replicas {
                 to,
                 bytes_max: u32::try_from(CHUNK_BYTES_MAX).unwrap_or(u32::MAX),
             });
-            let read = self.sources.read(at.clone(), wanted).await;
+            let request = self.sources.read(at.clone(), wanted);
+            let read = wait::unless(&mut source_gone, request).await.flatten();
             let bytes = read.map_err(CopyError::of_source)?;
             self.store_batches(target, &bytes, to).await?;
             if target.end().map_err(CopyError::Here)? <= from {

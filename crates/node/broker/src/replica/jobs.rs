@@ -18,6 +18,9 @@ use crate::peer::PeerError;
 const TURNS: usize = 8;
 /// Segments that are copied from other brokers at the same time.
 const PULLS: usize = 4;
+/// The same for forced seals. They have their own permits, because a pull may wait for a fenced
+/// broker, and a partition has no leader until its seal ends.
+const SEAL_COPIES: usize = 4;
 
 /// Tasks can be started from any thread, including the WAL thread.
 #[derive(Debug)]
@@ -25,6 +28,7 @@ pub(super) struct Jobs {
     runtime: Handle,
     turns: Arc<Semaphore>,
     pulls: Arc<Semaphore>,
+    seal_copies: Arc<Semaphore>,
     /// `None` after [`Jobs::stop`].
     tasks: Mutex<Option<JoinSet<()>>>,
 }
@@ -36,6 +40,7 @@ impl Jobs {
             runtime: Handle::current(),
             turns: Arc::new(Semaphore::new(TURNS)),
             pulls: Arc::new(Semaphore::new(PULLS)),
+            seal_copies: Arc::new(Semaphore::new(SEAL_COPIES)),
             tasks: Mutex::new(Some(JoinSet::new())),
         }
     }
@@ -61,6 +66,12 @@ impl Jobs {
     /// Waits for permission to copy from other brokers, returned on drop.
     pub(super) async fn pull_turn(&self) -> OwnedSemaphorePermit {
         let turn = Arc::clone(&self.pulls).acquire_owned().await;
+        turn.expect("nobody closes the semaphore")
+    }
+
+    /// Waits for permission to copy for a forced seal, returned on drop.
+    pub(super) async fn seal_turn(&self) -> OwnedSemaphorePermit {
+        let turn = Arc::clone(&self.seal_copies).acquire_owned().await;
         turn.expect("nobody closes the semaphore")
     }
 

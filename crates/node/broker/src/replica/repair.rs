@@ -38,6 +38,7 @@ use walrus_types::{Offset, SegmentId, batch::BatchHeader, hash::Hasher};
 
 use super::{
     Replicas,
+    asking::reading_order,
     copy::{BUSY_PAUSE, CopyError, CopyTarget, NotStored, Pace, STORE_MAX, lacks, peer_address},
     jobs::blocking,
     messages::{RepairOrder, RepairReply},
@@ -290,9 +291,9 @@ impl Replicas {
         let metadata = self.state();
         let mut pace = Pace::new(order.bytes_per_second);
         let mut failed = "no replica can be read".to_owned();
-        for source in &order.sources {
-            let Some(at) = peer_address(&metadata, *source) else { continue };
-            let source = (*source, at);
+        for source in reading_order(&metadata, &order.sources, self.me.node) {
+            let Some(at) = peer_address(&metadata, source) else { continue };
+            let source = (source, at);
             let target = NewCopy(segment);
             let node = source.0.node;
             match self.copy_from(source, &target, sealed.end, Some(&mut pace)).await {
@@ -354,8 +355,8 @@ impl Replicas {
                 sleep(TABLE_PAUSE).await;
             }
             let metadata = self.state();
-            for source in &order.sources {
-                let asked = self.ask_member_for_table(&metadata, order.segment, *source, end);
+            for source in reading_order(&metadata, &order.sources, self.me.node) {
+                let asked = self.ask_member_for_table(&metadata, order.segment, source, end);
                 match asked.await {
                     Ok(table) => return Some(table),
                     Err(why) => failed = format!("{}: {why}", source.node),

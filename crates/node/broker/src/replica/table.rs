@@ -24,7 +24,7 @@ use super::{
     messages::{ProducersRequest, Wanted},
     segment::Replica,
 };
-use crate::{bucket, peer::PeerError};
+use crate::{bucket, peer::PeerError, wait};
 
 /// Batch headers between two cleanups of the producer state.
 const FEED_STRIDE: u32 = 1_000;
@@ -377,7 +377,8 @@ impl Replicas {
         let absent = || PeerError::failed("not in the cluster");
         let at = peer_address(metadata, holder).ok_or_else(absent)?;
         let wanted = Wanted::Producers(ProducersRequest { segment, storage: holder.storage });
-        let found = self.sources.read(at, wanted).await?;
+        let holder_gone = wait::until_gone(self.metadata.clone(), holder.node);
+        let found = wait::unless(holder_gone, self.sources.read(at, wanted)).await??;
         let table = ProducerTable::decode(&found).map_err(PeerError::failed)?;
         if table.end() == end {
             Ok(table)

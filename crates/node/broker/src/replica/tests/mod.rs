@@ -5,5 +5,6 @@ mod ends;
 mod fences;
 mod leaders;
 mod repairs;
+mod seal_copies;
 mod states;
 mod world;

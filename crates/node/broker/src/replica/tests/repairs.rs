@@ -98,6 +98,21 @@ async fn a_node_that_is_no_member_copies_a_sealed_segment_with_its_table() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copy_turns_to_the_next_source_when_a_silent_one_is_fenced() {
+    let mut world = World::new();
+    narrow(&mut world).await;
+    world.register(SILENT, 1);
+    let replicas = Arc::clone(&world.node(4).replicas);
+    let mut copy = Box::pin(replicas.repair(order(&world, 4, &[SILENT, 2])));
+    assert!(tokio::time::timeout(Duration::from_millis(200), &mut copy).await.is_err());
+    world.fence_in_metadata(writer(SILENT, 1));
+    let reply = copy.await;
+    assert!(matches!(reply, Ok(RepairReply::Whole { .. })), "{reply:?}");
+    // The next copy does not begin with the fenced source.
+    repair(&world, 3, &[SILENT, 2]).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_is_left_of_an_earlier_copy_is_gone_on_with_and_a_tail_past_the_end_is_cut() {
     let mut world = World::new();
     // Both were replicas while it was open: one has fewer records, the other more than the end.

@@ -95,6 +95,9 @@ pub(super) fn port(number: i32) -> u16 {
     6000 + u16::try_from(number).unwrap()
 }
 
+/// A broker that never responds to a read.
+pub(super) const SILENT: i32 = 9;
+
 /// [`Sources`] over [`Others`].
 pub(super) struct Reach(pub(super) Arc<Others>);
 
@@ -104,6 +107,9 @@ impl Sources for Reach {
         (_, port): PeerAddress,
         wanted: Wanted,
     ) -> BoxFuture<'static, Result<Bytes, PeerError>> {
+        if port == self::port(SILENT) {
+            return Box::pin(std::future::pending());
+        }
         let asked = self.0.0.lock().get(&port).cloned();
         Box::pin(async move {
             let asked = asked.ok_or_else(|| PeerError::not_ready("nobody listens"))?;
