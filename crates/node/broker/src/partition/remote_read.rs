@@ -21,7 +21,7 @@ use crate::{
     peer::PeerError,
     replica::{
         PeerSources, Sources as _,
-        asking::{first_success, reading_order},
+        asking::{before_bucket, first_success},
         messages::{ReadRequest, Wanted},
     },
 };
@@ -196,7 +196,8 @@ pub async fn read(
     let id = place.segment.id();
     let sources = &PeerSources(Arc::clone(&broker.peers));
     let mut requests = Vec::new();
-    for holder in reading_order(&metadata, &place.holders, broker.identity.node) {
+    let is_uploaded = Object::of(&metadata, id).is_some();
+    for holder in before_bucket(&metadata, &place.holders, broker.identity.node, is_uploaded) {
         let node = metadata.node(holder.node).filter(|node| node.storage == holder.storage);
         let Some(node) = node else { continue };
         let at = (node.addresses.peer.host.clone(), node.addresses.peer.port);

@@ -20,9 +20,27 @@ pub(crate) fn reading_order(
 ) -> Vec<ReplicaId> {
     let mut others = holders.to_vec();
     others.retain(|holder| holder.node != me);
+    others.sort_by_key(|holder| !serves(metadata, *holder));
     others
-        .sort_by_key(|holder| !metadata.node(holder.node).is_some_and(|node| node.state.serves()));
+}
+
+/// The replicas to ask before the bucket. If that has the segment, no fenced node is among them,
+/// because the bucket is read only after all requests have failed.
+pub(crate) fn before_bucket(
+    metadata: &Metadata,
+    holders: &[ReplicaId],
+    me: NodeId,
+    is_uploaded: bool,
+) -> Vec<ReplicaId> {
+    let mut others = reading_order(metadata, holders, me);
+    if is_uploaded {
+        others.retain(|holder| serves(metadata, *holder));
+    }
     others
+}
+
+fn serves(metadata: &Metadata, holder: ReplicaId) -> bool {
+    metadata.node(holder.node).is_some_and(|node| node.state.serves())
 }
 
 /// Starts the requests in their order, each when an earlier one fails or after [`NEXT_AFTER`]. A slow
@@ -65,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn replicas_on_fenced_nodes_are_read_last() {
+    fn replicas_on_fenced_nodes_are_read_last_and_only_if_the_bucket_lacks_the_segment() {
         let mut world = TestCluster::with_topics(&[]);
         for number in 2..=4 {
             world.register(number);
@@ -77,6 +95,8 @@ mod tests {
         world.apply(&Command::Fence(fence));
         let order = reading_order(&world.metadata, &holders, NodeId(1));
         assert_eq!(order, [holders[2], holders[3], holders[1]]);
+        assert_eq!(before_bucket(&world.metadata, &holders, NodeId(1), false), order);
+        assert_eq!(before_bucket(&world.metadata, &holders, NodeId(1), true), order[..2]);
     }
 
     #[tokio::test]

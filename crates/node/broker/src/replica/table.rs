@@ -18,7 +18,7 @@ use walrus_types::{Offset, SegmentId, TopicPartition, planted};
 
 use super::{
     Replicas,
-    asking::{first_success, reading_order},
+    asking::{before_bucket, first_success},
     copy::peer_address,
     jobs::blocking,
     messages::{ProducersRequest, Wanted},
@@ -354,7 +354,8 @@ impl Replicas {
         let segment = key.of(id);
         let metadata = &metadata;
         let mut requests = Vec::new();
-        for member in reading_order(metadata, &chain.members(key), self.me.node) {
+        let is_uploaded = Object::of(metadata, segment).is_some();
+        for member in before_bucket(metadata, &chain.members(key), self.me.node, is_uploaded) {
             requests.push(async move {
                 let asked = self.ask_member_for_table(metadata, segment, member, end).await;
                 asked.map_err(|why| format!("{}: {why}", member.node))

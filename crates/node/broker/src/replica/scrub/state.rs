@@ -20,6 +20,7 @@ use crate::{
     peer::PeerError,
     replica::{
         Replicas,
+        asking::reading_order,
         jobs::blocking,
         table::{feed, read_state},
     },
@@ -152,11 +153,11 @@ impl Replicas {
     async fn search_state(&self, id: SegmentId, sealed: &Sealed) -> Search {
         let metadata = self.state();
         let mut search = Search::Nowhere;
-        for replica in sealed.replicas.iter().filter(|replica| **replica != self.me) {
+        for replica in reading_order(&metadata, &sealed.replicas, self.me.node) {
             // A node that is out of service may never return, and the partition must continue.
             let serves = metadata.node(replica.node).is_some_and(|node| node.state.serves());
-            match self.ask_member_for_table(&metadata, id, *replica, sealed.end).await {
-                Ok(table) => return Search::Found(Box::new(table), Source::Replica(*replica)),
+            match self.ask_member_for_table(&metadata, id, replica, sealed.end).await {
+                Ok(table) => return Search::Found(Box::new(table), Source::Replica(replica)),
                 Err(PeerError::NotReady(why) | PeerError::NoAnswer(why)) if serves => {
                     search = Search::Unanswered(format!("{}: {why}", replica.node));
                 }
