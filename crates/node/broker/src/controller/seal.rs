@@ -324,8 +324,8 @@ impl<C: Cluster> Seal<C> {
             // [`ForcedSeal`] measures this time from the request, so waiting for a permit
             // counts.
             let patience = Duration::from_millis(COPY_PATIENCE_MS);
-            let copied = timeout(patience, async { wait::unless(target_gone, Box::pin(copy)).await? });
-            let held = match copied.await {
+            let copied = timeout(patience, wait::unless(target_gone, Box::pin(copy)));
+            let held = match copied.await.map(Result::flatten) {
                 Ok(Ok(held)) => held,
                 Ok(Err(why)) => {
                     walrus_types::rare::Branch::SealCopyFailed.reached();
