@@ -34,6 +34,7 @@ mod metadata;
 mod node;
 mod operation;
 mod partition;
+mod parts;
 mod queries;
 pub mod quorum;
 pub mod recovery;

@@ -249,7 +249,8 @@ impl MetadataNode {
 
     /// Proposes a command through the current leader and returns the state machine's reply.
     /// [`MetadataNode::state`] contains its effect by then. Concurrent proposals share flushes. A
-    /// dropped future may still take effect. [`Command::SetReplicas`] is split if it is too large.
+    /// dropped future may still take effect. A list that is too large for one entry is proposed in
+    /// parts: see [`Command::in_parts`].
     ///
     /// # Errors
     /// [`ProposeError`] says which errors leave the result open.

@@ -20,7 +20,7 @@ use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, oneshot, watch},
     time::{Instant, sleep, timeout_at},
 };
-use walrus_metadata::{Command, FeatureLevel, Metadata, Reply, SetReplicas, features::Feature};
+use walrus_metadata::{Command, FeatureLevel, Metadata, Reply, features::Feature};
 use walrus_storage::disk::ALIGN_BYTES;
 
 use crate::{
@@ -39,7 +39,7 @@ const OVERHEAD_BYTES: usize = 512;
 /// Why a proposal has no reply.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
-    /// Not proposed: the command is larger than an entry may be. The caller has to split it.
+    /// Not proposed: the command is larger than an entry may be, and has no parts that fit.
     #[error("the metadata command has {bytes} bytes, and the limit is {limit}")]
     TooLarge { bytes: usize, limit: usize },
     /// Not proposed: some nodes of the cluster may not understand it yet.
@@ -144,37 +144,41 @@ impl Proposer {
         Arc::clone(&self.views.borrow())
     }
 
-    /// Proposes a command. Replica changes that do not fit into one entry take several.
+    /// Proposes a command. A list of independent changes that does not fit into one entry takes
+    /// several.
     pub(crate) async fn propose(&self, command: &Command) -> Result<Reply, ProposeError> {
         let proposed = self.propose_whole(command).await;
-        if let Command::SetReplicas(sets) = command
-            && matches!(proposed, Err(ProposeError::TooLarge { .. }))
-        {
-            return Box::pin(self.propose_in_parts(sets)).await;
+        match smaller_parts(command, &proposed) {
+            Some(parts) => Box::pin(self.propose_in_parts(parts)).await,
+            None => proposed,
         }
-        proposed
     }
 
-    /// Halves the list until its parts fit. Each change is applied on its own, so the result is
-    /// the same as that of one command.
-    async fn propose_in_parts(&self, sets: &[SetReplicas]) -> Result<Reply, ProposeError> {
-        let mut results = Vec::with_capacity(sets.len());
-        let mut todo = vec![sets];
+    /// Proposes the parts of a command one after the other, and joins their replies.
+    async fn propose_in_parts(&self, mut todo: Vec<Command>) -> Result<Reply, ProposeError> {
+        todo.reverse();
+        let mut joined: Option<Reply> = None;
         while let Some(part) = todo.pop() {
-            match self.propose_whole(&Command::SetReplicas(part.to_vec())).await {
-                Ok(Reply::ReplicasSet(each)) => results.extend(each),
-                Ok(other) => return Ok(other),
-                Err(ProposeError::TooLarge { .. }) if part.len() > 1 => {
-                    let (first, second) = part.split_at(part.len() / 2);
-                    todo.extend([second, first]);
-                }
-                Err(why @ ProposeError::Stopped(_)) => return Err(why),
-                Err(why) if results.is_empty() => return Err(why),
-                // Earlier parts are applied, so the error must not say that nothing was proposed.
-                Err(_) => return Err(ProposeError::Unknown),
+            let proposed = self.propose_whole(&part).await;
+            // The leader's ring can be smaller than this node's.
+            if let Some(parts) = smaller_parts(&part, &proposed) {
+                todo.extend(parts.into_iter().rev());
+                continue;
             }
+            let reply = match (joined, proposed) {
+                (None, Ok(reply)) => reply,
+                (Some(earlier), Ok(reply)) => {
+                    earlier.followed_by(reply).ok_or(ProposeError::Unknown)?
+                }
+                (None, Err(why)) | (Some(_), Err(why @ ProposeError::Stopped(_))) => {
+                    return Err(why);
+                }
+                // Earlier parts are applied, so the error must not say that nothing was proposed.
+                (Some(_), Err(_)) => return Err(ProposeError::Unknown),
+            };
+            joined = Some(reply);
         }
-        Ok(Reply::ReplicasSet(results))
+        Ok(joined.expect("a command that is split has parts"))
     }
 
     /// Proposes until the result is known or the timeout is over. This node's own state contains
@@ -366,6 +370,24 @@ impl Proposer {
         drop(room.expect("the log holds the sender"));
         places
     }
+}
+
+/// The parts of a command that was rejected for its size. `None` after any other result, or if
+/// splitting does not help.
+fn smaller_parts(
+    command: &Command,
+    proposed: &Result<Reply, ProposeError>,
+) -> Option<Vec<Command>> {
+    let bytes_max = match proposed {
+        Err(ProposeError::TooLarge { bytes, limit }) => {
+            // Each part is signed like the whole.
+            let signature_bytes = bytes.saturating_sub(command.encode().len());
+            limit.saturating_sub(signature_bytes)
+        }
+        Ok(Reply::TooMany { .. }) => usize::MAX,
+        Ok(_) | Err(_) => return None,
+    };
+    command.in_parts(bytes_max).filter(|parts| parts.len() > 1)
 }
 
 pub(crate) fn stopped(fatal: &Fatal<TypeConfig>) -> ProposeError {

@@ -7,6 +7,8 @@ mod features;
 #[cfg(test)]
 mod journal;
 #[cfg(test)]
+mod parts;
+#[cfg(test)]
 mod queries;
 #[cfg(test)]
 mod quorum;

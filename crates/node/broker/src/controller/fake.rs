@@ -72,8 +72,6 @@ pub(crate) struct Log {
     pub(crate) ends: BTreeMap<(i32, i32), i64>,
     /// Outcomes of the next proposals; later ones are applied.
     pub(crate) fates: VecDeque<Fate>,
-    /// A command with more rolls is refused as too large.
-    pub(crate) rolls_max: Option<usize>,
     pub(crate) members: Vec<walrus_raft::QuorumMember>,
     pub(crate) quorum_age_ms: u64,
     /// Times of requested elections.
@@ -205,11 +203,6 @@ impl Cluster for Fake {
     async fn propose(&self, command: Command) -> Result<Reply, ProposeError> {
         let fate = {
             let mut log = self.log.lock();
-            if let (Some(max), Command::Roll(rolls)) = (log.rolls_max, &command)
-                && rolls.len() > max
-            {
-                return Err(ProposeError::TooLarge { bytes: rolls.len(), limit: max });
-            }
             log.commands.push(command.clone());
             log.fates.pop_front()
         };

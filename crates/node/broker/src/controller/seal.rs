@@ -432,32 +432,17 @@ pub(super) fn whole<T>(joined: Result<T, JoinError>) -> T {
     }
 }
 
-/// Proposes rolls in one command, or in several if one would be too large, and reads each outcome
-/// from the metadata.
+/// Proposes rolls, and reads each outcome from the metadata.
 async fn propose_all<C: Cluster>(cluster: Arc<C>, proposals: Vec<(SegmentId, Roll)>) -> Event {
-    let mut outcomes = Vec::new();
-    let mut refused = None;
-    let mut todo = vec![proposals];
-    while let Some(mut some) = todo.pop() {
-        let command = Command::Roll(some.iter().map(|(_, roll)| roll.clone()).collect());
-        let proposed = cluster.propose(command).await;
-        if let Err(ProposeError::TooLarge { .. }) = proposed
-            && some.len() > 1
-        {
-            let rest = some.split_off(some.len() / 2);
-            todo.extend([rest, some]);
-            continue;
-        }
-        let metadata = Arc::clone(&cluster.views().borrow());
-        let unless_decided = undecided(&proposed);
-        if let Some(why) = why_refused(&proposed) {
-            refused = some.get(why.0).map(|(id, _)| (*id, why.1));
-        }
-        outcomes.extend(some.into_iter().map(|(id, roll)| {
-            (id, rolls::outcome(&metadata, id, Some(&roll)).unwrap_or(unless_decided))
-        }));
-    }
-    Event::Proposed(outcomes, refused)
+    let command = Command::Roll(proposals.iter().map(|(_, roll)| roll.clone()).collect());
+    let proposed = cluster.propose(command).await;
+    let metadata = Arc::clone(&cluster.views().borrow());
+    let unless_decided = undecided(&proposed);
+    let refused = why_refused(&proposed).and_then(|(at, why)| Some((proposals.get(at)?.0, why)));
+    let outcomes = proposals.into_iter().map(|(id, roll)| {
+        (id, rolls::outcome(&metadata, id, Some(&roll)).unwrap_or(unless_decided))
+    });
+    Event::Proposed(outcomes.collect(), refused)
 }
 
 /// The outcome of a roll that the metadata does not show after this reply.

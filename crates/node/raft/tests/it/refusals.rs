@@ -4,10 +4,12 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use uuid::Uuid;
 use walrus_metadata::{
-    Command, ConfigResource, ReplicasRefusal, Reply, SegmentKey, SetConfigs, SetReplicas,
+    Command, ConfigResource, Prune, PruneRefusal, ReplicasRefusal, Reply, SegmentKey, SetConfigs,
+    SetReplicas,
 };
 use walrus_raft::{
     FileError, Identity, IdentityError, LogOpenError, MetadataNode, OpenError, ProposeError,
+    RaftConfig,
 };
 use walrus_storage::disk::{Disk, OpenMode, SimDisk, SimFaults};
 use walrus_types::{ClusterId, Epoch, NodeId, Offset, ReplicaId, StorageId, TopicPartition};
@@ -175,6 +177,20 @@ fn replica_changes_that_exceed_one_entry_are_proposed_in_several() {
     let each = vec![Err(ReplicasRefusal::UnknownPartition); 1_000];
     assert_eq!(life.propose(&command), Ok(Reply::ReplicasSet(each)));
     life.stop();
+}
+
+#[test]
+fn a_list_with_too_many_bytes_or_changes_is_proposed_in_parts() {
+    let partition = TopicPartition::default();
+    let prune = Prune { partition, expected: Epoch(0), log_start: Offset(0) };
+    for (config, count) in [(small(), 1_000), (RaftConfig::default(), 1_001)] {
+        let life = start(Arc::new(SimDisk::new(1)), &sim_dir(), IDENTITY, config).unwrap();
+        let before = life.state().applied();
+        let proposed = life.propose(&Command::Prune(vec![prune.clone(); count]));
+        assert_eq!(proposed, Ok(Reply::Pruned(vec![Err(PruneRefusal::UnknownPartition); count])));
+        assert!(life.state().applied() > before + 1);
+        life.stop();
+    }
 }
 
 #[test]

@@ -205,16 +205,6 @@ async fn where_nobody_could_lead_it_waits_for_somebody() {
 }
 
 #[tokio::test]
-async fn rolls_that_are_too_long_for_one_command_go_in_several() {
-    let cluster = killed(3, 40);
-    cluster.log.lock().rolls_max = Some(12);
-    let mut seal = begin(&cluster);
-    settle(&mut seal).await;
-    assert_eq!((left_open(&cluster), seal.machine.remaining()), (0, 0));
-    assert_eq!(cluster.rolls().iter().map(Vec::len).sum::<usize>(), 40);
-}
-
-#[tokio::test]
 async fn what_somebody_else_has_sealed_is_over() {
     let cluster = killed(3, 2);
     cluster.down(2);
