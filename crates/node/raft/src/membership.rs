@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use openraft::{
-    ChangeMembers, Instant as _, Raft,
+    ChangeMembers, Instant as _,
     async_runtime::WatchReceiver as _,
     errors::{ChangeMembershipError, ClientWriteError, RaftError},
 };
@@ -16,7 +16,6 @@ use tokio::time::{Instant, sleep};
 use walrus_types::limits::VOTERS_MAX;
 
 use crate::{
-    machine::Machine,
     message::{NotProposed, Request, Response},
     propose::{ProposeError, RETRY_AFTER},
     quorum::Quorum,
@@ -136,8 +135,8 @@ impl Quorum {
         asked.map_err(|fatal| MembershipError::Unknown(fatal.to_string()))
     }
 
-    /// Adds a learner through the current leader. An existing member stays as it is. Returns the
-    /// index of the log entry.
+    /// Adds a learner through the current leader. A learner gets the new address, and a voter stays
+    /// as it is. Returns the index of the log entry.
     ///
     /// # Errors
     /// [`MembershipError`].
@@ -148,7 +147,7 @@ impl Quorum {
     ) -> Result<u64, MembershipError> {
         let until = self.proposer.deadline();
         loop {
-            let added = match add_learner_here(&self.raft, member, peer.clone()).await {
+            let added = match self.add_learner_here(member, peer.clone()).await {
                 Err(NotProposed::NotLeader) => self.add_learner_there(member, &peer, until).await?,
                 known => Some(known),
             };
@@ -169,6 +168,26 @@ impl Quorum {
                 return Err(MembershipError::NotLeader);
             }
             sleep(RETRY_AFTER).await;
+        }
+    }
+
+    /// Adds a learner if this node is the leader.
+    pub(crate) async fn add_learner_here(
+        &self,
+        member: RaftId,
+        peer: RaftPeer,
+    ) -> Result<u64, NotProposed> {
+        // With a second member, heartbeats and elections need their timers.
+        self.raft.runtime_config().tick(true);
+        let known = self.members().into_iter().find(|known| known.id == member);
+        if known.is_some_and(|known| !known.votes && !known.is_changing && known.peer != peer) {
+            // openraft keeps its connection to the old address for as long as it has the member.
+            let change = ChangeMembers::<RaftId, RaftPeer>::RemoveNodes([member].into());
+            Box::pin(self.raft.change_membership(change, true)).await.map_err(refused)?;
+        }
+        match self.raft.add_learner(member, peer, false).await {
+            Ok(response) => Ok(response.log_id.index),
+            Err(error) => Err(refused(error)),
         }
     }
 
@@ -293,20 +312,6 @@ impl Quorum {
                 }
             }
         }
-    }
-}
-
-/// Adds a learner if this node is the leader.
-pub(crate) async fn add_learner_here(
-    raft: &Raft<TypeConfig, Machine>,
-    member: RaftId,
-    peer: RaftPeer,
-) -> Result<u64, NotProposed> {
-    // With a second member, heartbeats and elections need their timers.
-    raft.runtime_config().tick(true);
-    match raft.add_learner(member, peer, false).await {
-        Ok(response) => Ok(response.log_id.index),
-        Err(error) => Err(refused(error)),
     }
 }
 

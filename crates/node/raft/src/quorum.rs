@@ -11,7 +11,6 @@ use walrus_metadata::{Metadata, limits::SNAPSHOT_BYTES_MAX};
 
 use crate::{
     machine::Machine,
-    membership,
     message::{self, NotProposed, Request, Response, SnapshotRequest},
     pieces::{Added, Pieces},
     propose::{ProposeError, Proposer},
@@ -101,7 +100,7 @@ impl Quorum {
                 Response::Proposed(proposed.map_err(not_proposed))
             }
             Request::AddLearner(member, peer) => {
-                let added = membership::add_learner_here(&self.raft, member, peer).await;
+                let added = self.add_learner_here(member, peer).await;
                 Response::LearnerAdded(added)
             }
             Request::QuorumStatus => Response::QuorumStatus(self.status_here()),

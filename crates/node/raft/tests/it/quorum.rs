@@ -3,11 +3,13 @@
 use std::time::{Duration, Instant};
 
 use walrus_metadata::{Command, ConfigResource, FeatureLevel, Reply, SetConfigs, features};
-use walrus_raft::{MembershipError, ProposeError, QuorumMember, RaftConfig, vote_lease_ms};
+use walrus_raft::{
+    MembershipError, ProposeError, QuorumMember, RaftConfig, RaftPeer, vote_lease_ms,
+};
 use walrus_types::limits::VOTERS_MAX;
 
 use crate::{
-    hub::{Quorum, SOON, id},
+    hub::{Quorum, SOON, id, peer},
     world::{create, register, small},
 };
 
@@ -269,6 +271,20 @@ fn five_members_vote_and_a_sixth_listens() {
     assert!(matches!(refused, Err(MembershipError::Refused(_))), "{refused:?}");
     make(&group, 6, 1).unwrap();
     assert_eq!(topics(&group, 6), 1, "it proposes and sees like any other");
+}
+
+#[test]
+fn a_learner_that_joins_again_from_another_address_gets_that_address() {
+    let mut group = Quorum::of(2, quick());
+    group.life(1).propose(&register(1)).unwrap();
+    group.start(3);
+    group.admit(3);
+    let moved = RaftPeer { port: 7000, ..peer(3) };
+    let life = group.life(2);
+    life.runtime.block_on(life.node.quorum().add_learner(id(3), moved.clone())).unwrap();
+    group.eventually("the new address, at the learner", |group| {
+        group.life(3).node.quorum().members().iter().any(|member| member.peer == moved)
+    });
 }
 
 #[test]
