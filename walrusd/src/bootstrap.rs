@@ -40,6 +40,8 @@ use walrus_types::{ClusterId, NodeId};
 const ASK_AGAIN: Duration = Duration::from_millis(100);
 /// The interval of log lines while the node waits.
 const LOG_EVERY: Duration = Duration::from_secs(5);
+/// A node that has not registered repeats its request to join at this interval.
+const JOIN_AGAIN: Duration = Duration::from_secs(5);
 /// The time limit for the check of `--join` and `--peers` by a node that has a cluster.
 pub(crate) const HINTS_MAX: Duration = Duration::from_millis(500);
 /// The time in which a node that was down learns that the id of a removed node is free.
@@ -211,9 +213,32 @@ pub async fn metadata_came(raft: &MetadataNode, cluster: ClusterId, me: &RaftPee
             Ok(Err(_)) => std::future::pending().await,
             Err(_elapsed) => {
                 let why = format!(
-                    "the metadata does not arrive; check that the other nodes can connect to {me}"
+                    "the metadata does not arrive; check that the other nodes can connect to {me}, \
+                     and that this node was started with --join or --peers"
                 );
                 patience.log(&why);
+            }
+        }
+    }
+}
+
+/// Repeats the request to join until it is dropped, because the controller gives up a node that is
+/// silent before it has registered. Asks the `named` nodes, and the members that this one knows.
+pub async fn keep_joining(raft: &MetadataNode, peers: &Peers, named: &[HostPort], me: &RaftPeer) {
+    loop {
+        tokio::time::sleep(JOIN_AGAIN).await;
+        let mut contacts = named.to_vec();
+        for member in raft.quorum().members() {
+            if member.votes
+                && let Ok(host) = member.peer.host.parse()
+            {
+                contacts.push(HostPort { host, port: member.peer.port });
+            }
+        }
+        for at in &contacts {
+            // A rejection is left to the registration, which ends the node with its reason.
+            if matches!(knock(peers, at, me).await, Ok(Look::Joined(_))) {
+                break;
             }
         }
     }

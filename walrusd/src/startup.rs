@@ -21,7 +21,7 @@ use walrus_broker::{
     peer_node::PeerNode,
     tasks::Tasks,
 };
-use walrus_config::Config;
+use walrus_config::{Config, HostPort};
 use walrus_host::{net::TcpListener, spawn_blocking};
 use walrus_metadata::{Feature, NodeState, Register, RegisterRefusal};
 use walrus_raft::{MetadataNode, RaftConfig, RaftPeer, Transport};
@@ -101,6 +101,8 @@ pub struct Startup<'a> {
     /// With `--await-bootstrap`: the operator's choice.
     pub bootstrap: BootstrapSignal,
     pub disk: Arc<dyn Disk>,
+    /// The nodes that the settings or the operator have named for a join.
+    named: Vec<HostPort>,
 }
 
 /// A node with open metadata and log.
@@ -126,14 +128,24 @@ impl<'a> Startup<'a> {
         bootstrap: BootstrapSignal,
     ) -> Self {
         let disk = device(config, 0);
-        Self { config, data_dir, peer_port, me, addresses, health, bootstrap, disk }
+        Self {
+            config,
+            data_dir,
+            peer_port,
+            me,
+            addresses,
+            health,
+            bootstrap,
+            disk,
+            named: Vec::new(),
+        }
     }
 
     /// Finds or creates the cluster. Opens nothing, so this can be cancelled at any point.
     ///
     /// # Errors
     /// The data directory, or the settings, belong to another cluster.
-    pub async fn form(&self) -> Result<Bootstrapped> {
+    pub async fn form(&mut self) -> Result<Bootstrapped> {
         let found = MetadataNode::find(&self.disk, &self.data_dir.raft_meta())?;
         self.data_dir.expect_metadata(found.as_ref())?;
         let folder = match (self.data_dir.identity().cluster_id, found) {
@@ -159,6 +171,7 @@ impl<'a> Startup<'a> {
             };
             config.join = Some(corrected);
         };
+        self.named = config.join.into_iter().chain(config.peers).collect();
         self.bootstrap.settle();
         self.health.starting("reading the log");
         Ok(formed)
@@ -216,6 +229,19 @@ impl<'a> Startup<'a> {
     /// # Errors
     /// The cluster rejects the node.
     pub async fn join_cluster(&mut self, opened: &Opened, clock: Clock) -> Result<Registration> {
+        let is_new = !self.data_dir.identity().registered;
+        let peers = Arc::clone(&self.peer_port.peers);
+        let named = self.named.clone();
+        let me = self.me.clone();
+        let joining = Box::pin(bootstrap::keep_joining(&opened.raft, &peers, &named, &me));
+        tokio::select! {
+            biased;
+            registration = Box::pin(self.register_node(opened, clock)) => registration,
+            () = joining, if is_new => unreachable!("it asks until it is dropped"),
+        }
+    }
+
+    async fn register_node(&mut self, opened: &Opened, clock: Clock) -> Result<Registration> {
         let Opened { identity, raft, .. } = opened;
         if let Err(why) = &self.peer_port.door
             && raft.quorum().members().len() > 1

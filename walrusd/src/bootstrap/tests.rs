@@ -199,6 +199,24 @@ async fn a_node_joins_through_the_next_of_the_list_if_the_first_cannot_accept_it
     assert_eq!(formed, Ok(Bootstrapped::existing(cluster, Start::Join)));
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_that_was_given_up_before_it_registered_joins_again() {
+    let first = founder(1, 0x51).await;
+    register(&first).await;
+    let mut second = Node::start(2, 0x52).await;
+    let formed = second.form(&join_at(&first.at), Folder::Empty).await.unwrap();
+    let cluster = formed.cluster;
+    let quorum = first.raft.as_ref().unwrap().quorum();
+    quorum.remove(second.peers.me().storage.into()).await.unwrap();
+    second.open(formed).await;
+    let raft = second.raft.as_ref().unwrap();
+    let named = std::slice::from_ref(&first.at);
+    tokio::select! {
+        () = keep_joining(raft, &second.peers, named, &second.me) => panic!("it gave up"),
+        came = tokio::time::timeout(SOON, metadata_came(raft, cluster, &second.me)) => came.unwrap(),
+    }
+}
+
 async fn register(node: &Node) {
     use walrus_metadata::{Address, Addresses, Command, Register};
     let PeerIdentity { cluster, node: id, storage, broker_epoch, .. } = node.peers.me();
