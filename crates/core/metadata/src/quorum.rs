@@ -2,6 +2,7 @@
 //!
 //! Voters are spread over racks, so that a majority of them outlives any one rack. One that is dead
 //! for minutes gives its vote to a learner. Nodes that an operator has chosen come before all others.
+//! A learner that dies before it has registered leaves the quorum.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +12,8 @@ use crate::{Feature, Metadata, NodeState};
 
 /// A learner may vote when it lags by no more entries than this.
 const LAG_MAX: u64 = 64;
-/// A voter that is silent for this long is replaced. A restart of its machine takes less.
+/// A voter that is silent for this long is replaced, and a join is given up. A restart of a machine
+/// takes less.
 pub const DEAD_MS: u64 = 180_000;
 
 /// A member of the quorum, as its leader knows it.
@@ -23,7 +25,8 @@ pub struct Member {
     /// It gets or loses its vote by a change that is not finished.
     pub is_changing: bool,
     pub lag_entries: Option<u64>,
-    /// The time since its last heartbeat; `None` while they arrive.
+    /// The time since its last heartbeat; `None` while they arrive. For a learner that has not
+    /// registered, the time since its last response to Raft.
     pub silent_ms: Option<u64>,
 }
 
@@ -36,7 +39,7 @@ pub enum MembershipChange {
     Demote(StorageId),
     /// Both in one change.
     Swap { voter: StorageId, learner: StorageId },
-    /// A removed broker leaves the quorum.
+    /// A removed broker leaves the quorum, or one whose join was given up.
     Expel(StorageId),
     /// Another voter becomes leader, because this broker was removed or is not to vote.
     HandOver(StorageId),
@@ -91,6 +94,13 @@ pub fn next_change(
     // An earlier leader left this half done. Until it ends, two majorities are needed.
     if let Some(member) = members.iter().find(|member| member.is_changing && member.id != me) {
         return Some(MembershipChange::Demote(member.id));
+    }
+    // No operator can remove it, because the metadata does not know it.
+    let is_given_up = |member: &&Member| {
+        !member.votes && metadata.node_of(member.id).is_none() && is_dead(member)
+    };
+    if let Some(learner) = members.iter().find(is_given_up) {
+        return Some(MembershipChange::Expel(learner.id));
     }
     let successor = seats.voters().find(|voter| seats.is_chosen(voter.id) && seats.is_fit(voter));
     if let Some(successor) = successor

@@ -35,6 +35,8 @@ pub struct QuorumMember {
     pub is_changing: bool,
     /// Number of entries that it lacks. Only the leader knows.
     pub lag_entries: Option<u64>,
+    /// Milliseconds since its last response to this leader, if there was one.
+    pub heard_ms: Option<u64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -70,12 +72,17 @@ impl Quorum {
             let matched = *metrics.replication.as_ref()?.get(id)?;
             Some(last.saturating_sub(matched.map_or(0, |log_id| log_id.index + 1)))
         };
+        let heard_ms = |id: &RaftId| {
+            let heard = (*metrics.heartbeat.as_ref()?.get(id)?)?;
+            Some(u64::try_from(heard.elapsed().as_millis()).unwrap_or(u64::MAX))
+        };
         let member = |(id, peer): (&RaftId, &RaftPeer)| QuorumMember {
             id: *id,
             peer: peer.clone(),
             votes: votes(id),
             is_changing: !votes(id) && membership.voter_ids().any(|voter| voter == *id),
             lag_entries: lag(id),
+            heard_ms: heard_ms(id),
         };
         membership.nodes().map(member).collect()
     }

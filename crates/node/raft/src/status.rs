@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use openraft::{Instant as _, ServerState, async_runtime::WatchReceiver as _};
+use openraft::{ServerState, async_runtime::WatchReceiver as _};
 use tokio::time::Instant;
 
 use crate::{
@@ -49,17 +49,13 @@ impl Quorum {
         let reached = |member: crate::membership::QuorumMember| {
             let is_leader = member.id == metrics.id;
             let matched = metrics.replication.as_ref().and_then(|all| all.get(&member.id).copied());
-            let heard = metrics.heartbeat.as_ref().and_then(|all| all.get(&member.id).copied());
-            let heard_ms = heard
-                .flatten()
-                .map(|at| u64::try_from(at.elapsed().as_millis()).unwrap_or(u64::MAX));
             QuorumReplica {
                 end: if is_leader {
                     Some(past(metrics.last_log_index))
                 } else {
                     matched.map(|log_id| past(log_id.map(|log_id| log_id.index)))
                 },
-                heard_ms: if is_leader { Some(0) } else { heard_ms },
+                heard_ms: if is_leader { Some(0) } else { member.heard_ms },
                 id: member.id,
                 peer: member.peer,
                 votes: member.votes,

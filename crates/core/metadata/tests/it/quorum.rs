@@ -69,6 +69,22 @@ fn who_was_removed_is_expelled_and_a_leader_hands_over_first() {
     assert_eq!(due(&three, &fake::cluster(3, 0)), None);
 }
 
+#[test]
+fn a_dead_learner_is_expelled_only_if_its_disk_has_not_registered() {
+    let metadata = fake::cluster(3, 0);
+    let with_silent = |node, storage, silent_ms| {
+        let mut all = members(&[1, 2], &[(node, 0)]);
+        all[2].id = storage;
+        all[2].silent_ms = Some(silent_ms);
+        due(&all, &metadata)
+    };
+    let expel = Some(MembershipChange::Expel(disk(4)));
+    assert_eq!(with_silent(4, disk(4), DEAD_MS - 1), None);
+    assert_eq!(with_silent(4, disk(4), DEAD_MS), expel);
+    assert_eq!(with_silent(3, disk(4), DEAD_MS), expel, "its id has joined with another disk");
+    assert_eq!(with_silent(3, disk(3), DEAD_MS), None);
+}
+
 /// The voters after all changes. Each node has a letter in `racks`, and is `v` (a voter), `l` (a
 /// learner), `s` (a silent voter), `d` (a dead one) or `c` (half a voter) in `roles`.
 fn settled(racks: &str, roles: &str, is_upgraded: bool) -> String {

@@ -236,6 +236,8 @@ struct ControllerTerm<C> {
     sealing: BTreeMap<SealKey, UptimeMs>,
     /// The next check of the metadata quorum; `None` while a change is in progress.
     membership_at: Option<UptimeMs>,
+    /// When this term first saw each learner that has not registered. At most one for each member.
+    joining: BTreeMap<StorageId, UptimeMs>,
     balance: Balance,
     /// The next check of the balance; `None` during one.
     balance_at: Option<UptimeMs>,
@@ -259,6 +261,7 @@ impl<C: Cluster> ControllerTerm<C> {
             probing: BTreeSet::new(),
             sealing: BTreeMap::new(),
             membership_at: Some(now),
+            joining: BTreeMap::new(),
             balance: Balance::default(),
             balance_at: Some(UptimeMs(now.0 + BALANCE_EACH_MS)),
             troubled: BTreeSet::new(),

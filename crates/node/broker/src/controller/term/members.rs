@@ -20,19 +20,15 @@ impl<C: Cluster> ControllerTerm<C> {
             return;
         }
         self.membership_at = Some(UptimeMs(now.0 + MEMBERSHIP_EACH_MS));
-        let members = self.cluster.members().into_iter().map(|member| Member {
-            node: member.peer.node,
-            id: member.id.into(),
-            votes: member.votes,
-            is_changing: member.is_changing,
-            lag_entries: member.lag_entries,
-            silent_ms: self.state.silent_ms(member.peer.node, now),
-        });
-        let members = members.collect::<Vec<_>>();
+        let members = self.members(now);
         let me = self.cluster.me();
         let Some(change) = quorum::next_change(&members, me.storage, &self.metadata()) else {
             return;
         };
+        if let MembershipChange::Expel(member) = change {
+            // If it joins again, it gets the whole time again.
+            self.joining.remove(&member);
+        }
         self.membership_at = None;
         let cluster = Arc::clone(&self.cluster);
         let what = in_words(change, &members);
@@ -50,6 +46,33 @@ impl<C: Cluster> ControllerTerm<C> {
             Event::MembershipChanged { done: matches!(changed, Ok(Ok(()))) }
         });
     }
+
+    /// The members as input for the decision. Notes those that are joining.
+    fn members(&mut self, now: UptimeMs) -> Vec<Member> {
+        let metadata = self.metadata();
+        let seen_before = std::mem::take(&mut self.joining);
+        let mut members = Vec::new();
+        for member in self.cluster.members() {
+            let id = StorageId::from(member.id);
+            let silent_ms = if member.votes || metadata.node_of(id).is_some() {
+                self.state.silent_ms(member.peer.node, now)
+            } else {
+                // It sends no heartbeats before it has registered.
+                let first_seen = seen_before.get(&id).copied().unwrap_or(now);
+                self.joining.insert(id, first_seen);
+                Some(now.since(first_seen).min(member.heard_ms.unwrap_or(u64::MAX)))
+            };
+            members.push(Member {
+                node: member.peer.node,
+                id,
+                votes: member.votes,
+                is_changing: member.is_changing,
+                lag_entries: member.lag_entries,
+                silent_ms,
+            });
+        }
+        members
+    }
 }
 
 fn in_words(change: MembershipChange, members: &[Member]) -> String {
@@ -63,7 +86,9 @@ fn in_words(change: MembershipChange, members: &[Member]) -> String {
         MembershipChange::Swap { voter, learner } => {
             format!("{} becomes a voter in place of {}", name(learner), name(voter))
         }
-        MembershipChange::Expel(member) => format!("{} was removed and leaves", name(member)),
+        MembershipChange::Expel(member) => {
+            format!("{} was removed or has not finished its join, and leaves", name(member))
+        }
         MembershipChange::HandOver(voter) => format!("{} becomes its leader", name(voter)),
     }
 }

@@ -1,7 +1,10 @@
 //! The controller in a cluster that answers by script.
 
 use walrus_controller::liveness::{Answer, Heartbeat};
-use walrus_metadata::{Assign, Assignment, NodeChange, SetNodeState, quorum::MembershipChange};
+use walrus_metadata::{
+    Assign, Assignment, NodeChange, SetNodeState,
+    quorum::{DEAD_MS, MembershipChange},
+};
 use walrus_raft::RaftPeer;
 use walrus_replication::isr::LagReport;
 use walrus_types::ClusterId;
@@ -62,6 +65,7 @@ fn voters(nodes: &[i32]) -> Vec<walrus_raft::QuorumMember> {
         votes: true,
         is_changing: false,
         lag_entries: Some(0),
+        heard_ms: None,
     };
     nodes.iter().map(member).collect()
 }
@@ -280,6 +284,25 @@ async fn a_learner_that_is_heard_is_given_a_vote_one_at_a_time() {
     settle(&mut controller).await;
     let promoted = MembershipChange::Promote(fake::member(2).storage);
     assert_eq!(cluster.log.lock().membership_changes, [promoted]);
+}
+
+#[tokio::test]
+async fn a_join_is_given_up_when_the_learner_has_not_responded_for_minutes() {
+    let cluster = Fake::of(fake::cluster(1, 0));
+    let mut members = voters(&[1, 2, 3]);
+    members[1].votes = false;
+    members[1].heard_ms = Some(100);
+    members[2].votes = false;
+    cluster.log.lock().members = members;
+    let mut controller = controller(&cluster);
+    // The script keeps an expelled member, as if it had joined again at once.
+    for (wait_ms, expulsions) in [(0, 0), (DEAD_MS / 2, 0), (DEAD_MS / 2, 1), (DEAD_MS / 2, 1)] {
+        cluster.pass(wait_ms);
+        controller.look_at_members(cluster.uptime());
+        settle(&mut controller).await;
+        let expected = vec![MembershipChange::Expel(fake::member(3).storage); expulsions];
+        assert_eq!(cluster.log.lock().membership_changes, expected);
+    }
 }
 
 #[tokio::test]

@@ -33,6 +33,7 @@ impl World {
                 votes: true,
                 is_changing: false,
                 lag_entries: None,
+                heard_ms: None,
             });
         }
         world.leader = world.members.first().map(|member| member.id);
