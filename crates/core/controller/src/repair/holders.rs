@@ -130,6 +130,12 @@ impl Holders {
         self.worth(replica) == Worth::Counts && self.can_give(replica)
     }
 
+    /// Whether the nodes of a reassignment have the segment, so that all others lose it.
+    fn has_arrived(&self, replicas: &[ReplicaId], assigned: &[ReplicaId]) -> bool {
+        let has_it = |replica: &ReplicaId| replicas.contains(replica) && self.is_at_hand(*replica);
+        !assigned.is_empty() && assigned.iter().all(has_it)
+    }
+
     /// The nodes whose replicas count towards the replication factor.
     pub(super) fn counted(&self, replicas: &[ReplicaId]) -> Vec<NodeId> {
         let counted = replicas.iter().filter(|replica| self.worth(**replica) == Worth::Counts);
@@ -190,6 +196,11 @@ impl Holders {
     }
 
     fn needed(&self, replicas: &[ReplicaId], wish: Wish<'_>) -> Vec<&Node> {
+        // The replication factor may be greater, if another partition was reassigned later. But a
+        // copy on another node would be dropped at once, and made again.
+        if self.has_arrived(replicas, wish.assigned) {
+            return Vec::new();
+        }
         let lacks = |node: &&Node| node.takes_segments() && !replicas.contains(&replica_on(node));
         let able = || self.nodes.iter().filter(lacks);
         let is_named = |node: &&Node| wish.assigned.contains(&replica_on(node));
@@ -237,12 +248,11 @@ impl Holders {
             Worth::Missing { .. } => copies < target.max(1),
             Worth::Gone => false,
         };
-        let kept =
-            if !assigned.is_empty() && assigned.iter().all(|replica| at_hand.contains(replica)) {
-                assigned.to_vec()
-            } else {
-                all.iter().copied().filter(stays).collect()
-            };
+        let kept = if self.has_arrived(&all, assigned) {
+            assigned.to_vec()
+        } else {
+            all.iter().copied().filter(stays).collect()
+        };
         let is_traced = kept.iter().any(|replica| replicas.contains(replica));
         match (is_traced, all.is_empty()) {
             (true, _) => kept,

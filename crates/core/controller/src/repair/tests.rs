@@ -407,6 +407,17 @@ fn a_replica_that_stays_is_checked_before_one_that_could_heal_it_is_dropped() {
 }
 
 #[test]
+fn a_reassignment_to_fewer_nodes_than_the_replication_factor_gets_its_check_and_no_copy() {
+    let nodes = checking("1 2 3", &[]);
+    let holders = replicas(&[1, 2]);
+    let assigned = replicas(&[2]);
+    let wish = Wish { target: 3, assigned: &assigned };
+    assert_eq!(nodes.urgency(&holders, wish, false), None);
+    let wanted = repairs().plan(&nodes, &[sealed(1, &holders, wish)], UptimeMs(0));
+    assert_eq!(tasks(&wanted), [(Task::Check, 2)]);
+}
+
+#[test]
 fn no_check_is_needed_with_a_copy_in_the_bucket_or_with_older_nodes() {
     let both = replicas(&[1, 2]);
     let kept = replicas(&[2]);
