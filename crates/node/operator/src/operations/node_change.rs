@@ -10,7 +10,7 @@ use walrus_admin_api::{
     node::{Change, Holding},
     topic::listed,
 };
-use walrus_metadata::{Metadata, Node, NodeState, ReplicaId};
+use walrus_metadata::{Metadata, Node, NodeState, ReplicaId, Segment};
 use walrus_raft::{QuorumMember, RaftId};
 use walrus_types::{NodeId, TopicPartition};
 
@@ -142,9 +142,14 @@ fn drain(facts: Facts<'_>, id: NodeId, node: &Node, plan: &mut Plan) {
     }
 }
 
-/// A drain moves no sealed segments, and seals the open ones where they are.
+/// A drain moves no sealed segments, and seals the open ones where they are. A segment in the
+/// bucket can be read without the node.
 fn only_copies(metadata: &Metadata, id: NodeId) -> Option<OnlyCopies> {
-    let is_only = |replicas: &[ReplicaId]| {
+    let is_only = |segment: Segment<'_>| {
+        if matches!(segment, Segment::Sealed(_, sealed) if sealed.folder > 0) {
+            return false;
+        }
+        let replicas = segment.replicas();
         let is_other = |replica: &ReplicaId| {
             replica.node != id
                 && metadata.node(replica.node).is_some_and(|node| node.state.serves())
@@ -155,7 +160,7 @@ fn only_copies(metadata: &Metadata, id: NodeId) -> Option<OnlyCopies> {
     let mut names = Vec::new();
     for topic in metadata.topics() {
         for (index, chain) in topic.partitions() {
-            if chain.chain().any(|segment| is_only(segment.replicas())) {
+            if chain.chain().any(is_only) {
                 partitions.insert(TopicPartition { topic: topic.id, partition: *index });
                 names.push(format!("{}/{index}", topic.name));
             }

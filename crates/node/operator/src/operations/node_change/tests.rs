@@ -220,6 +220,16 @@ fn a_drain_says_what_moves_and_which_topics_get_narrower() {
 }
 
 #[test]
+fn a_drain_warns_of_an_only_copy_unless_the_bucket_has_it() {
+    let warns = |world: &World| world.check(3, Change::Drain, true, &[]).only_copies.is_some();
+    let local = World::of(3).topic(1, &[3]).roll(&[1]);
+    assert!(warns(&local));
+    assert!(!warns(&local.upload_oldest()));
+    let partly = World::of(3).topic(1, &[3]).roll(&[3]).roll(&[1]).upload_oldest();
+    assert!(warns(&partly));
+}
+
+#[test]
 fn a_node_is_removed_when_nothing_names_it() {
     let active = World::of(3);
     active.check(2, Change::Remove, true, &[Code::NotDrained]);
