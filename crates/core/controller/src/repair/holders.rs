@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | runs, or is silent for less than the delay | yes | if a copy in a rack with fewer replaces it, or one on a disk with room |
 //! | is silent for longer | no | when enough others count: until then it may return |
-//! | drains | no, but it is a source | when enough others can be read |
+//! | drains | no, but it is a source | when enough others can be read, or one if only its removal is left |
 //! | was removed or lost its disk | no | at once |
 //!
 //! A replica in a rack that is lost as a whole is replaced only in a rack that has none. The others
@@ -47,8 +47,8 @@ pub struct Holders {
     worth: BTreeMap<ReplicaId, Worth>,
     /// Whether the nodes can check their replicas on request.
     has_checks: bool,
-    /// The draining nodes that an operator removes.
-    in_removal: BTreeSet<NodeId>,
+    /// The draining nodes whose removal waits only for their replicas to be dropped.
+    removable: BTreeSet<NodeId>,
 }
 
 impl Holders {
@@ -66,14 +66,14 @@ impl Holders {
             (Availability::Active | Availability::Fenced, _) => Worth::Counts,
         };
         let worth = nodes.iter().map(|node| (replica_on(node), worth(node))).collect();
-        Self { nodes, worth, has_checks: false, in_removal: BTreeSet::new() }
+        Self { nodes, worth, has_checks: false, removable: BTreeSet::new() }
     }
 
-    /// For a cluster whose nodes can check their replicas. The nodes `in_removal` lose their
-    /// replicas even if too few nodes stay for the replication factor.
+    /// For a cluster whose nodes can check their replicas. The `removable` nodes lose their
+    /// replicas even below the replication factor: their removal has found that enough stay.
     #[must_use]
-    pub fn with_checks(self, in_removal: BTreeSet<NodeId>) -> Self {
-        Self { has_checks: true, in_removal, ..self }
+    pub fn with_checks(self, removable: BTreeSet<NodeId>) -> Self {
+        Self { has_checks: true, removable, ..self }
     }
 
     /// Whether one of `kept` must be read whole before they replace `replicas`.
@@ -105,15 +105,6 @@ impl Holders {
             return Vec::new();
         }
         kept.into_iter().filter(|replica| self.is_at_hand(*replica)).collect()
-    }
-
-    /// How many other replicas must be readable before the one on a draining node is dropped.
-    fn enough_without(&self, node: NodeId, target: usize) -> usize {
-        if !self.in_removal.contains(&node) {
-            return target.max(1);
-        }
-        let staying = self.worth.values().filter(|worth| **worth == Worth::Counts).count();
-        target.min(staying).max(1)
     }
 
     fn worth(&self, replica: ReplicaId) -> Worth {
@@ -224,7 +215,7 @@ impl Holders {
 
     /// The new replica set of a sealed segment. `with` has received a complete copy.
     ///
-    /// On a cluster without a spare node a draining replica stays, unless its node is being removed.
+    /// On a cluster without a spare node a draining replica stays, unless its node is removable.
     /// At least one of the previous replicas always stays, because the metadata checks where the
     /// copies came from.
     #[must_use]
@@ -244,7 +235,8 @@ impl Holders {
         let replaced = if is_spare { self.replaced_by(new, &at_hand) } else { None };
         let stays = |replica: &ReplicaId| match self.worth(*replica) {
             Worth::Counts => Some(*replica) != replaced,
-            Worth::Leaving => at_hand.len() < self.enough_without(replica.node, target),
+            Worth::Leaving if self.removable.contains(&replica.node) => at_hand.is_empty(),
+            Worth::Leaving => at_hand.len() < target.max(1),
             Worth::Missing { .. } => copies < target.max(1),
             Worth::Gone => false,
         };

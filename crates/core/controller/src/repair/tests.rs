@@ -361,9 +361,9 @@ fn a_segment_without_a_running_replica_is_copied_from_the_bucket() {
     assert_eq!(holders.regroup(&both, None, wish(1)), replicas(&[2]));
 }
 
-/// Like [`nodes`], in a cluster that checks replicas and removes these nodes.
-fn checking(words: &str, in_removal: &[i32]) -> Holders {
-    nodes(words).with_checks(in_removal.iter().map(|id| NodeId(*id)).collect())
+/// Like [`nodes`], in a cluster that checks replicas and can remove these nodes.
+fn checking(words: &str, removable: &[i32]) -> Holders {
+    nodes(words).with_checks(removable.iter().map(|id| NodeId(*id)).collect())
 }
 
 /// A segment of one second at the rate of [`repairs`].
@@ -427,17 +427,21 @@ fn no_check_is_needed_with_a_copy_in_the_bucket_or_with_older_nodes() {
 }
 
 #[test]
-fn a_node_in_removal_loses_its_replica_when_all_nodes_that_stay_have_one() {
-    for (cluster, expected) in [
-        ("1d 2", &[2][..]),
-        ("1d 2 3", &[1, 2]),
-        ("1d 2 3f10", &[1, 2]),
-        ("1d 2 3f30000", &[2]),
-        ("1d 2f10", &[1, 2]),
-        ("1d 2d", &[1, 2]),
+fn only_a_removable_node_loses_a_replica_below_the_replication_factor() {
+    for (cluster, removable, expected) in [
+        ("1d 2 3", &[1][..], &[2, 3][..]),
+        ("1d 2 3", &[], &[1, 2, 3]),
+        ("1d 2 3f30000", &[], &[1, 2, 3]),
+        ("1d 2d 3", &[1], &[2, 3]),
+        // It does not wait for a node that is down.
+        ("1d 2 3f10", &[1], &[2, 3]),
+        // No replica that stays can be checked.
+        ("1d 2d 3f10", &[1], &[1, 2, 3]),
+        // The removal was cancelled.
+        ("1 2 3", &[1], &[1, 2, 3]),
     ] {
-        let kept = checking(cluster, &[1]).regroup(&replicas(&[1, 2]), None, wish(2));
-        assert_eq!(kept, replicas(expected), "{cluster}");
+        let kept = checking(cluster, removable).regroup(&replicas(&[1, 2, 3]), None, wish(3));
+        assert_eq!(kept, replicas(expected), "{cluster}, {removable:?}");
     }
 }
 

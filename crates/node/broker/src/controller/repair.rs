@@ -199,20 +199,10 @@ fn view<C: Cluster>(cluster: &C, state: &ControllerState, metadata: &Metadata) -
     let delay_ms = cluster.repair_config().delay_ms;
     let holders = Holders::new(seen.iter().map(of_copies).collect(), delay_ms);
     if metadata.features().allows(Feature::ReplicaChecks) {
-        holders.with_checks(in_removal(metadata))
+        holders.with_checks(state.removable(cluster.uptime()))
     } else {
         holders
     }
-}
-
-/// The brokers that a running operation removes.
-fn in_removal(metadata: &Metadata) -> BTreeSet<NodeId> {
-    let running = metadata.operations().iter().filter(|(_, operation)| operation.is_running());
-    let removed = running.filter_map(|(_, operation)| match operation.work {
-        Work::Remove { node, .. } => Some(node),
-        _ => None,
-    });
-    removed.collect()
 }
 
 /// The bytes of a broker's sealed segments that others could take now, counted until there are

@@ -47,6 +47,8 @@ use crate::{
 
 /// A running seal picks up an operator's confirmation within this time.
 const AGREED_MAX: Duration = Duration::from_secs(2);
+/// A broker stays removable for this long after its removal last said so.
+const REMOVABLE_MS: u64 = 5_000;
 
 /// Exists on every broker, whether it is the controller or not.
 #[derive(Debug)]
@@ -101,6 +103,8 @@ struct ActiveTerm {
     /// exists before. An absolute time, so that a process that was suspended does not rely on an
     /// old answer.
     quorum_until: UptimeMs,
+    /// When each broker was last found removable. At most one entry for each broker.
+    removable: BTreeMap<NodeId, UptimeMs>,
 }
 
 impl ControllerState {
@@ -145,7 +149,7 @@ impl ControllerState {
     pub fn heard(&self, request: BeatRequest, now: UptimeMs) -> BeatReply {
         let BeatRequest { node, beat, lag, load } = request;
         let mut active = self.active.lock();
-        let Some(ActiveTerm { term, watch, board, reported, quorum_until }) = active.as_mut()
+        let Some(ActiveTerm { term, watch, board, reported, quorum_until, .. }) = active.as_mut()
         else {
             return self.no_controller();
         };
@@ -253,6 +257,22 @@ impl ControllerState {
         }
     }
 
+    /// Nothing speaks against the removal of `node`, so the controller may drop its replicas. The
+    /// caller repeats this for as long as it is true.
+    pub fn note_removable(&self, node: NodeId, now: UptimeMs) {
+        if let Some(active) = self.active.lock().as_mut() {
+            active.removable.insert(node, now);
+        }
+    }
+
+    /// The brokers of [`ControllerState::note_removable`] for which that still holds.
+    pub(crate) fn removable(&self, now: UptimeMs) -> BTreeSet<NodeId> {
+        let active = self.active.lock();
+        let Some(ActiveTerm { removable, .. }) = active.as_ref() else { return BTreeSet::new() };
+        let recent = removable.iter().filter(|(_, at)| now.since(**at) < REMOVABLE_MS);
+        recent.map(|(node, _)| *node).collect()
+    }
+
     /// The controller answered a heartbeat of this broker.
     pub fn answered(&self, reply: &BeatReply) {
         let silent = reply.silent.iter().copied().collect();
@@ -294,7 +314,9 @@ impl ControllerState {
         let board = Board::begin(term, now);
         let reported = Reported::default();
         let quorum_until = UptimeMs(0);
-        *self.active.lock() = Some(ActiveTerm { term, watch, board, reported, quorum_until });
+        let removable = BTreeMap::new();
+        *self.active.lock() =
+            Some(ActiveTerm { term, watch, board, reported, quorum_until, removable });
     }
 
     /// A majority of voters has answered: until then there is no other controller.
@@ -332,7 +354,11 @@ impl ControllerState {
     /// Updates the watch with the brokers of the metadata.
     pub fn review(&self, metadata: &Metadata, now: UptimeMs) {
         let mut active = self.active.lock();
-        let Some(ActiveTerm { watch, board, reported, .. }) = active.as_mut() else { return };
+        let Some(ActiveTerm { watch, board, reported, removable, .. }) = active.as_mut() else {
+            return;
+        };
+        // A broker that has failed or begun to drain may block a removal.
+        removable.clear();
         reported.keep_running(metadata);
         board.retain(|id, broker_epoch| {
             let node = metadata.node(id);

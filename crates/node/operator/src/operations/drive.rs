@@ -80,6 +80,10 @@ async fn carry_on(
     match now.next {
         Next::Wait => Ok(()),
         Next::End(outcome) => end(operator, id, outcome).await,
+        Next::DropReplicas(node) => {
+            operator.broker.controller.note_removable(node, operator.broker.clock.uptime());
+            Ok(())
+        }
         Next::Remove(node) => {
             info!(operation = %id, %node, "no data depends on the node any more: removing it");
             removal::remove(operator, node).await

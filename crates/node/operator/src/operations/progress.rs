@@ -28,6 +28,8 @@ pub(crate) enum Next {
     Wait,
     /// End the operation.
     End(Outcome),
+    /// Let the controller drop the replicas of a node, each after the check of one that stays.
+    DropReplicas(NodeId),
     /// Remove a node on which no data depends.
     Remove(NodeId),
     /// Make this voter the active controller.

@@ -137,6 +137,40 @@ async fn a_node_that_drains_is_let_go_when_others_have_what_it_had() {
     assert_eq!((desk.go().await, desk.holders(0)), (0, vec![1, 3, 4]));
 }
 
+/// Three brokers have a segment with replication factor 3, and broker 2 drains and is removable.
+fn removing() -> Desk {
+    let mut metadata = fake::cluster(3, 1);
+    seal(&mut metadata, &[1, 2, 3], &[1, 2, 3]);
+    fake::upgrade(&mut metadata);
+    let desk = Desk::of(metadata);
+    desk.change(2, NodeChange::Drain);
+    desk.state.begin(1, None, desk.cluster.uptime());
+    desk.state.note_removable(NodeId(2), desk.cluster.uptime());
+    desk
+}
+
+#[tokio::test]
+async fn a_node_loses_its_replicas_only_while_its_removal_keeps_saying_so() {
+    let mut desk = removing();
+    desk.cluster.pass(60_000);
+    assert_eq!((desk.go().await, desk.holders(0)), (0, vec![1, 2, 3]));
+    desk.state.note_removable(NodeId(2), desk.cluster.uptime());
+    assert_eq!((desk.go().await, desk.holders(0)), (1, vec![1, 3]));
+}
+
+#[tokio::test]
+async fn a_check_drops_nothing_if_another_node_was_fenced_meanwhile() {
+    let mut desk = removing();
+    let survey = desk.repair.survey(&*desk.cluster, &desk.state)();
+    desk.repair.found(survey.backlog);
+    let check = desk.repair.next(&desk.cluster.metadata(), desk.cluster.uptime()).pop().unwrap();
+    assert_eq!((check.task, check.to.node), (Task::Check, NodeId(1)));
+    desk.cluster.apply(&fake::fence(3, 1));
+    desk.state.review(&desk.cluster.metadata(), desk.cluster.uptime());
+    assert!(make(Arc::clone(&desk.cluster), Arc::clone(&desk.state), check).await);
+    assert_eq!(desk.holders(0), [1, 2, 3]);
+}
+
 #[tokio::test]
 async fn a_segment_that_is_gone_meanwhile_is_let_be() {
     let mut desk = Desk::of(grown(1));

@@ -60,7 +60,8 @@ impl<C: Cluster> ControllerTerm<C> {
 
     /// Looks for sealed segments that need a copy, and for replicas to remove.
     pub(super) fn look_at_copies(&mut self, now: UptimeMs) {
-        if !self.repair.is_due(&self.metadata(), now) {
+        // A broker becomes removable without a change of the metadata.
+        if !self.repair.is_due(&self.metadata(), now) && self.state.removable(now).is_empty() {
             self.repair_at = Some(UptimeMs(now.0 + REPAIR_EACH_MS));
             return;
         }

@@ -141,13 +141,6 @@ impl Runner for Running {
             );
             return moving(total, left, now, blockers, Next::Wait);
         }
-        if sealed > 0 && waits_for_checks(facts.metadata, id) {
-            let now = format!(
-                "{id} keeps its replicas of {} until one on another node is checked and intact",
-                counted(sealed, "sealed segment")
-            );
-            return moving(total, left, now, vec![], Next::Wait);
-        }
         if leads_raft {
             let Some(to) = heir(facts, storage) else {
                 let what = format!("{id} is the active controller, and there is no other voter");
@@ -160,6 +153,14 @@ impl Runner for Running {
             };
             let now = format!("transferring the controller role from {id} to {to}");
             return moving(total, left, now, vec![], Next::HandOver(to));
+        }
+        // This cannot be undone, so it comes after everything that can block the removal.
+        if sealed > 0 && waits_for_checks(facts.metadata, id) {
+            let now = format!(
+                "{id} keeps its replicas of {} until one on another node is checked and intact",
+                counted(sealed, "sealed segment")
+            );
+            return moving(total, left, now, vec![], Next::DropReplicas(id));
         }
         moving(
             total,

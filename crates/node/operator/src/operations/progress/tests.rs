@@ -140,6 +140,33 @@ fn a_removal_goes_from_step_to_step() {
     assert_eq!((progress.next, progress.blockers.len()), (Next::Wait, 1));
 }
 
+/// Node 2 is being removed, and shares a sealed segment of replication factor 3 with 1 and 3.
+fn with_a_replica_to_drop(nodes: i32, next: &[i32]) -> World {
+    let mut world = World::of(nodes).topic(3, &[1, 2, 3]);
+    walrus_testing::metadata::upgrade(&mut world.metadata);
+    begun(world, removal(2), 1).roll(next)
+}
+
+#[test]
+fn a_blocked_removal_drops_no_replica() {
+    let world = with_a_replica_to_drop(3, &[1, 3]);
+    assert_eq!(look(&world, 1_000).next, Next::DropReplicas(NodeId(2)));
+    let progress = look(&world.fence(3), 1_000);
+    assert_eq!(progress.next, Next::Wait);
+    assert_eq!(progress.blockers.first().map(|why| why.code), Some(Code::Quorum), "{progress:?}");
+
+    let mut leading = with_a_replica_to_drop(3, &[1, 3]);
+    leading.leader = Some(RaftId::from(storage(2)));
+    assert_eq!(look(&leading, 1_000).next, Next::HandOver(NodeId(1)));
+}
+
+#[test]
+fn a_removal_does_not_wait_for_a_node_that_is_down_if_all_active_nodes_have_a_replica() {
+    let world = with_a_replica_to_drop(4, &[1, 3, 4]);
+    assert_eq!(look(&world, 1_000).next, Next::Wait, "node 4 needs a copy");
+    assert_eq!(look(&world.fence(4), 1_000).next, Next::DropReplicas(NodeId(2)));
+}
+
 #[test]
 fn a_removal_is_over_when_the_node_has_no_place_in_the_metadata_group() {
     let mut world = begun(World::of(4), removal(4), 0).set(4, NodeChange::Remove);
