@@ -292,7 +292,14 @@ impl<C: Cluster> ControllerTerm<C> {
                     alone = is_alone(&metadata);
                 }
                 () = state.a_peer_ended() => self.probe(),
-                Some(event) = self.under_way.join_next() => self.ended(whole(event)),
+                Some(event) = self.under_way.join_next() => {
+                    self.ended(whole(event));
+                    // Planning reads the whole backlog, so it is done once for all that has ended.
+                    while let Some(next) = self.under_way.try_join_next() {
+                        self.ended(whole(next));
+                    }
+                    self.make_copies();
+                }
                 // A gap in the ticks looks like a suspended process: the watch then starts to
                 // count again.
                 _ = ticks.tick(), if needs_ticks => {
@@ -417,7 +424,6 @@ impl<C: Cluster> ControllerTerm<C> {
             }
             Event::Copied { segment, is_made } => {
                 self.repair.ended(segment, is_made, self.cluster.uptime());
-                self.make_copies();
             }
             Event::Planned(moves) => self.order(moves),
             Event::Surveyed(survey) => self.surveyed(survey),
