@@ -4,10 +4,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use tracing::debug;
 use walrus_backup::names::Object;
-use walrus_metadata::Chain;
+use walrus_metadata::{Chain, ReplicaId};
 use walrus_storage::segment::{Chunk, HeldFor};
 use walrus_types::{Offset, TimestampMs, TopicPartition, batch::BatchHeader};
 
@@ -21,7 +21,7 @@ use crate::{
     peer::PeerError,
     replica::{
         PeerSources, Sources as _,
-        asking::{before_bucket, first_success},
+        asking::{NEXT_AFTER, around_bucket, first_success},
         messages::{ReadRequest, Wanted},
     },
 };
@@ -69,8 +69,8 @@ fn is_replaced(broker: &Broker, place: &ReadSource) -> bool {
     now.is_some_and(|link| link.key().revision > id.revision)
 }
 
-/// Reads from this disk, or else from another replica, or else from the bucket. The result has at
-/// least one batch.
+/// Reads from this disk, or else from another replica or the bucket. The result has at least one
+/// batch.
 ///
 /// # Errors
 /// [`FetchFailure`].
@@ -96,18 +96,46 @@ pub async fn read_until(
     bytes_max: usize,
     until: Option<Instant>,
 ) -> Result<Option<Chunk>, FetchFailure> {
-    let failure = match place.read_async(from, bytes_max).await {
+    let local_failure = match place.read_async(from, bytes_max).await {
         Ok(chunk) if chunk.total > 0 => return Ok(Some(chunk)),
-        Ok(_nothing) => match read(broker, place, from, bytes_max).await {
-            Ok(chunk) => return Ok(Some(chunk)),
-            Err(failure) => failure,
-        },
+        Ok(_nothing) => None,
         // The copy on this disk is damaged or gone, and another one may be whole.
-        Err(failure) => match read(broker, place, from, bytes_max).await {
-            Ok(chunk) => return Ok(Some(chunk)),
-            Err(_none_has_it) => failure,
-        },
+        Err(failure) => Some(failure),
     };
+    let metadata = broker.metadata();
+    let is_uploaded = Object::of(&metadata, place.segment.id()).is_some();
+    let holders = around_bucket(&metadata, &place.holders, broker.identity.node, is_uploaded);
+    let failure = match read_replicas(broker, place, &holders.before, from, bytes_max).await {
+        Ok(chunk) => return Ok(Some(chunk)),
+        Err(remote_failure) => local_failure.unwrap_or(remote_failure),
+    };
+    let stored = read_bucket(broker, place, from, bytes_max, until, failure).await;
+    if holders.after.is_empty() {
+        return stored;
+    }
+    let read_fenced = || read_replicas(broker, place, &holders.after, from, bytes_max);
+    match stored {
+        Ok(Some(chunk)) => Ok(Some(chunk)),
+        // The bucket may hang. But it may also deliver soon, so a silent node is not awaited.
+        Ok(None) => match timeout(NEXT_AFTER, read_fenced()).await {
+            Ok(Ok(chunk)) => Ok(Some(chunk)),
+            Ok(Err(_)) | Err(_) => Ok(None),
+        },
+        // The client must learn that the object is lost or damaged.
+        Err(failure) => read_fenced().await.map(Some).map_err(|_none_has_it| failure),
+    }
+}
+
+/// The part of [`read_until`] that reads the bucket. It returns `failure`, that of the replicas, if
+/// the segment is not uploaded.
+async fn read_bucket(
+    broker: &Broker,
+    place: &ReadSource,
+    from: Offset,
+    bytes_max: usize,
+    until: Option<Instant>,
+    failure: FetchFailure,
+) -> Result<Option<Chunk>, FetchFailure> {
     let metadata = broker.metadata();
     let id = place.segment.id();
     let bucket = &broker.bucket;
@@ -182,13 +210,14 @@ fn from_bucket(why: BucketFailure) -> FetchFailure {
     FetchFailure::Storage(text)
 }
 
-/// Reads from the first replica that has the records.
+/// Reads from the first of `holders` that has the records.
 ///
 /// # Errors
 /// [`FetchFailure::Storage`] when no replica can be read.
-pub async fn read(
-    broker: &Arc<Broker>,
+async fn read_replicas(
+    broker: &Broker,
     place: &ReadSource,
+    holders: &[ReplicaId],
     from: Offset,
     bytes_max: usize,
 ) -> Result<Chunk, FetchFailure> {
@@ -196,8 +225,7 @@ pub async fn read(
     let id = place.segment.id();
     let sources = &PeerSources(Arc::clone(&broker.peers));
     let mut requests = Vec::new();
-    let is_uploaded = Object::of(&metadata, id).is_some();
-    for holder in before_bucket(&metadata, &place.holders, broker.identity.node, is_uploaded) {
+    for &holder in holders {
         let node = metadata.node(holder.node).filter(|node| node.storage == holder.storage);
         let Some(node) = node else { continue };
         let at = (node.addresses.peer.host.clone(), node.addresses.peer.port);

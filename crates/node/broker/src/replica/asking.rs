@@ -9,7 +9,7 @@ use walrus_types::NodeId;
 
 /// How long a replica may be silent before the next one is asked too. A node that hangs keeps its
 /// connections open, and is fenced only later.
-const NEXT_AFTER: Duration = Duration::from_secs(1);
+pub(crate) const NEXT_AFTER: Duration = Duration::from_secs(1);
 
 /// The replicas on other nodes. Those on fenced nodes come last, because such a node may be silent,
 /// and then each request would wait for it.
@@ -24,19 +24,25 @@ pub(crate) fn reading_order(
     others
 }
 
-/// The replicas to ask before the bucket. If that has the segment, no fenced node is among them,
-/// because the bucket is read only after all requests have failed.
-pub(crate) fn before_bucket(
+/// The place of the bucket in the [`reading_order`]: after the replicas on serving nodes, and before
+/// those on fenced nodes. A fenced node may be silent, but it may also be all that is left.
+#[derive(Debug)]
+pub(crate) struct AroundBucket {
+    pub(crate) before: Vec<ReplicaId>,
+    /// Empty unless the bucket has the segment, so that all replicas can be asked together.
+    pub(crate) after: Vec<ReplicaId>,
+}
+
+pub(crate) fn around_bucket(
     metadata: &Metadata,
     holders: &[ReplicaId],
     me: NodeId,
     is_uploaded: bool,
-) -> Vec<ReplicaId> {
-    let mut others = reading_order(metadata, holders, me);
-    if is_uploaded {
-        others.retain(|holder| serves(metadata, *holder));
-    }
-    others
+) -> AroundBucket {
+    let others = reading_order(metadata, holders, me);
+    let comes_before = |holder: &ReplicaId| !is_uploaded || serves(metadata, *holder);
+    let (before, after) = others.into_iter().partition(comes_before);
+    AroundBucket { before, after }
 }
 
 fn serves(metadata: &Metadata, holder: ReplicaId) -> bool {
@@ -83,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn replicas_on_fenced_nodes_are_read_last_and_only_if_the_bucket_lacks_the_segment() {
+    fn replicas_on_fenced_nodes_are_read_after_the_others_and_after_the_bucket() {
         let mut world = TestCluster::with_topics(&[]);
         for number in 2..=4 {
             world.register(number);
@@ -95,8 +101,11 @@ mod tests {
         world.apply(&Command::Fence(fence));
         let order = reading_order(&world.metadata, &holders, NodeId(1));
         assert_eq!(order, [holders[2], holders[3], holders[1]]);
-        assert_eq!(before_bucket(&world.metadata, &holders, NodeId(1), false), order);
-        assert_eq!(before_bucket(&world.metadata, &holders, NodeId(1), true), order[..2]);
+        let uploaded = around_bucket(&world.metadata, &holders, NodeId(1), true);
+        assert_eq!(uploaded.before, [holders[2], holders[3]]);
+        assert_eq!(uploaded.after, [holders[1]]);
+        let local = around_bucket(&world.metadata, &holders, NodeId(1), false);
+        assert_eq!((local.before, local.after), (order, Vec::new()));
     }
 
     #[tokio::test]

@@ -18,7 +18,7 @@ use walrus_types::{Offset, SegmentId, TopicPartition, planted};
 
 use super::{
     Replicas,
-    asking::{before_bucket, first_success},
+    asking::{around_bucket, first_success},
     copy::peer_address,
     jobs::blocking,
     messages::{ProducersRequest, Wanted},
@@ -50,7 +50,7 @@ impl Replicas {
         }
     }
 
-    /// Like [`Replicas::producers_at`], but asks other replicas, then the bucket, if this disk does
+    /// Like [`Replicas::producers_at`], but asks other replicas and the bucket if this disk does
     /// not have it. The state may lack the aborted transactions.
     pub fn fetch_producers<'a>(
         self: &'a Arc<Self>,
@@ -74,14 +74,8 @@ impl Replicas {
             if let Some(table) = here.filter(suits) {
                 return Ok(table);
             }
-            let why = match self.ask_for_table(id, end).await {
-                Ok(table) if suits(&table) => return Ok(table),
-                Ok(_) => PeerError::failed("the producer state lacks the aborted transactions"),
-                Err(why) => why,
-            };
-            let why = match self.table_from_bucket(id, end).await {
-                Ok(Some(table)) if suits(&table) => return Ok(table),
-                Ok(_) => why,
+            let why = match self.table_from_others(id, start..end).await {
+                Ok(table) => return Ok(table),
                 Err(why) => why,
             };
             if let Some(table) = self.table_without_compacted_state(id, end).await?.filter(suits) {
@@ -262,7 +256,7 @@ impl Replicas {
         if built.is_some() {
             return built;
         }
-        match self.ask_for_table(id, end).await {
+        match Box::pin(self.table_from_others(id, end..end)).await {
             Ok(table) => Some(table),
             Err(why) => {
                 let table = self.table_from_batches(id, end).await;
@@ -339,23 +333,53 @@ impl Replicas {
         found.ok_or_else(|| PeerError::not_ready("not on this broker"))
     }
 
-    /// Asks the members of the segment that ends at `end`.
-    async fn ask_for_table(
+    /// Gets the producer state at the end of `offsets`, with the transactions that were aborted in
+    /// them, from the other members of the segment that ends there or from the bucket.
+    async fn table_from_others(
         self: &Arc<Self>,
         id: TopicPartition,
-        end: Offset,
+        offsets: Range<Offset>,
     ) -> Result<ProducerTable, PeerError> {
+        let Range { start, end } = offsets;
+        let suits = |table: &ProducerTable| table.has_aborted_from(start);
         let metadata = self.state();
         let unknown = || PeerError::failed("unknown topic or partition");
         let chain = metadata.partition(id).ok_or_else(unknown)?;
         let Some((key, _)) = before(chain, end) else {
-            return Err(PeerError::Failed(format!("no sealed segment ends at {end}")));
+            // A manifest may list the segment.
+            let stored = self.table_from_bucket(id, end).await?;
+            let missing = || PeerError::Failed(format!("no sealed segment ends at {end}"));
+            return stored.filter(suits).ok_or_else(missing);
         };
         let segment = key.of(id);
-        let metadata = &metadata;
+        let is_uploaded = Object::of(&metadata, segment).is_some();
+        let members = around_bucket(&metadata, &chain.members(key), self.me.node, is_uploaded);
+        let why = match self.ask_for_table(&metadata, segment, &members.before, end).await {
+            Ok(table) if suits(&table) => return Ok(table),
+            Ok(_) => PeerError::failed("the producer state lacks the aborted transactions"),
+            Err(why) => why,
+        };
+        let why = match self.table_from_bucket(id, end).await {
+            Ok(Some(table)) if suits(&table) => return Ok(table),
+            Ok(_) => why,
+            Err(why) => why,
+        };
+        match self.ask_for_table(&metadata, segment, &members.after, end).await {
+            Ok(table) if suits(&table) => Ok(table),
+            Ok(_) | Err(_) => Err(why),
+        }
+    }
+
+    /// The producer state at the end of `segment`, from the first of `members` that has it.
+    async fn ask_for_table(
+        &self,
+        metadata: &Metadata,
+        segment: SegmentId,
+        members: &[ReplicaId],
+        end: Offset,
+    ) -> Result<ProducerTable, PeerError> {
         let mut requests = Vec::new();
-        let is_uploaded = Object::of(metadata, segment).is_some();
-        for member in before_bucket(metadata, &chain.members(key), self.me.node, is_uploaded) {
+        for &member in members {
             requests.push(async move {
                 let asked = self.ask_member_for_table(metadata, segment, member, end).await;
                 asked.map_err(|why| format!("{}: {why}", member.node))

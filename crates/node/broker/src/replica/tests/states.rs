@@ -1,7 +1,8 @@
+use walrus_backup::names::Object;
 use walrus_host::fs;
 use walrus_metadata::{
-    Command, Compact, CompactStep, ConfigResource, FeatureLevel, Replace, Reply, SetConfigs,
-    features::CONFIG,
+    BucketChange, Command, Compact, CompactStep, ConfigResource, FeatureLevel, Replace, Reply,
+    SetConfigs, features::CONFIG,
 };
 use walrus_types::{ProducerId, TimestampMs, batch, hash::hash_128};
 
@@ -96,4 +97,22 @@ async fn a_state_is_given_up_only_when_no_node_in_service_may_have_it() {
     assert!(!knows_producer(&replicas.fetch_producers(P, END).await.unwrap()));
     let healed = replicas.heal_state(compacted()).await.unwrap();
     assert_eq!(healed.unwrap().origin, StateOrigin::Empty);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_state_that_the_bucket_does_not_give_is_loaded_from_a_fenced_node() {
+    let mut world = world_with_compacted().await;
+    let chain = world.metadata.partition(P).unwrap();
+    let digest = chain.sealed().get(&compacted().into()).unwrap().digest.unwrap();
+    // Only the metadata has this bucket: no broker can read it.
+    let added = BucketChange::Add { url: "file:///bucket".to_owned() };
+    for change in [added, BucketChange::Uploaded { segment: compacted(), digest }] {
+        world.apply(&Command::Bucket(Box::new(change)));
+    }
+    assert!(Object::of(&world.metadata, compacted()).is_some());
+    for number in [2, 3] {
+        world.fence_in_metadata(writer(number, 1));
+    }
+    world.start(1);
+    assert!(knows_producer(&world.node(1).replicas.fetch_producers(P, END).await.unwrap()));
 }
