@@ -1,5 +1,7 @@
 //! What the store loses is reported, and there is always a way to continue.
 
+use walrus_types::batch::BatchHeader;
+
 use super::*;
 
 const TIERED: &str = "--set remote.storage.enable=true --set local.retention.bytes=1";
@@ -152,4 +154,36 @@ fn restored_and_forked_partitions_take_writes_while_the_store_is_down() -> Resul
         assert_eq!(world.ctl(&format!("consume {topic} --from 4"))?.text()?, "e\n");
     }
     Ok(())
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn an_only_replica_that_is_missing_or_short_is_completed_from_the_bucket() -> Result<()> {
+    let mut world = World::new(1, NO_TAILS)?;
+    world.ctl("topic create t --partitions 1")?.text()?;
+    world.seal_with("t", "a")?;
+    world.feed("produce t", "b")?.text()?;
+    world.seal_with("t", "c")?;
+    world.until_planned("t", 3)?;
+    world.cluster.node_mut(1).terminate()?;
+
+    let segments = files::files(&world.cluster, 1);
+    let path_at = |base: u64| {
+        let segment = segments.keys().find(|(_, first, _)| *first == base);
+        segment.map(|segment| files::path(&world.cluster, 1, segment)).context("it has a file")
+    };
+    let missing = path_at(0)?;
+    let short = path_at(1)?;
+    let one_batch = fs::read(&missing)?;
+    let two_batches = fs::read(&short)?;
+    fs::remove_file(&missing)?;
+    let first_bytes = BatchHeader::parse(&two_batches)?.batch_bytes;
+    fs::write(&short, &two_batches[..first_bytes])?;
+
+    world.cluster.node_mut(1).restart()?;
+    eventually("the records from the bucket", || {
+        ensure!(fs::read(&missing)? == one_batch && fs::read(&short)? == two_batches);
+        Ok(())
+    })?;
+    until_health(&world, "OK")
 }

@@ -1,5 +1,5 @@
-//! Copies missing records of a segment from other replicas: before the controller seals it, to
-//! complete a sealed one, and to become a replica of it (`repair.rs`).
+//! Copies missing records of a segment from other replicas or the bucket: before the controller
+//! seals it, to complete a sealed one, and to become a replica of it (`repair.rs`).
 
 use std::{fmt::Display, ops::Range, sync::Arc, time::Duration};
 
@@ -9,6 +9,7 @@ use tokio::{
     sync::oneshot,
     time::{Instant, sleep, sleep_until, timeout},
 };
+use tracing::info;
 use walrus_backup::names::Object;
 use walrus_metadata::Metadata;
 use walrus_raft::Lane;
@@ -171,7 +172,7 @@ impl Replicas {
         Ok(CopyReply { held })
     }
 
-    /// Copies the missing part of a sealed segment from any other member.
+    /// Copies the missing part of a sealed segment from any other member, or else from the bucket.
     pub(super) async fn pull(self: &Arc<Self>, replica: &Arc<Replica>) -> Result<(), PeerError> {
         let id = replica.id();
         let metadata = self.state();
@@ -195,6 +196,17 @@ impl Replicas {
                 Err(CopyError::Here(why)) => return Err(why),
             }
         }
+        if let Some(object) = Object::of(&self.state(), id) {
+            let target = OpenReplica { replicas: self, replica, to: sealed.end };
+            match Box::pin(self.copy_from_object(object, &target, None)).await {
+                Ok(()) => {
+                    info!(segment = %id, why = failed, "copied missing records from the bucket");
+                    return self.ensure_durable(replica, sealed.end).await;
+                }
+                Err(CopyError::Source(why)) => failed = format!("{failed}; the bucket: {why}"),
+                Err(CopyError::Here(why)) => return Err(why),
+            }
+        }
         Err(PeerError::NotReady(failed))
     }
 
@@ -207,17 +219,22 @@ impl Replicas {
     ) -> Result<(), CopyError> {
         let target = OpenReplica { replicas: self, replica, to };
         self.copy_from(source, &target, to, None).await?;
+        self.ensure_durable(replica, to).await.map_err(CopyError::Here)
+    }
+
+    /// Flushes a log that ends at `to`, unless it is durable.
+    async fn ensure_durable(&self, replica: &Replica, to: Offset) -> Result<(), PeerError> {
         if replica.marks().durable >= to {
             return Ok(());
         }
         // This flush is queued behind the records in the WAL.
-        self.flush_behind().await.map_err(CopyError::Here)?;
+        self.flush_behind().await?;
         let durable = replica.marks().durable;
         if durable >= to {
             return Ok(());
         }
         let why = format!("records are durable up to {durable}, not to {to}");
-        Err(CopyError::Here(PeerError::Failed(why)))
+        Err(PeerError::Failed(why))
     }
 
     /// Copies from `source` until the log of `target` ends at `to`. It fails as soon as the source is
@@ -253,6 +270,30 @@ impl Replicas {
                 pace.passed(target.segment(), bytes.len()).await;
             }
         }
+    }
+
+    /// Copies the batches that `target` lacks from the object of its segment.
+    pub(super) async fn copy_from_object<T: CopyTarget>(
+        &self,
+        object: Object,
+        target: &T,
+        mut pace: Option<&mut Pace>,
+    ) -> Result<(), CopyError> {
+        let mut from = target.end().map_err(CopyError::Here)?;
+        while from < object.end {
+            let read = self.batches_in_bucket(object, from..object.end).await;
+            let batches = read.map_err(CopyError::of_source)?;
+            self.store_batches(target, &batches, object.end).await?;
+            let next = target.end().map_err(CopyError::Here)?;
+            if next <= from {
+                return Err(CopyError::of_source(lacks(from)));
+            }
+            from = next;
+            if let Some(pace) = &mut pace {
+                pace.passed(target.segment(), batches.len()).await;
+            }
+        }
+        Ok(())
     }
 
     /// Checks and stores contiguous batches, and waits until they are durable.

@@ -363,7 +363,7 @@ impl Replicas {
     }
 
     /// Completes the sealed segments that this disk shares with others. An only replica that lacks
-    /// records cannot be completed, so it is reported as damaged.
+    /// records is reported to the scrubber, which has it completed if the bucket has them.
     pub(super) async fn finish_all_sealed(self: Arc<Self>) {
         for (partition, chain) in self.state().partitions() {
             let mut held = BTreeMap::new();

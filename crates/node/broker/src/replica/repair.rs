@@ -39,7 +39,7 @@ use walrus_types::{Offset, SegmentId, batch::BatchHeader, hash::Hasher};
 use super::{
     Replicas,
     asking::reading_order,
-    copy::{BUSY_PAUSE, CopyError, CopyTarget, NotStored, Pace, STORE_MAX, lacks, peer_address},
+    copy::{BUSY_PAUSE, CopyError, CopyTarget, NotStored, Pace, STORE_MAX, peer_address},
     jobs::blocking,
     messages::{RepairOrder, RepairReply},
     open::{SegmentState, segment_state},
@@ -331,19 +331,7 @@ impl Replicas {
         let footer = async { bucket::footer(&bucket.store()?, object).await }.await;
         bucket.note_read(id.partition, object, &footer);
         let footer = footer.map_err(CopyError::of_source)?;
-        let target = NewCopy(segment);
-        let mut from = target.end().map_err(CopyError::Here)?;
-        while from < end {
-            let read = self.batches_in_bucket(object, from..end).await;
-            let batches = read.map_err(CopyError::of_source)?;
-            self.store_batches(&target, &batches, end).await?;
-            let next = target.end().map_err(CopyError::Here)?;
-            if next <= from {
-                return Err(CopyError::of_source(lacks(from)));
-            }
-            from = next;
-            pace.passed(segment, batches.len()).await;
-        }
+        self.copy_from_object(object, &NewCopy(segment), Some(pace)).await?;
         Ok(ProducerTable::decode(&footer.state).ok().filter(|table| table.end() == end))
     }
 

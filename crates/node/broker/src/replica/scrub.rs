@@ -184,7 +184,8 @@ impl Replicas {
         Ok(Scrubbed::Damaged { offsets, why: why_unhealed(&refusals) })
     }
 
-    /// The damage of an only replica that lacks its last records. Its completion would wait for ever.
+    /// The damage of an only replica that lacks its last records, unless the bucket gives them. Its
+    /// completion would wait for ever.
     async fn short_only_replica(
         &self,
         segment: &Arc<Segment>,
@@ -211,8 +212,8 @@ impl Replicas {
         others.map(Source::Replica).collect()
     }
 
-    /// Checks that the records from `from` on can be copied from another replica, or are not needed.
-    /// Until then a damaged end stays in the file, so that health keeps reporting it.
+    /// Checks that the records from `from` on can be copied from another replica or the bucket, or
+    /// are not needed. Until then a damaged end stays in the file, so that health keeps reporting it.
     async fn find_rest(&self, id: SegmentId, sealed: &Sealed, from: Offset) -> Result<(), String> {
         let chain = self.chain(id.partition);
         let gap = chain.as_deref().and_then(|chain| chain.gaps().get(&id.into()));
@@ -220,14 +221,13 @@ impl Replicas {
         if from >= records_end {
             return Ok(());
         }
-        let mut refusals = Vec::new();
         // The completion asks unconfirmed members as well.
-        let members = chain.map(|chain| chain.members(id.into())).unwrap_or_default();
-        for member in members {
-            if member.node == self.me.node {
-                continue;
-            }
-            let source = Source::Replica(member);
+        let mut members = chain.map(|chain| chain.members(id.into())).unwrap_or_default();
+        members.retain(|member| member.node != self.me.node);
+        let mut sources: Vec<Source> = members.into_iter().map(Source::Replica).collect();
+        sources.extend(Object::of(&self.state(), id).map(Source::Bucket));
+        let mut refusals = Vec::new();
+        for source in sources {
             match self.batches_of(source, id, from..sealed.end).await {
                 Ok(_batches) => return Ok(()),
                 Err(why) => refusals.push(format!("{source}: {why}")),
@@ -302,7 +302,7 @@ async fn truncate_damaged_end(segment: &Arc<Segment>, end: Offset) -> Result<(),
     truncated.await?.map_err(PeerError::failed)?;
     tracing::warn!(
         segment = %segment.id(), %end,
-        "truncated the damaged end of a segment; missing records are copied from another replica"
+        "truncated the damaged end of a segment; missing records are copied from another replica or the bucket"
     );
     Ok(())
 }
