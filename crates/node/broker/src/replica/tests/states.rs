@@ -2,7 +2,7 @@ use walrus_backup::names::Object;
 use walrus_host::fs;
 use walrus_metadata::{
     BucketChange, Command, Compact, CompactStep, ConfigResource, FeatureLevel, Replace, Reply,
-    SetConfigs, features::CONFIG,
+    SegmentKey, SetConfigs, features::CONFIG,
 };
 use walrus_types::{ProducerId, TimestampMs, batch, hash::hash_128};
 
@@ -103,7 +103,7 @@ async fn a_state_is_given_up_only_when_no_node_in_service_may_have_it() {
 async fn a_state_that_the_bucket_does_not_give_is_loaded_from_a_fenced_node() {
     let mut world = world_with_compacted().await;
     let chain = world.metadata.partition(P).unwrap();
-    let digest = chain.sealed().get(&compacted().into()).unwrap().digest.unwrap();
+    let digest = chain.sealed().get(&SegmentKey::from(compacted())).unwrap().digest.unwrap();
     // Only the metadata has this bucket: no broker can read it.
     let added = BucketChange::Add { url: "file:///bucket".to_owned() };
     for change in [added, BucketChange::Uploaded { segment: compacted(), digest }] {
