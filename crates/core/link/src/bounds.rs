@@ -4,7 +4,10 @@
 
 use std::{ops::Range, time::Duration};
 
-use walrus_metadata::link::{EPOCH_LEAD, Stop};
+use walrus_metadata::{
+    Chain,
+    link::{EPOCH_LEAD, Stop},
+};
 use walrus_types::{Epoch, Offset, TimestampMs, planted};
 
 use crate::topics::SourceWriter;
@@ -94,6 +97,12 @@ pub fn has_lost_records(writer: SourceWriter, source_end: Offset, mirror_end: Of
 /// The mirror here is then the only complete copy.
 pub fn is_catching_up(writer: SourceWriter, source_end: Offset, mirror_end: Offset) -> bool {
     writer == SourceWriter::LinkFromHere && source_end < mirror_end
+}
+
+/// Whether a reason to stop still holds, if the attempt that has found it began in the epoch
+/// `began_in`. A roll keeps the records, but a rewind or a skip may have removed the reason.
+pub fn stop_holds(chain: &Chain, began_in: Epoch) -> bool {
+    !chain.is_reopened_since(began_in)
 }
 
 /// Whether the source may have removed tombstones and markers that a mirror has not copied.

@@ -19,10 +19,10 @@ use walrus_frontend::{
     Refusal,
     linked::{Forwarded, MirrorWrite, ServesLinks},
 };
-use walrus_link::settings::Settings;
+use walrus_link::{bounds, settings::Settings};
 use walrus_metadata::{
     Metadata, PartitionStep,
-    link::{LinkedPartition, LinkedTopic, Stage},
+    link::{LinkedPartition, LinkedTopic, Stage, Stop},
 };
 use walrus_types::{Epoch, TopicPartition};
 
@@ -246,6 +246,7 @@ fn end_attempt(worker: &Worker, job: Job, problem: Option<Halt>) -> bool {
 
 /// Works on the job until it is done or fails. Stops the partition if only an operator can help.
 async fn attempt(worker: &Worker, job: Job) -> Result<(), Halt> {
+    let began_in = worker.chain()?.open().key.epoch;
     let is_mirror = worker.chain()?.is_mirror();
     let should_be_mirror = worker.stage == Stage::Mirror;
     let result = match job {
@@ -262,15 +263,27 @@ async fn attempt(worker: &Worker, job: Job) -> Result<(), Halt> {
             pending().await
         }
     };
-    if let Err(Halt::Stop(why)) = &result {
-        error!(
-            target: LOG_TARGET,
-            link = worker.source.name, partition = %worker, %why, "a link stops a partition"
-        );
-        let partition = worker.partition().await?;
-        worker.propose(&partition, PartitionStep::Stop(why.clone())).await?;
+    match result {
+        Err(Halt::Stop(why)) => stop(worker, began_in, why).await,
+        other => other,
     }
-    result
+}
+
+/// Stops the partition, and returns the reason as the error. `Ok` means that the reason is outdated.
+async fn stop(worker: &Worker, began_in: Epoch, why: Stop) -> Result<(), Halt> {
+    // The partition is loaded before the check. A later rewind then leaves it in its old epoch, for
+    // which the metadata rejects the step.
+    let partition = worker.partition().await?;
+    let chain = worker.chain()?;
+    if !bounds::stop_holds(&chain, began_in) {
+        return Ok(());
+    }
+    error!(
+        target: LOG_TARGET,
+        link = worker.source.name, partition = %worker, %why, "a link stops a partition"
+    );
+    worker.propose(&partition, PartitionStep::Stop(why.clone())).await?;
+    Err(Halt::Stop(why))
 }
 
 /// Gives the mirror to clients as it is. Its open transactions are aborted after the cut.

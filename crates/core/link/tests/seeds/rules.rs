@@ -279,3 +279,20 @@ fn only_a_compacted_topic_explains_a_forwarded_batch_that_neither_cluster_has() 
         assert_eq!(forwarded.may_be_compacted(is_topic_compacted), expected, "{forwarded:?}");
     }
 }
+
+#[test]
+fn a_rewind_voids_a_stop_that_was_found_before_it() {
+    let mut mirror = Mirror::new();
+    let before_roll = mirror.chain().open().key.epoch;
+    mirror.roll();
+    assert!(bounds::stop_holds(mirror.chain(), before_roll), "a roll removes no record");
+
+    let before_rewind = mirror.chain().open().key.epoch;
+    mirror.rewind(Offset::ZERO);
+    let after_rewind = mirror.chain().open().key.epoch;
+    assert!(!bounds::stop_holds(mirror.chain(), before_rewind));
+    assert!(bounds::stop_holds(mirror.chain(), after_rewind), "a rewound mirror can stop again");
+
+    mirror.roll();
+    assert!(!bounds::stop_holds(mirror.chain(), before_rewind), "a later roll changes nothing");
+}
