@@ -11,7 +11,7 @@ pub enum BucketError {
     /// The URL or the environment is wrong.
     #[error("{0}")]
     Setup(String),
-    #[error("the bucket has no object {0}")]
+    #[error("the store has no object {0}")]
     NotFound(String),
     /// The same request would fail again.
     #[error("the store refuses the request: {why}; {next}")]

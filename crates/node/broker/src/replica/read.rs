@@ -135,8 +135,33 @@ async fn read_chunk(
         Ok(Some(chunk)) => Ok(chunk),
         Ok(None) => {
             let read = blocking(move || segment.read(from, to, bytes_max)).await?;
-            read.map_err(PeerError::failed)
+            read.map_err(read_failure)
         }
-        Err(why) => Err(PeerError::failed(why)),
+        Err(why) => Err(read_failure(why)),
+    }
+}
+
+/// A failed read as a part of a message that already names the topic and the next step.
+pub(super) fn read_failure(why: ReadError) -> PeerError {
+    match why {
+        ReadError::Damaged { from, .. } => {
+            PeerError::failed(format!("its replica is damaged at offset {from}"))
+        }
+        other => PeerError::failed(other),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use walrus_types::{Epoch, PartitionIndex, TopicId, TopicPartition};
+
+    use super::*;
+
+    #[test]
+    fn damage_is_reported_without_a_topic_id_and_without_advice() {
+        let partition = TopicPartition { topic: TopicId::default(), partition: PartitionIndex(0) };
+        let segment = SegmentId::original(partition, Offset(0), Epoch(1));
+        let damage = ReadError::Damaged { segment, from: Offset(50), to: Offset(100) };
+        assert_eq!(read_failure(damage).to_string(), "its replica is damaged at offset 50");
     }
 }

@@ -21,6 +21,7 @@ use super::{
     jobs::blocking,
     messages::{ReadRequest, Wanted},
     open::{SegmentState, segment_state},
+    read::read_failure,
     repair::Whole,
 };
 use crate::peer::PeerError;
@@ -380,5 +381,5 @@ async fn on_disk<T: Send + 'static>(
     work: impl FnOnce(&Arc<Segment>) -> Result<T, ReadError> + Send + 'static,
 ) -> Result<T, PeerError> {
     let segment = Arc::clone(segment);
-    blocking(move || work(&segment)).await?.map_err(PeerError::failed)
+    blocking(move || work(&segment)).await?.map_err(read_failure)
 }
