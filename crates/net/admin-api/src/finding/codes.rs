@@ -80,7 +80,8 @@ codes! {
         SegmentDamaged = "segment_damaged", "critical",
             means "a sealed segment is damaged on the node's disk, and no other replica could \
                 heal it",
-            remedy "start the other replicas: [damaged segments](disks.md#damaged-segments)";
+            remedy "bring back a replica or the bucket's object, or give up records: [damage that \
+                cannot be healed](disks.md#damage-that-cannot-be-healed)";
         ProducerStateDamaged = "producer_state_damaged", "warning",
             means "a `.state` file is damaged, and a replica or the bucket that may have a copy \
                 does not answer",

@@ -1,7 +1,7 @@
 //! Next steps that several findings share.
 //!
-//! A next step never loses data. Where only giving up records would help, the finding names the
-//! missing nodes, and `docs/health.md` describes what to do if they are lost for good.
+//! These steps never lose data. Where only giving up records would help, they name the missing
+//! nodes, and `docs/health.md` describes what to do if those are lost for good.
 
 use walrus_types::NodeId;
 

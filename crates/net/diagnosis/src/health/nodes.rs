@@ -180,11 +180,7 @@ fn hanging(id: NodeId, all: &[HangingTransaction]) -> Option<Finding> {
 fn damaged(id: NodeId, all: &[DamagedSegment], kind: DamageKind) -> Option<Finding> {
     let all: Vec<_> = all.iter().filter(|segment| segment.kind == kind).collect();
     let DamagedSegment { topic, partition, from, to, why, .. } = all.first()?;
-    let more = if all.len() > 1 {
-        format!(" (and {} more segments)", all.len() - 1)
-    } else {
-        String::new()
-    };
+    let more = and_more(&all);
     let state = format!("the producer state at offset {to} of {topic}/{partition}{more}");
     Some(match kind {
         DamageKind::Records => {
@@ -193,8 +189,13 @@ fn damaged(id: NodeId, all: &[DamagedSegment], kind: DamageKind) -> Option<Findi
                  and cannot be healed: {why}",
                 to.plus(-1)
             );
-            let next =
-                "start the other replicas: the node heals the segment as soon as one answers";
+            let next = format!(
+                "if a replica is down or the bucket's object is missing, bring it back, and the \
+                 node heals the segment; if no intact copy is left: walrusctl topic delete-records \
+                 {topic}/{partition} --before the end of the segment, which deletes all earlier \
+                 records too, or stop {id} and run walrusctl segment give-up {topic}/{partition}, \
+                 which gives up intact records of {id} too (docs/disks.md)"
+            );
             critical(FindingCode::SegmentDamaged, id, what).next(next)
         }
         DamageKind::ProducerState => {

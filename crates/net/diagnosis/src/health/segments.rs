@@ -114,6 +114,10 @@ fn below_target(status: &ClusterStatus) -> Option<Finding> {
     };
     let next = if status.members().all(|node| node.state == NodeState::Active) {
         start_or_else(affected, ADD_NODE)
+    } else if status.members().any(|node| node.drains || node.state == NodeState::Draining) {
+        // A drain does not end by itself, and a removal takes the node away.
+        let next = format!("a drained node gets no copies: undrain it if it stays, or {ADD_NODE}");
+        start_or_else(affected, &next)
     } else {
         start_or_else(affected, "wait: they are copied when all nodes are active again")
     };

@@ -456,3 +456,27 @@ fn an_unreadable_key_set_degrades_and_a_wait_for_a_restore_is_a_note() {
         check(&cluster(3), vec![node], verdict, &[code]);
     }
 }
+
+#[test]
+fn nobody_is_told_to_wait_for_copies_on_a_node_that_is_drained() {
+    let segments = Segments { below_target: 2, ..Segments::default() };
+    let mut status = ClusterStatus { segments, ..cluster(3) };
+    status.nodes[2].state = NodeState::Draining;
+    let findings = judge(&status, vec![]).findings;
+    let finding = findings.iter().find(|finding| finding.code.as_str() == "below_target").unwrap();
+    let next = finding.next.as_deref().unwrap();
+    assert!(next.contains("add a node") && !next.contains("wait"), "{next}");
+}
+
+#[test]
+fn damage_that_cannot_be_healed_names_both_ways_out() {
+    let damage = serde_json::json!({"topic": "t", "partition": 0, "from": 50, "to": 100,
+        "why": "no other node has a replica"});
+    let mut node = answered(2, "ready");
+    node.answer.as_mut().unwrap().damaged = vec![serde_json::from_value(damage).unwrap(); 2];
+    let (message, next) = told(&cluster(3), vec![node]);
+    assert!(message.contains("offsets 50 to 99 of t/0 (and 1 more) are damaged"), "{message}");
+    for way in ["topic delete-records t/0", "stop n2 and run walrusctl segment give-up t/0"] {
+        assert!(next.contains(way), "{next}");
+    }
+}
