@@ -72,7 +72,8 @@ fn consumers_pass_a_segment_that_is_given_up_and_no_outcome_changes() -> Result<
     aborter.commit()?;
     commit(&cluster, "behind", 1)?;
     commit(&cluster, "past", 6)?;
-    ensure!(cluster.ctl(&GIVE_UP).is_err(), "nothing is lost yet");
+    let refusal = cluster.ctl(&GIVE_UP).err().context("nothing is lost yet")?;
+    ensure!(format!("{refusal:#}").contains("topic delete-records t/0"), "{refusal:#}");
 
     lose_segment(&mut cluster)?;
 

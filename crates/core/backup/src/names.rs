@@ -164,6 +164,19 @@ impl Object {
         Self::in_chain(metadata, id.partition, chain, key, chain.sealed().get(&key)?)
     }
 
+    /// The object that an upload of the segment would have, if the metadata records none. The bucket
+    /// may have it all the same: an object that was missing may have been put back.
+    pub fn unrecorded(metadata: &Metadata, id: SegmentId) -> Option<Self> {
+        let chain = metadata.partition(id.partition)?;
+        let key = id.into();
+        let sealed = chain.sealed().get(&key)?;
+        if sealed.folder > 0 {
+            return None;
+        }
+        let uploaded = Sealed { folder: metadata.bucket()?.own_number(), ..sealed.clone() };
+        Self::in_chain(metadata, id.partition, chain, key, &uploaded)
+    }
+
     /// The object of the entry that has `offset`.
     pub fn at(
         metadata: &Metadata,

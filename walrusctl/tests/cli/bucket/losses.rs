@@ -187,3 +187,35 @@ fn an_only_replica_that_is_missing_or_short_is_completed_from_the_bucket() -> Re
     })?;
     until_health(&world, "OK")
 }
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn an_object_that_is_put_back_is_not_given_up_and_is_used_again() -> Result<()> {
+    let mut world = World::new(1, NO_TAILS)?;
+    world.ctl("topic create t --partitions 1")?.text()?;
+    world.seal_with("t", "a")?;
+    world.seal_with("t", "b")?;
+    until("the uploads", || world.status()["stored"]["segments"] == 2)?;
+    world.cluster.node_mut(1).terminate()?;
+
+    let segments = files::files(&world.cluster, 1);
+    let first = segments.keys().find(|(_, base, _)| *base == 0).context("it has a file")?;
+    fs::remove_file(files::path(&world.cluster, 1, first))?;
+    let object = &world.objects("seg")[0];
+    let kept = world.folder.path().join("kept");
+    fs::rename(object, &kept)?;
+    world.cluster.node_mut(1).restart()?;
+    eventually("the forgotten upload", || {
+        world.ctl("bucket verify")?;
+        ensure!(world.status()["stored"]["segments"] == 1);
+        Ok(())
+    })?;
+
+    fs::rename(&kept, object)?;
+    fails(&world.ctl("segment give-up t/0 --confirm=t/0")?, "the bucket has the offsets of t/0")?;
+    eventually("the recorded upload", || {
+        world.ctl("bucket verify")?;
+        ensure!(world.status()["stored"]["segments"] == 2);
+        Ok(())
+    })
+}

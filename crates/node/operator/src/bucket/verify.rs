@@ -14,6 +14,7 @@ use walrus_types::{SegmentId, TopicPartition, size::Size, time::Span};
 use super::{
     reader::{Reader, for_all},
     survey::rehearse,
+    unrecorded::record_if_intact,
 };
 use crate::bucket::tasks::{Failed, Task};
 
@@ -85,6 +86,15 @@ impl Check<'_> {
         mut number: usize,
     ) -> Result<Found, BucketFailure> {
         let (listed, manifests) = self.reader.partition(self.metadata, id, chain).await?;
+        let segments: Vec<SegmentId> = chain.sealed().iter().map(|(key, _)| key.of(id)).collect();
+        for segment in segments {
+            if let Some(object) = Object::unrecorded(self.metadata, segment)
+                && listed.contains_key(&object.name)
+            {
+                let outcome = record_if_intact(self.broker, segment, object).await?;
+                self.reader.task.note(outcome);
+            }
+        }
         let mut found = Found::default();
         let mut chosen = Vec::new();
         for (entry, object) in Object::all_in(self.metadata, id, chain) {

@@ -2,12 +2,13 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use walrus_admin_api::{ApiError, Code};
+use walrus_admin_api::{ApiError, Code, finding::count};
 use walrus_metadata::{Feature, GiveUp, Metadata, Operation, Outcome, Steer, Work};
-use walrus_types::{PartitionIndex, TimestampMs, TopicPartition, planted};
+use walrus_types::{PartitionIndex, SegmentId, TimestampMs, TopicPartition, planted};
 
 use crate::{
     Operator,
+    bucket::unrecorded,
     cuts::lost::{self, Lost},
     operations::{
         Look,
@@ -76,7 +77,35 @@ async fn find_lost(
     if !metadata.features().allows(Feature::Cuts) || planted::is("lost-segment-blocks") {
         return Err(not_finalised(Feature::Cuts));
     }
-    lost::find(operator, metadata, id, |_any| true).await
+    let found = lost::find(operator, metadata, id, |_any| true).await?;
+    for segment in &found.give_up.segments {
+        refuse_if_in_bucket(operator, metadata, segment.key.of(id)).await?;
+    }
+    Ok(found)
+}
+
+/// The store itself is asked, because the metadata forgets the upload of an object that was missing.
+async fn refuse_if_in_bucket(
+    operator: &Operator,
+    metadata: &Metadata,
+    id: SegmentId,
+) -> Result<(), ApiError> {
+    let name = partition_name(metadata, id.partition);
+    let offsets = format!("the offsets of {name} from {} on", id.base);
+    match unrecorded::find(&operator.broker, metadata, id).await {
+        Ok(None) => Ok(()),
+        Ok(Some(object)) => {
+            let what = format!("the bucket has {offsets}, in the object {}", object.name);
+            Err(ApiError::new(Code::Refused, what).hint(
+                "use it again: walrusctl bucket verify; if that finds it damaged, move it out of \
+                 the bucket and try again",
+            ))
+        }
+        Err(why) => {
+            let what = format!("the bucket may have {offsets}, and cannot be read: {why}");
+            Err(ApiError::new(Code::Unavailable, what).hint("walrusctl bucket status"))
+        }
+    }
 }
 
 /// `found` is what the running nodes lack.
@@ -91,7 +120,10 @@ fn plan_for(metadata: &Metadata, found: &Result<GiveUp, ApiError>) -> Judged {
         let what = format!("every sealed segment of {name} is on a running node or was uploaded");
         let hint = format!(
             "if the bucket has lost one: walrusctl bucket skip {name}; if the open segment is lost: \
-             walrusctl segment unsafe-seal {name}"
+             walrusctl segment unsafe-seal {name}; if one is damaged and cannot be healed: \
+             walrusctl topic delete-records {name} --before the end of that segment, which deletes \
+             all earlier records too, or stop its node and repeat this command, which gives up \
+             intact records of that node too (docs/disks.md)"
         );
         return rejected(ApiError::new(Code::NotBlocked, what).hint(hint));
     }
@@ -113,9 +145,8 @@ fn plan_for(metadata: &Metadata, found: &Result<GiveUp, ApiError>) -> Judged {
     }
     absent.retain(|node| give_up.asked.iter().all(|asked| asked.node != *node));
     if let Some(more) = give_up.segments.len().checked_sub(NAMED_MAX).filter(|more| *more > 0) {
-        judged
-            .effects
-            .push(format!("offsets of {more} more segments are given up; -o json lists all"));
+        let segments = count(more, "more segment");
+        judged.effects.push(format!("offsets of {segments} are given up; -o json lists all"));
     }
     judged.effects.push("consumers pass these offsets, and all other records stay".to_owned());
     judged.warnings.push(format!("the records at {offsets} offsets are lost for good"));
