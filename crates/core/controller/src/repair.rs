@@ -153,7 +153,7 @@ impl Repairs {
             if self.making.contains_key(&short.segment) {
                 continue;
             }
-            let to_check = holders.to_check(short.replicas, short.wish, short.is_uploaded);
+            let to_check = holders.to_check(short.replicas, short.wish);
             if to_check.is_empty() {
                 wanted.extend(self.place(holders, short, now));
             } else {

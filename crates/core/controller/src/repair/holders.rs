@@ -14,6 +14,7 @@
 //!
 //! The replicas that stay may have damage that nobody has found yet. So one that counts or drains
 //! is dropped only after one that stays was read whole: by the copy that made it, or by a check.
+//! That holds for uploaded segments too, because the bucket may have lost the object.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -78,30 +79,17 @@ impl Holders {
 
     /// Whether one of `kept` must be read whole before they replace `replicas`.
     #[must_use]
-    pub fn needs_check(
-        &self,
-        replicas: &[ReplicaId],
-        kept: &[ReplicaId],
-        is_uploaded: bool,
-    ) -> bool {
+    pub fn needs_check(&self, replicas: &[ReplicaId], kept: &[ReplicaId]) -> bool {
         let mut dropped = replicas.iter().filter(|replica| !kept.contains(replica));
         self.has_checks
-            && !is_uploaded
             && dropped.any(|replica| matches!(self.worth(*replica), Worth::Counts | Worth::Leaving))
     }
 
     /// The replicas of which one should be checked now. A copy that is needed comes first, and
     /// makes the check unnecessary.
-    pub(super) fn to_check(
-        &self,
-        replicas: &[ReplicaId],
-        wish: Wish<'_>,
-        is_uploaded: bool,
-    ) -> Vec<ReplicaId> {
+    pub(super) fn to_check(&self, replicas: &[ReplicaId], wish: Wish<'_>) -> Vec<ReplicaId> {
         let kept = self.regroup(replicas, None, wish);
-        if !self.needs_check(replicas, &kept, is_uploaded)
-            || !self.needed(replicas, wish).is_empty()
-        {
+        if !self.needs_check(replicas, &kept) || !self.needed(replicas, wish).is_empty() {
             return Vec::new();
         }
         kept.into_iter().filter(|replica| self.is_at_hand(*replica)).collect()

@@ -418,12 +418,19 @@ fn a_reassignment_to_fewer_nodes_than_the_replication_factor_gets_its_check_and_
 }
 
 #[test]
-fn no_check_is_needed_with_a_copy_in_the_bucket_or_with_older_nodes() {
+fn no_check_is_needed_with_older_nodes() {
     let both = replicas(&[1, 2]);
     let kept = replicas(&[2]);
-    assert!(checking("1d 2", &[]).needs_check(&both, &kept, false));
-    assert!(!checking("1d 2", &[]).needs_check(&both, &kept, true));
-    assert!(!nodes("1d 2").needs_check(&both, &kept, false));
+    assert!(checking("1d 2", &[]).needs_check(&both, &kept));
+    assert!(!nodes("1d 2").needs_check(&both, &kept));
+}
+
+#[test]
+fn a_copy_in_the_bucket_does_not_replace_the_check() {
+    let both = replicas(&[1, 2]);
+    let uploaded = UnderReplicated { is_uploaded: true, ..sealed(1, &both, wish(1)) };
+    let wanted = repairs().plan(&checking("1d 2", &[]), &[uploaded], UptimeMs(0));
+    assert_eq!(tasks(&wanted), [(Task::Check, 2)]);
 }
 
 #[test]

@@ -400,7 +400,7 @@ async fn regroup<C: Cluster>(
     let wish = Wish { target: topic.replicas_target.into(), assigned: &metadata.assigned(chain) };
     let holders = view(cluster, state, &metadata);
     let now = holders.regroup(&sealed.replicas, new, wish);
-    if !now.contains(&wanted.to) && holders.needs_check(&sealed.replicas, &now, sealed.folder > 0) {
+    if !now.contains(&wanted.to) && holders.needs_check(&sealed.replicas, &now) {
         // The replica that was read is leaving too, so the next survey has another one checked.
         return Ok(());
     }

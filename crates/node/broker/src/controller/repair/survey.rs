@@ -79,7 +79,7 @@ impl Survey {
                         few.pop_last();
                     }
                 }
-                if holders.needs_check(replicas, kept, is_uploaded) {
+                if holders.needs_check(replicas, kept) {
                     if urgency.is_none() && !paused.contains(&id) && to_check.len() < BACKLOG_MAX {
                         to_check.push(id);
                     }
