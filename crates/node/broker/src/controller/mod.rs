@@ -30,4 +30,4 @@ pub(crate) mod state;
 pub(crate) mod term;
 pub mod times;
 
-pub use state::ControllerState;
+pub use state::{ControllerState, FailedRepair};

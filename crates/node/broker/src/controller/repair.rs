@@ -32,7 +32,10 @@ use walrus_types::{NodeId, SegmentId};
 pub(crate) use self::survey::Survey;
 pub use self::survey::arrived;
 use crate::{
-    controller::{cluster::Cluster, state::ControllerState},
+    controller::{
+        cluster::Cluster,
+        state::{ControllerState, FailedRepair},
+    },
     peer::PeerError,
     replica::messages::{RepairOrder, RepairReply},
     wait,
@@ -314,6 +317,13 @@ pub(crate) async fn make<C: Cluster>(
             %segment, node = %to, %why,
             "keeping a replica until one that stays is known to be intact; will retry"
         ),
+    }
+    match &outcome {
+        Ok(()) => state.note_repaired(segment),
+        Err(why) => {
+            let failed = FailedRepair { segment, node: to, why: why.to_string() };
+            state.note_repair_failed(failed, cluster.uptime());
+        }
     }
     outcome.is_ok()
 }

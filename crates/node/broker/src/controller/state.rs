@@ -4,6 +4,7 @@
 //! Owns the [`Watch`] while this broker is the controller; `walrus-background` acts on its results.
 
 mod disks;
+mod failures;
 mod loads;
 
 use std::{
@@ -33,8 +34,9 @@ use walrus_replication::{
 };
 use walrus_types::{BrokerEpoch, NodeId, SegmentId, TimestampMs};
 
+pub use self::failures::FailedRepair;
 pub(crate) use self::loads::PartitionLoads;
-use self::loads::Reported;
+use self::{failures::Failures, loads::Reported};
 use super::{
     messages::{BeatReply, BeatRequest},
     times::Times,
@@ -105,6 +107,7 @@ struct ActiveTerm {
     quorum_until: UptimeMs,
     /// When each broker was last found removable. At most one entry for each broker.
     removable: BTreeMap<NodeId, UptimeMs>,
+    failures: Failures,
 }
 
 impl ControllerState {
@@ -315,8 +318,9 @@ impl ControllerState {
         let reported = Reported::default();
         let quorum_until = UptimeMs(0);
         let removable = BTreeMap::new();
+        let failures = Failures::default();
         *self.active.lock() =
-            Some(ActiveTerm { term, watch, board, reported, quorum_until, removable });
+            Some(ActiveTerm { term, watch, board, reported, quorum_until, removable, failures });
     }
 
     /// A majority of voters has answered: until then there is no other controller.

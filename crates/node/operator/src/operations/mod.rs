@@ -36,6 +36,7 @@ mod tally;
 use std::sync::Arc;
 
 use walrus_admin_api::{ApiError, disk::NodeDisks};
+use walrus_broker::controller::FailedRepair;
 use walrus_host::spawn_blocking;
 use walrus_metadata::{Metadata, Topic};
 use walrus_raft::{QuorumMember, RaftId};
@@ -52,6 +53,7 @@ pub struct Look {
     members: Vec<QuorumMember>,
     leader: Option<RaftId>,
     disks: Vec<NodeDisks>,
+    failing: Vec<FailedRepair>,
 }
 
 impl Look {
@@ -70,12 +72,14 @@ impl Look {
         }
         let disks = disks::last_reported(operator, &metadata);
         let group = operator.broker.raft.quorum();
-        Ok(Self { metadata, census, members: group.members(), leader: group.leader(), disks })
+        let members = group.members();
+        let failing = operator.broker.controller.failing_repairs(operator.broker.clock.uptime());
+        Ok(Self { metadata, census, members, leader: group.leader(), disks, failing })
     }
 
     pub fn facts(&self) -> Facts<'_> {
-        let Self { metadata, census, members, leader, disks } = self;
-        Facts { metadata, census, members, leader: *leader, disks }
+        let Self { metadata, census, members, leader, disks, failing } = self;
+        Facts { metadata, census, members, leader: *leader, disks, failing }
     }
 }
 

@@ -10,6 +10,7 @@ use walrus_admin_api::{
     node::{Change, Holding},
     topic::listed,
 };
+use walrus_broker::controller::FailedRepair;
 use walrus_metadata::{Metadata, Node, NodeState, ReplicaId, Segment};
 use walrus_raft::{QuorumMember, RaftId};
 use walrus_types::{NodeId, TopicPartition};
@@ -28,6 +29,8 @@ pub struct Facts<'a> {
     pub leader: Option<RaftId>,
     /// The last reports of the nodes of which an operation drains a disk.
     pub disks: &'a [NodeDisks],
+    /// The copies and checks that keep failing. Empty unless this node is the controller.
+    pub failing: &'a [FailedRepair],
 }
 
 impl Facts<'_> {

@@ -160,7 +160,9 @@ fn operations(
     let members = group.members();
     let leader = group.leader();
     let disks = crate::disks::last_reported(operator, metadata);
-    let facts = Facts { metadata, census, members: &members, leader, disks: &disks };
+    let failing = operator.broker.controller.failing_repairs(operator.broker.clock.uptime());
+    let facts =
+        Facts { metadata, census, members: &members, leader, disks: &disks, failing: &failing };
     let mut operations = documents::all(facts, operator.broker.clock.now());
     let mut ended = 0;
     operations.retain(|operation| {

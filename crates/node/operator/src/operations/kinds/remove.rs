@@ -5,7 +5,10 @@ use walrus_admin_api::{
     node::{Change, Holding},
     plan::Impact,
 };
-use walrus_metadata::{Metadata, NodeState, Operation, Outcome, Work, features::Feature};
+use walrus_broker::controller::FailedRepair;
+use walrus_metadata::{
+    Metadata, NodeState, Operation, Outcome, SegmentKey, Work, features::Feature,
+};
 use walrus_raft::{QuorumMember, RaftId};
 use walrus_types::{NodeId, StorageId, TimestampMs};
 
@@ -16,6 +19,9 @@ use crate::operations::{
     plan::{Judged, Known},
     progress::{Next, Progress, counted, failed, moving, over},
 };
+
+/// The segments that the blockers of a removal name, at most.
+const FAILING_NAMED_MAX: usize = 5;
 
 /// What an operator asks for.
 pub(super) struct Request {
@@ -129,7 +135,7 @@ impl Runner for Running {
         let Holding { leads, open, sealed, needed, .. } = facts.census.holding(id);
         let left = segments_left(facts, id);
         let own_step = |refusal: &&ApiError| matches!(refusal.code, Code::Needed | Code::LeadsRaft);
-        let blockers: Vec<ApiError> =
+        let mut blockers: Vec<ApiError> =
             plan.refusals.iter().filter(|refusal| !own_step(refusal)).cloned().collect();
         let is_needed = plan.refusals.iter().any(|refusal| refusal.code == Code::Needed);
         let leads_raft = plan.refusals.iter().any(|refusal| refusal.code == Code::LeadsRaft);
@@ -139,6 +145,7 @@ impl Runner for Running {
                  {needed} of these have too few replicas on other nodes",
                 counted(leads, "partition")
             );
+            blockers.extend(failing_repairs(facts, id));
             return moving(total, left, now, blockers, Next::Wait);
         }
         if leads_raft {
@@ -160,7 +167,7 @@ impl Runner for Running {
                 "{id} keeps its replicas of {} until one on another node is checked and intact",
                 counted(sealed, "sealed segment")
             );
-            return moving(total, left, now, vec![], Next::DropReplicas(id));
+            return moving(total, left, now, failing_repairs(facts, id), Next::DropReplicas(id));
         }
         moving(
             total,
@@ -170,6 +177,35 @@ impl Runner for Running {
             Next::Remove(id),
         )
     }
+}
+
+/// The blockers for segments of the node whose copy or check keeps failing.
+fn failing_repairs(facts: Facts<'_>, id: NodeId) -> Vec<ApiError> {
+    let blockers = facts.failing.iter().filter_map(|failure| blocker(facts.metadata, id, failure));
+    blockers.take(FAILING_NAMED_MAX).collect()
+}
+
+/// `None` if the removal of `id` does not wait for that segment.
+fn blocker(metadata: &Metadata, id: NodeId, failure: &FailedRepair) -> Option<ApiError> {
+    let FailedRepair { segment, node, why } = failure;
+    let topic = metadata.topic(segment.partition.topic)?;
+    let chain = metadata.partition(segment.partition)?;
+    let sealed = chain.sealed().get(&SegmentKey::from(*segment))?;
+    if !sealed.replicas.iter().any(|replica| replica.node == id) {
+        return None;
+    }
+    let is_replica = sealed.replicas.iter().any(|replica| replica.node == *node);
+    let task = if is_replica { "the check on" } else { "the copy to" };
+    let partition = format!("{}/{}", topic.name, segment.partition.partition);
+    let first = segment.base.0;
+    let end = sealed.end.0;
+    let last = end.saturating_sub(1);
+    let what =
+        format!("{partition}, offsets {first} to {last}: {task} {node} keeps failing: {why}");
+    Some(ApiError::new(Code::Needed, what).hint(format!(
+        "look for the cause: walrusctl cluster health; if the damage cannot be healed, walrusctl \
+         topic delete-records {partition} --before {end} deletes these and all older records"
+    )))
 }
 
 /// Whether the controller drops the sealed replicas of a node in removal, each after the check of

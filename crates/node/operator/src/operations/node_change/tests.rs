@@ -157,8 +157,14 @@ impl World {
         let census = census::take(&self.metadata, |_| 1);
         let members = &self.members[..];
         let leader = self.leader;
-        let facts =
-            Facts { metadata: &self.metadata, census: &census, members, leader, disks: &[] };
+        let facts = Facts {
+            metadata: &self.metadata,
+            census: &census,
+            members,
+            leader,
+            disks: &[],
+            failing: &[],
+        };
         plan(facts, NodeId(node), change)
     }
 

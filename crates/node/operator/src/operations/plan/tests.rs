@@ -21,6 +21,7 @@ fn judged(world: &World, wanted: &Wanted) -> Result<Judged, ApiError> {
         members: &world.members,
         leader: world.leader,
         disks: &[],
+        failing: &[],
     };
     judge(Known { facts, clients: Some(7), blocked: &[] }, planner(wanted).as_ref())
 }
@@ -184,7 +185,8 @@ fn what_is_given_up_is_told_before_a_segment_is_sealed_without_votes() {
     let census = census::take(&lost.metadata, |_| 1);
     let metadata = &lost.metadata;
     let members = &lost.members[..];
-    let facts = Facts { metadata, census: &census, members, leader: lost.leader, disks: &[] };
+    let facts =
+        Facts { metadata, census: &census, members, leader: lost.leader, disks: &[], failing: &[] };
     let known = Known { facts, clients: None, blocked: std::slice::from_ref(&plan) };
     let plan = judge(known, planner(&wanted).as_ref()).unwrap();
     assert!(plan.warnings[0].contains("7 records from offset 5 on are lost"), "{plan:?}");

@@ -38,6 +38,7 @@ fn look(world: &World, now_ms: i64) -> Progress {
         members: &world.members,
         leader: world.leader,
         disks: &[],
+        failing: &[],
     };
     let (_, operation) = world.metadata.operations().last().expect("one was begun");
     progress(operation, facts, TimestampMs(now_ms))
@@ -60,6 +61,7 @@ fn the_drain_of_a_disk_fails_when_its_node_has_left_the_cluster() {
         members: &world.members,
         leader: world.leader,
         disks: &[],
+        failing: &[],
     };
     let next = progress(&drain, facts, TimestampMs(1_000)).next;
     assert!(matches!(next, Next::End(Outcome::Failed { .. })), "{next:?}");
