@@ -315,9 +315,11 @@ fn copies_text(topic: &Topic, status: &TopicStatus) -> String {
     let alone =
         if topic.replicas_target == 1 { "; then the loss of one disk loses records" } else { "" };
     format!(
-        "copies {} between nodes and frees {}, in the background{alone}",
+        "copies {} between nodes and frees {}, in the background (walrusctl segment chain \
+         {}/PARTITION shows how far it is){alone}",
         Size(copied),
-        Size(freed)
+        Size(freed),
+        topic.name
     )
 }
 
