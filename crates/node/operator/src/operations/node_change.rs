@@ -11,7 +11,7 @@ use walrus_admin_api::{
     topic::listed,
 };
 use walrus_broker::controller::FailedRepair;
-use walrus_metadata::{Metadata, Node, NodeState, ReplicaId, Segment};
+use walrus_metadata::{Metadata, Node, NodeState, ReplicaId, Segment, Work};
 use walrus_raft::{QuorumMember, RaftId};
 use walrus_types::{NodeId, TopicPartition};
 
@@ -64,7 +64,7 @@ pub struct OnlyCopies {
 /// # Errors
 /// The node does not exist.
 pub(crate) fn plan(facts: Facts<'_>, id: NodeId, change: Change) -> Result<Plan, ApiError> {
-    let node = facts.metadata.node(id).ok_or_else(|| no_such_node(id))?;
+    let node = facts.metadata.node(id).ok_or_else(|| not_registered(facts, id))?;
     let mut plan = Plan::default();
     match change {
         Change::Drain => drain(facts, id, node, &mut plan),
@@ -77,6 +77,41 @@ pub(crate) fn plan(facts: Facts<'_>, id: NodeId, change: Change) -> Result<Plan,
 pub(crate) fn no_such_node(id: NodeId) -> ApiError {
     let error = ApiError::new(Code::NotFound, format!("there is no node {id} in this cluster"));
     error.hint("walrusctl node list")
+}
+
+/// Like [`no_such_node`], but explains a learner that only the metadata quorum knows.
+pub(super) fn not_registered(facts: Facts<'_>, id: NodeId) -> ApiError {
+    if !facts.members.iter().any(|member| member.peer.node == id && !member.votes) {
+        return no_such_node(id);
+    }
+    let what = format!(
+        "{id} has not finished its join: it is only a learner of the metadata quorum, and is \
+         dropped from there after {} minutes without a response",
+        walrus_metadata::quorum::DEAD_MS / 60_000
+    );
+    ApiError::new(Code::NotFound, what).hint("wait, or start it again: walrusctl raft status")
+}
+
+/// The nodes other than `id` whose removal is running.
+fn other_removals(metadata: &Metadata, id: NodeId) -> BTreeSet<NodeId> {
+    let mut nodes = BTreeSet::new();
+    for (_, operation) in metadata.operations().iter().filter(|(_, known)| known.is_running()) {
+        if let Work::Remove { node, .. } = operation.work
+            && node != id
+        {
+            nodes.insert(node);
+        }
+    }
+    nodes
+}
+
+/// The voters that stay after the removal of `id` and the removals that are running.
+pub(super) fn voters_staying(facts: Facts<'_>, id: NodeId) -> usize {
+    let mut leaving = other_removals(facts.metadata, id);
+    leaving.insert(id);
+    let storages = leaving.iter().filter_map(|node| facts.metadata.node(*node));
+    let leaving_ids: Vec<RaftId> = storages.map(|node| RaftId::from(node.storage)).collect();
+    facts.members.iter().filter(|member| member.votes && !leaving_ids.contains(&member.id)).count()
 }
 
 /// The reason why the `open` segments of a node cannot move to other nodes, if there is one.
@@ -229,7 +264,27 @@ fn remove(facts: Facts<'_>, id: NodeId, node: &Node, plan: &mut Plan) {
         if let Some(member) = member.filter(|member| member.votes) {
             keeps_quorum(facts, id, member, plan);
         }
+        plan.warnings.extend(beside_other_removals(facts.metadata, id));
     }
+}
+
+/// The warning that says what is left when the running removals have ended too.
+fn beside_other_removals(metadata: &Metadata, id: NodeId) -> Option<String> {
+    let others = other_removals(metadata, id);
+    if others.is_empty() {
+        return None;
+    }
+    let names = listed(others.iter().map(ToString::to_string), "");
+    let active = active_beside(metadata, id);
+    let short = topics_wanting_more(metadata, active);
+    let left = format!(
+        "the removal of {names} is running too: the cluster is left with {}",
+        count(active, "active node")
+    );
+    if short == 0 {
+        return Some(left);
+    }
+    Some(format!("{left}, fewer than the replication factor of {}", count(short, "topic")))
 }
 
 /// Whether there is another live node.
@@ -255,7 +310,8 @@ fn not_needed(facts: Facts<'_>, id: NodeId, node: &Node) -> Vec<ApiError> {
     }
     if sole > 0 && !node.state.serves() {
         let what = format!(
-            "{id} is fenced and has the only replica of {sole} segments, which are not in a bucket"
+            "{id} is fenced and has the only replica of {} without a copy in a bucket",
+            count(sole, "segment")
         );
         let error = ApiError::new(Code::LastCopy, what);
         found.push(error.hint(format!(
@@ -290,8 +346,10 @@ fn keeps_quorum(facts: Facts<'_>, id: NodeId, leaving: &QuorumMember, plan: &mut
     let after = voters.len() - 1;
     let live_after = voters.iter().copied().filter(|m| m.id != leaving.id).filter(serves).count();
     let quorum = |voters: usize| voters / 2 + 1;
+    let staying = voters_staying(facts, id);
+    let together = if staying < after { ", with the removals that are running" } else { "" };
     plan.effects.push(format!(
-        "the metadata quorum shrinks from {} to {after}",
+        "the metadata quorum shrinks from {} to {staying}{together}",
         count(voters.len(), "voter")
     ));
     if live < quorum(voters.len()) || live_after < quorum(after) {
@@ -303,10 +361,10 @@ fn keeps_quorum(facts: Facts<'_>, id: NodeId, leaving: &QuorumMember, plan: &mut
         let error = ApiError::new(Code::Quorum, what);
         plan.refusals
             .push(error.hint("start the missing nodes, or add one: walrusctl raft status"));
-    } else if after < 3 {
+    } else if staying < 3 {
         plan.warnings.push(format!(
             "with {} the metadata quorum tolerates no failure: it needs 3 for that",
-            count(after, "voter")
+            count(staying, "voter")
         ));
     }
     if facts.leader == Some(leaving.id) {

@@ -4,7 +4,10 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::time::timeout;
 use tracing::{info, warn};
-use walrus_metadata::quorum::{self, Member, MembershipChange};
+use walrus_metadata::{
+    Metadata,
+    quorum::{self, Member, MembershipChange},
+};
 use walrus_replication::UptimeMs;
 use walrus_types::StorageId;
 
@@ -31,7 +34,7 @@ impl<C: Cluster> ControllerTerm<C> {
         }
         self.membership_at = None;
         let cluster = Arc::clone(&self.cluster);
-        let what = in_words(change, &members);
+        let what = in_words(change, &members, &self.metadata());
         self.under_way.spawn(async move {
             let changed = timeout(CHANGE_MAX, cluster.change_membership(change)).await;
             match &changed {
@@ -75,7 +78,7 @@ impl<C: Cluster> ControllerTerm<C> {
     }
 }
 
-fn in_words(change: MembershipChange, members: &[Member]) -> String {
+fn in_words(change: MembershipChange, members: &[Member], metadata: &Metadata) -> String {
     let name = |id: StorageId| {
         let member = members.iter().find(|member| member.id == id);
         member.expect("a change is about members").node
@@ -86,9 +89,14 @@ fn in_words(change: MembershipChange, members: &[Member]) -> String {
         MembershipChange::Swap { voter, learner } => {
             format!("{} becomes a voter in place of {}", name(learner), name(voter))
         }
-        MembershipChange::Expel(member) => {
-            format!("{} was removed or has not finished its join, and leaves", name(member))
+        MembershipChange::Expel(member) if metadata.disk_is_removed(member) => {
+            format!("{} was removed, and leaves", name(member))
         }
+        MembershipChange::Expel(member) => format!(
+            "{} has not finished its join and has been silent for {} minutes, and leaves",
+            name(member),
+            quorum::DEAD_MS / 60_000
+        ),
         MembershipChange::HandOver(voter) => format!("{} becomes its leader", name(voter)),
     }
 }

@@ -34,14 +34,13 @@ impl Planner for Request {
     }
 
     fn voters_after(&self, facts: Facts<'_>) -> usize {
-        let leaving = facts.metadata.node(self.node).map(|node| RaftId::from(node.storage));
-        facts.members.iter().filter(|member| member.votes && Some(member.id) != leaving).count()
+        node_change::voters_staying(facts, self.node)
     }
 
     fn plan(&self, known: Known<'_>) -> Result<Judged, ApiError> {
         let id = self.node;
         let facts = known.facts;
-        let node = facts.metadata.node(id).ok_or_else(|| node_change::no_such_node(id))?;
+        let node = facts.metadata.node(id).ok_or_else(|| node_change::not_registered(facts, id))?;
         let node_change::Plan { changes, effects, warnings, refusals, .. } =
             node_change::plan(facts, id, Change::Remove)?;
         // The operation takes these steps itself, so they are no reasons against it.

@@ -276,7 +276,7 @@ fn a_fenced_node_with_the_last_copy_is_kept() {
     // Its segment was written by it alone, and goes on elsewhere.
     let last = World::of(3).topic(1, &[3]).roll(&[1]).fence(3);
     let plan = last.check(3, Change::Remove, true, &[Code::LastCopy, Code::Needed]);
-    assert!(plan.refusals[0].message.contains("the only replica of 1 segments"), "{plan:?}");
+    assert!(plan.refusals[0].message.contains("the only replica of 1 segment "), "{plan:?}");
     let copied = World::of(3).topic(2, &[3, 1]).roll(&[1, 2]).fence(3);
     copied.check(3, Change::Remove, true, &[Code::Needed]);
 }
@@ -288,7 +288,7 @@ fn the_removal_of_a_lost_node_only_waits_for_the_copies_of_what_the_bucket_has()
     assert_eq!(census::spare(&uploaded.metadata, NodeId(3), 10), []);
     let partly = World::of(3).topic(1, &[3]).roll(&[3]).roll(&[1]).upload_oldest().fence(3);
     let plan = partly.check(3, Change::Remove, true, &[Code::LastCopy, Code::Needed]);
-    assert!(plan.refusals[0].message.contains("the only replica of 1 segments"), "{plan:?}");
+    assert!(plan.refusals[0].message.contains("the only replica of 1 segment "), "{plan:?}");
 }
 
 #[test]
@@ -313,6 +313,32 @@ fn a_removal_that_would_lose_the_quorum_is_refused() {
         learners.members[learner].votes = false;
     }
     learners.check(2, Change::Remove, true, &[Code::Quorum]);
+}
+
+#[test]
+fn a_second_removal_counts_the_first() {
+    let mut world = World::of(3).topic(3, &[1, 2, 3]);
+    world.apply(&Command::BeginOperation(walrus_metadata::BeginOperation {
+        work: Work::Remove { node: NodeId(3), storage: storage(3) },
+        plan: walrus_types::PlanId::of(1),
+        actor: String::new(),
+        reason: String::new(),
+        segments: 1,
+        at: TimestampMs(0),
+    }));
+    let plan = world.plan(2, Change::Remove).unwrap();
+    assert!(plan.effects[1].contains("from 3 voters to 1"), "{plan:?}");
+    assert!(plan.warnings[1].contains("1 active node, fewer than"), "{plan:?}");
+}
+
+#[test]
+fn a_learner_that_has_not_registered_is_explained() {
+    let mut world = World::of(3);
+    let mut learner = World::of(4).members.remove(3);
+    learner.votes = false;
+    world.members.push(learner);
+    let error = world.plan(4, Change::Remove).unwrap_err();
+    assert!(error.message.contains("after 3 minutes"), "{error:?}");
 }
 
 #[test]
