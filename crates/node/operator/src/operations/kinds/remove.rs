@@ -163,18 +163,14 @@ impl Runner for Running {
         // This cannot be undone, so it comes after everything that can block the removal.
         if sealed > 0 && waits_for_checks(facts.metadata, id) {
             let now = format!(
-                "{id} keeps its replicas of {} until one on another node is checked and intact",
+                "{id} keeps its replicas of {} until one on another node is checked and intact; \
+                 only the active controller lists checks that fail",
                 counted(sealed, "sealed segment")
             );
             return moving(total, left, now, failing_repairs(facts, id), Next::DropReplicas(id));
         }
-        moving(
-            total,
-            left,
-            format!("no data depends on {id} any more: removing it"),
-            vec![],
-            Next::Remove(id),
-        )
+        let now = format!("no data depends on {id} any more: removing it");
+        moving(total, left, now, vec![], Next::Remove(id))
     }
 }
 
