@@ -205,7 +205,7 @@ fn an_object_that_is_put_back_is_not_given_up_and_is_used_again() -> Result<()> 
     let kept = world.folder.path().join("kept");
     fs::rename(object, &kept)?;
     world.cluster.node_mut(1).restart()?;
-    eventually("the forgotten upload", || {
+    eventually("the missing object in the status", || {
         world.ctl("bucket verify")?;
         ensure!(world.status()["stored"]["segments"] == 1);
         Ok(())
