@@ -176,7 +176,8 @@ mod tests {
         while usage(pid).expect("this process is running").cpu_s < target {}
         let cost = meter.finish().expect("this process is running");
         assert!(cost.cpu_s >= 0.04, "{cost:?}");
-        assert!(cost.rss_peak_kib >= cost.rss_start_kib + 60_000, "{cost:?}");
+        // Other tests of this process free memory meanwhile, so the growth can be smaller.
+        assert!(cost.rss_peak_kib >= 64 << 10, "{cost:?}");
         assert_eq!(kept.len(), 64 << 20);
     }
 
