@@ -371,6 +371,10 @@ pub(crate) fn open_files(
     };
     identity::check_or_create(&disk, dir, identity, log_is_there)?;
     disk.create_dir_all(&wal_dir).map_err(at)?;
+    // The last process may have ended before it flushed the name of a snapshot or of a file of
+    // entries. The log gives up what these files have, so a power cut must not take them away.
+    disk.sync_dir(dir).map_err(at)?;
+    disk.sync_dir(&wal_dir).map_err(at)?;
     let (log, opened) = LogStore::open(Arc::clone(&disk), &wal_dir, config)?;
     let snapshots = Snapshots::new(disk, dir);
     let newest = snapshots.newest()?;

@@ -1,12 +1,15 @@
 //! Power cuts at any moment: what was answered is there again, and nothing is there twice.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, AtomicI64, Ordering},
+use std::{
+    path::PathBuf,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicI64, Ordering},
+    },
 };
 
 use walrus_metadata::{Command, Reply};
-use walrus_storage::disk::{SimDisk, SimFaults};
+use walrus_storage::disk::{Disk as _, SimDisk, SimFaults};
 
 use crate::world::{IDENTITY, grow, ids_handed_out, register, sim_dir, small, start};
 
@@ -91,5 +94,38 @@ fn a_start_that_is_cut_short_leaves_a_folder_that_starts() {
         let life = life.unwrap_or_else(|error| panic!("seed {seed}: {error}"));
         life.propose(&register(1)).unwrap();
         life.stop();
+    }
+}
+
+fn newest_snapshot(disk: &SimDisk) -> Option<PathBuf> {
+    let is_snapshot = |path: &PathBuf| {
+        path.to_string_lossy().contains("/snapshot-") && path.extension() != Some("new".as_ref())
+    };
+    disk.files().into_iter().map(|(path, _)| path).filter(is_snapshot).max()
+}
+
+#[test]
+fn a_snapshot_that_a_start_has_used_survives_a_power_cut() {
+    for seed in 0..8 {
+        let disk = SimDisk::new(seed);
+        let life = start(Arc::new(disk.clone()), &sim_dir(), IDENTITY, small()).unwrap();
+        for _ in 0..2_000 {
+            if newest_snapshot(&disk).is_some() {
+                break;
+            }
+            life.propose(&Command::ProducerIds).unwrap();
+        }
+        life.stop();
+
+        // This is what a process leaves that ends right after it has renamed the file.
+        let snapshot = newest_snapshot(&disk).expect("the small ring needs a snapshot");
+        let beside = snapshot.with_extension("new");
+        disk.rename(&snapshot, &beside).unwrap();
+        disk.sync_dir(&sim_dir()).unwrap();
+        disk.rename(&beside, &snapshot).unwrap();
+
+        let life = start(Arc::new(disk.clone()), &sim_dir(), IDENTITY, small()).unwrap();
+        assert!(disk.power_cut().contains(&snapshot), "seed {seed}");
+        life.kill();
     }
 }
