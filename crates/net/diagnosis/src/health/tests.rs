@@ -458,7 +458,7 @@ fn an_unreadable_key_set_degrades_and_a_wait_for_a_restore_is_a_note() {
 }
 
 #[test]
-fn nobody_is_told_to_wait_for_copies_on_a_node_that_is_drained() {
+fn health_does_not_advise_waiting_for_copies_on_a_drained_node() {
     let segments = Segments { below_target: 2, ..Segments::default() };
     let mut status = ClusterStatus { segments, ..cluster(3) };
     status.nodes[2].state = NodeState::Draining;
