@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tokio::runtime::Handle;
 use walrus_broker::{
     Broker, Parts,
     clock::{Clock, Timekeeper},
@@ -13,7 +14,7 @@ use walrus_broker::{
         leader_context::{LeaderContext, ScheduledTicks},
         roll::{self, RollWorker},
     },
-    peer::replication_stream::ReplicationStreams,
+    peer::replication_stream::{ReplicationStreams, connections_per_peer},
     replica::{self, PeerSources, Replicas},
     tasks::Tasks,
 };
@@ -56,7 +57,9 @@ pub(crate) fn assemble(
     let me = ReplicaId { node: identity.node, storage: identity.storage };
     let writer = Writer { node: identity.node, broker_epoch: identity.broker_epoch };
     let peers = Arc::clone(&peer_port.peers);
-    let streams = ReplicationStreams::new(Arc::clone(&peers));
+    let workers = Handle::current().metrics().num_workers();
+    let connections = connections_per_peer(config.raft.replication_connections, workers);
+    let streams = ReplicationStreams::new(Arc::clone(&peers), connections);
     let lease = Arc::new(Lease::new(Times(config.failover).lease()));
     // The node has just registered, which counts as a heartbeat.
     lease.contacted(clock.uptime());

@@ -174,7 +174,7 @@ impl Senders {
     }
 
     /// A message of that stream was not sent: the batches cannot be read now, or the connection,
-    /// which all segments share, is full. The follower is asked for its position after a pause.
+    /// which many segments share, is full. The follower is asked for its position after a pause.
     pub fn not_sent(&mut self, (replica, stream): (ReplicaId, u32), now: UptimeMs) {
         if let Some(peer) = self.peers.iter_mut().find(|peer| peer.replica == replica)
             && peer.stream == stream

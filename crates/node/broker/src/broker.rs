@@ -447,7 +447,7 @@ impl Broker {
         }
     }
 
-    /// Brokers whose connection ended within `time`, or has just been closed.
+    /// Brokers to which a connection ended within `time`, or has just been closed.
     pub fn lost_within(&self, time: Duration) -> Vec<NodeId> {
         // In this order: a connection that ends in between is then already counted as lost.
         let closed = self.streams.closed();

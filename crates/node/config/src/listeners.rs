@@ -297,11 +297,14 @@ pub struct RaftConfig {
     pub port: u16,
     /// The host that other nodes connect to; `None`: `host`.
     pub advertise_host: Option<Host>,
+    /// Connections for appends to each other node; 0 for automatic.
+    pub replication_connections: u8,
 }
 
 impl Default for RaftConfig {
     fn default() -> Self {
-        Self { host: Host("127.0.0.1".into()), port: 6001, advertise_host: None }
+        let host = Host("127.0.0.1".into());
+        Self { host, port: 6001, advertise_host: None, replication_connections: 0 }
     }
 }
 
@@ -320,7 +323,7 @@ impl RaftConfig {
 
 impl Section for RaftConfig {
     fn settings(&mut self) -> Vec<Setting<'_>> {
-        let Self { host, port, advertise_host } = self;
+        let Self { host, port, advertise_host, replication_connections } = self;
         vec![
             Setting::new(
                 "raft.host",
@@ -346,6 +349,15 @@ impl Section for RaftConfig {
                 maybe(advertise_host, HOST),
             )
             .flag("--raft-advertise-host"),
+            Setting::new(
+                "raft.replication-connections",
+                "Connections on which the node sends records to each other node; 0: one for every \
+                 four cores, at least 1 and at most 4",
+                "Each connection carries a part of the partitions, and can keep one core busy at \
+                 each end. Raise it if replication is limited by one core while others are idle. \
+                 Nodes may have different values.",
+                whole(replication_connections, 0..=8),
+            ),
         ]
     }
 }

@@ -52,20 +52,27 @@ fn member(peer: &PeerIdentity) -> ReplicaId {
     ReplicaId { node: peer.node, storage: peer.storage }
 }
 
+/// The led partitions that use this connection to their followers.
+fn partitions_on(broker: &Broker, connection: usize) -> Vec<Arc<Partition>> {
+    let mut partitions = broker.partitions().all();
+    partitions.retain(|partition| broker.streams.connection_of(partition.id()) == connection);
+    partitions
+}
+
 impl FollowerEvents for LeaderEvents {
-    fn connected(&self, to: PeerIdentity) {
+    fn connected(&self, to: PeerIdentity, connection: usize) {
         let Some(broker) = self.0.upgrade() else { return };
         // Noted first, so that a partition that is being opened sees the connection.
-        broker.leader_context().connected(member(&to));
-        for partition in broker.partitions().all() {
+        broker.leader_context().connected(member(&to), connection);
+        for partition in partitions_on(&broker, connection) {
             partition.connected(member(&to));
         }
     }
 
-    fn disconnected(&self, to: PeerIdentity) {
+    fn disconnected(&self, to: PeerIdentity, connection: usize) {
         let Some(broker) = self.0.upgrade() else { return };
-        broker.leader_context().disconnected(member(&to));
-        for partition in broker.partitions().all() {
+        broker.leader_context().disconnected(member(&to), connection);
+        for partition in partitions_on(&broker, connection) {
             partition.disconnected(member(&to));
         }
     }

@@ -1,5 +1,9 @@
 //! Shared by all partitions that this broker leads: the queues for rolls and timers, the
 //! replication streams, the lease.
+//!
+//! A partition needs only its own connection to a follower. For everything else, a broker counts as
+//! connected only while all connections to it are open: the first one that ends may be the first
+//! sign of its failure, and one that stays closed stalls its partitions.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -10,7 +14,7 @@ use std::{
 use parking_lot::{Mutex, RwLock};
 use tokio::{runtime::Handle, sync::mpsc, task::JoinHandle, time::Instant};
 use walrus_replication::{ReplicaId, SenderLimits, UptimeMs, Writer};
-use walrus_types::{BrokerEpoch, NodeId, limits};
+use walrus_types::{BrokerEpoch, NodeId, TopicPartition, limits};
 
 use super::{Partition, refused::RefusedBatches, roll_queue::RollQueue};
 use crate::{clock::Clock, lease::Lease, peer::replication_stream::ReplicationStreams};
@@ -23,7 +27,7 @@ const READ_BYTES_MAX: u64 = 1 << 20;
 const LAG_MAX_MS: u64 = 10_000;
 /// An idle follower receives a new high watermark within this time (L12).
 const COMMIT_IDLE_MS: u64 = 3;
-/// A broker without a connection for this time counts as unreachable. A starting broker connects
+/// A broker that is not connected for this time counts as unreachable. A starting broker connects
 /// sooner, and so does one after a lost connection.
 const UNREACHED_AFTER_MS: u64 = 2_000;
 /// The longest sleep of the timer task; it wakes up for new timers.
@@ -39,6 +43,9 @@ pub(super) const SENDER_LIMITS: SenderLimits = SenderLimits {
 /// When to call [`Partition::tick`], and for which partition.
 type Tick = (UptimeMs, Weak<Partition>);
 
+/// The disk at the other end of each open connection, by broker and connection.
+type OpenConnections = HashMap<(NodeId, usize), ReplicaId>;
+
 #[derive(Debug)]
 pub struct LeaderContext {
     pub(super) writer: Writer,
@@ -51,19 +58,18 @@ pub struct LeaderContext {
     pub(super) runtime: Handle,
     streams: Arc<ReplicationStreams>,
     ticks: mpsc::Sender<Tick>,
-    /// Connected brokers with their disks.
-    connected: RwLock<HashMap<NodeId, ReplicaId>>,
-    /// When the connection to a broker ended, until it is connected again.
+    open: RwLock<OpenConnections>,
+    /// When a connection to a broker last ended, until the broker is connected again.
     lost: RwLock<HashMap<NodeId, Instant>>,
     missed: Mutex<Missed>,
 }
 
-/// Brokers without a connection, with their broker epoch, and since when.
+/// Brokers that are not connected, with their broker epoch, and since when.
 #[derive(Debug, Default)]
 struct Missed(HashMap<NodeId, (BrokerEpoch, UptimeMs)>);
 
 impl Missed {
-    /// Updates the brokers without a connection. Returns those that count as unreachable.
+    /// Updates the brokers that are not connected. Returns those that count as unreachable.
     fn look(
         &mut self,
         missed: impl Iterator<Item = (NodeId, BrokerEpoch)>,
@@ -106,7 +112,7 @@ impl LeaderContext {
             runtime: Handle::current(),
             streams,
             ticks,
-            connected: RwLock::default(),
+            open: RwLock::default(),
             lost: RwLock::default(),
             missed: Mutex::default(),
         };
@@ -117,40 +123,61 @@ impl LeaderContext {
         &self.streams
     }
 
-    /// Whether the follower's disk is connected.
+    /// The disk of a broker, if all connections to it are open.
+    fn connected_disk(&self, open: &OpenConnections, node: NodeId) -> Option<ReplicaId> {
+        let disk = open.get(&(node, 0))?;
+        for connection in 1..self.streams.connections() {
+            if open.get(&(node, connection)) != Some(disk) {
+                return None;
+            }
+        }
+        Some(*disk)
+    }
+
+    /// Whether all connections to the follower's disk are open. Otherwise a new segment begins
+    /// without that follower, until `Broker::look_at_members` asks for the partition's own one.
     pub(super) fn is_connected(&self, member: ReplicaId) -> bool {
-        self.connected.read().get(&member.node) == Some(&member)
+        self.connected_disk(&self.open.read(), member.node) == Some(member)
     }
 
-    pub fn connected(&self, member: ReplicaId) {
-        self.lost.write().remove(&member.node);
-        self.connected.write().insert(member.node, member);
+    /// Whether the connection of this partition to the follower's disk is open.
+    pub(super) fn is_connected_for(&self, member: ReplicaId, partition: TopicPartition) -> bool {
+        let connection = self.streams.connection_of(partition);
+        self.open.read().get(&(member.node, connection)) == Some(&member)
     }
 
-    pub fn disconnected(&self, member: ReplicaId) {
-        let mut connected = self.connected.write();
-        if connected.get(&member.node) == Some(&member) {
-            connected.remove(&member.node);
+    pub fn connected(&self, member: ReplicaId, connection: usize) {
+        let mut open = self.open.write();
+        open.insert((member.node, connection), member);
+        if self.connected_disk(&open, member.node).is_some() {
+            self.lost.write().remove(&member.node);
+        }
+    }
+
+    pub fn disconnected(&self, member: ReplicaId, connection: usize) {
+        let mut open = self.open.write();
+        if open.get(&(member.node, connection)) == Some(&member) {
+            open.remove(&(member.node, connection));
             self.lost.write().insert(member.node, Instant::now());
         }
     }
 
-    /// Brokers whose connection ended within `time` and is not restored.
+    /// Brokers to which a connection ended within `time`, and which are not connected again.
     pub fn lost_within(&self, time: Duration) -> Vec<NodeId> {
         let lost = self.lost.read();
         let lately = lost.iter().filter(|(_, since)| since.elapsed() < time);
         lately.map(|(node, _)| *node).collect()
     }
 
-    /// Time since the connection to `node` ended, if it is not restored.
+    /// Time since a connection to `node` last ended, unless it is connected again.
     pub fn lost_for(&self, node: NodeId) -> Option<Duration> {
         self.lost.read().get(&node).map(Instant::elapsed)
     }
 
     /// Those of `others` that this broker cannot reach (L16). Must be called regularly.
     pub fn unreached(&self, others: impl Iterator<Item = (NodeId, BrokerEpoch)>) -> Vec<NodeId> {
-        let connected = self.connected.read();
-        let missed = others.filter(|(node, _)| !connected.contains_key(node));
+        let open = self.open.read();
+        let missed = others.filter(|(node, _)| self.connected_disk(&open, *node).is_none());
         self.missed.lock().look(missed, self.clock.uptime())
     }
 
@@ -194,7 +221,72 @@ impl ScheduledTicks {
 
 #[cfg(test)]
 mod tests {
+    use uuid::Uuid;
+    use walrus_controller::liveness::LeaseTimes;
+    use walrus_metadata::FeatureLevel;
+    use walrus_types::{PartitionIndex, StorageId, TopicId};
+
     use super::*;
+    use crate::{
+        partition::roll,
+        peer::{PeerIdentity, Peers},
+    };
+
+    const FOLLOWER: ReplicaId =
+        ReplicaId { node: NodeId(2), storage: StorageId(Uuid::from_u128(2)) };
+
+    /// The context of a broker whose three connections to [`FOLLOWER`] are open.
+    fn connected_context() -> Arc<LeaderContext> {
+        let me = PeerIdentity {
+            cluster: None,
+            node: NodeId(1),
+            storage: StorageId(Uuid::from_u128(1)),
+            broker_epoch: BrokerEpoch(1),
+            level: FeatureLevel::NEWEST,
+        };
+        let (context, _ticks) = LeaderContext::new(
+            Writer { node: me.node, broker_epoch: me.broker_epoch },
+            roll::orders().0,
+            ReplicationStreams::new(Peers::new(me), 3),
+            Arc::new(Lease::new(LeaseTimes::default())),
+            Clock::start(),
+        );
+        for connection in 0..3 {
+            context.connected(FOLLOWER, connection);
+        }
+        context
+    }
+
+    #[tokio::test]
+    async fn a_partition_needs_only_its_own_connection() {
+        let context = connected_context();
+        context.disconnected(FOLLOWER, 1);
+        for index in 0..12 {
+            let topic = TopicId(Uuid::from_u128(9));
+            let partition = TopicPartition { topic, partition: PartitionIndex(index) };
+            let is_open = context.streams().connection_of(partition) != 1;
+            assert_eq!(context.is_connected_for(FOLLOWER, partition), is_open, "{partition}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_broker_is_lost_from_the_end_of_any_connection_until_all_are_open_again() {
+        let context = connected_context();
+        let assert_lost = |is_lost: bool| {
+            assert_eq!(context.lost_for(FOLLOWER.node).is_some(), is_lost);
+            assert_eq!(context.is_connected(FOLLOWER), !is_lost);
+            context.unreached([(FOLLOWER.node, BrokerEpoch(1))].into_iter());
+            assert_eq!(context.missed.lock().0.contains_key(&FOLLOWER.node), is_lost);
+        };
+        assert_lost(false);
+        context.disconnected(FOLLOWER, 2);
+        assert_lost(true);
+        context.disconnected(FOLLOWER, 0);
+        context.connected(FOLLOWER, 0);
+        assert_lost(true);
+        context.connected(FOLLOWER, 2);
+        assert_lost(false);
+    }
 
     #[test]
     fn a_broker_without_a_connection_for_a_while_is_unreachable() {

@@ -12,7 +12,7 @@
 //! disk than expected, is refused. Then the broker that connected sends requests and the other one
 //! answers, in any order; for requests in the other direction there is a second connection. A push
 //! has no answer; what the receiver reports about it is pushed back. Each [`Lane`] has a connection
-//! of its own, so that long messages do not delay urgent ones.
+//! of its own, so that long messages do not delay urgent ones. Appends may have several.
 //!
 //! `peers.rs` sends requests, `server.rs` receives them, `hello.rs` is the handshake, `frame.rs` the
 //! framing. `replication_stream.rs` sends the messages of `append.rs` in order.

@@ -1,4 +1,4 @@
-//! Replication streams: one connection from this broker to every other one, on which leaders send
+//! Replication streams: the connections from this broker to every other one, on which leaders send
 //! batches to followers.
 //!
 //! ```text
@@ -7,17 +7,22 @@
 //!   leaders <── FollowerEvents::answered ── reader <── socket <── ReplySender
 //! ```
 //!
+//! Each broker gets the same number of connections, numbered from 0. Each has its own queue, and
+//! its own task at both ends. A partition always uses the same one, which keeps its messages in
+//! order: see `spread.rs`.
+//!
 //! A broker is connected as soon as it is known, and reconnected while it belongs to the cluster.
-//! Unanswered messages may be lost with the connection. So its end is always reported before the
-//! next connection, and leaders then start again from the follower's position.
+//! Unanswered messages may be lost with a connection. So its end is always reported before it is
+//! opened again, and its partitions then start again from the follower's position.
 //!
 //! This file owns connections and queued bytes. [`Senders`](walrus_replication::Senders) decides
 //! which batch a follower gets.
 
 mod queue;
+mod spread;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     io,
     sync::{Arc, Weak},
     time::Duration,
@@ -32,9 +37,10 @@ use tracing::{debug, warn};
 use walrus_host::net::CloseWatch;
 use walrus_raft::Lane;
 use walrus_replication::{ReplicaId, Writer};
-use walrus_types::{NodeId, StorageId};
+use walrus_types::{NodeId, StorageId, TopicPartition};
 
 use self::queue::Queue;
+pub use self::spread::connections_per_peer;
 use super::{
     append::{AnswerMessage, AppendMessage, decode_answers},
     frame::{Kind, PeerReader, Subject},
@@ -66,12 +72,13 @@ pub struct StreamPeer {
 /// Receives the events of all streams. Called from the connection's task, so it must not block; it
 /// may push.
 pub trait FollowerEvents: Send + Sync + 'static {
-    /// From now on, pushed messages arrive in order.
-    fn connected(&self, to: PeerIdentity);
+    /// From now on, pushed messages of the partitions of this connection arrive in order: see
+    /// [`ReplicationStreams::connection_of`].
+    fn connected(&self, to: PeerIdentity, connection: usize);
 
-    /// Unanswered messages may be lost, and pushes fail. Always called between two calls of
-    /// [`FollowerEvents::connected`] for the same broker.
-    fn disconnected(&self, to: PeerIdentity);
+    /// Unanswered messages of its partitions may be lost, and their pushes fail. Always called
+    /// between two calls of [`FollowerEvents::connected`] for the same broker and connection.
+    fn disconnected(&self, to: PeerIdentity, connection: usize);
 
     fn answered(&self, from: PeerIdentity, answers: Vec<AnswerMessage>);
 }
@@ -79,9 +86,15 @@ pub trait FollowerEvents: Send + Sync + 'static {
 /// The streams to all other brokers.
 pub struct ReplicationStreams {
     peers: Arc<Peers>,
+    /// The number of connections to each broker.
+    connections: usize,
     /// The brokers and the receiver of events; streams start when both are set.
     setting: Mutex<Setting>,
-    streams: RwLock<BTreeMap<NodeId, Arc<ReplicationStream>>>,
+    /// By broker and connection.
+    streams: RwLock<BTreeMap<(NodeId, usize), Arc<ReplicationStream>>>,
+    /// Brokers of `streams` about which a warning was logged, so that their other connections do
+    /// not repeat it.
+    warned: Mutex<BTreeSet<NodeId>>,
     tasks: Tasks,
 }
 
@@ -91,9 +104,10 @@ struct Setting {
     peers: Vec<StreamPeer>,
 }
 
-/// The stream to one broker, with a task of its own.
+/// One of the streams to a broker, with a task of its own.
 struct ReplicationStream {
     node: NodeId,
+    connection: usize,
     /// `None` when the broker has left the cluster.
     wanted: watch::Sender<Option<StreamPeer>>,
     /// Skips the pause before a reconnect.
@@ -106,7 +120,7 @@ struct ReplicationStream {
 impl std::fmt::Debug for ReplicationStreams {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("ReplicationStreams")
-            .field("nodes", &self.streams.read().len())
+            .field("streams", &self.streams.read().len())
             .finish_non_exhaustive()
     }
 }
@@ -138,11 +152,30 @@ impl Lost {
 }
 
 impl ReplicationStreams {
-    /// No streams yet.
-    pub fn new(peers: Arc<Peers>) -> Arc<Self> {
-        let setting = Mutex::default();
-        let streams = RwLock::default();
-        Arc::new(Self { peers, setting, streams, tasks: Tasks::default() })
+    /// No streams yet. Each broker will get this number of connections.
+    ///
+    /// # Panics
+    /// When `connections` is 0.
+    pub fn new(peers: Arc<Peers>, connections: usize) -> Arc<Self> {
+        assert!(connections > 0, "replication needs a connection");
+        Arc::new(Self {
+            peers,
+            connections,
+            setting: Mutex::default(),
+            streams: RwLock::default(),
+            warned: Mutex::default(),
+            tasks: Tasks::default(),
+        })
+    }
+
+    /// The number of connections to each broker.
+    pub fn connections(&self) -> usize {
+        self.connections
+    }
+
+    /// The connection that a partition uses, to every broker.
+    pub fn connection_of(&self, partition: TopicPartition) -> usize {
+        spread::connection_of(partition, self.connections)
     }
 
     /// Starts the streams, which report to `events`. Must be called in a runtime.
@@ -180,45 +213,58 @@ impl ReplicationStreams {
             });
         }
         for peer in peers.iter().filter(|peer| peer.node != me) {
-            streams.entry(peer.node).or_insert_with(|| {
-                let stream = Arc::new(ReplicationStream {
-                    node: peer.node,
-                    wanted: watch::Sender::new(Some(peer.clone())),
-                    reconnect: Notify::new(),
-                    queue: Queue::default(),
-                    socket: Mutex::default(),
-                });
-                let streams = Arc::clone(self);
-                let events = Arc::clone(events);
-                let keeps = Arc::clone(&stream);
-                let mut stopping = self.tasks.stopping();
-                self.tasks.spawn("replication stream", async move {
-                    tokio::select! {
-                        () = streams.keep(&keeps, &events) => {}
-                        () = stopping.requested() => {}
-                    }
-                });
-                stream
-            });
+            for connection in 0..self.connections {
+                let entry = streams.entry((peer.node, connection));
+                entry.or_insert_with(|| self.spawn_stream(peer, connection, events));
+            }
         }
     }
 
+    fn spawn_stream(
+        self: &Arc<Self>,
+        peer: &StreamPeer,
+        connection: usize,
+        events: &Arc<dyn FollowerEvents>,
+    ) -> Arc<ReplicationStream> {
+        let stream = Arc::new(ReplicationStream {
+            node: peer.node,
+            connection,
+            wanted: watch::Sender::new(Some(peer.clone())),
+            reconnect: Notify::new(),
+            queue: Queue::default(),
+            socket: Mutex::default(),
+        });
+        let streams = Arc::clone(self);
+        let events = Arc::clone(events);
+        let keeps = Arc::clone(&stream);
+        let mut stopping = self.tasks.stopping();
+        self.tasks.spawn("replication stream", async move {
+            tokio::select! {
+                () = streams.keep(&keeps, &events) => {}
+                () = stopping.requested() => {}
+            }
+        });
+        stream
+    }
+
     /// Queues a message for a follower, without blocking or copying the batch. Returns false when
-    /// that disk is not connected, when this broker connected with another epoch than
-    /// [`Append::from`](walrus_replication::Append), or when the queue is full.
+    /// the partition's connection to that disk is not open, when this broker connected with another
+    /// epoch than [`Append::from`](walrus_replication::Append), or when the queue is full.
     pub fn push(&self, to: ReplicaId, message: &AppendMessage) -> bool {
+        let connection = self.connection_of(message.partition);
         let streams = self.streams.read();
-        streams.get(&to.node).is_some_and(|stream| stream.queue.push(to, message))
+        streams.get(&(to.node, connection)).is_some_and(|stream| stream.queue.push(to, message))
     }
 
     /// The broker is back: reconnects without a pause.
     pub fn reconnect(&self, node: NodeId) {
-        if let Some(stream) = self.streams.read().get(&node) {
+        let streams = self.streams.read();
+        for stream in streams.values().filter(|stream| stream.node == node) {
             stream.reconnect.notify_waiters();
         }
     }
 
-    /// Brokers that closed their connection, even if its task has not noticed yet: clients of a
+    /// Brokers that closed a connection, even if its task has not noticed yet: clients of a
     /// failed broker may ask here before that task runs.
     pub fn closed(&self) -> Vec<NodeId> {
         let open: Vec<(NodeId, Arc<CloseWatch>)> = self
@@ -229,7 +275,11 @@ impl ReplicationStreams {
             .collect();
         let sockets: Vec<&CloseWatch> = open.iter().map(|(_, socket)| &**socket).collect();
         let judged = open.iter().zip(CloseWatch::are_closed(&sockets));
-        judged.filter(|(_, is_closed)| *is_closed).map(|((node, _), _)| *node).collect()
+        let mut closed: Vec<NodeId> =
+            judged.filter(|(_, is_closed)| *is_closed).map(|((node, _), _)| *node).collect();
+        // The streams are sorted by broker.
+        closed.dedup();
+        closed
     }
 
     /// Closes all connections and reports each as [`FollowerEvents::disconnected`].
@@ -244,11 +294,10 @@ impl ReplicationStreams {
         self.tasks.panicked().await
     }
 
-    /// Keeps one broker connected until it leaves the cluster.
+    /// Keeps one connection open until its broker leaves the cluster.
     async fn keep(&self, stream: &ReplicationStream, events: &Arc<dyn FollowerEvents>) {
         let mut wanted = stream.wanted.subscribe();
         let mut pause = PAUSE_MIN;
-        let mut warned = false;
         loop {
             let Some(peer) = wanted.borrow_and_update().clone() else {
                 if self.forget(stream) {
@@ -262,18 +311,20 @@ impl ReplicationStreams {
                 _ = wanted.changed() => Lost::Unwanted,
             };
             let StreamPeer { node, host, port, .. } = &peer;
-            if lost.is_for_a_person() && !warned {
+            let connection = stream.connection;
+            if lost.is_for_a_person() && self.warned.lock().insert(*node) {
                 warn!(%node, host, port, why = %lost, "cannot replicate to a broker");
-                warned = true;
             } else {
-                debug!(%node, host, port, why = %lost, "replication connection closed");
+                debug!(%node, host, port, connection, why = %lost, "replication connection closed");
             }
             if let Lost::Unwanted | Lost::Renamed = lost {
-                (pause, warned) = (PAUSE_MIN, false);
+                pause = PAUSE_MIN;
+                self.warned.lock().remove(node);
                 continue;
             }
             if begun.elapsed() >= GOOD_AFTER && !matches!(lost, Lost::NotMade(_)) {
-                (pause, warned) = (PAUSE_MIN, false);
+                pause = PAUSE_MIN;
+                self.warned.lock().remove(node);
             }
             tokio::select! {
                 () = sleep(pause) => pause = (pause * 2).min(PAUSE_MAX),
@@ -283,14 +334,15 @@ impl ReplicationStreams {
         }
     }
 
-    /// Removes the stream of a broker that left the cluster. Returns false when it has joined
+    /// Removes a stream of a broker that left the cluster. Returns false when it has joined
     /// again.
     fn forget(&self, stream: &ReplicationStream) -> bool {
         // The same lock protects the start of a new stream.
         let mut streams = self.streams.write();
         let unwanted = stream.wanted.borrow().is_none();
         if unwanted {
-            streams.remove(&stream.node);
+            streams.remove(&(stream.node, stream.connection));
+            self.warned.lock().remove(&stream.node);
         }
         unwanted
     }
@@ -316,8 +368,8 @@ impl ReplicationStreams {
         stream.queue.open(to, Writer { node: me.node, broker_epoch: me.broker_epoch });
         let socket = Arc::new(socket);
         *stream.socket.lock() = Arc::downgrade(&socket);
-        let _ends = Connected { queue: &stream.queue, events, to: there };
-        events.connected(there);
+        let _ends = Connected { stream, events, to: there };
+        events.connected(there, stream.connection);
         tokio::select! {
             why = read(&mut reader, there, &**events) => why,
             error = stream.queue.write(&mut half) => Lost::Write(error),
@@ -347,7 +399,7 @@ async fn read(reader: &mut PeerReader, from: PeerIdentity, events: &dyn Follower
 
 /// A connection that was reported; the drop reports its end.
 struct Connected<'a> {
-    queue: &'a Queue,
+    stream: &'a ReplicationStream,
     events: &'a Arc<dyn FollowerEvents>,
     to: PeerIdentity,
 }
@@ -355,9 +407,9 @@ struct Connected<'a> {
 impl Drop for Connected<'_> {
     fn drop(&mut self) {
         // Closed first, so that no message is accepted that would be lost unnoticed.
-        self.queue.close();
+        self.stream.queue.close();
         if !std::thread::panicking() {
-            self.events.disconnected(self.to);
+            self.events.disconnected(self.to, self.stream.connection);
         }
     }
 }

@@ -27,7 +27,7 @@ use super::{
 };
 use crate::{own_flush::with_own_flush, tasks::Tasks};
 
-/// Connections from other brokers; a cluster of a hundred brokers needs a few hundred.
+/// Connections from other brokers; each opens one for each lane, and up to eight for appends.
 const CONNECTIONS_MAX: usize = 4096;
 /// Concurrent requests per connection.
 const UNDER_WAY_MAX: usize = 256;

@@ -1,4 +1,4 @@
-//! The queue of messages for one broker.
+//! The queue of messages for one connection.
 
 use std::{
     io,
@@ -15,12 +15,13 @@ use crate::peer::{
     frame::{self, APPEND_FRAME_BYTES_MAX, Outgoing},
 };
 
-/// Queued bytes per broker; a single message may be larger.
+/// Queued bytes per connection; a single message may be larger. The connections to a broker do not
+/// divide this among them, because each must have room for the windows of several partitions.
 pub(super) const QUEUED_BYTES_MAX: usize = 32 << 20;
-/// Queued messages per broker: one for each partition of a large broker.
+/// Queued messages per connection: one for each partition of a large broker.
 pub(super) const QUEUED_MAX: usize = 16 << 10;
 
-/// Closed while the broker is not connected.
+/// Closed while its connection is not open.
 #[derive(Debug, Default)]
 pub(super) struct Queue {
     waiting: Mutex<Waiting>,

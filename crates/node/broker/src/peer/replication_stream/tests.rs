@@ -1,5 +1,7 @@
 //! Leaders and followers over loopback.
 
+mod several_connections;
+
 use std::ops::Range;
 
 use bytes::Bytes;
@@ -13,9 +15,7 @@ use uuid::Uuid;
 use walrus_host::net::TcpListener;
 use walrus_replication::{Append, Position, UptimeMs};
 use walrus_tls::WriteHalf;
-use walrus_types::{
-    BrokerEpoch, ClusterId, Epoch, Offset, PartitionIndex, TopicId, TopicPartition,
-};
+use walrus_types::{BrokerEpoch, ClusterId, Epoch, Offset, PartitionIndex, TopicId};
 
 use super::{
     queue::{QUEUED_BYTES_MAX, QUEUED_MAX},
@@ -173,20 +173,20 @@ impl Node {
 /// The events that a leader receives.
 #[derive(Debug, PartialEq)]
 enum Heard {
-    Connected(PeerIdentity),
-    Disconnected(PeerIdentity),
+    Connected(PeerIdentity, usize),
+    Disconnected(PeerIdentity, usize),
     Answered(Vec<AnswerMessage>),
 }
 
 struct Ear(mpsc::UnboundedSender<Heard>);
 
 impl FollowerEvents for Ear {
-    fn connected(&self, to: PeerIdentity) {
-        drop(self.0.send(Heard::Connected(to)));
+    fn connected(&self, to: PeerIdentity, connection: usize) {
+        drop(self.0.send(Heard::Connected(to, connection)));
     }
 
-    fn disconnected(&self, to: PeerIdentity) {
-        drop(self.0.send(Heard::Disconnected(to)));
+    fn disconnected(&self, to: PeerIdentity, connection: usize) {
+        drop(self.0.send(Heard::Disconnected(to, connection)));
     }
 
     fn answered(&self, from: PeerIdentity, answers: Vec<AnswerMessage>) {
@@ -203,8 +203,12 @@ struct Leader {
 
 impl Leader {
     fn start(followers: Vec<StreamPeer>) -> Self {
+        Self::with_connections(followers, 1)
+    }
+
+    fn with_connections(followers: Vec<StreamPeer>, connections: usize) -> Self {
         let peers = Peers::new(identity(LEADER));
-        let streams = ReplicationStreams::new(Arc::clone(&peers));
+        let streams = ReplicationStreams::new(Arc::clone(&peers), connections);
         let (sender, heard) = mpsc::unbounded_channel();
         streams.start(Arc::new(Ear(sender)));
         streams.set_peers(followers);
@@ -226,11 +230,11 @@ impl Leader {
     }
 
     async fn is_connected(&mut self) {
-        assert_eq!(self.change().await, Heard::Connected(identity(MEMBER)));
+        assert_eq!(self.change().await, Heard::Connected(identity(MEMBER), 0));
     }
 
     async fn is_disconnected(&mut self) {
-        assert_eq!(self.change().await, Heard::Disconnected(identity(MEMBER)));
+        assert_eq!(self.change().await, Heard::Disconnected(identity(MEMBER), 0));
         assert!(!self.streams.push(member(), &message(0, "")), "it is not connected");
     }
 
@@ -482,8 +486,8 @@ async fn a_peer_that_comes_and_goes_at_once_is_told_in_turn_and_not_forgotten() 
     leader.streams.stop().await;
     let mut connected = false;
     while let Ok(heard) = leader.heard.try_recv() {
-        let connects = heard == Heard::Connected(identity(MEMBER));
-        assert!(connects || heard == Heard::Disconnected(identity(MEMBER)));
+        let connects = heard == Heard::Connected(identity(MEMBER), 0);
+        assert!(connects || heard == Heard::Disconnected(identity(MEMBER), 0));
         assert_ne!(connects, connected, "seed {seed}");
         connected = connects;
     }

@@ -29,7 +29,7 @@ fn lead(store: &Store, lease: &Arc<Lease>, clock: Clock) -> Arc<Partition> {
     let (context, _ticks) = LeaderContext::new(
         writer(2, 1),
         roll::orders().0,
-        ReplicationStreams::new(Peers::new(from(writer(2, 1)))),
+        ReplicationStreams::new(Peers::new(from(writer(2, 1))), 1),
         Arc::clone(lease),
         clock,
     );
