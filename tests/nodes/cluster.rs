@@ -226,6 +226,24 @@ fn producers_go_on_when_any_node_is_killed_and_nothing_acked_is_lost() -> Result
     verify(load, &cluster)
 }
 
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn with_several_connections_to_each_node_a_killed_leader_costs_no_record() -> Result<()> {
+    let folder = folder()?;
+    let settings = small_segments().yaml("raft: { replication-connections: 3 }");
+    let mut cluster = Cluster::start(folder.path(), NODES, &settings)?;
+    let load = load(&cluster, "spread")?;
+    load.until_more(2_000)?;
+    let leader = cluster.leader(1, "spread", 0)?;
+    cluster.kill([leader])?;
+    load.goes_on("without the leader")?;
+    cluster.restart([leader])?;
+    // Every partition has to use its connection to that node again.
+    whole(&cluster, "spread")?;
+    load.goes_on("after its return")?;
+    verify(load, &cluster)
+}
+
 /// A topic without any choice of nodes.
 fn any_topic(name: &str) -> CreatableTopic {
     CreatableTopic::default()
