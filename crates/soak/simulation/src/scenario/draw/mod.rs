@@ -68,6 +68,9 @@ impl Scenario {
         };
         scenario.workloads = workloads::draw(random, &scenario);
         scenario.events = draw_events(random, &scenario);
+        // This is the last draw, so that the rest of a seed's scenario does not depend on it.
+        let connections = random.between(1, 3).to_string();
+        scenario.cluster.settings.insert("raft.replication-connections".to_owned(), connections);
         scenario
     }
 }
