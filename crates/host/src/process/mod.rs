@@ -10,6 +10,6 @@ mod surroundings;
 pub use facts::{ProcessFacts, raise_open_files};
 pub use signals::{Hangup, Signal, hangup};
 pub use surroundings::{
-    add_niceness, boot_id, control_groups, cores, exit, host_name, id, is_terminal, set_niceness,
-    stderr, stdout, var, var_os, vars_os,
+    add_niceness, boot_id, control_groups, cores, exit, host_name, id, is_terminal,
+    physical_memory, set_niceness, stderr, stdout, var, var_os, vars_os,
 };

@@ -77,6 +77,17 @@ pub fn cores() -> usize {
     }
 }
 
+/// The physical memory of the machine, in bytes; `None` if the system does not report it.
+pub fn physical_memory() -> Option<u64> {
+    if simulated().is_some() {
+        return None;
+    }
+    let text = fs::read_to_string("/proc/meminfo").ok()?;
+    let total = text.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
+    let kib: u64 = total.split_whitespace().next()?.parse().ok()?;
+    kib.checked_mul(1024)
+}
+
 /// Lowers the priority of the calling thread to `niceness`.
 ///
 /// # Errors

@@ -129,7 +129,7 @@ pub struct SettingValue {
     pub kafka_name: Option<String>,
     /// The value that applies; empty if there is none.
     pub value: String,
-    /// `node` or `cluster` (the metadata), `other-node`, `flag`, `env`, `file`, `memory-limit` or `default`.
+    /// `node` or `cluster` (the metadata), `other-node`, `flag`, `env`, `file`, `memory-limit`, `machine` or `default`.
     pub source: String,
     /// Whether `walrusctl config set` changes it, without a restart.
     pub is_dynamic: bool,

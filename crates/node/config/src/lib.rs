@@ -29,6 +29,7 @@ mod listeners;
 mod live;
 mod load;
 mod log_filter;
+mod machine;
 mod man;
 mod memory_limit;
 mod node;

@@ -15,7 +15,9 @@ use super::{
     CompactionConfig, ConfigError, FailoverConfig, Flags, GroupsConfig, HistoryConfig, KafkaKind,
     ListenersConfig, Live, LogConfig, Logins, MemoryConfig, NodeConfig, OauthConfig, Problem,
     ProducersConfig, RaftConfig, RepairConfig, Rules, ScrubConfig, SecurityConfig, SegmentsConfig,
-    Source, StorageConfig, Tls, TopicsConfig, TransactionsConfig, client_listeners, memory_limit,
+    Source, StorageConfig, Tls, TopicsConfig, TransactionsConfig, client_listeners,
+    machine::Machine,
+    memory_limit,
     setting::{Conflict, Section, Setting},
     yaml,
 };
@@ -137,6 +139,15 @@ impl Config {
     /// All invalid settings with their places. The process then exits with
     /// [`ConfigError::exit_code`].
     pub fn load(flags: &Flags, env: &BTreeMap<OsString, OsString>) -> Result<Self, ConfigError> {
+        Self::load_on(Machine::of_process(memory_limit::of_process()), flags, env)
+    }
+
+    /// As [`Config::load`], with the defaults for `machine`.
+    pub(super) fn load_on(
+        machine: Machine,
+        flags: &Flags,
+        env: &BTreeMap<OsString, OsString>,
+    ) -> Result<Self, ConfigError> {
         let mut config = Self::default();
         let mut problems = Vec::new();
         if let Some(path) = &flags.config {
@@ -148,7 +159,8 @@ impl Config {
                 config.put(|setting| setting.flag == Some(flag), Source::Flag(flag), &given);
             problems.extend(declared.expect("every flag belongs to a setting").err());
         }
-        config.fit(memory_limit::of_process());
+        config.raise_defaults(machine);
+        config.fit(machine.memory_limit);
         // After an invalid value a setting still has its default. Do not report the same setting
         // again because of that.
         let mut late = config.problems();
@@ -162,6 +174,22 @@ impl Config {
         let env = env.map(|(name, value)| (name.clone(), value.clone())).collect();
         config.given = Arc::new(LoadInputs { flags: flags.clone(), env });
         if problems.is_empty() { Ok(config) } else { Err(ConfigError::Refused(problems)) }
+    }
+
+    /// Raises the settings that are not configured to what suits `machine`.
+    ///
+    /// The write-ahead log and the distance between checkpoints stay as they are, because they
+    /// limit what a start after a crash replays.
+    fn raise_defaults(&mut self, machine: Machine) {
+        self.raise("storage.hot-tail-bytes", machine.hot_tail_bytes(self.storage.wal_ring_bytes));
+    }
+
+    fn raise(&mut self, key: &'static str, value: u64) {
+        let value = value.to_string();
+        if *self.source(key) == Source::Default && self.text_of(key) != value {
+            let put = self.put(|setting| setting.key == key, Source::Machine, &value);
+            debug_assert!(matches!(put, Some(Ok(()))), "{key} accepts {value}");
+        }
     }
 
     /// Loads the same flags, variables and file again, and applies the values of [`Live`].

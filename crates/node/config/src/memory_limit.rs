@@ -108,17 +108,16 @@ impl Config {
 mod tests {
     use std::collections::BTreeMap;
 
-    use super::{super::Flags, *};
+    use super::*;
+    use crate::{Flags, machine::Machine};
 
     fn fitted(limit: u64, file: &str) -> Config {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("w.yaml");
         fs::write(&path, file).unwrap();
         let flags = Flags { config: Some(path), ..Flags::default() };
-        let mut config = Config::load(&flags, &BTreeMap::new()).unwrap();
-        config.fit(Some(limit * MIB));
-        config.check().unwrap();
-        config
+        let machine = Machine { cores: 2, physical_memory: None, memory_limit: Some(limit * MIB) };
+        Config::load_on(machine, &flags, &BTreeMap::new()).unwrap()
     }
 
     #[test]

@@ -117,7 +117,11 @@ fn json(listed: &[Listed]) -> String {
                 source["line"] = json!(line);
             }
             Source::MemoryLimit(bytes) => source["bytes"] = json!(bytes),
-            Source::Node | Source::Cluster | Source::OtherNode(_) | Source::Default => {}
+            Source::Node
+            | Source::Cluster
+            | Source::OtherNode(_)
+            | Source::Machine
+            | Source::Default => {}
         }
         json!({
             "key": setting.key,

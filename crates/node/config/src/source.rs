@@ -30,6 +30,8 @@ pub enum Source {
     },
     /// Not set, and lowered from the default to fit the memory limit of the process, in bytes.
     MemoryLimit(u64),
+    /// Not set, and raised from the default because the machine is large.
+    Machine,
     /// Not set.
     Default,
 }
@@ -45,6 +47,7 @@ impl Source {
             Self::Env(_) => "env",
             Self::File { .. } => "file",
             Self::MemoryLimit(_) => "memory-limit",
+            Self::Machine => "machine",
             Self::Default => "default",
         }
     }
@@ -62,7 +65,7 @@ impl fmt::Display for Source {
             Self::File { path, line } => write!(f, "{}:{line}", path.display()),
             Self::MemoryLimit(bytes) => write!(f, "memory limit of {} MiB", bytes >> 20),
             Self::OtherNode(node) => write!(f, "the settings of {node}"),
-            Self::Node | Self::Cluster | Self::Default => f.write_str(self.kind()),
+            Self::Node | Self::Cluster | Self::Machine | Self::Default => f.write_str(self.kind()),
         }
     }
 }

@@ -107,8 +107,9 @@ impl Section for StorageConfig {
                 "storage.hot-tail-bytes",
                 "Memory for record batches that are not yet in their segment file, in bytes; when \
                  it is full, producers wait",
-                "The default serves consumers that keep up from memory. Raise it for longer \
-                 bursts; it may be at most half of storage.wal-ring-bytes.",
+                "The default serves consumers that keep up from memory, and grows on a large \
+                 machine. Raise it for longer bursts; it may be at most half of \
+                 storage.wal-ring-bytes.",
                 bytes(hot_tail_bytes, 4 * MIB..=16 * GIB),
             ),
             Setting::new(

@@ -1,0 +1,107 @@
+//! The defaults that follow the size of the machine.
+
+use walrus_host::process;
+
+use super::StorageConfig;
+
+const MIB: u64 = 1 << 20;
+
+/// Two cores get the default of a small machine.
+const HOT_TAIL_BYTES_PER_CORE: u64 = 32 * MIB;
+/// The hot tail takes one of this many parts of the memory. The page cache needs the rest for
+/// consumers that lag.
+const MEMORY_PARTS: u64 = 64;
+/// The hot tail takes one of this many parts of the write-ahead log. Behind a slow disk the log
+/// holds the batches that wait, those that are being written, and those that are being flushed. A
+/// full log would delay fences too, and not only producers.
+const WAL_PARTS: u64 = 4;
+/// The greatest default of the hot tail.
+const HOT_TAIL_BYTES_MAX: u64 = 1024 * MIB;
+
+/// What the process may use.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Machine {
+    pub(super) cores: u32,
+    /// In bytes; `None` if it is unknown.
+    pub(super) physical_memory: Option<u64>,
+    /// The limit of the container or systemd unit, in bytes.
+    pub(super) memory_limit: Option<u64>,
+}
+
+impl Machine {
+    pub(super) fn of_process(memory_limit: Option<u64>) -> Self {
+        Self {
+            cores: u32::try_from(process::cores()).unwrap_or(u32::MAX),
+            physical_memory: process::physical_memory(),
+            memory_limit,
+        }
+    }
+
+    /// The default of `storage.hot-tail-bytes`, in whole MiB.
+    pub(super) fn hot_tail_bytes(self, wal_ring_bytes: u64) -> u64 {
+        let least = StorageConfig::default().hot_tail_bytes;
+        let Some(physical_memory) = self.physical_memory else { return least };
+        let memory = physical_memory.min(self.memory_limit.unwrap_or(u64::MAX));
+        let for_cores = u64::from(self.cores) * HOT_TAIL_BYTES_PER_CORE;
+        let bytes = for_cores.min(memory / MEMORY_PARTS).min(wal_ring_bytes / WAL_PARTS);
+        (bytes / MIB * MIB).clamp(least, HOT_TAIL_BYTES_MAX)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use walrus_host::fs;
+
+    use super::*;
+    use crate::{Config, Flags};
+
+    const GIB: u64 = 1 << 30;
+    const SMALL: Machine = Machine { cores: 2, ..LARGE };
+    const LARGE: Machine =
+        Machine { cores: 32, physical_memory: Some(128 * GIB), memory_limit: None };
+
+    fn loaded(machine: Machine, file: &str) -> Config {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("w.yaml");
+        fs::write(&path, file).unwrap();
+        let flags = Flags { config: Some(path), ..Flags::default() };
+        Config::load_on(machine, &flags, &BTreeMap::new()).unwrap()
+    }
+
+    #[test]
+    fn the_hot_tail_grows_only_as_far_as_cores_memory_and_log_all_allow() {
+        for (machine, wal_ring_bytes, expected_mib) in [
+            (SMALL, 64 * GIB, 64),
+            (Machine { cores: 1, ..LARGE }, 64 * GIB, 64),
+            (Machine { cores: 8, ..LARGE }, 64 * GIB, 256),
+            (Machine { cores: 256, ..LARGE }, 64 * GIB, 1024),
+            (Machine { physical_memory: None, ..LARGE }, 64 * GIB, 64),
+            (Machine { physical_memory: Some(2 * GIB), ..LARGE }, 64 * GIB, 64),
+            (Machine { physical_memory: Some(16 * GIB - 1), ..LARGE }, 64 * GIB, 255),
+            (Machine { memory_limit: Some(8 * GIB), ..LARGE }, 64 * GIB, 128),
+            (LARGE, 512 * MIB, 128),
+            (LARGE, 128 * MIB, 64),
+        ] {
+            let found = machine.hot_tail_bytes(wal_ring_bytes);
+            assert_eq!(found, expected_mib * MIB, "{machine:?} {wal_ring_bytes}");
+        }
+    }
+
+    #[test]
+    fn only_a_hot_tail_that_is_not_configured_follows_the_machine() {
+        let container = Machine { memory_limit: Some(256 * MIB), ..LARGE };
+        for (machine, file, expected_mib, source) in [
+            (SMALL, "", 64, "default"),
+            (LARGE, "", 128, "machine"),
+            (LARGE, "storage:\n  wal-ring-bytes: 2GiB\n", 512, "machine"),
+            (LARGE, "storage:\n  hot-tail-bytes: 64MiB\n", 64, "file"),
+            (container, "", 22, "memory-limit"),
+        ] {
+            let config = loaded(machine, file);
+            assert_eq!(config.storage.hot_tail_bytes, expected_mib * MIB, "{machine:?} {file}");
+            assert_eq!(config.source("storage.hot-tail-bytes").kind(), source);
+        }
+    }
+}
