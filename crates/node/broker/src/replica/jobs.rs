@@ -21,6 +21,9 @@ const PULLS: usize = 4;
 /// The same for forced seals. They have their own permits, because a pull may wait for a fenced
 /// broker, and a partition has no leader until its seal ends.
 const SEAL_COPIES: usize = 4;
+/// Compacted segments that are read back at the same time. Each holds a turn for a whole segment,
+/// and every leader may send several, so they must leave turns for seals.
+const READ_BACKS: usize = TURNS / 2;
 
 /// Tasks can be started from any thread, including the WAL thread.
 #[derive(Debug)]
@@ -29,6 +32,7 @@ pub(super) struct Jobs {
     turns: Arc<Semaphore>,
     pulls: Arc<Semaphore>,
     seal_copies: Arc<Semaphore>,
+    read_backs: Arc<Semaphore>,
     /// `None` after [`Jobs::stop`].
     tasks: Mutex<Option<JoinSet<()>>>,
 }
@@ -41,6 +45,7 @@ impl Jobs {
             turns: Arc::new(Semaphore::new(TURNS)),
             pulls: Arc::new(Semaphore::new(PULLS)),
             seal_copies: Arc::new(Semaphore::new(SEAL_COPIES)),
+            read_backs: Arc::new(Semaphore::new(READ_BACKS)),
             tasks: Mutex::new(Some(JoinSet::new())),
         }
     }
@@ -72,6 +77,12 @@ impl Jobs {
     /// Waits for permission to copy for a forced seal, returned on drop.
     pub(super) async fn seal_turn(&self) -> OwnedSemaphorePermit {
         let turn = Arc::clone(&self.seal_copies).acquire_owned().await;
+        turn.expect("nobody closes the semaphore")
+    }
+
+    /// Waits for permission to read a compacted segment back, returned on drop.
+    pub(super) async fn read_back_turn(&self) -> OwnedSemaphorePermit {
+        let turn = Arc::clone(&self.read_backs).acquire_owned().await;
         turn.expect("nobody closes the semaphore")
     }
 

@@ -56,6 +56,7 @@ impl Replicas {
         };
         let table = ProducerTable::decode(&bytes).map_err(PeerError::failed)?;
         self.close(&segment, end, Some(table)).await?;
+        let _read_back_turn = self.jobs.read_back_turn().await;
         let _turn = self.jobs.turn().await;
         blocking(move || read_back(&segment, (end, length, Some(digest)))).await?.map(|_: Whole| ())
     }
