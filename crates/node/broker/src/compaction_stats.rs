@@ -24,8 +24,22 @@ struct State {
     saved_bytes: u64,
     /// The partitions that this broker leads and that are due.
     due: BTreeMap<TopicPartition, Due>,
-    /// The partition of the current run, the bytes that it reads at most, and those so far.
-    running: Option<(TopicPartition, u64, u64)>,
+    /// The runs in progress: at most `compaction.threads`.
+    running: BTreeMap<TopicPartition, Progress>,
+}
+
+/// How far a run has come.
+#[derive(Debug)]
+struct Progress {
+    read_bytes: u64,
+    /// The bytes that it reads at most.
+    bytes_max: u64,
+}
+
+impl Progress {
+    fn percent(&self) -> u8 {
+        u8::try_from(self.read_bytes * 100 / self.bytes_max.max(1)).unwrap_or(100)
+    }
 }
 
 #[derive(Debug)]
@@ -75,16 +89,28 @@ impl Compactions {
         failure.is_some_and(|failure| failure.at.elapsed() < failure.pause)
     }
 
-    pub fn begin(&self, id: TopicPartition, bytes: u64) {
-        self.0.lock().running = Some((id, bytes, 0));
+    /// Whether the last run of a partition that is due has ended with a fault.
+    pub fn has_fault(&self) -> bool {
+        let state = self.0.lock();
+        let mut failures = state.due.values().filter_map(|due| due.failure.as_ref());
+        failures.any(|failure| failure.faulty_since.is_some())
     }
 
-    pub fn read(&self, bytes: usize) {
+    /// The number of runs in progress.
+    pub fn running(&self) -> u64 {
+        u64::try_from(self.0.lock().running.len()).expect("a length fits")
+    }
+
+    pub fn begin(&self, id: TopicPartition, bytes_max: u64) {
+        self.0.lock().running.insert(id, Progress { read_bytes: 0, bytes_max });
+    }
+
+    pub fn read(&self, id: TopicPartition, bytes: usize) {
         let mut state = self.0.lock();
         let bytes = u64::try_from(bytes).expect("a length fits");
         state.read_bytes += bytes;
-        if let Some((_, _, done)) = &mut state.running {
-            *done += bytes;
+        if let Some(progress) = state.running.get_mut(&id) {
+            progress.read_bytes += bytes;
         }
     }
 
@@ -92,7 +118,7 @@ impl Compactions {
     pub fn done(&self, id: TopicPartition, saved_bytes: Option<u64>) {
         let mut state = self.0.lock();
         state.due.remove(&id);
-        state.running = None;
+        state.running.remove(&id);
         state.runs += u64::from(saved_bytes.is_some());
         state.saved_bytes += saved_bytes.unwrap_or(0);
     }
@@ -100,7 +126,7 @@ impl Compactions {
     /// The partition has to wait. Returns whether the reason is new.
     pub fn failed(&self, id: TopicPartition, why: String, cause: Cause, at: Instant) -> bool {
         let mut state = self.0.lock();
-        state.failures += u64::from(state.running.take().is_some());
+        state.failures += u64::from(state.running.remove(&id).is_some());
         let Some(due) = state.due.get_mut(&id) else { return true };
         let before = due.failure.take();
         let pause = before.as_ref().map_or(PAUSE_MIN, |last| (last.pause * 2).min(PAUSE_MAX));
@@ -120,18 +146,17 @@ impl Compactions {
         })
     }
 
-    /// For operators: the running partition first, then those that have waited longest.
+    /// For operators: the running partitions first, then those that have waited longest.
     pub fn view(&self) -> CompactionView {
         let state = self.0.lock();
-        let progress = |id| state.running.filter(|(running, ..)| *running == id);
+        let progress = |id: TopicPartition| state.running.get(&id);
         let mut due: Vec<_> = state.due.iter().collect();
         due.sort_by_key(|(id, due)| (progress(**id).is_none(), due.since));
         let pending = due.into_iter().take(PENDING_MAX).map(|(id, due)| PendingCompaction {
             topic: due.topic.to_string(),
             partition: id.partition,
             for_ms: u64::try_from(due.since.elapsed().as_millis()).unwrap_or(u64::MAX),
-            percent: progress(*id)
-                .map(|(_, all, done)| u8::try_from(done * 100 / all.max(1)).unwrap_or(100)),
+            percent: progress(*id).map(Progress::percent),
             waits_for: match &due.failure {
                 Some(failure) if progress(*id).is_none() => Some(failure.why.clone()),
                 _ => None,
@@ -145,7 +170,39 @@ impl Compactions {
 
 #[cfg(test)]
 mod tests {
+    use walrus_types::PartitionIndex;
+
     use super::{Cause::*, *};
+
+    #[test]
+    fn each_of_several_runs_has_its_own_progress_and_its_own_end() {
+        let compactions = Compactions::default();
+        let topic: Arc<str> = Arc::from("t");
+        let ids = [0, 1, 2].map(|index| TopicPartition {
+            partition: PartitionIndex(index),
+            ..TopicPartition::default()
+        });
+        let percents = || -> Vec<Option<u8>> {
+            compactions.view().pending.iter().map(|pending| pending.percent).collect()
+        };
+        compactions.queue(ids.into_iter().map(|id| (&topic, id)));
+        compactions.begin(ids[0], 100);
+        compactions.begin(ids[1], 100);
+        compactions.read(ids[0], 10);
+        compactions.read(ids[1], 30);
+        assert_eq!(percents(), [Some(10), Some(30), None]);
+
+        // The third partition cannot begin, so no run has failed.
+        compactions.failed(ids[2], "why".into(), Wait, Instant::now());
+        assert_eq!((compactions.running(), compactions.view().failures), (2, 0));
+        assert!(!compactions.has_fault());
+
+        compactions.done(ids[0], Some(1));
+        assert_eq!(percents(), [Some(30), None]);
+        compactions.failed(ids[1], "why".into(), Fault, Instant::now());
+        assert_eq!((compactions.running(), compactions.view().failures), (0, 1));
+        assert!(compactions.has_fault());
+    }
 
     #[test]
     fn only_faults_that_last_are_a_problem() {

@@ -9,17 +9,19 @@ pub struct CompactionConfig {
     pub mib_per_second: u32,
     /// Memory for sorting keys, in MiB.
     pub memory_mib: u32,
+    /// Partitions that are compacted at once. They share the rate and the memory.
+    pub threads: u32,
 }
 
 impl Default for CompactionConfig {
     fn default() -> Self {
-        Self { mib_per_second: 500, memory_mib: 64 }
+        Self { mib_per_second: 500, memory_mib: 64, threads: 1 }
     }
 }
 
 impl Section for CompactionConfig {
     fn settings(&mut self) -> Vec<Setting<'_>> {
-        let Self { mib_per_second, memory_mib } = self;
+        let Self { mib_per_second, memory_mib, threads } = self;
         vec![
             Setting::new(
                 "compaction.mib-per-second",
@@ -30,10 +32,17 @@ impl Section for CompactionConfig {
             ),
             Setting::new(
                 "compaction.memory-mib",
-                "Memory for the keys of the partition that is being compacted, in MiB",
+                "Memory for the keys of all partitions that are being compacted, in MiB",
                 "The default holds 1.4 million keys. More keys go to scratch files in the data \
                  folder, 24 bytes each, so any number of keys is compacted in one run.",
                 whole(memory_mib, 1..=65_536),
+            ),
+            Setting::new(
+                "compaction.threads",
+                "Most partitions that a node compacts at once",
+                "The default is one for each eight cores, from 1 to 4. They share \
+                 compaction.mib-per-second and compaction.memory-mib.",
+                whole(threads, 1..=16),
             ),
         ]
     }

@@ -33,6 +33,7 @@ pub const KEYS: &[(&str, Reach)] = &[
     ("client.idle-ms", Reach::Node),
     ("compaction.memory-mib", Reach::Node),
     ("compaction.mib-per-second", Reach::Node),
+    ("compaction.threads", Reach::Node),
     ("groups.consumer-heartbeat-ms", Reach::Cluster),
     ("groups.consumer-session-ms", Reach::Cluster),
     ("groups.dead-letter-auto-create", Reach::Cluster),

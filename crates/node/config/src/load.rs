@@ -182,6 +182,7 @@ impl Config {
     /// limit what a start after a crash replays.
     fn raise_defaults(&mut self, machine: Machine) {
         self.raise("storage.hot-tail-bytes", machine.hot_tail_bytes(self.storage.wal_ring_bytes));
+        self.raise("compaction.threads", machine.compaction_threads().into());
     }
 
     fn raise(&mut self, key: &'static str, value: u64) {

@@ -18,6 +18,11 @@ const WAL_PARTS: u64 = 4;
 /// The greatest default of the hot tail.
 const HOT_TAIL_BYTES_MAX: u64 = 1024 * MIB;
 
+/// Compaction leaves the other cores to clients.
+const CORES_PER_COMPACTION_THREAD: u32 = 8;
+/// The greatest default. Each further thread leaves all of them less memory for keys.
+const COMPACTION_THREADS_MAX: u32 = 4;
+
 /// What the process may use.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Machine {
@@ -45,6 +50,11 @@ impl Machine {
         let for_cores = u64::from(self.cores) * HOT_TAIL_BYTES_PER_CORE;
         let bytes = for_cores.min(memory / MEMORY_PARTS).min(wal_ring_bytes / WAL_PARTS);
         (bytes / MIB * MIB).clamp(least, HOT_TAIL_BYTES_MAX)
+    }
+
+    /// The default of `compaction.threads`.
+    pub(super) fn compaction_threads(self) -> u32 {
+        (self.cores / CORES_PER_COMPACTION_THREAD).clamp(1, COMPACTION_THREADS_MAX)
     }
 }
 
@@ -102,6 +112,20 @@ mod tests {
             let config = loaded(machine, file);
             assert_eq!(config.storage.hot_tail_bytes, expected_mib * MIB, "{machine:?} {file}");
             assert_eq!(config.source("storage.hot-tail-bytes").kind(), source);
+        }
+    }
+
+    #[test]
+    fn compaction_has_a_thread_for_each_eight_cores_unless_it_is_configured() {
+        for (cores, file, expected) in [
+            (2, "", 1),
+            (15, "", 1),
+            (16, "", 2),
+            (256, "", 4),
+            (256, "compaction:\n  threads: 1\n", 1),
+        ] {
+            let config = loaded(Machine { cores, ..LARGE }, file);
+            assert_eq!(config.compaction.threads, expected, "{cores} {file}");
         }
     }
 }

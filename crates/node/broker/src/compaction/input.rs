@@ -13,6 +13,7 @@ use walrus_metadata::{Sealed, SegmentKey};
 use walrus_storage::segment::Purpose;
 use walrus_types::{Offset, TopicPartition};
 
+use super::slot::Slot;
 use crate::{
     Broker,
     partition::{
@@ -62,9 +63,10 @@ impl Input {
 const UNFLUSHED_MAX: usize = 1 << 20;
 
 /// Scratch files in the data folder. They have no name, so a crash leaves nothing behind.
-pub(super) fn scratch_files(broker: &Broker) -> NewScratch {
-    let path: PathBuf =
-        broker.config.node.data_dir.join(format!(".compaction-{}", broker.identity.node));
+pub(super) fn scratch_files(broker: &Broker, slot: Slot) -> NewScratch {
+    // A file has its name for a moment. Two runs with the same name could open the same file.
+    let name = format!(".compaction-{}-{}", broker.identity.node, slot.number);
+    let path: PathBuf = broker.config.node.data_dir.join(name);
     Box::new(move || -> io::Result<Box<dyn Scratch>> {
         let file =
             fs::File::options().read(true).write(true).create(true).truncate(true).open(&path)?;

@@ -1,4 +1,4 @@
-//! Compacts the partitions that this broker leads, one at a time. `walrus-compaction` decides.
+//! Compacts the partitions that this broker leads. `walrus-compaction` decides.
 //!
 //! ```text
 //!  Begin ──> read all inputs, mark ──> for each group, oldest first: ──────────────> Finish
@@ -12,10 +12,13 @@ mod input;
 mod output;
 mod rate;
 mod run;
+mod slot;
 mod worker;
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
+use futures::future::join_all;
+use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 use tracing::{debug, info, warn};
 use walrus_compaction::{Plan, Policy};
@@ -23,6 +26,7 @@ use walrus_config::topic::TopicConfig;
 use walrus_metadata::{Chain, Command, Compact, CompactStep, Feature, Metadata};
 use walrus_types::{Offset, TopicPartition};
 
+use self::slot::{Round, Slot};
 pub use self::{output::answer, rate::RATE_CONFIG};
 use crate::{Broker, INTERNAL_TOPICS, TopicView, partition::served::Served};
 
@@ -32,7 +36,7 @@ pub async fn run(broker: Arc<Broker>) {
     let forever = async {
         loop {
             sleep(period).await;
-            look(&broker).await;
+            compact_all_due(&broker).await;
         }
     };
     tokio::select! {
@@ -51,18 +55,43 @@ fn policy(config: &TopicConfig, metadata: &Metadata) -> Policy {
     }
 }
 
-/// Compacts every partition that is due.
-async fn look(broker: &Arc<Broker>) {
+/// One round: compacts every partition that is due.
+///
+/// It returns when all its runs have ended. So no partition has two runs at once, and the next
+/// round takes no run in progress for a failed one.
+async fn compact_all_due(broker: &Arc<Broker>) {
     end_failed_runs(broker).await;
     let due = candidates(broker);
     broker.compactions.queue(due.iter().map(|(topic, id)| (&topic.topic.name, *id)));
-    for (topic, id) in due {
+    let round = Round {
+        threads: broker.settings().config.compaction.threads,
+        due: due.len(),
+        has_full_disk: !broker.controller.node_reports().full_disks.is_empty(),
+        has_fault: broker.compactions.has_fault(),
+    };
+    let waiting = Mutex::new(VecDeque::from(due));
+    let mut slots = Vec::new();
+    for slot in round.slots() {
+        slots.push(compact_waiting(broker, &waiting, slot));
+    }
+    join_all(slots).await;
+}
+
+/// Takes one partition after another from `waiting` and compacts it, until none is left.
+async fn compact_waiting(
+    broker: &Arc<Broker>,
+    waiting: &Mutex<VecDeque<(TopicView, TopicPartition)>>,
+    slot: Slot,
+) {
+    loop {
+        let next = waiting.lock().pop_front();
+        let Some((topic, id)) = next else { return };
         if broker.compactions.pauses(id) {
             continue;
         }
         let name = &topic.topic.name;
         let partition = id.partition;
-        match compact(broker, &topic, id).await {
+        match compact(broker, &topic, id, slot).await {
             Ok(Some(done)) => {
                 let run::Done { before_bytes, after_bytes, took_ms } = done;
                 info!(topic = %name, %partition, before_bytes, after_bytes, took_ms, "compacted a partition");
@@ -139,6 +168,7 @@ async fn compact(
     broker: &Arc<Broker>,
     topic: &TopicView,
     id: TopicPartition,
+    slot: Slot,
 ) -> Result<Option<run::Done>, run::RunError> {
     let partition = broker.leased(topic, id.partition.0).await?;
     let last_stable = partition.marks().last_stable;
@@ -164,7 +194,7 @@ async fn compact(
         let is_held = Plan::due(chain, policy, limit, now).is_some();
         return if is_held { Err(run::RunError::OpenTransaction(last_stable)) } else { Ok(None) };
     };
-    run::Run::begin(broker, &topic, Served::Leader(partition), chain, plan)
+    run::Run::begin(broker, &topic, Served::Leader(partition), chain, plan, slot)
         .await?
         .carry_out()
         .await

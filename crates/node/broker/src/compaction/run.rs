@@ -17,6 +17,7 @@ use super::{
     input::{Input, scratch_files},
     output::{Output, PIECE_BYTES},
     rate::bytes_per_second,
+    slot::Slot,
     worker::Worker,
 };
 use crate::{
@@ -79,6 +80,7 @@ pub(super) struct Run<'a> {
     plan: Plan,
     /// The number of the run, and the revision of its segments.
     number: u32,
+    slot: Slot,
     pace: Pace,
     worker: Worker,
 }
@@ -91,11 +93,12 @@ impl<'a> Run<'a> {
         partition: Served,
         chain: &'a Chain,
         plan: Plan,
+        slot: Slot,
     ) -> Result<Self, RunError> {
         let pace = Pace::new(rate(broker));
         let worker = Worker::start().map_err(RunError::Thread)?;
         let number = chain.compaction_run();
-        let mut run = Self { broker, topic, partition, chain, plan, number, pace, worker };
+        let mut run = Self { broker, topic, partition, chain, plan, number, slot, pace, worker };
         run.replicas(0..run.plan.inputs.len())?;
         run.propose(CompactStep::Begin(broker.leader())).await?;
         run.number += 1;
@@ -125,7 +128,7 @@ impl<'a> Run<'a> {
         // a large result could free space with small ones.
         let full = broker.controller.node_reports().full_disks;
         let is_full = self.chain.open().replicas.iter().any(|replica| full.contains(&replica.node));
-        let room = if is_full { 0 } else { broker.store.stats().room_bytes };
+        let room = if is_full { 0 } else { self.slot.share(broker.store.stats().room_bytes) };
         let keep = monitor::keep(config);
         Joining {
             bytes_max: u64::try_from(config.segment_bytes).unwrap_or(u64::MAX).min(room),
@@ -140,9 +143,10 @@ impl<'a> Run<'a> {
     }
 
     async fn mark(&mut self) -> Result<Marked, RunError> {
-        let memory_bytes =
-            usize::try_from(self.broker.settings().config.compaction.memory_mib).unwrap_or(1) << 20;
-        let mut marking = Marking::new(&self.plan, memory_bytes, scratch_files(self.broker));
+        let node_bytes = u64::from(self.broker.settings().config.compaction.memory_mib) << 20;
+        let memory_bytes = usize::try_from(self.slot.share(node_bytes)).unwrap_or(1 << 20);
+        let scratch = scratch_files(self.broker, self.slot);
+        let mut marking = Marking::new(&self.plan, memory_bytes, scratch);
         let compacted = self.chain.sealed().iter().filter(|(key, _)| key.revision > 0);
         let compacted_to = compacted.last().map_or(Offset::ZERO, |(_, sealed)| sealed.end);
         for at in 0..self.plan.inputs.len() {
@@ -260,7 +264,7 @@ impl<'a> Run<'a> {
         }
         let pieces = input.next(self.broker).await?;
         let bytes = pieces.iter().flatten().map(Bytes::len).sum();
-        self.broker.compactions.read(bytes);
+        self.broker.compactions.read(self.partition.id(), bytes);
         self.pace.set_rate(rate(self.broker));
         self.pace.passed(&input.source.segment, bytes).await;
         Ok(pieces)
@@ -283,10 +287,13 @@ impl<'a> Run<'a> {
     }
 }
 
+/// The rate of one run. Unlike memory it can be divided again at any time, so the last run of a
+/// round gets all of it.
 fn rate(broker: &Broker) -> u64 {
-    bytes_per_second(
+    let of_node = bytes_per_second(
         &broker.metadata(),
         broker.identity.node,
         broker.settings().config.compaction.mib_per_second,
-    )
+    );
+    of_node / broker.compactions.running().max(1)
 }
