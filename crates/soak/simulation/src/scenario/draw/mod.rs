@@ -71,6 +71,8 @@ impl Scenario {
         // This is the last draw, so that the rest of a seed's scenario does not depend on it.
         let connections = random.between(1, 3).to_string();
         scenario.cluster.settings.insert("raft.replication-connections".to_owned(), connections);
+        let threads = pick(random, &["1", "2"]);
+        scenario.cluster.settings.insert("compaction.threads".to_owned(), threads.to_owned());
         scenario
     }
 }
