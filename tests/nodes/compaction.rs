@@ -136,3 +136,74 @@ fn an_open_or_aborted_transaction_replaces_no_value() -> Result<()> {
     node.restart()?;
     read_until(&client, &table, |read| read.len() == 1 && read[0].offset == 1)
 }
+
+/// The keys of each partition below. They fit into 1 MiB, but half of that needs scratch files.
+const MANY_KEYS: usize = 15_000;
+
+/// Writes every key twice to each of two partitions, of a topic that is not compacted yet.
+fn write_two_partitions(client: &client::Cluster) -> Result<()> {
+    let configs = [
+        ("min.cleanable.dirty.ratio", "0"),
+        ("segment.ms", "1000"),
+        ("walrus.segment.entries", "5000"),
+    ];
+    let configs = configs.map(|(name, value)| (name.to_owned(), value.to_owned()));
+    topic::create(client, &Topics::one(TOPIC, 2), 1, &configs)?;
+    let mut config = client.admin()?;
+    config.set("enable.idempotence", "true").set("batch.num.messages", "1000");
+    let producer: ThreadedProducer<DefaultProducerContext> = config.create()?;
+    for number in 0..2 * MANY_KEYS {
+        for partition in 0..2 {
+            let key = format!("k{}", number % MANY_KEYS);
+            let value = format!("{partition}-{number:020}");
+            let record = BaseRecord::<str, str>::to(TOPIC).partition(partition);
+            producer.send(record.key(&key).payload(&value)).map_err(|(why, _)| why)?;
+        }
+    }
+    Ok(producer.flush(PATIENCE)?)
+}
+
+/// What a node has made of two partitions.
+struct Compacted {
+    records: Vec<Read>,
+    /// The most runs that its status has shown at the same moment.
+    runs_at_once: usize,
+}
+
+fn compact_two_partitions(threads: usize) -> Result<Compacted> {
+    let folder = folder()?;
+    // At this rate the runs take seconds, so the status shows them.
+    let limits = format!("compaction: {{ threads: {threads}, mib-per-second: 1, memory-mib: 1 }}");
+    let settings = NodeSettings::with(SETTINGS).yaml(&limits);
+    let node = Node::start(&folder.path().join("data"), settings)?;
+    let client = node.cluster();
+    write_two_partitions(&client)?;
+    // Both partitions become due in the same moment.
+    node.ctl(&["topic", "alter", TOPIC, "--set", "cleanup.policy=compact", "--yes"])?.text()?;
+    let mut runs_at_once = 0;
+    let mut records = eventually("the compaction", || {
+        let status = node.admin().document("/v1/gc")?;
+        let compaction = &status["items"][0]["gc"]["compaction"];
+        let pending = compaction["pending"].as_array().into_iter().flatten();
+        let running = pending.filter(|partition| partition["percent"].is_number()).count();
+        runs_at_once = runs_at_once.max(running);
+        ensure!(compaction["runs"] != 0 && compaction["due"] == 0, "{compaction}");
+        let read = reading::committed(&client, TOPIC, 2)?;
+        ensure!(read.len() <= 2 * MANY_KEYS, "{} records are left", read.len());
+        Ok(read)
+    })?;
+    records.sort_by_key(|record| (record.partition, record.offset));
+    Ok(Compacted { records, runs_at_once })
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn two_threads_compact_two_partitions_at_once_with_the_result_of_one() -> Result<()> {
+    let alone = compact_two_partitions(1)?;
+    let together = compact_two_partitions(2)?;
+    ensure!(alone.runs_at_once == 1, "one thread had {} runs", alone.runs_at_once);
+    ensure!(together.runs_at_once == 2, "two threads had {} runs", together.runs_at_once);
+    ensure!(alone.records.len() == 2 * MANY_KEYS, "{} records are left", alone.records.len());
+    ensure!(together.records == alone.records, "the results differ");
+    Ok(())
+}
