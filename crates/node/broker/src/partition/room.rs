@@ -6,6 +6,7 @@ use tokio::{
     sync::Notify,
     time::{Instant, timeout_at},
 };
+use walrus_storage::segment::Segment;
 
 use super::{Partition, append::Core};
 
@@ -19,22 +20,38 @@ impl Core {
     }
 }
 
+/// What a producer has to wait for.
+enum Wait {
+    /// Many batches of the partition wait for their commit or for a roll.
+    Partition(Arc<Notify>),
+    /// Only the disk of this segment may be too slow.
+    Disk(Arc<Segment>),
+}
+
 impl Partition {
-    /// Waits while many batches wait for their commit or for a roll, until `deadline` at most.
+    /// Waits while the partition is crowded, until `deadline` at most, and then for room in the hot
+    /// tail.
     pub async fn room(&self, deadline: Instant) {
-        while let Some(changed) = self.watch_if_crowded() {
-            if timeout_at(deadline, changed.notified()).await.is_err() {
-                return;
+        loop {
+            match self.next_wait() {
+                Wait::Disk(segment) => return segment.room().await,
+                Wait::Partition(changed) => {
+                    if timeout_at(deadline, changed.notified()).await.is_err() {
+                        return self.open_segment().room().await;
+                    }
+                }
             }
         }
     }
 
-    fn watch_if_crowded(&self) -> Option<Arc<Notify>> {
+    fn next_wait(&self) -> Wait {
         let mut core = self.core.lock();
         // Without a lease the producer is refused, and looks for the leader.
-        let waits = core.is_crowded() && self.may_append(&core, self.context.clock.uptime());
-        let changed = waits.then(Arc::default)?;
-        core.watchers.push(&changed);
-        Some(changed)
+        if core.is_crowded() && self.may_append(&core, self.context.clock.uptime()) {
+            let changed = Arc::default();
+            core.watchers.push(&changed);
+            return Wait::Partition(changed);
+        }
+        Wait::Disk(Arc::clone(&core.open))
     }
 }

@@ -66,24 +66,25 @@ pub async fn begin(frontend: &Arc<Frontend>, client: &mut Client, frame: Bytes) 
         }
         return Reply::Close;
     }
-    let bytes = frame.len();
-    match walrus_wire::decode(frame) {
+    match walrus_wire::decode(frame.clone()) {
         Ok(request) => {
             frontend.broker.metrics.request(request.api);
             client.connection.count_request(request.api, request.client_id.as_deref());
             let throttle = frontend.throttle(client, request.client_id.as_deref());
             if request.api == Api::Produce {
-                throttle.charge(Kind::Produce, bytes);
+                throttle.charge(Kind::Produce, frame.len());
             }
             let api = request.api;
             let began = Instant::now();
             let author = changes::author(client, request.api);
             if !throttle.is_timed() {
                 let reply =
-                    on_behalf_of(author, dispatch(frontend, client, request, throttle)).await;
+                    on_behalf_of(author, dispatch(frontend, client, request, frame, throttle))
+                        .await;
                 return measured(frontend, api, began, reply);
             }
-            let work = on_behalf_of(author, dispatch(frontend, client, request, throttle.clone()));
+            let work =
+                on_behalf_of(author, dispatch(frontend, client, request, frame, throttle.clone()));
             match measured(frontend, api, began, throttle.timed(work.boxed()).await) {
                 Reply::Later(rest) => Reply::later(async move { throttle.timed(rest).await }),
                 reply => reply,
@@ -131,6 +132,7 @@ async fn dispatch(
     frontend: &Arc<Frontend>,
     client: &mut Client,
     request: Request,
+    frame: Bytes,
     throttle: Throttle,
 ) -> Reply {
     let Request { api, version, correlation_id, client_id, body } = request;
@@ -149,7 +151,7 @@ async fn dispatch(
         return catch_up::failed(&head, &body, &why.into());
     }
     match body {
-        Body::Produce(body) => produce::begin(frontend, client, head, body).await,
+        Body::Produce(body) => produce::begin(frontend, client, head, body, frame).await,
         Body::Fetch(body) => fetch::begin(frontend, client, head, body),
         Body::ListOffsets(body) => list_offsets::begin(frontend, head, body),
         Body::Metadata(body) => metadata::begin(frontend, client, head, body).await,
