@@ -165,22 +165,27 @@ struct Plain<'a> {
     bytes: usize,
 }
 
+// The walk is compiled in the crate of its caller, and calls these for each field of a record.
 impl Source for Plain<'_> {
+    #[inline]
     fn position(&self) -> usize {
         self.bytes - self.rest.len()
     }
 
+    #[inline]
     fn byte(&mut self) -> Option<u8> {
         let (&byte, rest) = self.rest.split_first()?;
         self.rest = rest;
         Some(byte)
     }
 
+    #[inline]
     fn skip(&mut self, bytes: usize) -> Option<()> {
         self.rest = self.rest.get(bytes..)?;
         Some(())
     }
 
+    #[inline]
     fn drain(&mut self) -> usize {
         std::mem::take(&mut self.rest).len()
     }
