@@ -16,6 +16,8 @@ use walrus_replication::UptimeMs;
 #[derive(Debug)]
 pub struct Lease {
     node: Mutex<NodeLease>,
+    /// A copy of [`NodeLease::all_append_until`], so that appends on many cores share no lock.
+    all_append_until_ms: AtomicU64,
     /// When the last heartbeat that extended the lease was sent, in milliseconds of uptime.
     extended_ms: AtomicU64,
     /// When the last heartbeat that a controller answered was sent, in milliseconds of uptime.
@@ -30,6 +32,7 @@ impl Lease {
     pub fn new(terms: LeaseTimes) -> Self {
         Self {
             node: Mutex::new(NodeLease::new(terms)),
+            all_append_until_ms: AtomicU64::new(0),
             extended_ms: AtomicU64::new(0),
             contacted_ms: AtomicU64::new(0),
             is_fenced: AtomicBool::new(false),
@@ -42,7 +45,7 @@ impl Lease {
         self.contacted(sent);
         match answer {
             Answer::Extended => {
-                self.node.lock().heartbeat_answered(term, sent);
+                self.change(|node| node.heartbeat_answered(term, sent));
                 self.extended_ms.fetch_max(sent.0, Ordering::Relaxed);
             }
             Answer::Fenced => self.set_fenced("the controller"),
@@ -52,7 +55,7 @@ impl Lease {
 
     /// Ends the lease for good: `who` reported that this broker epoch is fenced.
     pub fn set_fenced(&self, who: &str) {
-        self.node.lock().mark_fenced();
+        self.change(NodeLease::mark_fenced);
         if !self.is_fenced.swap(true, Ordering::AcqRel) {
             warn!(
                 who,
@@ -60,6 +63,12 @@ impl Lease {
             );
             self.fenced.send_replace(true);
         }
+    }
+
+    fn change(&self, change: impl FnOnce(&mut NodeLease)) {
+        let mut node = self.node.lock();
+        change(&mut node);
+        self.all_append_until_ms.store(node.all_append_until().0, Ordering::Release);
     }
 
     pub fn is_fenced(&self) -> bool {
@@ -94,7 +103,8 @@ impl Lease {
     }
 
     pub fn may_append(&self, partition: &PartitionLease, now: UptimeMs) -> bool {
-        self.node.lock().may_append(partition, now)
+        now.0 < self.all_append_until_ms.load(Ordering::Acquire)
+            || self.node.lock().may_append(partition, now)
     }
 
     /// Whether the leader of `partition` may answer reads without asking its followers.
@@ -131,5 +141,16 @@ mod tests {
         lease.beat_answered(2, UptimeMs(5), Answer::Extended);
         assert!(!lease.may_append(&partition, UptimeMs(6)) && lease.is_fenced());
         lease.fenced().await;
+    }
+
+    #[test]
+    fn appends_without_the_lock_end_at_the_same_time_as_those_of_the_decider() {
+        let times = LeaseTimes::default();
+        let lease = Lease::new(times);
+        let partition = PartitionLease::open(2, [NodeId(2), NodeId(3)]);
+        lease.beat_answered(1, UptimeMs(100), Answer::Extended);
+        let end = 100 + times.ttl_ms - times.margin_ms;
+        assert!(lease.may_append(&partition, UptimeMs(end - 1)));
+        assert!(!lease.may_append(&partition, UptimeMs(end)));
     }
 }

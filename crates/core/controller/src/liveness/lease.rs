@@ -65,6 +65,15 @@ impl NodeLease {
         UptimeMs(sent.0.saturating_add(ttl_ms - margin_ms))
     }
 
+    /// Before this time, heartbeats alone let the leaders of all partitions accept appends.
+    #[must_use]
+    pub fn all_append_until(&self) -> UptimeMs {
+        match self.sent {
+            Some(sent) if !self.fenced => self.lasts_from(sent),
+            Some(_) | None => UptimeMs(0),
+        }
+    }
+
     /// Whether the leader of `partition` may accept appends now. After it has proposed a roll they
     /// are only parked, which is safe while the result is unknown.
     #[must_use]
