@@ -156,7 +156,7 @@ impl Partition {
         context: Arc<LeaderContext>,
     ) -> Arc<Self> {
         let high_watermark_seen = AtomicI64::new(leader.cursors().high_watermark().0);
-        let followers = Followers::open(me, record, leader.cursors().log_end(), &context);
+        let followers = Followers::open(id, me, record, leader.cursors().log_end(), &context);
         let lease = followers::lease(me, record);
         let core = Core {
             leader,

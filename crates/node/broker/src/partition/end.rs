@@ -180,7 +180,7 @@ impl Partition {
         core.leader.set_written_by(written_by);
         core.leader.set_divided_before(divided_before);
         core.open = segment;
-        core.followers = Followers::open(self.me(), &record, carry.end, &self.context);
+        core.followers = Followers::open(self.id(), self.me(), &record, carry.end, &self.context);
         core.lease = followers::lease(self.me(), &record);
         if core.leader.commits_below_min_insync() {
             // These batches will be committed with fewer replicas than min.insync.replicas (M12).

@@ -14,7 +14,7 @@ use walrus_replication::{
     Advance, Append, Effect, OpenSegment, PartitionLeader, ReplicaId, Senders, UptimeMs,
 };
 use walrus_storage::segment::{Chunk, ReadError, Segment};
-use walrus_types::{Epoch, NodeId, Offset, batch::BatchHeader};
+use walrus_types::{Epoch, NodeId, Offset, TopicPartition, batch::BatchHeader};
 
 use super::{
     Partition,
@@ -41,6 +41,7 @@ pub(super) struct Followers {
 impl Followers {
     /// The followers of `segment`; `None` when this broker has the only replica.
     pub(super) fn open(
+        partition: TopicPartition,
         me: ReplicaId,
         segment: &OpenSegment,
         log_end: Offset,
@@ -55,7 +56,7 @@ impl Followers {
         let mut senders = Senders::open(me, segment, log_end, SENDER_LIMITS, now);
         let mut effects = Vec::new();
         for member in &followers {
-            if context.is_connected(*member) {
+            if context.is_connected(*member, partition) {
                 senders.connected(*member, now, &mut effects);
             }
         }

@@ -134,14 +134,8 @@ impl LeaderContext {
         Some(*disk)
     }
 
-    /// Whether all connections to the follower's disk are open. Otherwise a new segment begins
-    /// without that follower, until `Broker::look_at_members` asks for the partition's own one.
-    pub(super) fn is_connected(&self, member: ReplicaId) -> bool {
-        self.connected_disk(&self.open.read(), member.node) == Some(member)
-    }
-
     /// Whether the connection of this partition to the follower's disk is open.
-    pub(super) fn is_connected_for(&self, member: ReplicaId, partition: TopicPartition) -> bool {
+    pub(super) fn is_connected(&self, member: ReplicaId, partition: TopicPartition) -> bool {
         let connection = self.streams.connection_of(partition);
         self.open.read().get(&(member.node, connection)) == Some(&member)
     }
@@ -265,7 +259,7 @@ mod tests {
             let topic = TopicId(Uuid::from_u128(9));
             let partition = TopicPartition { topic, partition: PartitionIndex(index) };
             let is_open = context.streams().connection_of(partition) != 1;
-            assert_eq!(context.is_connected_for(FOLLOWER, partition), is_open, "{partition}");
+            assert_eq!(context.is_connected(FOLLOWER, partition), is_open, "{partition}");
         }
     }
 
@@ -274,7 +268,6 @@ mod tests {
         let context = connected_context();
         let assert_lost = |is_lost: bool| {
             assert_eq!(context.lost_for(FOLLOWER.node).is_some(), is_lost);
-            assert_eq!(context.is_connected(FOLLOWER), !is_lost);
             context.unreached([(FOLLOWER.node, BrokerEpoch(1))].into_iter());
             assert_eq!(context.missed.lock().0.contains_key(&FOLLOWER.node), is_lost);
         };

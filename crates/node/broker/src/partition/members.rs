@@ -41,7 +41,7 @@ impl Broker {
         drop(core);
 
         for member in members {
-            if self.leader_context().is_connected_for(member, partition.id()) {
+            if self.leader_context().is_connected(member, partition.id()) {
                 partition.connected(member);
             }
         }

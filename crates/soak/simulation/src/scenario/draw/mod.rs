@@ -68,7 +68,7 @@ impl Scenario {
         };
         scenario.workloads = workloads::draw(random, &scenario);
         scenario.events = draw_events(random, &scenario);
-        // This is the last draw, so that the rest of a seed's scenario does not depend on it.
+        // These are the last draws, so that the rest of a seed's scenario does not depend on them.
         let connections = random.between(1, 3).to_string();
         scenario.cluster.settings.insert("raft.replication-connections".to_owned(), connections);
         let threads = pick(random, &["1", "2"]);
