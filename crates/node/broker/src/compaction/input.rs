@@ -13,13 +13,10 @@ use walrus_metadata::{Sealed, SegmentKey};
 use walrus_storage::segment::Purpose;
 use walrus_types::{Offset, TopicPartition};
 
-use super::slot::Slot;
+use super::{run::RunError, slot::Slot, worker::Worker};
 use crate::{
     Broker,
-    partition::{
-        read::{FetchFailure, ReadSource},
-        remote_read,
-    },
+    partition::{read::ReadSource, remote_read},
 };
 
 /// Bytes per read.
@@ -49,11 +46,24 @@ impl Input {
     pub(super) async fn next(
         &mut self,
         broker: &Arc<Broker>,
-    ) -> Result<Option<Vec<Bytes>>, FetchFailure> {
+        worker: &mut Worker,
+    ) -> Result<Option<Vec<Bytes>>, RunError> {
         if self.from >= self.source.end {
             return Ok(None);
         }
-        let chunk = remote_read::read_anywhere(broker, &self.source, self.from, READ_BYTES).await?;
+        // A read copies and checks a megabyte, and makes the kernel read ahead. On a thread of the
+        // runtime, the requests of clients would wait for that.
+        let segment = self.source.segment.clone();
+        let from = self.from;
+        let end = self.source.end;
+        let local = worker.compute(move || Ok(segment.read(from, end, READ_BYTES))).await?;
+        let chunk = match local {
+            Ok(chunk) if chunk.total > 0 => chunk,
+            // This reports a failure of the own disk, and turns to the other replicas.
+            Ok(_) | Err(_) => {
+                remote_read::read_anywhere(broker, &self.source, from, READ_BYTES).await?
+            }
+        };
         self.from = chunk.next;
         Ok(Some(chunk.bytes))
     }

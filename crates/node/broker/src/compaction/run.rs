@@ -262,7 +262,7 @@ impl<'a> Run<'a> {
         {
             return Err(RunError::NotCompacted);
         }
-        let pieces = input.next(self.broker).await?;
+        let pieces = input.next(self.broker, &mut self.worker).await?;
         let bytes = pieces.iter().flatten().map(Bytes::len).sum();
         self.broker.compactions.read(self.partition.id(), bytes);
         self.pace.set_rate(rate(self.broker));

@@ -1,4 +1,4 @@
-//! The thread that computes for a run.
+//! The thread that reads and computes for a run.
 
 use std::{
     io,
