@@ -7,6 +7,7 @@
 //!
 //! The formats of the files are defined in `wal/` and `segment/`.
 
+mod aligned;
 mod buffer;
 mod descriptors;
 mod direct;
@@ -27,6 +28,7 @@ use std::{
     time::Duration,
 };
 
+pub(crate) use aligned::Aligned;
 pub use buffer::AlignedBuffer;
 pub(crate) use direct::WakeFlag;
 pub use faulty::{DiskFault, DiskFaults, FaultyDisk};
@@ -204,6 +206,12 @@ pub trait DiskFile: fmt::Debug + Send + Sync + 'static {
     /// is a hint; errors are reported by the flush.
     fn begin_flush(&self, _at: u64, _bytes: u64) {}
 
+    /// Starts to read these bytes into the page cache. This is a hint.
+    fn begin_read(&self, _at: u64, _bytes: u64) {}
+
+    /// Makes reads through this handle bring only their own pages into the cache. This is a hint.
+    fn never_read_ahead(&self) {}
+
     /// Makes the file's bytes and length durable.
     ///
     /// # Errors
@@ -251,6 +259,15 @@ pub trait GroupWriter: fmt::Debug + Send {
     /// # Errors
     /// When the file cannot be opened for durable writes.
     fn add_file(&mut self, path: &Path) -> io::Result<()>;
+
+    /// Opens a file that [`Disk::fill`] created in place of file number `file`, which has no write
+    /// in flight.
+    ///
+    /// # Errors
+    /// When the file cannot be opened for durable writes; the number keeps its old file then.
+    fn replace_file(&mut self, _file: usize, _path: &Path) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
 
     /// Starts writing `bytes` (a multiple of [`ALIGN_BYTES`]) from the start of `buffer` at `at` of
     /// file number `file`. At most `depth` writes may be in flight.

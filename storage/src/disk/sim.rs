@@ -103,7 +103,7 @@ impl SimDisk {
         names.map(|(path, file)| (path.clone(), state.file(file).len_bytes())).collect()
     }
 
-    /// The sum of the lengths of all files.
+    /// The sum of the lengths of all files, without their holes.
     #[must_use]
     pub fn bytes_used(&self) -> u64 {
         self.state.lock().bytes_used()

@@ -23,11 +23,31 @@ pub(super) struct SimFile {
     durable: Pages,
     /// Sectors that were written and not flushed.
     unflushed: Sectors,
+    /// The positions of the bytes that take no space.
+    holes: Sectors,
 }
 
 impl SimFile {
     pub(super) const fn len_bytes(&self) -> u64 {
         self.bytes.len_bytes()
+    }
+
+    /// The space that the file takes.
+    pub(super) fn used_bytes(&self) -> u64 {
+        self.len_bytes() - self.hole_bytes(&(0..self.len_bytes()))
+    }
+
+    /// The space that a write of `range` would add.
+    pub(super) fn growth(&self, range: &Range<u64>) -> u64 {
+        range.end.saturating_sub(self.len_bytes()) + self.hole_bytes(range)
+    }
+
+    fn hole_bytes(&self, range: &Range<u64>) -> u64 {
+        let mut bytes = 0;
+        for hole in self.holes.ranges() {
+            bytes += hole.end.min(range.end).saturating_sub(hole.start.max(range.start));
+        }
+        bytes
     }
 
     pub(super) fn content(&self) -> Vec<u8> {
@@ -55,11 +75,19 @@ impl SimFile {
         if range.end > self.len_bytes() {
             self.set_len(range.end);
         }
+        self.holes.remove(range.clone());
         self.unflushed.insert(sectors_of(range));
+    }
+
+    /// As [`SimFile::set_len`], but new bytes take no space until they are written.
+    pub(super) fn set_len_sparse(&mut self, bytes: u64) {
+        self.holes.insert(self.len_bytes()..bytes);
+        self.set_len(bytes);
     }
 
     pub(super) fn set_len(&mut self, bytes: u64) {
         let old = self.len_bytes();
+        self.holes.remove(bytes..old);
         self.bytes.set_len(bytes);
         self.unflushed.insert(sectors_of(old.min(bytes)..old.max(bytes)));
     }
@@ -134,7 +162,9 @@ impl SimFile {
             };
             found.copy_from(&self.bytes, start..start + written);
         }
-        Self { bytes: found.clone(), durable: found, unflushed: Sectors::default() }
+        let mut holes = self.holes.clone();
+        holes.remove(end..u64::MAX);
+        Self { bytes: found.clone(), durable: found, unflushed: Sectors::default(), holes }
     }
 }
 

@@ -274,6 +274,11 @@ impl GroupWriter for Writer {
         Ok(())
     }
 
+    fn replace_file(&mut self, file: usize, path: &Path) -> io::Result<()> {
+        self.files[file] = path.to_path_buf();
+        Ok(())
+    }
+
     fn submit(
         &mut self,
         ticket: u64,

@@ -51,7 +51,7 @@ impl SimOpenFile {
         if bytes > self.state.lock().bytes_left() {
             return Err(full());
         }
-        self.set_len_bytes(bytes)?;
+        self.state.lock().edit(&self.id, |file| file.set_len(bytes));
         self.state.lock().write(&self.id, Content::Zeros(zeroed), 0)?;
         self.sync_after(wait)?;
         Ok(zeroed)
@@ -128,7 +128,7 @@ impl DiskFile for SimOpenFile {
     }
 
     fn set_len_bytes(&self, bytes: u64) -> io::Result<()> {
-        self.state.lock().edit(&self.id, |file| file.set_len(bytes));
+        self.state.lock().edit(&self.id, |file| file.set_len_sparse(bytes));
         Ok(())
     }
 }

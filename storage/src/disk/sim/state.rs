@@ -54,7 +54,7 @@ pub(super) struct State {
     files: Vec<Stored>,
     /// The files that have lost their last name, and still take memory.
     removed: Vec<FileId>,
-    /// The sum of the lengths of `names`.
+    /// The space that the files of `names` take.
     bytes_used: u64,
 }
 
@@ -159,7 +159,7 @@ impl State {
         for file in change.clone().apply(&mut self.names).into_iter().flatten() {
             let stored = &mut self.files[*file];
             stored.names -= 1;
-            self.bytes_used -= stored.file.len_bytes();
+            self.bytes_used -= stored.file.used_bytes();
             if stored.names == 0 {
                 self.removed.push(file);
             }
@@ -171,7 +171,7 @@ impl State {
     fn count_name(&mut self, file: &FileId) {
         let stored = &mut self.files[**file];
         stored.names += 1;
-        self.bytes_used += stored.file.len_bytes();
+        self.bytes_used += stored.file.used_bytes();
     }
 
     pub(super) const fn changes_made(&self) -> u64 {
@@ -228,9 +228,9 @@ impl State {
     /// Changes a file, and counts the space that it takes afterwards.
     pub(super) fn edit<T>(&mut self, file: &FileId, edit: impl FnOnce(&mut SimFile) -> T) -> T {
         let stored = &mut self.files[**file];
-        self.bytes_used -= stored.names * stored.file.len_bytes();
+        self.bytes_used -= stored.names * stored.file.used_bytes();
         let result = edit(&mut stored.file);
-        self.bytes_used += stored.names * stored.file.len_bytes();
+        self.bytes_used += stored.names * stored.file.used_bytes();
         result
     }
 
@@ -263,7 +263,7 @@ impl State {
             Content::Bytes(bytes) => bytes.len() as u64,
             Content::Zeros(bytes) => bytes,
         };
-        let grows = (at + bytes).saturating_sub(self.file(file).len_bytes());
+        let grows = self.file(file).growth(&(at..at + bytes));
         if self.faults.bytes_max.is_some() && grows > self.bytes_left() {
             return Err(full());
         }

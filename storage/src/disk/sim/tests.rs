@@ -79,6 +79,23 @@ fn a_full_disk_takes_no_more_until_something_is_removed() {
 }
 
 #[test]
+fn a_hole_takes_space_only_when_it_is_written() {
+    let disk = disk(1);
+    disk.set_faults(SimFaults { bytes_max: Some(1000), ..SimFaults::default() });
+    disk.fill(&Path::new(DIR).join("allocated"), 300, 0).unwrap();
+    let file = disk.open(&Path::new(DIR).join("sparse"), OpenMode::Create).unwrap();
+    file.set_len_bytes(5000).unwrap();
+    file.write_at(&[1; 600], 100).unwrap();
+    assert_eq!(disk.bytes_used(), 900);
+    assert_eq!(file.write_at(&[1; 200], 2000).unwrap_err().kind(), io::ErrorKind::StorageFull);
+    file.sync().unwrap();
+    disk.sync_dir(Path::new(DIR)).unwrap();
+    assert_eq!(disk.power_cut().bytes_used(), 900);
+    file.set_len_bytes(200).unwrap();
+    assert_eq!(disk.bytes_used(), 400);
+}
+
+#[test]
 fn the_same_seed_gives_the_same_disk() {
     let run = |seed| {
         let disk = disk(seed);

@@ -47,6 +47,11 @@ impl GroupWriter for SimWriter {
         Ok(())
     }
 
+    fn replace_file(&mut self, file: usize, path: &Path) -> io::Result<()> {
+        self.files[file] = self.disk.open_file(path, OpenMode::ReadWrite)?;
+        Ok(())
+    }
+
     fn submit(
         &mut self,
         ticket: u64,

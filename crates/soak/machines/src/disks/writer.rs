@@ -61,6 +61,13 @@ impl GroupWriter for Writer {
         Ok(())
     }
 
+    fn replace_file(&mut self, file: usize, path: &Path) -> io::Result<()> {
+        let is_idle = self.in_flight.iter().all(|group| group.file != file);
+        assert!(is_idle, "file {file} is replaced while a group is written to it");
+        self.files[file] = OpenFile::open(self.access.clone(), path, OpenMode::ReadWrite)?;
+        Ok(())
+    }
+
     fn submit(
         &mut self,
         ticket: u64,
