@@ -2,7 +2,10 @@
 //!
 //! A file that does not belong there is an error that names it. `recover.rs` reads the groups.
 
-use std::{path::Path, sync::Arc};
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 use super::{
     WalOpenError,
@@ -11,12 +14,21 @@ use super::{
 use crate::disk::{ALIGN_BYTES, AlignedBuffer, Disk, DiskFile};
 
 /// The files of a ring. Those that were never created are `None`.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Ring {
     pub(crate) shape: Shape,
     pub(crate) files: Vec<Option<Arc<dyn DiskFile>>>,
+    /// The path of each. A kept file may stand in for one of the ring.
+    pub(crate) paths: Vec<PathBuf>,
     /// Files whose header is damaged. It can be rebuilt from the others.
     pub(crate) headers_damaged: Vec<u32>,
+}
+
+impl Ring {
+    /// The file in which recovery reads `turn`.
+    pub(crate) fn path(&self, turn: u64) -> &Path {
+        &self.paths[self.shape.file_of(turn) as usize]
+    }
 }
 
 /// A file with a ring file's name.
@@ -49,6 +61,7 @@ pub(crate) fn find(disk: &dyn Disk, dir: &Path) -> Result<Option<Ring>, WalOpenE
     let mut ring = Ring {
         shape,
         files: (0..shape.files).map(|_| None).collect(),
+        paths: (0..shape.files).map(|index| path_of(dir, index)).collect(),
         headers_damaged: Vec::new(),
     };
     for candidate in found {

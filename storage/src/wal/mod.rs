@@ -10,7 +10,7 @@
 //! An entry is a kind, a short head and a body. The WAL does not interpret them.
 //!
 //! `core.rs` has the rules, `format.rs` the byte format, and `recover.rs` the recovery after a
-//! restart. `erase.rs` overwrites released groups on request.
+//! restart. `erase.rs` overwrites released groups on request. `kept/` has turns outside the ring.
 
 mod caller;
 mod config;
@@ -22,9 +22,11 @@ mod find;
 mod format;
 mod gather;
 mod handle;
+mod kept;
 mod open;
 mod reader;
 mod recover;
+mod report;
 mod ring;
 mod salvage;
 mod shared;
@@ -33,6 +35,10 @@ mod stats;
 mod types;
 
 pub use self::caller::{Caller, WriteTurn};
+pub(crate) use self::{
+    kept::{KeptDir, KeptId, KeptTurn, KeptTurns, Place, Stage},
+    report::Report,
+};
 pub use config::WalConfig;
 pub use erase::Erasure;
 pub use handle::{Wal, WalDriver, WalStep};

@@ -3,24 +3,26 @@
 //! `handle.rs` calls this for a WAL with threads and for one without.
 
 use std::{
-    path::Path,
+    collections::VecDeque,
+    path::{Path, PathBuf},
     sync::Arc,
     time::{Duration, Instant},
 };
 
 use super::{
-    Lsn, WalConfig, WalOpenError, WalOpened,
+    KeptDir, KeptTurn, KeptTurns, Lsn, WalConfig, WalOpenError, WalOpened,
     core::{Core, Limits, Start},
     driver::Driver,
     erase::Eraser,
     fill::first_bytes,
     find::{self, Ring, failed},
+    kept::TurnFiles,
     recover::{self, Recovered, Replay, Unconfirmed},
     ring::{GROUPS_START, Shape, begin_file, finish_file, make_file, path_of, write_header},
     shared::Shared,
 };
 use crate::{
-    disk::{ALIGN_BYTES, AlignedBuffer, Disk, GroupWriter, OpenMode},
+    disk::{ALIGN_BYTES, AlignedBuffer, Disk, OpenMode},
     planted,
 };
 
@@ -35,38 +37,30 @@ pub(crate) struct Opened {
 pub(crate) fn open(
     disk: &Arc<dyn Disk>,
     dir: &Path,
+    kept: &KeptDir,
     config: &WalConfig,
     replay: &mut Replay<'_>,
 ) -> Result<Opened, WalOpenError> {
     let begun = Instant::now();
     config.check()?;
     disk.create_dir_all(dir).map_err(failed("creating", dir))?;
-    let found = find::find(&**disk, dir)?;
-    let recovered = match found {
-        Some(ring) => {
-            warn_of_sizes(dir, &ring.shape, config);
-            let mut recovered = recover::recover(&ring, dir, replay)?;
-            recovered.start.files_ready = mend(&**disk, dir, &ring)?;
-            blank(&**disk, dir, &recovered.leftovers)?;
-            // The names of the found files may not be durable either.
-            disk.sync_dir(dir).map_err(failed("syncing", dir))?;
-            recovered
-        }
-        None => begin(&**disk, dir, config)?,
-    };
+    let (recovered, turns) = recover_or_begin(&**disk, dir, kept, config, replay)?;
     let Recovered { start, unconfirmed, leftovers: _, groups, entries, bytes, from, cut, damage } =
         recovered;
-    let files: Vec<_> = (0..start.files_ready).map(|index| path_of(dir, index)).collect();
-    let depth = config.groups_in_flight;
-    let writer = || disk.group_writer(&files, depth).map_err(failed("opening for writing", dir));
-    if !unconfirmed.is_empty() && !planted::is("unsure-trusted") {
-        // A writer belongs to the thread that first uses it, so the log's thread gets another one.
-        let mut writer = writer()?;
+    if !planted::is("unsure-trusted") {
         for group in unconfirmed {
-            write_again(&mut *writer, dir, &group)?;
+            write_again(&**disk, &group)?;
         }
     }
-    let writer = writer()?;
+    let kept = KeptTurns::new(kept.dir.clone(), turns);
+    let current = start.shape.file_of(start.turn);
+    let files = TurnFiles::new(dir, start.turn, current, kept.current());
+    let mut paths: Vec<_> = (0..start.files_ready).map(|index| path_of(dir, index)).collect();
+    if let Some(id) = kept.current() {
+        paths[current as usize] = kept.path(id);
+    }
+    let writer = disk.group_writer(&paths, config.groups_in_flight);
+    let writer = writer.map_err(failed("opening for writing", dir))?;
     let report = WalOpened {
         groups,
         entries,
@@ -82,7 +76,7 @@ pub(crate) fn open(
     let files_ready = start.files_ready;
     let first_ready = start.first_ready;
     let eraser = Eraser::new(Arc::clone(disk), dir, &start);
-    let shared = Arc::new(Shared::new(dir, config, &shape, writer.waker(), eraser));
+    let shared = Arc::new(Shared::new(dir, config, &shape, writer.waker(), eraser, kept));
     shared.release(start.released);
     shared.first_was_made(first_ready);
     shared.files_were_made(files_ready);
@@ -92,10 +86,36 @@ pub(crate) fn open(
     };
     let core = Core::new(start, limits);
     let buffer_bytes = config.group_bytes_max.next_multiple_of(ALIGN_BYTES);
-    let driver = Driver::new(Arc::clone(&shared), core, writer, dir.to_path_buf(), buffer_bytes);
+    let driver =
+        Driver::new(Arc::clone(&shared), core, writer, dir.to_path_buf(), files, buffer_bytes);
     driver.show();
     let report = WalOpened { took: begun.elapsed(), ..report };
     Ok(Opened { shared, driver, shape, report })
+}
+
+/// Recovers the log in `dir`, or creates one. Also returns the kept files that belong to it.
+fn recover_or_begin(
+    disk: &dyn Disk,
+    dir: &Path,
+    kept: &KeptDir,
+    config: &WalConfig,
+    replay: &mut Replay<'_>,
+) -> Result<(Recovered, VecDeque<KeptTurn>), WalOpenError> {
+    let Some(ring) = find::find(disk, dir)? else {
+        let recovered = begin(disk, dir, config)?;
+        let turns = kept.sort_out(disk, &[], &recovered.start)?;
+        return Ok((recovered, turns));
+    };
+    warn_of_sizes(dir, &ring.shape, config);
+    let mut with_kept = ring.clone();
+    let found = kept.stand_in(disk, &mut with_kept)?;
+    let mut recovered = recover::recover(&with_kept, dir, replay)?;
+    recovered.start.files_ready = mend(disk, dir, &ring, recovered.start.files_ready)?;
+    let turns = kept.sort_out(disk, &found, &recovered.start)?;
+    blank(disk, &recovered.leftovers)?;
+    // The names of the found files may not be durable either.
+    disk.sync_dir(dir).map_err(failed("syncing", dir))?;
+    Ok((recovered, turns))
 }
 
 /// Creates a new ring, with only the start of its first file.
@@ -138,8 +158,8 @@ fn begin(disk: &dyn Disk, dir: &Path, config: &WalConfig) -> Result<Recovered, W
 }
 
 /// Creates files that are missing between others, and repairs damaged headers. Returns the number
-/// of files.
-fn mend(disk: &dyn Disk, dir: &Path, ring: &Ring) -> Result<u32, WalOpenError> {
+/// of files, which is at least `files_min`.
+fn mend(disk: &dyn Disk, dir: &Path, ring: &Ring, files_min: u32) -> Result<u32, WalOpenError> {
     for index in &ring.headers_damaged {
         let path = path_of(dir, *index);
         let file = path.display();
@@ -148,7 +168,7 @@ fn mend(disk: &dyn Disk, dir: &Path, ring: &Ring) -> Result<u32, WalOpenError> {
         write_header(disk, &path, &ring.shape, *index).map_err(failed("mending", &path))?;
     }
     let made = (0u32..).zip(&ring.files).filter(|(_, file)| file.is_some());
-    let files = made.map(|(index, _)| index + 1).max().unwrap_or(0);
+    let files = made.map(|(index, _)| index + 1).fold(files_min, u32::max);
     for (index, file) in (0..files).zip(&ring.files) {
         if file.is_none() {
             let path = path_of(dir, index);
@@ -162,35 +182,32 @@ fn mend(disk: &dyn Disk, dir: &Path, ring: &Ring) -> Result<u32, WalOpenError> {
 }
 
 /// Overwrites these pages with zeros, so that no group begins there.
-fn blank(disk: &dyn Disk, dir: &Path, places: &[(u32, u64)]) -> Result<(), WalOpenError> {
-    for (index, at) in places {
-        let path = path_of(dir, *index);
-        let blanked = disk.open(&path, OpenMode::ReadWrite).and_then(|file| {
+fn blank(disk: &dyn Disk, places: &[(PathBuf, u64)]) -> Result<(), WalOpenError> {
+    for (path, at) in places {
+        let blanked = disk.open(path, OpenMode::ReadWrite).and_then(|file| {
             file.write_at(&[0; ALIGN_BYTES], *at)?;
             file.sync()
         });
-        blanked.map_err(failed("cutting leftovers in", &path))?;
+        blanked.map_err(failed("cutting leftovers in", path))?;
     }
     Ok(())
 }
 
 /// Writes a group again at its position, and flushes it.
-fn write_again(
-    writer: &mut dyn GroupWriter,
-    dir: &Path,
-    group: &Unconfirmed,
-) -> Result<(), WalOpenError> {
-    let path = path_of(dir, group.file);
-    let mut buffer = AlignedBuffer::zeroed(group.bytes.len());
-    buffer[..group.bytes.len()].copy_from_slice(&group.bytes);
-    writer
-        .submit(group.lsn.0, group.file as usize, buffer, group.bytes.len(), group.at)
-        .map_err(failed("writing again", &path))?;
-    let mut finished = Vec::new();
-    while finished.is_empty() {
-        writer.wait(&mut finished, None).map_err(failed("writing again", &path))?;
-    }
-    finished.into_iter().try_for_each(|group| group.result).map_err(failed("writing again", &path))
+fn write_again(disk: &dyn Disk, group: &Unconfirmed) -> Result<(), WalOpenError> {
+    let write = || {
+        // A writer belongs to the thread that first uses it, so the log's thread gets another one.
+        let mut writer = disk.group_writer(std::slice::from_ref(&group.file), 1)?;
+        let mut buffer = AlignedBuffer::zeroed(group.bytes.len());
+        buffer[..group.bytes.len()].copy_from_slice(&group.bytes);
+        writer.submit(group.lsn.0, 0, buffer, group.bytes.len(), group.at)?;
+        let mut finished = Vec::new();
+        while finished.is_empty() {
+            writer.wait(&mut finished, None)?;
+        }
+        finished.into_iter().try_for_each(|group| group.result)
+    };
+    write().map_err(failed("writing again", &group.file))
 }
 
 fn warn_of_sizes(dir: &Path, shape: &Shape, config: &WalConfig) {

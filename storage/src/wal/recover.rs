@@ -52,7 +52,7 @@ pub(crate) struct Recovered {
     /// at the start of later files. They must be overwritten with zeros, because the log will use
     /// their numbers again and a later recovery would confuse them. This includes pages that read
     /// as zeros: after a failed flush that may be true only in the page cache.
-    pub(crate) leftovers: Vec<(u32, u64)>,
+    pub(crate) leftovers: Vec<(PathBuf, u64)>,
     pub(crate) groups: u64,
     pub(crate) entries: u64,
     pub(crate) bytes: u64,
@@ -65,7 +65,7 @@ pub(crate) struct Recovered {
 #[derive(Debug)]
 pub(crate) struct Unconfirmed {
     pub(crate) lsn: Lsn,
-    pub(crate) file: u32,
+    pub(crate) file: PathBuf,
     pub(crate) at: u64,
     pub(crate) bytes: Bytes,
 }
@@ -89,11 +89,12 @@ impl Survey {
     /// Reads the first header of each file, then every page of the newest file and of the next one,
     /// which groups in flight may have reached. The last groups record the greatest numbers, so
     /// these pages are enough.
-    fn take(ring: &Ring, dir: &Path) -> Result<Self, WalOpenError> {
+    fn take(ring: &Ring) -> Result<Self, WalOpenError> {
         let mut survey = Self::default();
         for (index, file) in (0u32..).zip(&ring.files) {
             let reader = Reader::new(file.clone(), ring.shape);
-            let header = reader.first_header().map_err(failed("reading", &path_of(dir, index)))?;
+            let path = &ring.paths[index as usize];
+            let header = reader.first_header().map_err(failed("reading", path))?;
             if let Some(header) = header.filter(|found| ring.shape.file_of(found.turn) == index) {
                 survey.firsts.insert(header.turn, header.lsn);
                 survey.see(&header);
@@ -111,7 +112,7 @@ impl Survey {
             };
             reader
                 .headers_from(GROUPS_START, &mut see)
-                .map_err(failed("reading", &path_of(dir, index)))?;
+                .map_err(failed("reading", ring.path(turn)))?;
         }
         Ok(survey)
     }
@@ -196,7 +197,7 @@ pub(crate) fn recover(
     dir: &Path,
     replay: &mut Replay<'_>,
 ) -> Result<Recovered, WalOpenError> {
-    let survey = Survey::take(ring, dir)?;
+    let survey = Survey::take(ring)?;
     let needed = survey.released.max(Lsn(1));
     let (turn, expected, seeking) = survey.start(needed);
     let mut walk = Walk {
@@ -297,7 +298,7 @@ impl Walk<'_> {
         if header.lsn > self.survey.durable {
             self.found.unconfirmed.push(Unconfirmed {
                 lsn: header.lsn,
-                file: self.ring.shape.file_of(self.turn),
+                file: self.ring.path(self.turn).to_path_buf(),
                 at: self.at,
                 bytes: group.clone(),
             });
@@ -405,7 +406,7 @@ impl Walk<'_> {
         let mut damage = Damage {
             first: lost.first,
             last,
-            file: path_of(self.dir, self.ring.shape.file_of(turn)),
+            file: self.ring.path(turn).to_path_buf(),
             at,
             bytes: lost.header.map(|header| u64::from(header.bytes)),
             entries_intact: 0,
@@ -433,7 +434,7 @@ impl Walk<'_> {
     }
 
     fn cut(&mut self) {
-        let file = path_of(self.dir, self.ring.shape.file_of(self.turn));
+        let file = self.ring.path(self.turn).to_path_buf();
         self.found.cut = Some(Cut { lsn: self.expected, file, at: self.at });
     }
 
@@ -465,7 +466,7 @@ impl Walk<'_> {
     }
 
     fn reading(&self, turn: u64) -> impl FnOnce(io::Error) -> WalOpenError + use<> {
-        failed("reading", &path_of(self.dir, self.ring.shape.file_of(turn)))
+        failed("reading", self.ring.path(turn))
     }
 
     fn refused(&self, lsn: Lsn) -> impl FnOnce(io::Error) -> WalOpenError + use<> {
@@ -474,14 +475,14 @@ impl Walk<'_> {
     }
 
     /// The pages for [`Recovered::leftovers`], without files of older turns.
-    fn leftovers(&self) -> Vec<(u32, u64)> {
+    fn leftovers(&self) -> Vec<(PathBuf, u64)> {
         let shape = &self.ring.shape;
         let mut places = Vec::new();
         if planted::is("tail-not-cut") {
             return places;
         }
         if self.at < shape.file_bytes {
-            places.push((shape.file_of(self.turn), self.at));
+            places.push((self.ring.path(self.turn).to_path_buf(), self.at));
         }
         let holds_older = |file: u32| {
             let firsts = self.survey.firsts.range(..=self.turn).map(|(turn, _)| *turn);
@@ -493,8 +494,10 @@ impl Walk<'_> {
         for turn in self.turn + 1..=self.turn + REACH_TURNS {
             let file = shape.file_of(turn);
             let is_there = self.ring.files[file as usize].is_some();
-            if is_there && !holds_older(file) && !places.contains(&(file, GROUPS_START)) {
-                places.push((file, GROUPS_START));
+            // A kept file is never used for a later turn, so this is the file of the ring.
+            let place = (path_of(self.dir, file), GROUPS_START);
+            if is_there && !holds_older(file) && !places.contains(&place) {
+                places.push(place);
             }
         }
         places

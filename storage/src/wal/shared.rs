@@ -15,7 +15,8 @@ use std::{
 use parking_lot::{Mutex, MutexGuard};
 
 use super::{
-    AppendRefused, Done, Entry, KIND_FIRST, Lsn, WalConfig, WalFailed, WalFault, WalStats,
+    AppendRefused, Entry, KIND_FIRST, KeptTurns, Lsn, Report, WalConfig, WalFailed, WalFault,
+    WalStats,
     caller::Callers,
     erase::Eraser,
     fill::Filler,
@@ -24,14 +25,14 @@ use super::{
 };
 use crate::disk::{SMALL_GROUP_BYTES, WakeFlag, Waker};
 
-/// A queued entry with its `done`.
+/// A queued entry.
 pub(crate) struct Waiting {
     pub(crate) entry: Entry,
-    pub(crate) done: Done,
+    pub(crate) done: Report,
 }
 
 /// Entries that are appended together.
-pub(crate) type Entries = Vec<(Entry, Done)>;
+pub(crate) type Entries = Vec<(Entry, Report)>;
 
 /// Entries in the order of their appends.
 #[derive(Default)]
@@ -48,7 +49,7 @@ pub(crate) struct Shared {
     dir: Arc<PathBuf>,
     pub(crate) entry_bytes_max: usize,
     queue_bytes_max: usize,
-    shape: Shape,
+    pub(crate) shape: Shape,
     queue: Mutex<Queue>,
     /// The bytes of entries that are not packed into a group yet.
     queued_bytes: AtomicUsize,
@@ -60,6 +61,10 @@ pub(crate) struct Shared {
     first_made: AtomicU64,
     pub(crate) filler: Filler,
     pub(crate) eraser: Eraser,
+    pub(crate) kept: KeptTurns,
+    /// The current turn, and whether the user wants it to end.
+    pub(crate) turn: AtomicU64,
+    pub(crate) ends_turn: AtomicBool,
     /// Ends a wait for the disk.
     waker: Arc<dyn Waker>,
     /// Ends a wait with nothing in flight, which costs less.
@@ -84,6 +89,7 @@ impl Shared {
         shape: &Shape,
         waker: Arc<dyn Waker>,
         eraser: Eraser,
+        kept: KeptTurns,
     ) -> Self {
         let group_bytes_max =
             usize::try_from(shape.group_bytes_max()).expect("a file is at most 1 GiB");
@@ -104,6 +110,9 @@ impl Shared {
             first_made: AtomicU64::new(0),
             filler: Filler::default(),
             eraser,
+            kept,
+            turn: AtomicU64::new(0),
+            ends_turn: false.into(),
             waker,
             rest: WakeFlag::default(),
             rests: false.into(),
@@ -116,7 +125,7 @@ impl Shared {
     pub(crate) fn append(
         &self,
         entry: Entry,
-        done: Done,
+        done: Report,
         over_bytes: usize,
     ) -> Result<(), AppendRefused> {
         let mut queue = self.queue.lock();
