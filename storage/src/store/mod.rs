@@ -4,7 +4,8 @@
 //!
 //! An append to any segment is durable with the WAL's next flush. Later the background writer
 //! (`writer.rs`, `thread.rs`) writes the segment's file in large pieces, and the WAL is released
-//! behind it. Large batches skip the WAL (`direct/`). `recovery.rs` replays the WAL at a start.
+//! behind it. Large batches skip the WAL (`direct/`), and those of busy partitions stay in its
+//! files (`kept/`). `recovery.rs` replays the WAL at a start.
 //! `budget.rs` limits memory, `reserve.rs` the use of the disk, `files.rs` the open files.
 //! `being_read.rs` serves readers that lag. `control.rs` stores control records.
 //! `remove.rs` deletes segments, `pruned.rs` has the status of deletions, and `retained.rs` keeps
@@ -24,6 +25,8 @@ mod direct;
 mod driver;
 pub(crate) mod entry;
 mod files;
+mod inspect;
+mod kept;
 mod lost_entries;
 mod open;
 mod pages;
@@ -60,6 +63,8 @@ pub use self::{
     direct::{DirectStats, DirectWrites},
     driver::StoreDriver,
     entry::{Logged, logged},
+    inspect::{read_log, replay_wal},
+    kept::{Keeping, KeptStats, KeptTopics},
     open::{StoreOpenError, StoreOpened},
     pruned::{DeletionStats, LEFTOVERS_MAX, Leftover, PrunedHeld},
     recovery::Damage,
@@ -70,6 +75,7 @@ pub use self::{
     stats::StoreStats,
 };
 use self::{
+    kept::Choice,
     segment::{Held, HeldFor, Purpose, Segment, StoreFailed},
     shared::Shared,
     thread::Threads,
@@ -238,6 +244,22 @@ impl Store {
     /// Sets which batches are written straight to their files. A store begins with none.
     pub fn set_direct_writes(&self, which: DirectWrites) {
         self.shared().direct.set_mode(which);
+    }
+
+    /// Sets which files of the write-ahead log are kept as the home of their batches, and the
+    /// `topics` whose batches may stay there. A store begins with none, and one with its log
+    /// [apart](Store::open_apart) never keeps any.
+    ///
+    /// Versions before 0.4 cannot read a store that has kept a file. The background writer calls
+    /// `topics`, which must not wait.
+    pub fn set_keeping(&self, keeping: Keeping, topics: KeptTopics) {
+        *self.shared().keeping.lock() = Choice { keeping, topics: Some(topics) };
+    }
+
+    /// The figures of the kept files.
+    #[must_use]
+    pub fn kept_stats(&self) -> KeptStats {
+        self.shared().kept.stats()
     }
 
     /// Sets the internal topics. Appends to them may use the reserve down to a quarter of it (64

@@ -8,10 +8,11 @@ use std::{
 };
 
 use super::{
-    Damage, StoreConfig, StoreConfigError,
+    Damage, StoreConfig, StoreConfigError, WAL_FOLDER,
     control::{self, Controls},
     direct::DirectQueue,
     files::OpenFiles,
+    kept::Logs,
     lost_entries,
     progress::Progress,
     recovery::{Finished, Recovered, Replay},
@@ -22,7 +23,7 @@ use super::{
 };
 use crate::{
     disk::Disk,
-    wal::{Replayed, Wal, WalDriver, WalOpenError, WalOpened},
+    wal::{KeptDir, Replayed, Wal, WalDriver, WalOpenError, WalOpened},
 };
 
 /// What [`Store::open`](super::Store::open) found.
@@ -71,8 +72,8 @@ pub(super) fn open(
     wal: &Path,
     config: StoreConfig,
 ) -> Result<(Writer, StoreOpened), StoreOpenError> {
-    let (writer, (), opened) = open_with(disk, dir, config, false, |disk, replay| {
-        let (wal, opened) = Wal::open(disk, wal, config.wal, replay)?;
+    let (writer, (), opened) = open_with(disk, dir, wal, config, false, |disk, kept, replay| {
+        let (wal, opened) = Wal::open_with_kept(disk, wal, kept, config.wal, replay)?;
         Ok((wal, (), opened))
     })?;
     Ok((writer, opened))
@@ -84,17 +85,22 @@ pub(super) fn open_inline(
     wal: &Path,
     config: StoreConfig,
 ) -> Result<(Writer, WalDriver, StoreOpened), StoreOpenError> {
-    open_with(disk, dir, config, true, |disk, replay| {
-        Wal::open_inline(disk, wal, config.wal, replay)
+    open_with(disk, dir, wal, config, true, |disk, kept, replay| {
+        Wal::open_inline_with_kept(disk, wal, kept, config.wal, replay)
     })
 }
 
 fn open_with<D>(
-    disk: Arc<dyn Disk>,
+    device: Arc<dyn Disk>,
     dir: &Path,
+    wal_dir: &Path,
     config: StoreConfig,
     inline: bool,
-    open_wal: impl FnOnce(Arc<dyn Disk>, &mut Replayer<'_>) -> Result<(Wal, D, WalOpened), WalOpenError>,
+    open_wal: impl FnOnce(
+        Arc<dyn Disk>,
+        &KeptDir,
+        &mut Replayer<'_>,
+    ) -> Result<(Wal, D, WalOpened), WalOpenError>,
 ) -> Result<(Writer, D, StoreOpened), StoreOpenError> {
     let started = Instant::now();
     config.check()?;
@@ -103,7 +109,10 @@ fn open_with<D>(
         path: dir.to_path_buf(),
         source,
     };
-    disk.create_dir_all(dir).map_err(io_error)?;
+    device.create_dir_all(dir).map_err(io_error)?;
+    let kept = Arc::new(Logs::find(Arc::clone(&device), dir).map_err(io_error)?);
+    let kept_dir = kept.before_recovery().map_err(io_error)?;
+    let disk: Arc<dyn Disk> = Arc::<Logs>::clone(&kept);
     let files = OpenFiles::new(Arc::clone(&disk), dir.to_path_buf(), config.open_files_max);
     let controls = control::load(&*disk, dir).map_err(|source| StoreOpenError::Io {
         doing: "reading the control records in",
@@ -111,16 +120,19 @@ fn open_with<D>(
         source,
     })?;
     let mut replay = Replay::new(&disk, dir, &config, &files, controls);
-    let (wal, driver, wal_opened) = open_wal(Arc::clone(&disk), &mut |entry| replay.take(&entry))?;
+    let (wal, driver, wal_opened) = open_wal(device, &kept_dir, &mut |entry| replay.take(&entry))?;
+    kept.after_recovery(&wal.kept().ids());
     lost_entries::note(&*disk, dir, &wal_opened).map_err(io_error)?;
     let mut finished = replay.finish().map_err(io_error)?;
     let (controls, is_new_wal) =
         Controls::recovered(std::mem::take(&mut finished.controls), wal_opened.next);
     let progress = Progress::new(config.flush_bytes, finished.last);
+    let has_wal_apart = wal_dir != dir.join(WAL_FOLDER);
     let dir = dir.to_path_buf();
     let direct = Arc::new(DirectQueue::new(wal.clone(), finished.last_removal));
     let shared = Arc::new(Shared::new(Parts {
-        disk,
+        kept,
+        has_wal_apart,
         dir,
         config,
         wal,

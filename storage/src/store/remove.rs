@@ -93,6 +93,9 @@ impl Store {
         };
         let kept = kept.map_err(|source| RemoveError::Io { what: what.to_string(), source });
         let removed = kept.and_then(|()| shared.unlink_all_of(what)).and(recorded);
+        // A reader may have opened a log just before its unlink. A new segment with the same id
+        // must not be written to that file.
+        drop(shared.files.forget_where(|there| what.covers(*there)));
         if removed.is_ok() {
             shared.present.remove(what);
         }
@@ -106,9 +109,13 @@ impl Store {
         self.shared().wal.erase();
     }
 
-    /// How far the erasure of deleted records in the write-ahead log has come.
+    /// How far the erasure of deleted records in the write-ahead log and its kept files has come.
     pub fn wal_erasure(&self) -> Erasure {
-        self.shared().wal.erasure()
+        let Shared { wal, kept, reclaiming, .. } = &**self.shared();
+        let mut erasure = wal.erasure();
+        erasure.left_bytes += kept.unerased_bytes(wal.file_bytes());
+        erasure.problem = erasure.problem.or_else(|| reclaiming.problem());
+        erasure
     }
 
     /// The number and size of the log files of pruned segments. May wait for the disk.
@@ -117,7 +124,7 @@ impl Store {
     /// The error of the disk.
     pub fn retained(&self) -> io::Result<RetainedStats> {
         let shared = self.shared();
-        shared.retained.stats((&shared.disk, &shared.dir))
+        shared.retained.stats((&shared.kept, &shared.dir))
     }
 
     /// Deletes the files that exceed a limit, and returns how many. Waits for the disk.
@@ -127,7 +134,7 @@ impl Store {
     pub fn delete_retained(&self, limit: RetainedLimit) -> io::Result<usize> {
         let shared = self.shared();
         let freed = |bytes| shared.deletions.freed(1, bytes);
-        let count = shared.retained.delete((&shared.disk, &shared.dir), limit, &freed)?;
+        let count = shared.retained.delete((&shared.kept, &shared.dir), limit, &freed)?;
         if count > 0 {
             shared.progress.unlinked_in(retained::folder(&shared.dir));
         }
@@ -274,7 +281,7 @@ impl Shared {
 
     /// Moves the log of a segment that was pruned at `at` to the retained files, if it exists.
     fn keep_log(&self, id: SegmentId, at: TimestampMs) -> io::Result<()> {
-        if self.retained.keep((&self.disk, &self.dir), id, at)? {
+        if self.retained.keep((&self.kept, &self.dir), id, at)? {
             self.progress.unlinked_in(retained::folder(&self.dir));
         }
         Ok(())

@@ -3,23 +3,25 @@
 //!
 //! `<dir>/pruned/<pruned at, ms>.<topic uuid>.<partition>.<base, 20 digits>.<epoch>.pruned`
 //!
-//! A file has the record batches of the segment's log. The directory's name is not a topic's, so
+//! A file is the segment's log, with its extents in kept files if it has any. The directory's name is not a topic's, so
 //! versions that do not know it leave it alone. [`RetainedLimit`] limits how long files stay.
 
 use std::{
     collections::BTreeMap,
     io,
     path::{Path, PathBuf},
-    sync::Arc,
+    time::Duration,
 };
 
 use parking_lot::Mutex;
 use walrus_types::{Epoch, Offset, SegmentId, TimestampMs, TopicPartition};
 
-use super::segment::path::{self, FileKind};
-use crate::disk::{Disk, OpenMode};
+use super::{
+    kept::Logs,
+    segment::path::{self, FileKind},
+};
+use crate::disk::{Disk as _, OpenMode};
 
-const FOLDER: &str = "pruned";
 /// The greatest number of files. The oldest are deleted first.
 pub const RETAINED_MAX: usize = 10_000;
 
@@ -78,7 +80,7 @@ impl RetainedLimit {
 pub(super) struct Retained(Mutex<Option<RetainedSegments>>);
 
 /// The store's disk and directory.
-pub(super) type Place<'a> = (&'a Arc<dyn Disk>, &'a Path);
+pub(super) type Place<'a> = (&'a Logs, &'a Path);
 
 impl Retained {
     /// Calls `act` with the files. Lists them the first time.
@@ -92,9 +94,10 @@ impl Retained {
             Some(files) => files,
             None => find(disk, dir)?,
         };
-        let done = act(&mut files);
+        // After a failure the directory is listed again, because a part may have succeeded.
+        let done = act(&mut files)?;
         *known = Some(files);
-        done
+        Ok(done)
     }
 
     pub(super) fn stats(&self, place: Place<'_>) -> io::Result<RetainedStats> {
@@ -120,7 +123,13 @@ impl Retained {
                 else {
                     break;
                 };
-                match disk.remove_file(&file(dir, retained)) {
+                // A file that goes before its time may leave its batches in kept files until then,
+                // unless their space is needed.
+                let is_needed = limit.bytes_missing > 0;
+                let left_ms =
+                    if is_needed { 0 } else { retained.at.0.saturating_sub(limit.since.0) };
+                let patience = Duration::from_millis(u64::try_from(left_ms).unwrap_or(0));
+                match disk.remove_log(&file(dir, retained), patience) {
                     // An operator has deleted it.
                     Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                     removed => {
@@ -158,10 +167,10 @@ impl Retained {
 
 /// The directory of the files.
 pub(super) fn folder(dir: &Path) -> PathBuf {
-    dir.join(FOLDER)
+    dir.join(path::PRUNED)
 }
 
-fn find(disk: &Arc<dyn Disk>, dir: &Path) -> io::Result<RetainedSegments> {
+fn find(disk: &Logs, dir: &Path) -> io::Result<RetainedSegments> {
     let entries = match disk.list(&folder(dir)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(RetainedSegments::new()),
         listed => listed?,

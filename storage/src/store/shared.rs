@@ -23,12 +23,18 @@ use super::{
     control::Controls,
     direct::DirectQueue,
     files::OpenFiles,
+    kept::{Choice, Logs, Reclaiming},
     present::Present,
     progress::Progress,
     pruned::Deletions,
     reserve::Reserve,
     retained::Retained,
-    segment::{CutError, Segment, StoreFailed, sizes::in_memory, state::State},
+    segment::{
+        CutError, Segment, StoreFailed,
+        path::{self, FileKind},
+        sizes::in_memory,
+        state::State,
+    },
 };
 use crate::{
     disk::{Disk, OpenMode},
@@ -43,7 +49,13 @@ const WITHOUT_DIGEST_MAX: usize = 65_536;
 
 /// The shared state of a store.
 pub(crate) struct Shared {
+    /// The same value as `kept`.
     pub(crate) disk: Arc<dyn Disk>,
+    pub(crate) kept: Arc<Logs>,
+    pub(crate) keeping: Mutex<Choice>,
+    pub(crate) reclaiming: Reclaiming,
+    /// The WAL lies on another device, where its files cannot be kept.
+    pub(super) has_wal_apart: bool,
     pub(crate) dir: PathBuf,
     pub(crate) config: StoreConfig,
     pub(crate) wal: Wal,
@@ -81,7 +93,8 @@ pub(crate) struct Shared {
 
 /// The parts that exist before the store does.
 pub(super) struct Parts {
-    pub(super) disk: Arc<dyn Disk>,
+    pub(super) kept: Arc<Logs>,
+    pub(super) has_wal_apart: bool,
     pub(super) dir: PathBuf,
     pub(super) config: StoreConfig,
     pub(super) wal: Wal,
@@ -94,9 +107,24 @@ pub(super) struct Parts {
 
 impl Shared {
     pub(super) fn new(parts: Parts) -> Self {
-        let Parts { disk, dir, config, wal, direct, files, progress, controls, inline } = parts;
+        let Parts {
+            kept,
+            has_wal_apart,
+            dir,
+            config,
+            wal,
+            direct,
+            files,
+            progress,
+            controls,
+            inline,
+        } = parts;
         Self {
-            disk,
+            disk: Arc::<Logs>::clone(&kept),
+            kept,
+            keeping: Mutex::default(),
+            reclaiming: Reclaiming::default(),
+            has_wal_apart,
             dir,
             config,
             wal,
@@ -163,6 +191,13 @@ impl Shared {
         let mut segments = self.segments.lock();
         if segments.get(&id).is_some_and(|segment| segment.strong_count() == 0) {
             segments.remove(&id);
+        }
+    }
+
+    /// Closes the log of a segment that is not in use, if it holds extents in memory.
+    pub(crate) fn free_extents(&self, id: SegmentId) {
+        if self.kept.holds_extents(|| path::file(&self.dir, id, FileKind::Log)) {
+            self.files.forget(id);
         }
     }
 

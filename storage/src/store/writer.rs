@@ -9,7 +9,7 @@
 use std::{
     collections::VecDeque,
     mem,
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -18,6 +18,7 @@ use bytes::Bytes;
 use walrus_types::SegmentId;
 
 use super::{
+    kept::Keeper,
     pages::PageWriter,
     progress::NewWork,
     segment::{
@@ -30,7 +31,7 @@ use super::{
     unsynced::{Unsynced, failed},
     write_rate::WriteRate,
 };
-use crate::{planted, wal::Lsn};
+use crate::{disk::DiskFile, planted, wal::Lsn};
 
 /// About the size of the piece that is written to one segment at once.
 const PIECE_BYTES: u64 = 1 << 20;
@@ -84,6 +85,7 @@ pub(super) struct Writer {
     began: Instant,
     scratch: Vec<u8>,
     pages: PageWriter,
+    keeper: Keeper,
 }
 
 impl Writer {
@@ -100,6 +102,7 @@ impl Writer {
         let write_rate = WriteRate::new(shared.config.past_cache_bytes_per_s);
         let began = Instant::now();
         Self {
+            keeper: Keeper::new(&shared),
             shared,
             list,
             evictable,
@@ -116,6 +119,16 @@ impl Writer {
 
     pub(super) fn shared(&self) -> &Arc<Shared> {
         &self.shared
+    }
+
+    /// See [`Keeper::look`].
+    pub(super) fn follow_load(&mut self) {
+        self.keeper.look(&self.shared);
+    }
+
+    /// See [`Keeper::offer_file`].
+    pub(super) fn offer_kept_file(&mut self) {
+        self.keeper.offer_file(&self.shared);
     }
 
     /// Takes over new work.
@@ -195,18 +208,23 @@ impl Writer {
         };
         let id = segment.id();
         let shared = Arc::clone(&self.shared);
-        let path = || path::file(&shared.dir, id, FileKind::Log);
+        let path = path::file(&shared.dir, id, FileKind::Log);
         let file = self.unsynced.log(&*shared.disk, &shared.files, &shared.dir, id)?;
         if let Some(cut) = piece.file_cut {
-            let cut_off = |source| failed(&path(), "cut", source);
+            let cut_off = |source| failed(&path, "cut", source);
             if file.len_bytes().map_err(cut_off)? > cut {
                 file.set_len_bytes(cut).map_err(cut_off)?;
             }
         }
-        self.write_batches(id, &*file, &mut piece)
-            .map_err(|source| failed(&path(), "written", source))?;
+        let not_written = |source| failed(&path, "written", source);
         let at = piece.unwritten.start;
-        let bytes = piece.unwritten_bytes();
+        let mut bytes = piece.unwritten_bytes();
+        if self.leave_in_kept(segment, &path, &*file, &piece).map_err(not_written)? {
+            piece.pass_all();
+            bytes = 0;
+        } else {
+            self.write_batches(id, &*file, &mut piece).map_err(not_written)?;
+        }
         let written = segment.piece_written(piece);
         drop(alone);
         // Small pieces of many files are cheaper together, in the checkpoint.
@@ -223,12 +241,30 @@ impl Writer {
         Ok(true)
     }
 
+    /// Returns whether the piece stays in kept files, so that it does not have to be written.
+    fn leave_in_kept(
+        &mut self,
+        segment: &Segment,
+        log: &Path,
+        file: &dyn DiskFile,
+        piece: &Piece,
+    ) -> std::io::Result<bool> {
+        let Some(records) = self.keeper.keep(segment, log, file, piece)? else { return Ok(false) };
+        if records.is_new && !planted::is("kept-records-name-unflushed") {
+            self.unsynced.add_dir(parent(log));
+        }
+        if !planted::is("kept-records-unflushed") {
+            self.unsynced.add(records.path, records.file);
+        }
+        Ok(true)
+    }
+
     /// Writes the batches of a piece. Each part is hashed just before it is written, while it is in
     /// the processor's cache.
     fn write_batches(
         &mut self,
         id: SegmentId,
-        file: &dyn crate::disk::DiskFile,
+        file: &dyn DiskFile,
         piece: &mut Piece,
     ) -> std::io::Result<()> {
         let mut at = piece.at;
@@ -393,10 +429,12 @@ impl Checkpoint {
         let Self { below, unsynced } = self;
         unsynced.sync(&*shared.disk)?;
         shared.save_controls()?;
-        // A failed flush of a direct write may have lost bytes of this checkpoint.
+        // A failed flush of a direct write or of a copy may have lost bytes of this checkpoint.
+        shared.reclaiming.wait_for_flush();
         shared.check_files()?;
         shared.wal.release(below);
         shared.direct.released(below);
+        shared.reclaiming.nudge();
         Ok(())
     }
 
@@ -408,6 +446,6 @@ impl Checkpoint {
 }
 
 /// The directory of a file that was deleted, for the next checkpoint.
-pub(super) fn parent(path: &std::path::Path) -> PathBuf {
+pub(super) fn parent(path: &Path) -> PathBuf {
     path.parent().map(PathBuf::from).unwrap_or_default()
 }

@@ -15,7 +15,7 @@ use super::{
     state::IndexFile,
     state_file,
 };
-use crate::disk::{ALIGN_BYTES, AlignedBuffer, DiskFile, OpenMode};
+use crate::disk::{DiskFile, OpenMode};
 
 /// The size of one read, unless a batch is larger.
 const STEP_BYTES: usize = 1 << 20;
@@ -60,7 +60,7 @@ pub enum SideFile {
 pub struct Check {
     segment: Arc<Segment>,
     /// `None` when the file does not exist.
-    file: Option<Aligned>,
+    file: Option<Arc<dyn DiskFile>>,
     next: Boundary,
     end: Boundary,
     /// Whether `end` has the right offset.
@@ -82,9 +82,9 @@ impl Segment {
             return Ok(None);
         }
         let path = path::file(&self.shared.dir, self.id, FileKind::Log);
-        let file = match self.shared.disk.open_direct(&path) {
+        let file = match self.shared.kept.open_for_check(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-            opened => Some(Aligned(opened.map_err(|source| self.io_error(source))?)),
+            opened => Some(opened.map_err(|source| self.io_error(source))?),
         };
         let mut end = Boundary { offset: known.end.offset, position: known.end.position };
         if known.end_damaged
@@ -142,11 +142,11 @@ impl Segment {
         if self.is_pruned() {
             return Err(ReadError::Pruned(self.id));
         }
-        let file = disk.open(&path::file(dir, self.id, FileKind::Log), OpenMode::Create);
+        let log = path::file(dir, self.id, FileKind::Log);
+        let created = disk.open(&log, OpenMode::Create);
         drop(not_deleted);
-        let written = file.and_then(|file| {
-            file.write_at(batches, at.position)?;
-            file.sync()?;
+        let written = created.and_then(|_| {
+            self.shared.kept.heal(&log, batches, at.position)?;
             disk.sync_dir(&path::partition_dir(dir, self.id.partition))
         });
         // The open file may be one that was deleted by hand.
@@ -260,7 +260,7 @@ impl Check {
             }
         }
         let end = self.is_end_known.then_some(self.end.offset);
-        let next = Log { file, epoch, limit, end }.next_good(self.next.offset, start)?;
+        let next = Log { file: &**file, epoch, limit, end }.next_good(self.next.offset, start)?;
         let may_note_more = self.found.damaged.len() + 1 < DAMAGED_MAX;
         match next {
             Some((offset, position)) if may_note_more => {
@@ -280,42 +280,5 @@ impl Check {
 impl fmt::Debug for Check {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Check").field("next", &self.next).finish_non_exhaustive()
-    }
-}
-
-/// Reads any range of a file that only allows whole pages.
-#[derive(Debug)]
-struct Aligned(Arc<dyn DiskFile>);
-
-impl DiskFile for Aligned {
-    fn read_at(&self, buf: &mut [u8], at: u64) -> io::Result<usize> {
-        let skipped = in_memory(at % in_file(ALIGN_BYTES));
-        let start = at - in_file(skipped);
-        let bytes = self.0.len_bytes()?;
-        let there = in_memory(bytes.saturating_sub(start)).min(skipped + buf.len());
-        let mut pages = AlignedBuffer::zeroed(there);
-        let read = self.0.read_at(&mut pages, start)?.min(there).saturating_sub(skipped);
-        buf[..read].copy_from_slice(pages.get(skipped..skipped + read).unwrap_or_default());
-        Ok(read)
-    }
-
-    fn read_at_cached(&self, _buf: &mut [u8], _at: u64) -> io::Result<Option<usize>> {
-        Ok(None)
-    }
-
-    fn write_at(&self, _buf: &[u8], _at: u64) -> io::Result<()> {
-        Err(io::ErrorKind::Unsupported.into())
-    }
-
-    fn sync(&self) -> io::Result<()> {
-        self.0.sync()
-    }
-
-    fn len_bytes(&self) -> io::Result<u64> {
-        self.0.len_bytes()
-    }
-
-    fn set_len_bytes(&self, _bytes: u64) -> io::Result<()> {
-        Err(io::ErrorKind::Unsupported.into())
     }
 }

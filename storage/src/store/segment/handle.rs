@@ -6,7 +6,10 @@
 
 use std::{
     fmt,
-    sync::{Arc, atomic::AtomicBool},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use bytes::Bytes;
@@ -17,7 +20,7 @@ use super::{
     error::{ReadError, StoreFailed},
     hold::Holders,
     path::{self, FileKind},
-    state::{Known, State, Work},
+    state::{Known, State, TailBatch, Work},
     state_file,
 };
 use crate::{
@@ -213,7 +216,8 @@ impl Segment {
     pub fn memory_bytes(&self) -> usize {
         let state = self.state.lock();
         let work = state.work.as_ref().map_or(0, |work| {
-            size_of::<Work>() + work.index.memory_bytes() + work.tail.capacity() * 56
+            let tail = work.tail.capacity() * size_of::<TailBatch>();
+            size_of::<Work>() + work.index.memory_bytes() + tail
         });
         size_of::<Self>() + work
     }
@@ -235,6 +239,15 @@ impl Segment {
             folder.ancestors().take(3).for_each(|changed| progress.unlinked_in(changed.into()));
         }
         Ok(())
+    }
+
+    pub(crate) fn shared(&self) -> &Shared {
+        &self.shared
+    }
+
+    /// See [`Segment::mark_as_copy`].
+    pub(crate) fn is_copy(&self) -> bool {
+        self.is_copy.load(Ordering::Relaxed)
     }
 
     /// Whether it is known to have batches. Does not read the disk.
@@ -315,6 +328,7 @@ impl Drop for Segment {
             let end = known.end.position;
             self.shared.budget.forget(work.tail_bytes(end), end - work.written);
         }
+        self.shared.free_extents(self.id);
         self.shared.forget(self.id);
     }
 }

@@ -9,6 +9,9 @@ use std::path::{Path, PathBuf};
 use uuid::Uuid;
 use walrus_types::{Epoch, Offset, PartitionIndex, SegmentId, TopicId, TopicPartition};
 
+/// The directory of the logs that are retained after their pruning. Its name is not a topic's.
+pub(crate) const PRUNED: &str = "pruned";
+
 /// The files of a segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum FileKind {

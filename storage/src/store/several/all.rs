@@ -13,7 +13,10 @@ use walrus_types::{SegmentId, TimestampMs, TopicId, TopicPartition};
 use super::Stores;
 use crate::{
     planted,
-    store::{ControlError, DirectWrites, RemoveError, RetainedStats, Store, StoreStats},
+    store::{
+        ControlError, DirectWrites, Keeping, KeptStats, KeptTopics, RemoveError, RetainedStats,
+        Store, StoreStats,
+    },
     wal::{Done, Erasure},
 };
 
@@ -69,6 +72,14 @@ impl Stores {
         }
     }
 
+    /// Chooses the kept files of all disks, also of those that are added later.
+    pub fn set_keeping(&self, keeping: Keeping, topics: &KeptTopics) {
+        let state = self.0.read();
+        for member in &state.members {
+            member.store.set_keeping(keeping, Arc::clone(topics));
+        }
+    }
+
     /// Whether all disks are full.
     #[must_use]
     pub fn disk_full(&self) -> bool {
@@ -85,6 +96,16 @@ impl Stores {
             sum.add(member.store.stats());
         }
         sum.add_counters(&state.removed);
+        sum
+    }
+
+    /// The sums over all disks.
+    #[must_use]
+    pub fn kept_stats(&self) -> KeptStats {
+        let mut sum = KeptStats::default();
+        for store in self.each() {
+            sum.add(&store.kept_stats());
+        }
         sum
     }
 
