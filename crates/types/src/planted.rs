@@ -55,8 +55,15 @@ const OF_COMPONENTS: [(&str, &str); 5] = [
     ("released-before-flush", "the write-ahead log is released before segment files are flushed"),
 ];
 
+/// Bugs of kept files whose damage stays on the drive until any later power cut shows it.
+const OF_KEPT_FILES: [(&str, &str); 2] = [
+    ("kept-records-unflushed", "the write-ahead log is released before extents are flushed"),
+    ("kept-copy-unflushed", "a kept file is deleted before the copies of its batches are flushed"),
+];
+
 /// The planted bugs that `walrus-simulation planted` must find, in groups, each with its effect.
-pub const OF_SIMULATION: [&[(&str, &str)]; 3] = [&ONCE_REAL, &OF_NODES, &OF_COMPONENTS];
+pub const OF_SIMULATION: [&[(&str, &str)]; 4] =
+    [&ONCE_REAL, &OF_NODES, &OF_COMPONENTS, &OF_KEPT_FILES];
 
 /// `WALRUS_PLANTED` names a bug that nodes cannot have.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

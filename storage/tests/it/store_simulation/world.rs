@@ -3,6 +3,7 @@
 mod config;
 mod damage;
 mod direct;
+mod kept;
 
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -54,12 +55,14 @@ pub(crate) struct World {
     /// A byte was flipped: lost batches must be reported, and read batches must be right.
     rotten: bool,
     restarts: u64,
+    /// Turns of the WAL go to kept files.
+    keeps: bool,
     /// `WALRUS_SIM_TRACE` is set: every step is printed.
     trace: bool,
 }
 
 impl World {
-    pub(crate) fn new(seed: u64) -> Self {
+    pub(crate) fn new(seed: u64, keeps: bool) -> Self {
         let mut random = StdRng::seed_from_u64(seed);
         let config = config::random(&mut random);
         let mut world = Self {
@@ -78,6 +81,7 @@ impl World {
             open: (0..PARTITIONS).map(first_segment).collect(),
             rotten: false,
             restarts: 0,
+            keeps,
             trace: std::env::var_os("WALRUS_SIM_TRACE").is_some(),
         };
         let opened = world.start();
@@ -87,6 +91,9 @@ impl World {
 
     /// Takes one random step; returns false when the simulation is over.
     pub(crate) fn step(&mut self) -> bool {
+        if self.keeps {
+            self.kept_step();
+        }
         let drawn = self.random.random_range(0..1000);
         if self.trace {
             println!("step {drawn}, {} asked, {} pending", self.asked, self.pending.len());
@@ -129,6 +136,9 @@ impl World {
     pub(crate) fn end(mut self) -> u64 {
         if !self.rotten {
             self.crash_with_power_cut();
+            if self.keeps {
+                self.check_erasure();
+            }
         }
         self.restarts
     }
@@ -141,6 +151,9 @@ impl World {
         let (store, driver, opened) = opened.expect("an undisturbed disk lets the store open");
         let least = [1, 1, 2000, 6000, u64::MAX][self.random.random_range(0..5)];
         store.set_direct_writes(DirectWrites::From(least));
+        if self.keeps {
+            kept::choose(&store);
+        }
         self.running = Some((store, driver));
         if self.trace {
             println!("  opened {opened:?}");
