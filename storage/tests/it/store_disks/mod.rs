@@ -4,5 +4,6 @@ mod direct;
 mod failing;
 mod failures;
 mod healing;
+mod kept;
 mod lagging;
 mod page_cache;
