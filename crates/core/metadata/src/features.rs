@@ -177,6 +177,9 @@ pub enum Feature {
     /// A node that is asked to copy a segment of which it is a replica checks its file, and has
     /// damage healed. Older nodes may fail such a request for ever.
     ReplicaChecks,
+    /// Files of the write-ahead log are kept as the home of their batches, and the files of these
+    /// segments have holes.
+    KeptFiles,
 }
 
 impl Feature {
@@ -221,7 +224,8 @@ impl Feature {
             | Self::ResentLetters
             | Self::RedpandaConfigs
             | Self::LogRewrite
-            | Self::ReplicaChecks => FeatureLevel(4),
+            | Self::ReplicaChecks
+            | Self::KeptFiles => FeatureLevel(4),
         }
     }
 }

@@ -33,6 +33,7 @@ pub mod disk;
 pub mod disks;
 pub mod frames;
 pub mod gc;
+pub mod kept_files;
 pub mod lease;
 pub mod node_events;
 pub mod nodes;

@@ -79,7 +79,7 @@ pub use repair::RepairConfig;
 pub use scrub::ScrubConfig;
 pub use security::{ClientAuth, Login, Logins, Rules, SecurityConfig, Tls};
 pub use source::Source;
-pub use storage::{MemoryConfig, StorageConfig, WalRing};
+pub use storage::{KeepLogFiles, MemoryConfig, StorageConfig, WalRing};
 pub use storage_commands::{StorageCommand, StorageOutput};
 pub use topics::{Durability, ProducersConfig, SegmentsConfig, TopicsConfig};
 pub use transactions::TransactionsConfig;

@@ -1,10 +1,10 @@
 //! Sections `storage` and `memory`: the write-ahead log (WAL), the disk reserve and memory limits.
 
-use std::path::PathBuf;
+use std::{fmt, path::PathBuf, str::FromStr};
 
 use super::{
     kafka_kind::KafkaKind,
-    setting::{Conflict, MaybePlace, Section, Setting, Switch, ValueList, bytes, whole},
+    setting::{Conflict, MaybePlace, Section, Setting, Switch, ValueList, bytes, parsed, whole},
 };
 
 const MIB: u64 = 1 << 20;
@@ -18,6 +18,39 @@ const WAL_FILES_MIN: u64 = 8;
 const WAL_FILES_MAX: u64 = 1000;
 /// The size of a WAL file is a multiple of this.
 const WAL_ALIGN: u64 = MIB;
+
+/// Which files of the WAL are kept as the home of their batches.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum KeepLogFiles {
+    /// Those that a few busy partitions fill.
+    Auto,
+    Never,
+    /// All, for tests.
+    Always,
+}
+
+impl fmt::Display for KeepLogFiles {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Auto => "auto",
+            Self::Never => "never",
+            Self::Always => "always",
+        })
+    }
+}
+
+impl FromStr for KeepLogFiles {
+    type Err = ();
+
+    fn from_str(given: &str) -> Result<Self, ()> {
+        match given.to_ascii_lowercase().as_str() {
+            "auto" => Ok(Self::Auto),
+            "never" => Ok(Self::Never),
+            "always" => Ok(Self::Always),
+            _ => Err(()),
+        }
+    }
+}
 
 /// `storage`: the disk.
 #[derive(Debug, Clone)]
@@ -36,6 +69,7 @@ pub struct StorageConfig {
     pub disable_io_uring: bool,
     /// Whether large batches are written straight to their segment files.
     pub direct_writes: bool,
+    pub keep_log_files: KeepLogFiles,
     /// Folders on further disks.
     pub more_data_dirs: Vec<String>,
     /// The folder of the write-ahead logs, if they are not on their disks.
@@ -54,6 +88,7 @@ impl Default for StorageConfig {
             open_files_max: 512,
             disable_io_uring: false,
             direct_writes: true,
+            keep_log_files: KeepLogFiles::Auto,
             more_data_dirs: Vec::new(),
             wal_dir: None,
             background_mib_per_second_min: 16,
@@ -90,6 +125,7 @@ impl Section for StorageConfig {
             open_files_max,
             disable_io_uring,
             direct_writes,
+            keep_log_files,
             more_data_dirs,
             wal_dir,
             background_mib_per_second_min,
@@ -124,7 +160,8 @@ impl Section for StorageConfig {
                 "Write rate from which segment files bypass the page cache, in bytes a second; 0: \
                  always",
                 "New pages of the cache cost CPU time, and the first consumer that lags fills it \
-                 for the others. Raise it if that first read from the disk is too slow.",
+                 for the others. Raise it if that first read from the disk is too slow. Keeping \
+                 files of the write-ahead log begins at this rate too.",
                 bytes(past_cache_bytes_per_s, 0..=1024 * GIB),
             ),
             Setting::new(
@@ -142,14 +179,8 @@ impl Section for StorageConfig {
                 Switch(disable_io_uring),
             )
             .env("WALRUS_DISABLE_IO_URING"),
-            Setting::new(
-                "storage.direct-writes",
-                "Write large batches once, straight to their segment files, where that is cheaper",
-                "On, because the disk then writes half as much. Turn it off to compare, or if \
-                 small appends must not wait for the flushes of large ones.",
-                Switch(direct_writes),
-            ),
         ];
+        all.extend(of_writing_once(direct_writes, keep_log_files));
         all.extend(of_disks(more_data_dirs, wal_dir, background_mib_per_second_min));
         all
     }
@@ -166,6 +197,27 @@ impl Section for StorageConfig {
         );
         vec![Conflict { key: "storage.hot-tail-bytes", why }]
     }
+}
+
+fn of_writing_once<'a>(direct: &'a mut bool, keep: &'a mut KeepLogFiles) -> [Setting<'a>; 2] {
+    [
+        Setting::new(
+            "storage.direct-writes",
+            "Write large batches once, straight to their segment files, where that is cheaper",
+            "On, because the disk then writes half as much. Turn it off to compare, or if small \
+             appends must not wait for the flushes of large ones.",
+            Switch(direct),
+        ),
+        Setting::new(
+            "storage.keep-log-files",
+            "Keep files of the write-ahead log as the home of their batches, so that these are \
+             written once",
+            "With auto, files that a few busy partitions fill are kept. Set never on spinning \
+             disks and on volumes with few IOPS, where old records in such files are slow to \
+             read; always is for tests.",
+            parsed(keep, "auto, never or always"),
+        ),
+    ]
 }
 
 fn of_disks<'a>(
