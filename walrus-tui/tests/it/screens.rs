@@ -408,6 +408,25 @@ fn storage_lists_the_disks_of_a_node_with_several_and_a_failed_one_first() {
 }
 
 #[test]
+fn storage_shows_the_kept_and_dead_bytes_of_a_node_that_has_kept_files() {
+    use walrus_admin_api::gc::WalFiles;
+    let (mut app, simulated, now) = console(60, Theme::default());
+    let mut snapshot = Arc::unwrap_or_clone(simulated.shared());
+    let stats = snapshot.nodes[1].vitals.as_mut().expect("it responds");
+    stats.gc.as_mut().expect("it is of this version").wal_files =
+        Some(WalFiles { files: 48, bytes: 3 << 30, dead_bytes: 5 << 20 });
+    app.update(Message::Update(Update::Snapshot(snapshot.into())), now);
+    press(&mut app, &simulated, "6");
+    let picture = once::text(&once::picture(&mut app, (120, 40)));
+    let mut from_titles = picture.lines().skip_while(|line| !line.contains("WAL FILES"));
+    let row = from_titles.nth(1).unwrap_or_default();
+    assert!(
+        ["n2", " 48 ", "3.0 GiB", "5.0 MiB"].iter().all(|cell| row.contains(cell)),
+        "{picture}"
+    );
+}
+
+#[test]
 fn links_add_up_the_nodes_and_put_a_stopped_topic_first() {
     use walrus_admin_api::link::{LinkState, LinkSum};
     let (mut app, simulated, now) = console(60, Theme::default());

@@ -13,6 +13,9 @@ pub enum Gc {
     /// Each node reports its own files and the partitions that it leads. After retention deletes a
     /// segment, its files are kept for a grace time while the disk has room (KEPT). Then they are
     /// removed; the disk space is free when no reader has them open.
+    ///
+    /// Batches of busy partitions may lie in files of the write-ahead log (WAL FILES). Deleted ones
+    /// take space there (DEAD) until the batches beside them are deleted or copied out.
     #[command(after_help = "\
 Examples:
   walrusctl gc status

@@ -150,7 +150,31 @@ fn status_text(status: &GcStatus) -> String {
         text += "\n";
         text += &table(&head, &next);
     }
-    text + &compaction_text(status)
+    text + &wal_files_text(status) + &compaction_text(status)
+}
+
+/// The files of write-ahead logs that are the home of batches. Empty if no node has any.
+fn wal_files_text(status: &GcStatus) -> String {
+    let mut rows = Vec::new();
+    for report in &status.items {
+        let Some(wal_files) = report.gc.as_ref().and_then(|gc| gc.wal_files) else { continue };
+        rows.push(vec![
+            report.node.to_string(),
+            wal_files.files.to_string(),
+            bytes(wal_files.bytes),
+            bytes(wal_files.dead_bytes),
+        ]);
+    }
+    if rows.is_empty() {
+        return String::new();
+    }
+    let head = [
+        ("NODE", Flush::Left),
+        ("WAL FILES", Flush::Right),
+        ("BYTES", Flush::Right),
+        ("DEAD", Flush::Right),
+    ];
+    "\n".to_owned() + &table(&head, &rows)
 }
 
 /// What compaction has saved, and the partitions that are due. Empty if no node has either.
@@ -284,7 +308,7 @@ fn next(report: &NodeGc, now: TimestampMs) -> Vec<Vec<String>> {
 
 #[cfg(test)]
 mod tests {
-    use walrus_admin_api::gc::{GcView, Holder, Kept, Leftover, Purpose, RetentionLook};
+    use walrus_admin_api::gc::{GcView, Holder, Kept, Leftover, Purpose, RetentionLook, WalFiles};
     use walrus_types::{Epoch, Offset, PartitionIndex};
 
     use super::*;
@@ -387,5 +411,18 @@ mod tests {
         ] {
             assert!(text.lines().any(|shown| shown == line), "{line}\n{text}");
         }
+    }
+
+    #[test]
+    fn files_of_the_write_ahead_log_are_shown_only_if_a_node_has_some() {
+        let text = |wal_files| {
+            let report = NodeGc { gc: Some(GcView { wal_files, ..GcView::default() }), ..told() };
+            let at_ms = TimestampMs(1_000);
+            status_text(&GcStatus { answered_by: NodeId(1), at_ms, items: vec![report] })
+        };
+        assert!(!text(None).contains("WAL FILES"));
+        let shown = text(Some(WalFiles { files: 48, bytes: 3 << 30, dead_bytes: 5 << 20 }));
+        let rows = "NODE  WAL FILES    BYTES     DEAD\nn1           48  3.0 GiB  5.0 MiB";
+        assert!(shown.contains(rows), "{shown}");
     }
 }

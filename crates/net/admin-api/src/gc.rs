@@ -21,7 +21,7 @@ pub const NEXT_MAX: usize = 8;
 pub struct GcView {
     /// Segments whose files were deleted since the node started.
     pub freed_segments: u64,
-    /// Bytes of these files.
+    /// Bytes of these files. Those in `wal_files` count as its `dead_bytes` until they are free.
     pub freed_bytes: u64,
     /// Bytes deleted per second, on average over the last minutes; missing until the node can tell.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -51,6 +51,9 @@ pub struct GcView {
     /// if the node is too old to report it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kept: Option<Kept>,
+    /// Missing if the node has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wal_files: Option<WalFiles>,
     /// Missing if the node is too old to compact.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub compaction: Option<CompactionView>,
@@ -95,6 +98,16 @@ pub struct Kept {
     pub oldest_ms: Option<u64>,
     /// How long files are kept, in milliseconds, unless the disk runs out of space.
     pub keep_ms: u64,
+}
+
+/// Files of the write-ahead log that are kept as the home of their batches.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
+pub struct WalFiles {
+    pub files: u64,
+    /// Size of those that have left the log. After a start it is 0 until they are measured.
+    pub bytes: u64,
+    /// The part of `bytes` that no segment needs. It is free when its file is deleted.
+    pub dead_bytes: u64,
 }
 
 /// Confirms that the node's clock is right, so that `retention.ms` deletes again.

@@ -37,6 +37,7 @@ impl Simulated {
             look: Some(self.look(at)),
             pause: None,
             compaction: None,
+            wal_files: None,
             kept: Some(Kept {
                 segments: freed_segments / 4,
                 bytes: freed_segments / 4 * 61 * MIB,

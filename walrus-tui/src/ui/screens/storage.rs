@@ -52,12 +52,17 @@ const OF_DISKS: &[Column] = &[
     rest("PATH", 20, 0),
 ];
 
+const OF_WAL_FILES: &[Column] =
+    &[words("ID", 4, 0), numbers("WAL FILES", 9, 0), numbers("BYTES", 9, 0), numbers("DEAD", 9, 0)];
+
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let Some(snapshot) = app.model.seen() else { return nothing_yet(app, canvas) };
     let rows = nodes_above(app, snapshot, canvas, "Write-ahead logs and disks", COLUMNS, node);
     let width = canvas.width();
     let height = canvas.height();
     let rows = rows + disks(snapshot, &mut canvas.part(0, rows, width, (height - rows) * 2 / 3));
+    let room = (height - rows) / 2;
+    let rows = rows + wal_files(app, snapshot, &mut canvas.part(0, rows, width, room));
     let mut below = canvas.part(0, rows, width, height - rows);
     flushes(snapshot, &mut below.framed("Flush times since the start of each node"));
 }
@@ -114,6 +119,33 @@ fn disks(snapshot: &Snapshot, canvas: &mut Canvas<'_>) -> usize {
             cells.map(|cell| Cell::new(cell.unwrap_or_else(|| "-".to_owned()), style)).into()
         },
     );
+    rows
+}
+
+/// Draws the kept files of the nodes that have some. Returns its height.
+fn wal_files(app: &App, snapshot: &Snapshot, canvas: &mut Canvas<'_>) -> usize {
+    let mut all = Vec::new();
+    for (at, entry) in snapshot.nodes.iter().enumerate() {
+        if let Some(files) = entry.vitals.as_ref().and_then(|stats| stats.gc.as_ref()?.wal_files) {
+            all.push((NodeRow::new(app, at, entry), files));
+        }
+    }
+    if all.is_empty() {
+        return 0;
+    }
+    let width = canvas.width();
+    let rows = canvas.height().min(all.len() + 3);
+    let mut part = canvas.part(0, 0, width, rows);
+    let mut inside = part.framed("Files of the write-ahead log that are the home of batches");
+    table::draw(&mut inside, OF_WAL_FILES, (all.len(), None), |at| {
+        let (row, files) = &all[at];
+        vec![
+            row.name(),
+            row.cell(Some(files.files.to_string())),
+            row.cell(Some(text::bytes(files.bytes as f64))),
+            row.cell(Some(text::bytes(files.dead_bytes as f64))),
+        ]
+    });
     rows
 }
 

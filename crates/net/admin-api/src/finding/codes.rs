@@ -233,8 +233,10 @@ codes! {
             remedy "fix the replica or the disk that the message names; the next run follows \
                 within a minute";
         ErasureFailing = "erasure_failing", "warning",
-            means "the node cannot overwrite deleted records in its write-ahead log",
-            remedy "look at the disk; on ZFS or with snapshots, make room";
+            means "the node cannot overwrite deleted records in its write-ahead log, or cannot \
+                free a [kept file](disks.md#kept-files), so deleted records may stay on the disk",
+            remedy "look at the disk; make room if it is nearly full, because a kept file is freed \
+                by a copy, and on ZFS or with snapshots an overwrite needs space too";
         BucketFailing = "bucket_failing", "warning",
             means "the node cannot use the [bucket](bucket.md): the backup falls behind, and \
                 segments stay on the disks",

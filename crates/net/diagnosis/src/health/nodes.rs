@@ -236,11 +236,12 @@ fn no_compaction(id: NodeId, what: &str) -> Finding {
         .next("check the replica or the disk that the message names; all: walrusctl gc status")
 }
 
-/// Without erasure, records that no client gets any more stay readable for whoever has the disk.
+/// Without erasure, records that no client gets any more stay readable for whoever has the disk,
+/// and a kept file goes on taking its space.
 fn no_erasure(id: NodeId, why: &str) -> Finding {
-    let what = format!("{id} cannot erase deleted records in its write-ahead log: {why}");
+    let what = format!("{id} cannot erase or free files of its write-ahead log: {why}");
     warning(FindingCode::ErasureFailing, id, what)
-        .next("check the disk; on ZFS or with snapshots, make room; the node tries again by itself")
+        .next("check the disk, and make room if it is nearly full; the node tries again by itself")
 }
 
 /// Without uploads new records stay on the nodes, and tiered topics fill their disks.

@@ -54,8 +54,28 @@ pub(super) const WAL: &[Family] = &[
     .by(WALS),
     Family::gauge(
         "walrus_wal_unerased_bytes",
-        "Bytes of the write-ahead log that may hold deleted records and wait to be overwritten",
+        "Bytes of the write-ahead log and its kept files that may hold deleted records and wait to be erased",
         |node, out| out.known(node.facts.unerased_bytes),
+    ),
+    Family::gauge(
+        "walrus_wal_kept_bytes",
+        "Size of the files of the write-ahead log that are kept as the home of their batches",
+        |node, out| out.known(node.facts.kept_files.map(|kept| kept.bytes)),
+    ),
+    Family::gauge(
+        "walrus_wal_kept_dead_bytes",
+        "Bytes of kept files that no segment needs",
+        |node, out| out.known(node.facts.kept_files.map(|kept| kept.dead_bytes)),
+    ),
+    Family::counter(
+        "walrus_wal_written_once_bytes_total",
+        "Bytes of batches that have stayed in kept files instead of being written to their segment files",
+        |node, out| out.known(node.facts.kept_files.map(|kept| kept.written_once_bytes)),
+    ),
+    Family::counter(
+        "walrus_wal_copied_out_bytes_total",
+        "Bytes of batches that were copied to their segment files later, so that a kept file could be deleted",
+        |node, out| out.known(node.facts.kept_files.map(|kept| kept.copied_out_bytes)),
     ),
     Family::gauge("walrus_log_dir_offline", "1 if the node runs without this disk", |node, out| {
         for disk in &node.facts.disks {
