@@ -46,8 +46,6 @@ struct Opened {
     store: Store,
     backend: &'static str,
     lock: Option<File>,
-    /// The log that it had before, to be deleted when the list has the new one.
-    old_wal: Option<PathBuf>,
 }
 
 impl Disks {
@@ -81,16 +79,20 @@ impl Disks {
         let new: BTreeSet<_> = named.into_iter().filter(is_new).collect();
         let settings = share(store_settings(&config.storage), list.disks.len() + new.len());
         let site = Site { config, dir, settings, is_allowed };
+        let entries = list.disks.clone();
+        let list = Mutex::new(list);
         let (first, further) = thread::scope(|threads| {
-            let further = list.disks[1..].iter().map(|entry| threads.spawn(|| site.reopen(entry)));
+            let further =
+                entries[1..].iter().map(|entry| threads.spawn(|| site.reopen(entry, &list)));
             let further: Vec<_> = further.collect();
-            let first = site.reopen(&list.disks[0]);
+            let first = site.reopen(&entries[0], &list);
             let joined = further.into_iter().map(|thread| {
                 thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
             });
             (first, joined.collect::<Vec<_>>())
         });
         let first = first?;
+        let list = list.into_inner();
         let disks = Self {
             stores: Stores::new(first.entry.path.clone(), first.store.clone()),
             backend: first.backend,
@@ -150,12 +152,12 @@ impl Disks {
         let opened =
             self.site.open(&entry).inspect_err(|why| self.set_problem(path, Some(why.0.clone())));
         let (store, backend) = opened?;
-        self.take(Opened { entry, store, backend, lock: Some(lock), old_wal: None }, locks)
+        self.take(Opened { entry, store, backend, lock: Some(lock) }, locks)
     }
 
     /// Records where the log of a store is, and then uses the store.
     fn take(&self, opened: Opened, locks: &mut Locks) -> Result<(), DiskError> {
-        let Opened { entry, store, lock, old_wal, .. } = opened;
+        let Opened { entry, store, lock, .. } = opened;
         self.update(|list| {
             list.removed.retain(|path| *path != entry.path);
             for listed in &mut list.disks {
@@ -164,9 +166,6 @@ impl Disks {
                 }
             }
         })?;
-        if let Some(old) = old_wal {
-            delete(&old);
-        }
         if let Some(lock) = lock {
             self.stores.add(entry.path.clone(), store).map_err(failed("list", &entry.path))?;
             locks.insert(entry.path.clone(), lock);
@@ -237,15 +236,17 @@ impl Site {
     /// Prepares the place of a new log. What is there is from a move that a crash has ended.
     fn make_wal(&self, entry: &Entry, wal: &Path) -> Result<(), DiskError> {
         remove_dir(wal).map_err(failed("delete", wal))?;
-        if wal != self.folders(entry).0.join(WAL_FOLDER) {
-            make_dir(wal)?;
-            entry.mark(wal)?;
+        let (own, _) = self.folders(entry);
+        if wal == own.join(WAL_FOLDER) {
+            // The list is about to name this place, and a crash must not bring an old log back.
+            return fs::sync_dir(&own).map_err(failed("flush", &own));
         }
-        Ok(())
+        make_dir(wal)?;
+        Ok(entry.mark(wal)?)
     }
 
     /// Opens a disk of the list. If its log belongs elsewhere now, the old one is emptied first.
-    fn reopen(&self, entry: &Entry) -> Result<Opened, DiskError> {
+    fn reopen(&self, entry: &Entry, list: &Mutex<List>) -> Result<Opened, DiskError> {
         if let Some(why) = &entry.failed {
             return Err(DiskError(why.clone()));
         }
@@ -256,13 +257,24 @@ impl Site {
         let entry = Entry { wal: self.wanted_wal(entry), ..entry.clone() };
         let new = self.folders(&entry).1;
         if is_same(&old, &new) {
-            return Ok(Opened { entry, store, backend, lock, old_wal: None });
+            return Ok(Opened { entry, store, backend, lock });
         }
         info!(from = %old.display(), to = %new.display(), "moving a write-ahead log");
         store.close().map_err(|why| DiskError(why.to_string()))?;
         self.make_wal(&entry, &new)?;
+        // Opening the new log takes the kept files from the old one, so no start may read that again.
+        self.record_wal(&entry, &mut list.lock())?;
+        delete(&old);
         let (store, backend) = self.open(&entry)?;
-        Ok(Opened { entry, store, backend, lock, old_wal: Some(old) })
+        Ok(Opened { entry, store, backend, lock })
+    }
+
+    /// Saves the place of a disk's log in the list.
+    fn record_wal(&self, entry: &Entry, list: &mut List) -> Result<(), DiskError> {
+        if let Some(at) = list.find(&entry.path) {
+            list.disks[at].wal.clone_from(&entry.wal);
+        }
+        Ok(list.write(&self.dir)?)
     }
 
     /// Opens the store of a disk. Also returns the name of its I/O backend.
