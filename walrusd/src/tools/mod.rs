@@ -1,6 +1,7 @@
-//! `walrusd storage` and `recover`: measure a disk, and work on the directory of a stopped node.
+//! `walrusd storage` and `recover`: measure a disk, and work on the files of a node.
 
 mod dump;
+mod export;
 mod folder;
 pub mod recover;
 mod report;
@@ -52,6 +53,7 @@ pub fn run(
         StorageCommand::Dump { what, from, records } => {
             dump::run(&Folder::lock(config)?, what, *from, *records, &mut out)?
         }
+        StorageCommand::Export { file, to } => export::run(file, to.as_deref(), &mut out)?,
     };
     out.out.flush()?;
     Ok(verdict)

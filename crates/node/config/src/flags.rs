@@ -77,7 +77,7 @@ pub enum Command {
         #[command(subcommand)]
         command: ConfigCommand,
     },
-    /// Measure the disk, or read and check the data of a stopped node
+    /// Measure the disk, read and check the data of a stopped node, or copy a segment
     #[command(after_help = storage_commands::EXAMPLES)]
     Storage {
         /// What to do.

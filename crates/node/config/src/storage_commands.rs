@@ -1,5 +1,7 @@
 //! The command line of `walrusd storage`.
 
+use std::path::PathBuf;
+
 use clap::{Subcommand, ValueEnum};
 
 pub(super) const EXAMPLES: &str = "\
@@ -12,6 +14,8 @@ Examples:
       Read all of it, and name what is damaged
   walrusd storage dump orders/0 --from 1000 --records
       Print batches and records from an offset on
+  walrusd storage export user_data/pruned/NAME.pruned --to /tmp/00000000000000060000.log
+      Copy all batches of a segment's file, also while its node runs
 
 inspect, verify and dump never write. They show what the next start will see.
 
@@ -20,6 +24,14 @@ Exit status:
   1  the folder or the disk could not be used
   2  invalid flags or configuration
   3  something is damaged";
+
+const EXPORT_EXAMPLES: &str = "\
+Examples:
+  cd /var/lib/walrus/node_1/user_data
+  walrusd storage export pruned/NAME.pruned --to /tmp/00000000000000060000.log
+      Save a deleted segment under a name that kafka-dump-log.sh accepts
+  walrusd storage export TOPIC_ID/0/00000000000000000000.1.log | gzip >/tmp/segment.gz
+      Write to standard output";
 
 /// The subcommands of `walrusd storage`.
 #[derive(Debug, Subcommand)]
@@ -47,6 +59,19 @@ pub enum StorageCommand {
         /// Print the key and value of each record too
         #[arg(long)]
         records: bool,
+    },
+    /// Copy all batches of a .log or .pruned file, also while its node runs
+    ///
+    /// Such a file has holes where its batches lie in kept files of the write-ahead log, so cp does
+    /// not get them. Every batch is checked. The copy ends before the first damaged one, and the
+    /// exit status is then 3. The newest batches of an open segment may not be in its file yet.
+    #[command(after_help = EXPORT_EXAMPLES)]
+    Export {
+        /// The file, at its place in the folder of its node
+        file: PathBuf,
+        /// Write to this new file instead of standard output
+        #[arg(long, value_name = "FILE")]
+        to: Option<PathBuf>,
     },
 }
 
