@@ -1,6 +1,6 @@
 //! `walrusd storage dump`: the batches of a partition, or the entries of a log, one on each line.
 
-use std::{fmt, io, sync::Arc};
+use std::{fmt, io, path::Path, sync::Arc};
 
 use anyhow::{Context as _, Result, bail};
 use serde::Serialize;
@@ -8,8 +8,8 @@ use walrus_admin_api::{printable, printable_bytes};
 use walrus_metadata::Metadata;
 use walrus_storage::{
     segment::{CHUNK_BYTES_MAX, ReadError, Segment},
-    store::logged,
-    wal::{ReplayedBody, Wal, WalOpenError},
+    store::{logged, replay_wal},
+    wal::{ReplayedBody, WalOpenError},
 };
 use walrus_types::{
     Offset, PartitionIndex, TopicId, TopicPartition,
@@ -84,7 +84,7 @@ pub(super) fn run(
         let mut verdicts = Vec::new();
         for disk in folder.disks()? {
             verdicts.push(match disk {
-                Ok((_, dir)) => wal(folder, &dir, &metadata, from, out)?,
+                Ok((own, dir)) => wal(folder, &own, &dir, &metadata, from, out)?,
                 Err(what) => out.show(&Line::Damaged { what }).map(|()| Verdict::Damaged)?,
             });
         }
@@ -208,13 +208,14 @@ fn of_records(header: &BatchHeader, batch: &[u8], out: &mut Out<'_>) -> io::Resu
 
 fn wal(
     folder: &Folder,
-    dir: &std::path::Path,
+    own: &Path,
+    dir: &Path,
     metadata: &Metadata,
     from: u64,
     out: &mut Out<'_>,
 ) -> Result<Verdict> {
     let disk = Arc::new(folder.disk.clone());
-    let opened = Wal::open_inline(disk, dir, folder.settings.wal, &mut |entry| {
+    let opened = replay_wal(disk, own, dir, folder.settings.wal, &mut |entry| {
         let about = logged(entry.kind, entry.head);
         let partition = about.segment.map(|id| {
             let topic = metadata.topic(id.partition.topic).map(|topic| topic.name.to_string());
@@ -237,7 +238,7 @@ fn wal(
         };
         if entry.lsn.0 >= from { out.show(&line) } else { Ok(()) }
     });
-    let (_, _, opened) = match opened {
+    let opened = match opened {
         Err(WalOpenError::Replay { source, .. }) => return Err(source.into()),
         opened => opened?,
     };
