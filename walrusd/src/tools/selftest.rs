@@ -202,7 +202,7 @@ impl fmt::Display for Report {
         if let Some(bytes) = self.direct_from_bytes {
             write!(
                 f,
-                "\n  Batches are written once when {} of a partition wait, otherwise twice.",
+                "\n  Batches go straight to their segment file when {} of a partition wait.",
                 size(bytes)
             )?;
         }
