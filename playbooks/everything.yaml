@@ -15,6 +15,10 @@ cluster:
   racks: [a, b, c]
   settings:
     storage.wal-ring-bytes: 64MiB
+    # By themselves, nodes use these three only under a heavy load or on a large machine.
+    storage.keep-log-files: always
+    raft.replication-connections: 2
+    compaction.threads: 2
     segments.check-ms: 500
     groups.offsets-partitions: 3
     groups.initial-delay-ms: 0

@@ -35,6 +35,7 @@ pub(crate) async fn start_source(place: &mut Place, name: &str) -> Result<Node, 
         data_dir: place.data().join(name).join("data"),
         log: place.folder.join(format!("nodes/{name}.log")),
         flags: Vec::new(),
+        settings: None,
         pids: Default::default(),
         credentials: Credentials::default(),
     });

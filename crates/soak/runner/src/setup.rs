@@ -11,7 +11,7 @@ use walrus_admin_client::Client;
 use walrus_kafka_client::{
     Client as KafkaClient, Endpoint, Limits, NewTopic, ResponseError, Security,
 };
-use walrus_playbook::spec::{Commands, Existing, Kafka, Local, Playbook, Target, Topic};
+use walrus_playbook::spec::{Commands, Existing, Fault, Kafka, Local, Playbook, Target, Topic};
 use walrus_types::NodeId;
 
 use crate::{
@@ -48,7 +48,10 @@ pub async fn cluster(
             let ports = ports.map_or_else(Ports::usual, Ports::within);
             let uses =
                 |who| needs::actions(playbook).any(|action| needs::injector(&action.fault) == who);
-            let needs = Needs { network: uses(Injector::Network), hooks: uses(Injector::Hooks) };
+            let upgrade = needs::actions(playbook)
+                .any(|action| matches!(action.fault, Fault::Upgrade { .. }));
+            let needs =
+                Needs { network: uses(Injector::Network), hooks: uses(Injector::Hooks), upgrade };
             start(local, folder, ports, needs).await
         }
         Target::Existing(Existing { commands, .. }) => {

@@ -22,11 +22,11 @@ pub(super) fn cannot(why: impl std::fmt::Display) -> Error {
     Error::failed("cannot recover the cluster", why)
 }
 
-pub(super) fn recover(Setup { id, program, data_dir, flags, .. }: &Setup) -> Result<Plan, Error> {
-    let id = id.0.to_string();
-    let mut command = crate::programs::without_settings(program);
-    command.args(flags).args(["recover", "-o", "json", "--node-id", &id, "--confirm", &id]);
-    let ran = command.arg("--data-dir").arg(data_dir).output().map_err(cannot)?;
+pub(super) fn recover(setup: &Setup) -> Result<Plan, Error> {
+    let id = setup.id.0.to_string();
+    let mut command = setup.command();
+    command.args(["recover", "-o", "json", "--node-id", &id, "--confirm", &id]);
+    let ran = command.arg("--data-dir").arg(&setup.data_dir).output().map_err(cannot)?;
     if !ran.status.success() {
         return Err(cannot(String::from_utf8_lossy(&ran.stderr)));
     }

@@ -4,17 +4,16 @@ pub(crate) mod files;
 pub mod node;
 pub mod ports;
 pub mod secured;
+mod settings;
 mod temporary;
 
 use std::{
-    collections::BTreeMap,
     fs,
     net::SocketAddr,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
-use serde_json::Value;
 use walrus_admin_client::Credentials;
 use walrus_playbook::spec::{BUCKET_FOLDER, Local};
 use walrus_types::NodeId;
@@ -23,16 +22,13 @@ pub use self::{
     node::{Node, Setup, how, last_lines},
     ports::{Addresses, PORTS, PROXIED, Ports},
     secured::Secured,
+    settings::SettingsFiles,
     temporary::TemporaryNode,
 };
 use crate::{
-    error::{Error, Kind},
+    error::Error,
     net::{Net, Pids},
 };
-
-/// Default settings that let several nodes share one small machine.
-const SMALL: [(&str, &str); 2] =
-    [("storage.wal-ring-bytes", "128MiB"), ("storage.hot-tail-bytes", "32MiB")];
 
 /// What the playbook's faults need.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -41,6 +37,8 @@ pub struct Needs {
     pub network: bool,
     /// The nodes' test hooks.
     pub hooks: bool,
+    /// Nodes begin with an older program.
+    pub upgrade: bool,
 }
 
 /// What all local nodes of a run share.
@@ -64,7 +62,7 @@ pub struct Place {
     pub secured: Option<Secured>,
     /// The source of a mirror.
     pub source: Option<Node>,
-    config: PathBuf,
+    settings: SettingsFiles,
 }
 
 impl Place {
@@ -84,15 +82,13 @@ impl Place {
         for name in ["data", "nodes"] {
             fs::create_dir_all(folder.join(name)).map_err(failed)?;
         }
-        let config = folder.join("nodes/settings.yaml");
         let mut settings = local.settings.clone();
         if local.secured {
             settings
                 .insert("security.super-users".into(), format!("User:{}", secured::USER).into());
         }
-        // JSON is valid YAML.
-        let text = format!("{:#}\n", nested(&settings)?);
-        fs::write(&config, text).map_err(failed)?;
+        let older = needs.upgrade.then_some(program.as_path());
+        let settings = SettingsFiles::write(&folder.join("nodes"), &settings, older)?;
         let bucket = local.bucket.as_ref().map(|given| match given.as_str() {
             BUCKET_FOLDER => format!("file://{}", bucket_folder(folder).display()),
             url => url.to_owned(),
@@ -109,7 +105,7 @@ impl Place {
             has_hooks: needs.hooks,
             pids,
             last: NodeId(0),
-            config,
+            settings,
         })
     }
 
@@ -125,8 +121,7 @@ impl Place {
 
     /// How to start a node. `others` are the flags that tell it about the other nodes.
     pub fn setup(&self, id: NodeId, addresses: Addresses, others: [String; 2]) -> Setup {
-        let mut flags = vec!["--config".to_owned(), self.config.display().to_string()];
-        flags.extend(others);
+        let mut flags = Vec::from(others);
         if let Some(rack) = self.rack(id) {
             flags.extend(["--rack".to_owned(), rack.to_owned()]);
         }
@@ -144,6 +139,7 @@ impl Place {
             data_dir: self.data().join(id.to_string()),
             log: self.folder.join(format!("nodes/{id}.log")),
             flags,
+            settings: Some(self.settings.clone()),
             pids: Arc::clone(&self.pids),
             credentials: self.credentials(),
         }
@@ -187,56 +183,4 @@ impl Place {
 /// The bucket that goes with the run in `folder`.
 pub fn bucket_folder(folder: &Path) -> PathBuf {
     folder.join("data/bucket")
-}
-
-/// Nests settings that have dotted names, and adds the missing ones of [`SMALL`].
-fn nested(settings: &BTreeMap<String, Value>) -> Result<Value, Error> {
-    let mut tree = serde_json::Map::new();
-    let small = SMALL.iter().filter(|(name, _)| !settings.contains_key(*name));
-    let small = small.map(|(name, value)| ((*name).to_owned(), Value::from(*value)));
-    let given = settings.iter().map(|(name, value)| (name.clone(), value.clone()));
-    for (name, value) in small.chain(given) {
-        let mut at = &mut tree;
-        let mut parts: Vec<&str> = name.split('.').collect();
-        let last = parts.pop().unwrap_or_default();
-        for part in parts {
-            let section = at.entry(part).or_insert_with(|| Value::Object(serde_json::Map::new()));
-            let Value::Object(section) = section else {
-                let why = format!("{part} has a value, so {name} cannot be set");
-                return Err(Error::new(
-                    Kind::Usage,
-                    "the playbook's node settings contradict each other",
-                    why,
-                ));
-            };
-            at = section;
-        }
-        at.insert(last.to_owned(), value);
-    }
-    Ok(Value::Object(tree))
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn settings_by_dotted_names_become_a_tree() {
-        let hot = json!({ "wal-ring-bytes": "128MiB", "hot-tail-bytes": "32MiB" });
-        for (given, expected) in [
-            (json!({}), Some(json!({ "storage": hot }))),
-            (
-                json!({ "storage.wal-ring-bytes": 5, "storage.hot-tail-bytes": "1MiB", "a": true }),
-                Some(
-                    json!({ "a": true, "storage": { "wal-ring-bytes": 5, "hot-tail-bytes": "1MiB" } }),
-                ),
-            ),
-            (json!({ "a": 1, "a.b": 2 }), None),
-        ] {
-            let given: BTreeMap<String, Value> = serde_json::from_value(given).unwrap();
-            assert_eq!(nested(&given).ok(), expected);
-        }
-    }
 }

@@ -4,7 +4,7 @@ use std::{
     fs::File,
     os::unix::process::{CommandExt as _, ExitStatusExt as _},
     path::{Path, PathBuf},
-    process::{Child, ExitStatus, Stdio},
+    process::{Child, Command, ExitStatus, Stdio},
     sync::PoisonError,
     time::{Duration, Instant},
 };
@@ -18,7 +18,7 @@ use walrus_admin_api::{
 use walrus_admin_client::{Client, Credentials};
 use walrus_types::NodeId;
 
-use super::ports::Addresses;
+use super::{ports::Addresses, settings::SettingsFiles};
 use crate::{error::Error, net::Pids};
 
 /// Time limit for a node to start or end, long enough for a busy machine.
@@ -38,10 +38,24 @@ pub struct Setup {
     /// Its log file, to which restarted processes append.
     pub log: PathBuf,
     pub flags: Vec<String>,
+    /// `None` for a node with the default settings.
+    pub settings: Option<SettingsFiles>,
     /// Process IDs of all nodes.
     pub pids: Pids,
     /// The login for its admin port.
     pub credentials: Credentials,
+}
+
+impl Setup {
+    /// The program, with its settings file and its flags.
+    pub(crate) fn command(&self) -> Command {
+        let mut command = crate::programs::without_settings(&self.program);
+        if let Some(files) = &self.settings {
+            command.arg("--config").arg(files.of(&self.program));
+        }
+        command.args(&self.flags);
+        command
+    }
 }
 
 /// A node, and its process while it runs.
@@ -72,18 +86,18 @@ impl Node {
     /// # Errors
     /// The program cannot be started.
     pub fn spawn(&mut self) -> Result<(), Error> {
-        let Setup { id, addresses: Addresses { client, peer, admin }, program, .. } = &self.setup;
+        let Setup { id, addresses: Addresses { client, peer, admin }, .. } = &self.setup;
         let what = format!("cannot start {id}");
         let failed = |why: std::io::Error| Error::failed(&what, why);
         let log =
             File::options().create(true).append(true).open(&self.setup.log).map_err(failed)?;
-        let mut command = crate::programs::without_settings(program);
+        let mut command = self.setup.command();
         command.args(["--node-id", &id.0.to_string()]).arg("--data-dir").arg(&self.setup.data_dir);
         for (port, at) in [("client", client), ("raft", peer), ("admin", admin)] {
             command.args([format!("--{port}-host"), at.ip().to_string()]);
             command.args([format!("--{port}-port"), at.port().to_string()]);
         }
-        command.args(&self.setup.flags).stdin(Stdio::null());
+        command.stdin(Stdio::null());
         command.stdout(log.try_clone().map_err(failed)?).stderr(log);
         // Ctrl+C at a terminal must only reach the runner.
         let child = command.process_group(0).spawn().map_err(failed)?;
