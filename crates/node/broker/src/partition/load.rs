@@ -8,6 +8,7 @@
 use std::sync::Arc;
 
 use tracing::{debug, error, warn};
+use walrus_admin_api::event::Severity;
 use walrus_controller::placement::Occasion;
 use walrus_host::spawn_blocking;
 use walrus_metadata::{Coverage, Reason, Roll, SealedAt};
@@ -16,12 +17,12 @@ use walrus_storage::{
     segment::{Extent, ReadError, Segment},
     store::{Loss, Stores},
 };
-use walrus_types::{TimestampMs, TopicPartition};
+use walrus_types::{Offset, TimestampMs, TopicPartition};
 
 use super::{Attempt, Partition, cut, mirror, read::segment_id, registry::Unavailable, roll};
 use crate::{
     broker::{Broker, INTERNAL_TOPICS, TopicView},
-    nodes,
+    node_events, nodes,
     replica::table::feed,
 };
 
@@ -30,6 +31,8 @@ struct Recovered {
     sealed: SealedAt,
     producers: ProducerTable,
     segment: Arc<Segment>,
+    /// Its file has bytes after `sealed` in which no batch is intact.
+    has_damaged_end: bool,
 }
 
 /// Loads a partition that this broker leads.
@@ -133,8 +136,11 @@ async fn restarted(
             warn!(partition = %id, %why, "cannot open a partition");
             Unavailable::Loading(why.to_string().into())
         })?;
-    let Recovered { sealed, producers, segment } = recovered;
+    let Recovered { sealed, producers, segment, has_damaged_end } = recovered;
     let open = restart(broker, id, chain, sealed, (Coverage::Quorum, Reason::Restart)).await?;
+    if has_damaged_end {
+        report_lost_end(broker, id, sealed.end);
+    }
     if sealed.end > chain.open().key.base {
         let state = producers.encode();
         let end = sealed.end;
@@ -142,6 +148,20 @@ async fn restarted(
     }
     let segment = broker.store.segment(open.key.of(id));
     Ok((open, producers, segment))
+}
+
+/// No other node has the records, and nothing else would show that they have existed.
+fn report_lost_end(broker: &Arc<Broker>, id: TopicPartition, from: Offset) {
+    let metadata = broker.metadata();
+    let Some(topic) = metadata.topic(id.topic) else { return };
+    let message = format!(
+        "{}/{} has lost its records from offset {from} on: they are damaged on the disk of its only \
+         replica. New records get these offsets again. Look at the disk, and send the lost records \
+         again",
+        topic.name, id.partition
+    );
+    error!("{message}");
+    node_events::add_own(broker, Severity::Error, message);
 }
 
 /// Continues without the records of the open segment, as after an unsafe seal.
@@ -209,7 +229,9 @@ fn recover(
 ) -> Result<Recovered, ReadError> {
     let Extent { end, bytes, max_timestamp, sealed: _, digest: _ } = segment.load()?;
     feed(&mut producers, &segment, end, end)?;
-    Ok(Recovered { sealed: SealedAt::new(end, bytes, max_timestamp, now), producers, segment })
+    let has_damaged_end = matches!(segment.end(), Err(ReadError::Damaged { .. }));
+    let sealed = SealedAt::new(end, bytes, max_timestamp, now);
+    Ok(Recovered { sealed, producers, segment, has_damaged_end })
 }
 
 /// After a crash, segments may be sealed in the metadata but not on disk: seals the newest ones, up
