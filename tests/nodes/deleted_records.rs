@@ -4,18 +4,15 @@
 use std::{
     fs,
     path::{Path, PathBuf},
-    process::Command,
 };
 
 use anyhow::{Context as _, Result, ensure};
 use walrus_load::topic::{self, Topics};
-use walrus_testing::{
-    process,
-    wait::{eventually, until},
-};
+use walrus_testing::wait::{eventually, until};
 use walrus_tests::{
     Node, NodeSettings,
     batches::{request, store},
+    files::files_with,
     folder,
     raw::RawClient,
     reading,
@@ -67,17 +64,6 @@ fn fill_disk(node: &Node) -> Result<()> {
     })?;
     ensure!(node.admin().post("/test/fault", r#"{"disk": {"full": true}}"#)?.status == 200);
     until("a full disk", || node.metric("walrus_disk_full").is_ok_and(|full| full == 1)).map(drop)
-}
-
-fn files_with(dir: &Path, value: &str) -> Result<Vec<PathBuf>> {
-    let mut grep = Command::new("grep");
-    let found = process::run(grep.args(["-rlaF", value]).arg(dir).env("LC_ALL", "C"))?;
-    // The node renames and deletes files meanwhile. Then the search has not seen them all.
-    if found.err.contains("No such file") && dir.is_dir() {
-        return files_with(dir, value);
-    }
-    ensure!(found.err.is_empty(), "{found:?}");
-    Ok(found.out.lines().map(PathBuf::from).collect())
 }
 
 #[test]

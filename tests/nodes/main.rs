@@ -28,6 +28,7 @@ mod idle_partitions;
 mod in_sync;
 mod incidents;
 mod interface;
+mod kept_files;
 mod keys;
 mod kubernetes;
 mod listeners;

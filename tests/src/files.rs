@@ -4,13 +4,14 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
     path::{Path, PathBuf},
+    process::Command,
     time::{Duration, Instant},
 };
 
 use anyhow::{Result, ensure};
-use walrus_testing::wait::eventually;
+use walrus_testing::{process, wait::eventually};
 
-use crate::cluster::Cluster;
+use crate::{cluster::Cluster, command};
 
 /// A segment file: its partition's directory, base and epoch.
 pub type Segment = (PathBuf, u64, u32);
@@ -61,17 +62,38 @@ fn user_data(cluster: &Cluster, id: i32) -> PathBuf {
     cluster.node(id).data_dir().join(format!("node_{id}")).join("user_data")
 }
 
-/// What is in a node's copy of a segment.
+/// What is in a node's copy of a segment, with the batches that it has in kept files.
 ///
 /// # Errors
-/// When it has none.
+/// When it has none, or when it has batches in kept files and is damaged.
 pub fn content(cluster: &Cluster, id: i32, segment: &Segment) -> Result<Vec<u8>> {
-    Ok(fs::read(path(cluster, id, segment))?)
+    let log = path(cluster, id, segment);
+    if !log.with_extension("log.extents").try_exists()? {
+        return Ok(fs::read(log)?);
+    }
+    let exported = process::run(command("walrusd")?.args(["storage", "export"]).arg(&log))?;
+    ensure!(exported.status == 0, "{}", exported.err);
+    Ok(exported.out_bytes)
 }
 
 /// The file of a node's copy of a segment.
 pub fn path(cluster: &Cluster, id: i32, (partition, base, epoch): &Segment) -> PathBuf {
     user_data(cluster, id).join(partition).join(format!("{base:020}.{epoch}.log"))
+}
+
+/// The files below a directory that contain a text.
+///
+/// # Errors
+/// When they cannot be searched.
+pub fn files_with(dir: &Path, value: &str) -> Result<Vec<PathBuf>> {
+    let mut grep = Command::new("grep");
+    let found = process::run(grep.args(["-rlaF", value]).arg(dir).env("LC_ALL", "C"))?;
+    // The node renames and deletes files meanwhile. Then the search has not seen them all.
+    if found.err.contains("No such file") && dir.is_dir() {
+        return files_with(dir, value);
+    }
+    ensure!(found.err.is_empty(), "{found:?}");
+    Ok(found.out.lines().map(PathBuf::from).collect())
 }
 
 /// The segments of a node that are sealed for sure: all but the last of each partition.
