@@ -13,10 +13,10 @@ PEERS = (KAFKA, WALRUS_TWICE, WALRUS)
 
 
 class WalrusTwice(Walrus):
-    """Every batch goes through the write-ahead log."""
+    """Every batch goes through the write-ahead log, and then to its segment file."""
 
     name = WALRUS_TWICE
-    settings = "storage: { direct-writes: false }\n"
+    settings = "storage: { direct-writes: false, keep-log-files: never }\n"
 
 
 class WalrusTwiceCluster(cluster.WalrusCluster):
