@@ -5,6 +5,8 @@ mod bucket;
 #[cfg(test)]
 mod drives;
 #[cfg(test)]
+mod kept_files;
+#[cfg(test)]
 mod network;
 #[cfg(test)]
 mod support;

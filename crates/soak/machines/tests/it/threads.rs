@@ -79,6 +79,25 @@ fn the_time_out_of_a_condition_variable_is_exact() {
 }
 
 #[test]
+fn a_wait_with_the_longest_time_out_ends_only_with_a_wake_up() {
+    let waited = simulate(1, |_world| {
+        let is_done = parking_lot::Mutex::new(false);
+        let changed = parking_lot::Condvar::new();
+        let began = Instant::now();
+        thread::scope(|scope| {
+            scope.spawn(|| {
+                thread::sleep(HOUR);
+                *is_done.lock() = true;
+                changed.notify_all();
+            });
+            changed.wait_while_for(&mut is_done.lock(), |is_done| !*is_done, Duration::MAX);
+            began.elapsed()
+        })
+    });
+    assert!((HOUR..HOUR + SECOND).contains(&waited.unwrap()));
+}
+
+#[test]
 fn a_killed_process_runs_no_destructor() {
     struct Counted(Arc<AtomicU64>);
     impl Drop for Counted {
