@@ -113,10 +113,14 @@ impl Run {
         self.events.borrow().contains_key(event)
     }
 
+    /// Whether a bit has been flipped on a drive so far.
+    pub(crate) fn was_damaged(&self) -> bool {
+        self.has_happened("flip-bit") || self.has_happened("flip-wal-bit")
+    }
+
     /// Whether a read may find a flipped bit. Its fault holds `redundancy` until the repair.
     pub(crate) fn may_have_damage(&self) -> bool {
-        let was_damaged = self.has_happened("flip-bit") || self.has_happened("flip-wal-bit");
-        was_damaged && self.redundancy.try_lock().is_err()
+        self.was_damaged() && self.redundancy.try_lock().is_err()
     }
 
     /// Whether a flipped bit explains this code in the response to a request that reads records.

@@ -7,6 +7,7 @@
 
 mod clock;
 mod damage;
+mod extents;
 mod loss;
 mod network;
 mod process;

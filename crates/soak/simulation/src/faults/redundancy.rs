@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
 use walrus_machines::Drive;
 use walrus_metadata::Metadata;
-use walrus_types::SegmentId;
+use walrus_types::{SegmentId, batch};
 
 use crate::{
     cluster::Cluster,
@@ -27,7 +27,16 @@ pub(super) struct Files(BTreeMap<PathBuf, File>);
 pub(super) struct File {
     pub(super) drive: Arc<Drive>,
     pub(super) path: PathBuf,
+    /// The length. That of a log includes its holes.
     pub(super) bytes: u64,
+}
+
+/// Which bytes of a log count.
+#[derive(Clone, Copy)]
+enum Measure {
+    Length,
+    /// A log has its full length even if it has lost the extents that its holes stand for.
+    IntactBatches,
 }
 
 impl Files {
@@ -61,9 +70,34 @@ impl Files {
 }
 
 impl File {
+    /// What the node reads. For a log, that includes its bytes in kept files.
     pub(super) fn content(&self) -> Option<Vec<u8>> {
-        self.drive.content(&self.path).ok()
+        if self.has_extension("log") {
+            self.drive.log_content(&self.path).ok()
+        } else {
+            self.drive.content(&self.path).ok()
+        }
     }
+
+    fn has_extension(&self, wanted: &str) -> bool {
+        self.path.extension().is_some_and(|extension| extension == wanted)
+    }
+
+    fn measure(&self, measure: Measure) -> u64 {
+        match measure {
+            Measure::Length => self.bytes,
+            Measure::IntactBatches => intact_bytes(&self.content().unwrap_or_default()) as u64,
+        }
+    }
+}
+
+/// The length of a log up to its first hole or damaged batch.
+pub(super) fn intact_bytes(log: &[u8]) -> usize {
+    let mut end = 0;
+    while let Ok(header) = batch::check_crc(&log[end..]) {
+        end += header.batch_bytes;
+    }
+    end
 }
 
 /// Waits until all nodes are active and all segments have their replicas. Returns that metadata.
@@ -72,7 +106,7 @@ pub(super) async fn complete(run: &Run) -> Result<Arc<Metadata>, Failure> {
     let attempt = async || {
         let metadata = metadata(run).await?;
         check_metadata(&run.cluster, &metadata)?;
-        check_files(&run.cluster, &metadata, &earlier)?;
+        check_files(&run.cluster, &metadata, &earlier, Measure::Length)?;
         Ok(metadata)
     };
     eventually(run, Rule::Recovery, "all segments have their replicas", attempt).await
@@ -82,11 +116,19 @@ pub(super) async fn complete(run: &Run) -> Result<Arc<Metadata>, Failure> {
 /// Clients notice an incomplete replica only when the other ones are lost.
 pub(crate) async fn replicas_have_their_files(run: &Run) -> Result<(), Failure> {
     let earlier = some_metadata(run).await?;
+    // A flipped bit may leave damage that only a read or the next scrub finds.
+    let measure = if run.was_damaged() { Measure::Length } else { Measure::IntactBatches };
     let attempt = async || {
         let metadata = metadata(run).await?;
-        check_files(&run.cluster, &metadata, &earlier)
+        check_files(&run.cluster, &metadata, &earlier, measure)
     };
-    eventually(run, Rule::Recovery, "all listed replicas are complete", attempt).await
+    eventually(run, Rule::Recovery, "all listed replicas are complete", attempt).await?;
+    for node in run.cluster.nodes() {
+        let Files(files) = Files::of(&node);
+        let lists = files.values().filter(|file| file.has_extension("extents"));
+        run.count("logs that have used kept files", lists.count() as u64);
+    }
+    Ok(())
 }
 
 fn check_metadata(cluster: &Cluster, metadata: &Metadata) -> Result<(), String> {
@@ -112,7 +154,12 @@ fn check_metadata(cluster: &Cluster, metadata: &Metadata) -> Result<(), String> 
 }
 
 /// Only segments that were sealed `earlier` count, because some file always lags while clients write.
-fn check_files(cluster: &Cluster, metadata: &Metadata, earlier: &Metadata) -> Result<(), String> {
+fn check_files(
+    cluster: &Cluster,
+    metadata: &Metadata,
+    earlier: &Metadata,
+    measure: Measure,
+) -> Result<(), String> {
     for node in cluster.nodes() {
         let files = Files::of(&node);
         for (partition, chain) in metadata.partitions() {
@@ -122,7 +169,7 @@ fn check_files(cluster: &Cluster, metadata: &Metadata, earlier: &Metadata) -> Re
                     && earlier.sealed().get(key).is_some()
                     && chain.gaps().get(key).is_none();
                 let id = key.of(partition);
-                let bytes = files.get(id, FileKind::Log).map_or(0, |file| file.bytes);
+                let bytes = files.get(id, FileKind::Log).map_or(0, |file| file.measure(measure));
                 if is_due && bytes < sealed.bytes {
                     return Err(format!(
                         "{} has {bytes} of {} bytes of {id}",

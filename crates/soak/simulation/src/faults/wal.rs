@@ -19,6 +19,7 @@ use walrus_types::{SegmentId, batch, chance::Chance};
 
 use super::{
     damage::{SCRUB_FLAG, is_replica, sealed},
+    extents::{is_wal, little_endian},
     network,
     redundancy::{self, File, Files},
 };
@@ -68,6 +69,7 @@ struct Group {
     position: usize,
     bytes: Vec<u8>,
     entries: u64,
+    ring_id: u64,
     lsn: u64,
     durable: u64,
     released: u64,
@@ -283,17 +285,19 @@ fn entries(node: &Node, batches: &BTreeMap<Vec<u8>, Batch>) -> Vec<Entry> {
     entries
 }
 
-/// The groups on a drive, by the directory of their log.
-fn logs(drive: &Drive) -> BTreeMap<PathBuf, Vec<Group>> {
-    let mut logs: BTreeMap<PathBuf, Vec<Group>> = BTreeMap::new();
+/// The groups on a drive, by the id of their ring. Some turns of a log may be in kept files, which
+/// have another directory than the ring.
+fn logs(drive: &Drive) -> BTreeMap<u64, Vec<Group>> {
+    let mut logs: BTreeMap<u64, Vec<Group>> = BTreeMap::new();
     for (path, _) in drive.files() {
-        if path.extension().is_none_or(|extension| extension != "wal") {
+        if !is_wal(&path) {
             continue;
         }
         let Ok(content) = drive.content(&path) else { continue };
-        let groups = logs.entry(path.with_file_name("")).or_default();
         for position in (PAGE_BYTES..content.len()).step_by(PAGE_BYTES) {
-            groups.extend(Group::parse(&path, position, &content[position..]));
+            if let Some(group) = Group::parse(&path, position, &content[position..]) {
+                logs.entry(group.ring_id).or_default().push(group);
+            }
         }
     }
     logs
@@ -315,10 +319,7 @@ fn replayed(mut groups: Vec<Group>, passes: usize) -> Vec<Group> {
 
 impl Group {
     fn parse(path: &Path, position: usize, bytes: &[u8]) -> Option<Self> {
-        let number = |range: Range<usize>| {
-            let field = bytes.get(range)?;
-            Some(field.iter().rev().fold(0, |sum, byte| (sum << 8) | u64::from(*byte)))
-        };
+        let number = |range: Range<usize>| bytes.get(range).map(little_endian);
         if !bytes.starts_with(GROUP_MAGIC)
             || number(4..8)? != u64::from(batch::crc32c(bytes.get(8..72)?))
         {
@@ -329,6 +330,7 @@ impl Group {
             position,
             bytes: bytes.get(..usize::try_from(number(20..24)?).ok()?)?.to_vec(),
             entries: number(12..16)?,
+            ring_id: number(32..40)?,
             lsn: number(40..48)?,
             durable: number(56..64)?,
             released: number(64..72)?,
