@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
-use bytes::Bytes;
 use walrus_broker::{
     TopicView,
     partition::{Acks, AppendFailure, Origin, Partition, registry::Unavailable},
@@ -40,6 +39,20 @@ pub(super) struct Admitted {
     pub(super) acks: Acks,
 }
 
+/// A batch that has not.
+pub(super) struct NotAdmitted {
+    pub(super) refusal: Refusal,
+    /// Set if the next batches of its producer must fail too. That is remembered only for a moment,
+    /// so it is noted when this batch would have been appended, after the waits of those before it.
+    pub(super) gap: Option<(BatchHeader, AppendFailure)>,
+}
+
+impl From<Refusal> for NotAdmitted {
+    fn from(refusal: Refusal) -> Self {
+        Self { refusal, gap: None }
+    }
+}
+
 /// What the batches of a request share.
 struct Admission<'a> {
     frontend: &'a Arc<Frontend>,
@@ -58,7 +71,7 @@ pub(super) async fn all(
     head: &Head,
     request: ProduceRequest,
     frame: &[u8],
-) -> Vec<Part<Admitted>> {
+) -> Vec<Part<Admitted, NotAdmitted>> {
     let (acks, mut unconfirmed) = match acks_of(&request) {
         Ok(acks) => match transactional::confirm(frontend, head, &request).await {
             Ok(unconfirmed) => (Ok(acks), unconfirmed),
@@ -89,8 +102,8 @@ pub(super) async fn all(
         for data in topic.partition_data {
             let partition = TopicPartition { topic: id, partition: PartitionIndex(data.index) };
             let batch = match (&acks, unconfirmed.remove(&partition)) {
-                (Err(refusal), _) => Err(refusal.clone()),
-                (Ok(_), Some(refusal)) => Err(refusal),
+                (Err(refusal), _) => Err(refusal.clone().into()),
+                (Ok(_), Some(refusal)) => Err(refusal.into()),
                 (Ok(acks), None) => admission.admit(view.as_ref(), named_as, data, *acks).await,
             };
             parts.push(Part { topic: at, partition, batch });
@@ -119,7 +132,7 @@ impl Admission<'_> {
         named_as: u64,
         data: PartitionProduceData,
         acks: Acks,
-    ) -> Result<Admitted, Refusal> {
+    ) -> Result<Admitted, NotAdmitted> {
         let Self { frontend, client, .. } = *self;
         let connection = &client.connection;
         let bytes = data.records.unwrap_or_default();
@@ -130,37 +143,24 @@ impl Admission<'_> {
             topic.map_err(|refusal| not_here(frontend, origin.as_ref(), refusal.clone()))?;
         if topics::is_internal(&topic.topic.name) {
             let why = "the topic is internal: only brokers write to it";
-            return Err(Refusal::new(ResponseError::InvalidTopicException, why));
+            return Err(Refusal::new(ResponseError::InvalidTopicException, why).into());
         }
-        let id = TopicPartition { topic: topic.id(), partition: PartitionIndex(data.index) };
-        let unavailable = |why| unavailable(frontend, id, &bytes, origin.as_ref(), &why);
+        let unavailable = |why| NotAdmitted {
+            refusal: not_here(frontend, origin.as_ref(), Refusal::from(&why)),
+            gap: BatchHeader::parse_prefix(&bytes).ok().zip(failure(&why)),
+        };
         let partition = frontend.broker.partition(topic, data.index).await.map_err(unavailable)?;
         let valid = check::judge(&bytes, self.version, &topic.config, self.now).await?;
         if self.is_sampled || validation::is_on(topic) {
             let validated = frontend.validate(topic, &bytes, |sent| connection.tally().add(sent));
             Box::pin(validated).await.map_err(|why| match why {
-                Rejected::Invalid(refusal) => refusal,
+                Rejected::Invalid(refusal) => refusal.into(),
                 Rejected::Undecided => unavailable(Unavailable::NoLease),
             })?;
         }
         let place = buffer::place_in(self.frame, &bytes);
         Ok(Admitted { topic: topic.clone(), partition, place, valid, origin, acks })
     }
-}
-
-/// Refuses a batch whose partition is unavailable, and the batches of its producer that follow.
-fn unavailable(
-    frontend: &Frontend,
-    id: TopicPartition,
-    batch: &Bytes,
-    origin: Option<&Origin>,
-    why: &Unavailable,
-) -> Refusal {
-    if let (Some(failure), Ok(header)) = (failure(why), BatchHeader::parse_prefix(batch)) {
-        let now = frontend.broker.clock.uptime();
-        frontend.broker.leader_context().refused.note(id, &header, &failure, now);
-    }
-    not_here(frontend, origin, Refusal::from(why))
 }
 
 /// Records a refusal after which the producer sends the batch again. This node may learn of the

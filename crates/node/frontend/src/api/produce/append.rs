@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures::FutureExt as _;
 use tokio::{task::JoinHandle, time::Instant};
 use walrus_broker::partition::{AppendFailure, Appended, Prepared, Receipt};
 use walrus_replication::UptimeMs;
 use walrus_types::TimestampMs;
 
 use super::{
-    admit::{self, Admitted},
+    admit::{self, Admitted, NotAdmitted},
     buffer::Buffer,
     part::Part,
 };
@@ -52,29 +53,23 @@ struct Appender<'a> {
     frontend: &'a Frontend,
     client: &'a Client,
     buffer: Buffer,
-    /// The end of the wait for a mirror's link.
+    /// The end of the waits for room in a partition, and for a mirror's link.
     patient_until: Instant,
     now: TimestampMs,
     /// Leases are judged by this time, so it is read again after each wait.
     uptime: UptimeMs,
 }
 
-/// Appends the batches in their order. The wait for room in crowded partitions ends at
-/// `patient_until`.
+/// Appends the batches in their order.
 pub(super) async fn all(
     frontend: &Frontend,
     client: &Client,
-    parts: Vec<Part<Admitted>>,
+    parts: Vec<Part<Admitted, NotAdmitted>>,
     frame: Bytes,
     patient_until: Instant,
 ) -> Vec<Part<Sent>> {
-    // While replicas or a disk are too slow, producers wait here, before any batch gets an offset.
-    let mut admitted_bytes = 0;
-    for part in &parts {
-        let Ok(admitted) = &part.batch else { continue };
-        admitted.partition.room(patient_until).await;
-        admitted_bytes += admitted.place.len();
-    }
+    let admitted = parts.iter().filter_map(|part| part.batch.as_ref().ok());
+    let admitted_bytes = admitted.map(|admitted| admitted.place.len()).sum();
     let clock = frontend.broker.clock;
     let mut appender = Appender {
         frontend,
@@ -88,7 +83,13 @@ pub(super) async fn all(
     for Part { topic, partition, batch } in parts {
         let batch = match batch {
             Ok(admitted) => appender.append(admitted).await,
-            Err(refusal) => Err(refusal),
+            Err(NotAdmitted { refusal, gap }) => {
+                if let Some((header, why)) = gap {
+                    let refused = &frontend.broker.leader_context().refused;
+                    refused.note(partition, &header, &why, appender.uptime);
+                }
+                Err(refusal)
+            }
         };
         sent.push(Part { topic, partition, batch });
     }
@@ -96,9 +97,13 @@ pub(super) async fn all(
 }
 
 impl Appender<'_> {
-    /// This waits only for a batch of a mirror.
     async fn append(&mut self, admitted: Admitted) -> Result<Sent, Refusal> {
         let Admitted { topic, partition, place, valid, origin, acks } = admitted;
+        // While replicas or the disk are too slow, producers wait here, before the batch gets an offset.
+        if partition.room(self.patient_until).now_or_never().is_none() {
+            partition.room(self.patient_until).await;
+            self.read_clocks();
+        }
         let broker = &self.frontend.broker;
         let mut bytes = self.buffer.take(place);
         let (header, stamped) = valid.stamp(&mut bytes, &topic.config, self.now)?;
@@ -135,8 +140,12 @@ impl Appender<'_> {
             return Err(admit::not_here(self.frontend, write.origin.as_ref(), refusal));
         };
         let forwarded = links.forward(write).await;
+        self.read_clocks();
+        forwarded
+    }
+
+    fn read_clocks(&mut self) {
         self.now = self.frontend.broker.clock.now();
         self.uptime = self.frontend.broker.clock.uptime();
-        forwarded
     }
 }

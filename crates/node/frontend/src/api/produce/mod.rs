@@ -3,8 +3,8 @@
 //! A request takes each step with all its batches, before it takes the next:
 //!
 //! 1. `admit.rs` finds the partitions and checks the batches.
-//! 2. `append.rs` waits for room, and then appends them without a pause, so that they share a flush
-//!    and a write to each follower.
+//! 2. `append.rs` appends them one right after the other, so that they share a flush and a write to
+//!    each follower. It pauses only where a partition has no room.
 //! 3. `respond.rs` waits for their acknowledgements.
 //!
 //! The next request of the connection begins after step 2, so several requests can share a flush

@@ -4,11 +4,11 @@ use walrus_types::TopicPartition;
 
 use crate::codes::Refusal;
 
-/// One partition of a request. Each step has a type of its own for the `Batch`.
-pub(super) struct Part<Batch> {
+/// One partition of a request. Each step has types of its own for the `Batch` and its `Error`.
+pub(super) struct Part<Batch, Error = Refusal> {
     /// The index of its topic in the request.
     pub(super) topic: usize,
     pub(super) partition: TopicPartition,
     /// A refusal passes through the later steps, and becomes the partition's error in the response.
-    pub(super) batch: Result<Batch, Refusal>,
+    pub(super) batch: Result<Batch, Error>,
 }
