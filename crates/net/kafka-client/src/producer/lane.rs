@@ -141,7 +141,7 @@ impl Lane {
                 Err(why) => {
                     // A batch after a refused one is out of order.
                     let behind = why.code() == Some(ResponseError::OutOfOrderSequenceNumber);
-                    let why = if behind { self.out_of_turn() } else { why };
+                    let why = if behind { self.not_leader() } else { why };
                     self.repeat(why, &mut retry, in_flight.front()).await?
                 }
             };
@@ -159,6 +159,11 @@ impl Lane {
     ) -> Result<i64, Error> {
         let Some(sent) = sent else { return Ok(-1) };
         loop {
+            // The leader of a new topic may learn of it later than the node that named the leader.
+            // If the topic was deleted, the request for its leaders fails.
+            if why.code() == Some(ResponseError::UnknownTopicOrPartition) {
+                why = self.not_leader();
+            }
             retry.pause(why).await?;
             let client = &self.shared.client;
             let topic = &self.shared.topic;
@@ -178,7 +183,8 @@ impl Lane {
         }
     }
 
-    fn out_of_turn(&self) -> Error {
+    /// An error after which a batch is repeated.
+    fn not_leader(&self) -> Error {
         let about = format!("{}/{}", self.shared.topic, self.partition);
         Error::Refused { about, code: ResponseError::NotLeaderOrFollower, message: None }
     }
