@@ -28,7 +28,7 @@ pub(crate) const HEAD_FIXED_BYTES: usize = 28;
 /// The greatest number of entries in a group: it has 16 bits.
 pub(crate) const ENTRIES_MAX: usize = 65_535;
 
-/// Entries whose heads are equal in so many bytes have the same subject, such as a segment.
+/// The length of the start of an entry's head that names its subject, such as a segment.
 const SUBJECT_BYTES: usize = 32;
 
 const MAGIC: [u8; 4] = *b"WGr\x01";

@@ -21,7 +21,7 @@ use crate::{
 /// The longest time for which the log writes to one kept file. Deleted batches can be erased in it
 /// only after it has left the log.
 const TURN_MAX: Duration = Duration::from_secs(5);
-/// No file is offered while so many have not left the log.
+/// The greatest number of kept files in the log. At this number, no new file is offered.
 const IN_LOG_MAX: usize = 32;
 /// With room for fewer files, a disk is short of space.
 const ROOM_FILES_MIN: u64 = 8;

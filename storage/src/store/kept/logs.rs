@@ -28,9 +28,9 @@ use crate::{
     wal::{KeptDir, KeptId, Stage},
 };
 
-/// Maps that nobody uses are removed from the registry when it has grown by so many.
+/// The number of new maps after which the unused ones are removed from the registry.
 const UNUSED_MAPS_MAX: usize = 1024;
-/// Logs lie at most so many directories below that of their store.
+/// The greatest number of directories between a store's directory and a log.
 const DEPTH_MAX: usize = 2;
 
 /// The disk of a store. It shows each log as one file, although parts of it may lie in kept files.
@@ -45,7 +45,7 @@ pub(crate) struct Logs {
 #[derive(Debug, Default)]
 struct Maps {
     by_log: HashMap<PathBuf, Weak<Map>>,
-    /// Their number after the last removal of unused ones.
+    /// The number of maps that were left when the unused ones were last removed.
     in_use: usize,
 }
 
@@ -310,7 +310,7 @@ fn is_directory_of_logs(name: &str) -> bool {
     name == PRUNED || parse_topic(name).is_some() || parse_partition(name).is_some()
 }
 
-/// Whether the content of a file is lost, and not only out of reach for now.
+/// Whether the content of a file is lost, so that a retry cannot help.
 fn is_unreadable(error: &io::Error) -> bool {
     error.raw_os_error() == Some(libc::EIO) || error.kind() == io::ErrorKind::InvalidData
 }

@@ -26,7 +26,7 @@ use crate::{
     wal::KeptId,
 };
 
-/// A log with so many extents gets no more. That is 8 GiB in the smallest batches that are kept.
+/// The greatest number of extents of a log. That is 8 GiB in the smallest batches that are kept.
 const EXTENTS_MAX: usize = 1 << 20;
 /// A longer file is not a list of extents.
 const FILE_BYTES_MAX: u64 = 256 << 20;

@@ -30,7 +30,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 const RETRY_AFTER: Duration = Duration::from_secs(10);
 /// About the size of one step of a copy.
 const STEP_BYTES: usize = 1 << 20;
-/// The dead bytes of so many files are never worth a copy.
+/// Dead bytes up to the size of this number of files are never worth a copy.
 const DEAD_FILES_FREE: u64 = 2;
 
 /// A kept file that is being given up.
@@ -168,7 +168,7 @@ impl Reclaimer {
         Some(GivingUp { id, logs: ledger.users_of(id), current: None, copied: Vec::new() })
     }
 
-    /// One step of the scan after a start, which tells the ledger about all files and logs.
+    /// One step of the scan after a start, which enters all files and logs in the ledger.
     fn read_records(&mut self) -> io::Result<u64> {
         let kept = &self.shared.kept;
         let files = &kept.files;
