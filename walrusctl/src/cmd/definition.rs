@@ -1,14 +1,15 @@
-//! `walrusctl export`, `diff` and `apply`. `crate::definition` reads, writes and compares the
+//! `walrusctl export`, `diff` and `apply`. `walrus_definition` reads, writes and compares the
 //! files.
 
 use walrus_admin_api::{definition::Definition, edit::Edit, finding::count, printable};
 use walrus_admin_client::Client;
+use walrus_definition::{diff::Diff, read, write};
 
 use super::{edit, kafka::connect};
 use crate::{
     cli::{Apply, Export, Files},
     consent::Prompt,
-    definition::{diff::Diff, files, kafka, read, write},
+    definition::{files, kafka},
     failure::{Exit, Failure},
     out::Console,
 };

@@ -187,6 +187,6 @@ fn load(
         Err(why) if !name.starts_with("listeners.") => Err(format!("a setting of nodes: {why}")),
         _ => Ok(value.to_owned()),
     };
-    let checks = Checks { setting, topic_config: crate::definition::stored::topic_config };
+    let checks = Checks { setting, topic_config: walrus_definition::stored::topic_config };
     parse_checked(path, set, &walrus_admin_api::settings::read, Some(checks))
 }

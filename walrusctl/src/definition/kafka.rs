@@ -9,9 +9,8 @@ use walrus_admin_api::{
     security::Rule,
 };
 use walrus_config::{dynamic, topic};
+use walrus_definition::{Configs, stored};
 use walrus_kafka_client::{Client as Kafka, Config, Error, ResponseError, Topic};
-
-use super::{Configs, stored};
 
 /// The principal of an ACL that applies to all users.
 const EVERYBODY: &str = "User:*";

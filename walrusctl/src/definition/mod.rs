@@ -1,21 +1,5 @@
-//! The cluster as a file: reads and writes it, and finds the edits that make a cluster equal to it.
-//!
-//! ```text
-//!  apply, diff:  files ── read ── Declaration ──┬── diff ── edits
-//!                       admin API ── Definition ┘
-//!  export:       admin API or kafka ── Definition ── write ── YAML
-//! ```
-//!
-//! `read.rs` knows the sections of a file, and `tree.rs` the shapes of YAML. `stored.rs` brings
-//! values into the form in which the cluster stores them, so that equal values compare as equal.
+//! Where a definition comes from, besides the admin API: files, or a Kafka cluster. The crate
+//! `walrus-definition` parses, writes and compares it.
 
-pub(crate) mod diff;
 pub(crate) mod files;
 pub(crate) mod kafka;
-pub(crate) mod read;
-pub(crate) mod stored;
-mod tree;
-pub(crate) mod write;
-
-/// Configs, settings or limits, by their names.
-type Configs = std::collections::BTreeMap<String, String>;

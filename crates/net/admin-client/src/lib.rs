@@ -3,6 +3,7 @@
 //! [`Client`] sends requests to any node of a cluster, [`stream`] follows what changes there,
 //! [`context`] reads which clusters an operator has. The documents are those of `walrus_admin_api`.
 
+pub mod bundle;
 mod client;
 pub mod context;
 mod credentials;

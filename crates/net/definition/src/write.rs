@@ -6,10 +6,10 @@ use walrus_admin_api::definition::Definition;
 use walrus_config::{KafkaKind, dynamic, group::GroupConfig, topic};
 use walrus_security::{Operation, PatternType, Permission, ResourceType, Role};
 
-use super::{Configs, stored};
+use crate::{Configs, stored};
 
 /// The file that `export` writes.
-pub(crate) fn yaml(definition: &Definition) -> String {
+pub fn yaml(definition: &Definition) -> String {
     let mut definition = definition.clone();
     with_units(&mut definition.settings, |name, text| {
         Some(stored::setting(name, text).ok()?.value)
@@ -66,7 +66,7 @@ fn unquote(node: &mut Yaml) {
 }
 
 /// The JSON Schema of the form that `export` writes, for editors. `read.rs` accepts more spellings.
-pub(crate) fn schema() -> Json {
+pub fn schema() -> Json {
     let group_configs = GroupConfig::default().entries().iter().map(|entry| entry.name).collect();
     let mut schema = object(json!({
         "settings": scalars(dynamic::KEYS.iter().map(|(key, _)| *key).collect()),

@@ -8,16 +8,16 @@ use walrus_config::{access, dynamic, group, topic};
 use walrus_playbook::parse::nearest;
 use walrus_security::{Change, Security};
 
-use super::Configs;
+use crate::Configs;
 
 /// A name and a value, both as they are stored.
-pub(super) struct Pair {
+pub struct Pair {
     pub name: String,
     pub value: String,
 }
 
 /// The value of a topic config, or what is expected instead.
-pub(crate) fn topic_config(name: &str, value: &str) -> Result<String, String> {
+pub fn topic_config(name: &str, value: &str) -> Result<String, String> {
     topic::check(name, &topic::plain(name, value)).map_err(|why| match why {
         topic::ConfigRefusal::Unknown(_) => {
             match nearest(name, topic::ENTRIES.iter().map(|entry| entry.name)) {
@@ -31,7 +31,7 @@ pub(crate) fn topic_config(name: &str, value: &str) -> Result<String, String> {
 }
 
 /// A setting of the cluster, or what is expected instead. `name` may be Kafka's name for it.
-pub(super) fn setting(name: &str, value: &str) -> Result<Pair, String> {
+pub(crate) fn setting(name: &str, value: &str) -> Result<Pair, String> {
     let expected = |why| format!("a setting of the cluster: {why}");
     let key = dynamic::settable(name, false).map_err(expected)?;
     let value = dynamic::read(key, name, value).map_err(expected)?;
@@ -39,13 +39,13 @@ pub(super) fn setting(name: &str, value: &str) -> Result<Pair, String> {
 }
 
 /// A group config, or what is expected instead.
-pub(super) fn group_config(name: &str, value: &str) -> Result<Pair, String> {
+pub(crate) fn group_config(name: &str, value: &str) -> Result<Pair, String> {
     let value = group::check(name, value).map_err(|why| format!("a group config: {why}"))?;
     Ok(Pair { name: name.to_owned(), value })
 }
 
 /// A config of a subject of the schema registry, or what is expected instead.
-pub(super) fn subject_config(name: &str, value: &str) -> Result<Pair, String> {
+pub(crate) fn subject_config(name: &str, value: &str) -> Result<Pair, String> {
     let given = Configs::from([(name.to_owned(), value.to_owned())]);
     let mut checked =
         walrus_registry::settings::with(Configs::new(), &given).map_err(|why| why.message)?;
@@ -55,7 +55,7 @@ pub(super) fn subject_config(name: &str, value: &str) -> Result<Pair, String> {
 }
 
 /// An ACL, or why the cluster would reject it.
-pub(super) fn acl(given: Rule) -> Result<Rule, String> {
+pub fn acl(given: Rule) -> Result<Rule, String> {
     let rule = access::rule(given).map_err(|why| why.to_string())?;
     // Some checks run only when a rule is added, so it is added to an empty state.
     Security::default().apply(&Change::AddRule(rule.clone())).map_err(|why| why.to_string())?;
@@ -63,13 +63,13 @@ pub(super) fn acl(given: Rule) -> Result<Rule, String> {
 }
 
 /// The entity of a quota, or why the cluster would reject it.
-pub(super) fn quota_entity(given: &QuotaEntity) -> Result<QuotaEntity, String> {
+pub fn quota_entity(given: &QuotaEntity) -> Result<QuotaEntity, String> {
     let checked = access::quotas(given, &Values::new()).map_err(|why| why.to_string())?;
     Ok(access::shown_entity(&checked.entity))
 }
 
 /// One limit of a quota, or why the cluster would reject it for this entity.
-pub(super) fn quota_limit(entity: &QuotaEntity, name: &str, value: &str) -> Result<Pair, String> {
+pub fn quota_limit(entity: &QuotaEntity, name: &str, value: &str) -> Result<Pair, String> {
     let given = Values::from([(name.to_owned(), Some(value.to_owned()))]);
     let checked = access::quotas(entity, &given).map_err(|why| why.to_string())?;
     let (kind, rate) = checked.changes[0];

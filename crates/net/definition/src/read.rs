@@ -18,7 +18,7 @@ use walrus_playbook::parse::Mistake;
 use walrus_schema_client::Format;
 use walrus_security::{Operation, PatternType, Permission, ResourceType, Role};
 
-use super::{
+use crate::{
     Configs,
     stored::{self, Pair},
     tree::{Entry, TreeReader},
@@ -29,7 +29,7 @@ const IGNORED_KEYS: [&str; 3] = ["apiVersion", "kind", "left-out"];
 
 /// What some files say about a cluster.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Declaration {
+pub struct Declaration {
     pub definition: Definition,
     /// The sections that the files have, even if empty. The files say nothing about the others.
     pub sections: BTreeSet<Section>,
@@ -37,7 +37,7 @@ pub(crate) struct Declaration {
 
 /// A key at the top of a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Section {
+pub enum Section {
     Settings,
     Topics,
     Groups,
@@ -78,7 +78,7 @@ impl Section {
 ///
 /// # Errors
 /// The mistakes in the files, by file and position.
-pub(crate) fn declaration(files: &[(PathBuf, String)]) -> Result<Declaration, Vec<Mistake>> {
+pub fn declaration(files: &[(PathBuf, String)]) -> Result<Declaration, Vec<Mistake>> {
     let mut parser = Parser {
         tree: TreeReader::new(files),
         declaration: Declaration::default(),

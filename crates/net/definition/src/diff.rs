@@ -10,7 +10,7 @@ use walrus_admin_api::{
     schema::{self, Subjects},
 };
 
-use super::{
+use crate::{
     Configs,
     read::{Declaration, Section},
 };
@@ -29,7 +29,7 @@ const REMOVAL_ORDER: [Section; 8] = [
 
 /// How a cluster differs from files. The two lists are apart because removals need `--prune`.
 #[derive(Debug)]
-pub(crate) struct Diff {
+pub struct Diff {
     /// These edits add or change what the files name.
     pub changes: Vec<Edit>,
     /// These edits remove what the files do not name, in the sections that they have.
@@ -37,7 +37,7 @@ pub(crate) struct Diff {
 }
 
 impl Diff {
-    pub(crate) fn of(actual: &Definition, declaration: &Declaration) -> Self {
+    pub fn of(actual: &Definition, declaration: &Declaration) -> Self {
         let declared = &declaration.definition;
         let mut removals = Vec::new();
         for section in REMOVAL_ORDER {

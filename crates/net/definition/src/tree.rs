@@ -8,7 +8,7 @@ use std::{fmt::Display, path::PathBuf, str::FromStr};
 use walrus_admin_api::yaml::{self, Node, Value};
 use walrus_playbook::parse::{Mistake, nearest, shown, syntax_mistake};
 
-use super::{Configs, stored::Pair};
+use crate::{Configs, stored::Pair};
 
 /// The most values in one file, including those that aliases repeat.
 const NODES_MAX: u32 = 4_000_000;
@@ -16,10 +16,10 @@ const NODES_MAX: u32 = 4_000_000;
 const MISTAKES_MAX: usize = 20;
 
 /// Returns a name and a value as they are stored, or what is expected instead.
-pub(super) type Check<'c> = &'c dyn Fn(&str, &str) -> Result<Pair, String>;
+pub(crate) type Check<'c> = &'c dyn Fn(&str, &str) -> Result<Pair, String>;
 
 /// An entry of a map.
-pub(super) struct Entry<'n> {
+pub(crate) struct Entry<'n> {
     /// The node of the key, which has the position for a mistake.
     pub key: &'n Node,
     /// The text of the key.
@@ -28,19 +28,19 @@ pub(super) struct Entry<'n> {
 }
 
 /// Reads the nodes of some files.
-pub(super) struct TreeReader<'f> {
+pub(crate) struct TreeReader<'f> {
     /// Each path with its text. A node names its file by the index in this list.
     files: &'f [(PathBuf, String)],
     mistakes: Vec<Mistake>,
 }
 
 impl<'f> TreeReader<'f> {
-    pub(super) const fn new(files: &'f [(PathBuf, String)]) -> Self {
+    pub(crate) const fn new(files: &'f [(PathBuf, String)]) -> Self {
         Self { files, mistakes: Vec::new() }
     }
 
     /// Parses the file with this index, and returns the root of each of its documents.
-    pub(super) fn documents(&mut self, file: usize) -> Vec<Node> {
+    pub(crate) fn documents(&mut self, file: usize) -> Vec<Node> {
         let (path, text) = &self.files[file];
         match yaml::read_all(file, text, NODES_MAX) {
             Ok(documents) => documents,
@@ -51,19 +51,19 @@ impl<'f> TreeReader<'f> {
         }
     }
 
-    pub(super) fn has_mistakes(&self) -> bool {
+    pub(crate) fn has_mistakes(&self) -> bool {
         !self.mistakes.is_empty()
     }
 
     /// # Errors
     /// The mistakes that were noted, by file and position.
-    pub(super) fn finish(mut self) -> Result<(), Vec<Mistake>> {
+    pub(crate) fn finish(mut self) -> Result<(), Vec<Mistake>> {
         self.mistakes.sort_by_key(|mistake| (mistake.file.clone(), mistake.at));
         if self.has_mistakes() { Err(self.mistakes) } else { Ok(()) }
     }
 
     /// The values of a map with fixed keys, in the order of `names`. Any other key is a mistake.
-    pub(super) fn fields<'n, const N: usize>(
+    pub(crate) fn fields<'n, const N: usize>(
         &mut self,
         map: &'n Node,
         names: [&str; N],
@@ -72,7 +72,7 @@ impl<'f> TreeReader<'f> {
     }
 
     /// Like [`Self::fields`], but the keys in `ignored` are no mistake.
-    pub(super) fn fields_ignoring<'n, const N: usize>(
+    pub(crate) fn fields_ignoring<'n, const N: usize>(
         &mut self,
         map: &'n Node,
         names: [&str; N],
@@ -93,7 +93,7 @@ impl<'f> TreeReader<'f> {
     }
 
     /// The entries of a map whose keys the user chooses.
-    pub(super) fn entries<'n>(&mut self, map: Option<&'n Node>) -> Vec<Entry<'n>> {
+    pub(crate) fn entries<'n>(&mut self, map: Option<&'n Node>) -> Vec<Entry<'n>> {
         let Some(map) = map else { return Vec::new() };
         let mut entries = Vec::new();
         match &map.value {
@@ -111,7 +111,7 @@ impl<'f> TreeReader<'f> {
     }
 
     /// The items of a list.
-    pub(super) fn items<'n>(&mut self, list: Option<&'n Node>) -> &'n [Node] {
+    pub(crate) fn items<'n>(&mut self, list: Option<&'n Node>) -> &'n [Node] {
         let Some(list) = list else { return &[] };
         match &list.value {
             Value::Nothing => &[],
@@ -126,7 +126,7 @@ impl<'f> TreeReader<'f> {
     /// Adds a map of names and values to `configs`, each as `check` returns it.
     ///
     /// As in the file of a node, `topics: {partitions: 3}` means `topics.partitions: 3`.
-    pub(super) fn add_configs(
+    pub(crate) fn add_configs(
         &mut self,
         map: Option<&Node>,
         configs: &mut Configs,
@@ -160,7 +160,7 @@ impl<'f> TreeReader<'f> {
     }
 
     /// The items of a list, or the node itself if it is a single value.
-    pub(super) fn one_or_more<'n>(&mut self, node: &'n Node) -> &'n [Node] {
+    pub(crate) fn one_or_more<'n>(&mut self, node: &'n Node) -> &'n [Node] {
         match &node.value {
             Value::List(items) if items.is_empty() => {
                 self.reject(node, "at least one value");
@@ -172,19 +172,19 @@ impl<'f> TreeReader<'f> {
     }
 
     /// A single value, or a list of values with commas between them, as Kafka writes lists.
-    pub(super) fn joined(&mut self, node: &Node) -> Option<String> {
+    pub(crate) fn joined(&mut self, node: &Node) -> Option<String> {
         let Value::List(items) = &node.value else { return self.text(Some(node)) };
         let texts: Option<Vec<&str>> = items.iter().map(|item| self.scalar(item)).collect();
         Some(texts?.join(","))
     }
 
     /// A single value, as it is written.
-    pub(super) fn text(&mut self, node: Option<&Node>) -> Option<String> {
+    pub(crate) fn text(&mut self, node: Option<&Node>) -> Option<String> {
         self.scalar(node?).map(str::to_owned)
     }
 
     /// A single value that parses as `T` when it is in lower case.
-    pub(super) fn parsed<T: FromStr>(&mut self, node: Option<&Node>, expected: &str) -> Option<T> {
+    pub(crate) fn parsed<T: FromStr>(&mut self, node: Option<&Node>, expected: &str) -> Option<T> {
         let node = node?;
         let value = self.scalar(node)?.to_ascii_lowercase().parse().ok();
         if value.is_none() {
@@ -194,7 +194,7 @@ impl<'f> TreeReader<'f> {
     }
 
     /// One of the words of the enum `T`, in its usual spelling.
-    pub(super) fn word<T: FromStr<Err: Display> + ToString>(
+    pub(crate) fn word<T: FromStr<Err: Display> + ToString>(
         &mut self,
         node: Option<&Node>,
     ) -> Option<String> {
@@ -213,7 +213,7 @@ impl<'f> TreeReader<'f> {
     }
 
     /// The value of a check of `node`. Its error becomes a mistake.
-    pub(super) fn checked<T>(
+    pub(crate) fn checked<T>(
         &mut self,
         node: &Node,
         expected: &str,
@@ -226,14 +226,14 @@ impl<'f> TreeReader<'f> {
     }
 
     /// Notes a mistake if the insertion of `key` has replaced an `earlier` value.
-    pub(super) fn reject_repeated<T>(&mut self, key: &Node, earlier: Option<T>) {
+    pub(crate) fn reject_repeated<T>(&mut self, key: &Node, earlier: Option<T>) {
         if earlier.is_some() {
             self.note(key, format!("{} again", shown(key)), "it once in all files".into(), None);
         }
     }
 
     /// Notes that something else is `expected` in the place of `node`.
-    pub(super) fn reject(&mut self, node: &Node, expected: impl Into<String>) {
+    pub(crate) fn reject(&mut self, node: &Node, expected: impl Into<String>) {
         self.note(node, shown(node), expected.into(), None);
     }
 
