@@ -227,16 +227,16 @@ impl App {
             Update::Ended(Ended::Whole) => return,
             _ => {}
         }
-        let detail = self.detail();
+        let details = self.details();
         match &mut self.past {
             None => {
-                self.model.hear(told, self.clock, detail.as_ref());
+                self.model.hear(told, self.clock, &details);
                 self.relist();
             }
             Some(past) => {
                 past.arrived += u64::from(matches!(told, Update::Snapshot(_)));
                 if let Some(live) = &mut past.live {
-                    live.hear(told, self.clock, detail.as_ref());
+                    live.hear(told, self.clock, &details);
                 }
             }
         }

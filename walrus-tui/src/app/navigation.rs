@@ -62,8 +62,9 @@ impl App {
     }
 
     /// The detail data that the current screen needs in addition to the snapshot.
-    pub(super) fn detail(&self) -> Option<Detail> {
-        match self.place() {
+    #[must_use]
+    pub fn details(&self) -> Vec<Detail> {
+        let detail = match self.place() {
             // Leaving the records returns to the partition.
             Place::Partition(name) | Place::Records(name) => Some(Detail::Chain(name.clone())),
             Place::Group(name) => Some(Detail::Group(name.clone())),
@@ -75,13 +76,14 @@ impl App {
             Place::Screen(Screen::Playbooks) => Some(Detail::Playbooks),
             Place::Screen(Screen::Security) => Some(Detail::Users),
             Place::Screen(_) => None,
-        }
+        };
+        detail.into_iter().collect()
     }
 
     /// The request for the data of the current screen.
     #[must_use]
     pub fn ask(&self) -> Effect {
-        Effect::Ask(DataRequest { detail: self.detail(), refreshes: self.refreshes })
+        Effect::Ask(DataRequest { details: self.details(), refreshes: self.refreshes })
     }
 
     /// Number of rows on a screen without a list.

@@ -80,8 +80,8 @@ impl Player {
         self.trouble.as_deref()
     }
 
-    /// Brings the model to the state after record `to`, with the detail data of `detail`.
-    pub fn seek(&mut self, model: &mut Model, tape: &Tape, to: u64, detail: Option<&Detail>) {
+    /// Brings the model to the state after record `to`, with the detail data of `details`.
+    pub fn seek(&mut self, model: &mut Model, tape: &Tape, to: u64, details: &[Detail]) {
         let many = model.figures.partitions;
         let start = self.start(tape, to, many);
         let jumps = start != Start::Here;
@@ -92,14 +92,14 @@ impl Player {
         }
         let from = self.at.map_or(tape.first(), |at| at + 1).max(tape.first());
         for number in from..=to {
-            self.hear(model, tape, number, detail);
+            self.hear(model, tape, number, details);
             if to - from >= LEAVE_EVERY && number.is_multiple_of(LEAVE_EVERY) {
                 self.leave_behind(model, number, many);
             }
         }
         self.at = Some(to);
         if jumps {
-            self.look_up(model, tape, detail);
+            self.look_up(model, tape, details);
         }
     }
 
@@ -121,8 +121,8 @@ impl Player {
 
     /// Size of the records to search for detail data.
     #[must_use]
-    pub fn bytes_to_look_up(&self, tape: &Tape, detail: Option<&Detail>) -> usize {
-        let (Some(_), Some(at)) = (detail, self.at) else { return 0 };
+    pub fn bytes_to_look_up(&self, tape: &Tape, details: &[Detail]) -> usize {
+        let Some(at) = self.at.filter(|_| !details.is_empty()) else { return 0 };
         told_beside(tape, at).map(Record::bytes).sum()
     }
 
@@ -167,10 +167,10 @@ impl Player {
         }
     }
 
-    fn hear(&mut self, model: &mut Model, tape: &Tape, number: u64, detail: Option<&Detail>) {
+    fn hear(&mut self, model: &mut Model, tape: &Tape, number: u64, details: &[Detail]) {
         let Some(record) = tape.get(number) else { return };
         match record.told(&mut self.known) {
-            Ok(told) => model.hear(told, record.at, detail),
+            Ok(told) => model.hear(told, record.at, details),
             Err(why) => self.trouble = Some(why.to_string()),
         }
     }
@@ -187,31 +187,27 @@ impl Player {
         self.left.push_back(Left { at, known: self.known.clone(), model: model.clone() });
     }
 
-    /// Restores the detail data of `detail` from the last matching record.
-    pub fn look_up(&self, model: &mut Model, tape: &Tape, detail: Option<&Detail>) {
+    /// Restores the detail data of `details` from the last matching record.
+    pub fn look_up(&self, model: &mut Model, tape: &Tape, details: &[Detail]) {
         model.forget_beside();
-        let (Some(detail), Some(at)) = (detail, self.at) else { return };
+        let Some(at) = self.at else { return };
+        let mut missing = details.to_vec();
         for record in told_beside(tape, at) {
-            if let Ok(told) = record.told(&mut None)
-                && told.is_of(detail)
-            {
-                return model.hear(told, record.at, Some(detail));
+            if missing.is_empty() {
+                return;
+            }
+            let Ok(told) = record.told(&mut None) else { continue };
+            let detail = told.detail();
+            if let Some(index) = missing.iter().position(|wanted| Some(wanted) == detail.as_ref()) {
+                missing.swap_remove(index);
+                model.hear(told, record.at, details);
             }
         }
-        let why = || "not recorded up to this time".to_owned();
         let now = tape.get(at).map(|record| record.at).unwrap_or_default();
-        let told = match detail.clone() {
-            Detail::Chain(name) => Update::Chain { name, chain: Err(why()) },
-            Detail::Groups => Update::Groups(Err(why())),
-            Detail::Clients => Update::Clients(Err(why())),
-            Detail::Playbooks => Update::Playbooks(Err(why())),
-            Detail::Topics => Update::Topics(Err(why())),
-            Detail::Topic(name) => Update::Topic(name, Err(why())),
-            Detail::Why(object) => Update::Why(object, Err(why())),
-            Detail::Users => Update::Users(Err(why())),
-            Detail::Group(name) => Update::Group { name, group: Err(why()) },
-        };
-        model.hear(told, now, Some(detail));
+        for detail in missing {
+            let why = "not recorded up to this time".to_owned();
+            model.hear(Update::failed(detail, why), now, details);
+        }
     }
 }
 

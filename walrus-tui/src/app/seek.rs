@@ -36,7 +36,7 @@ pub struct Seek {
     model: Model,
     tape: Tape,
     to: u64,
-    detail: Option<Detail>,
+    details: Vec<Detail>,
     looks_up: bool,
 }
 
@@ -53,13 +53,13 @@ impl Seek {
     /// Runs the seek.
     #[must_use]
     pub fn arrive(mut self) -> SeekResult {
-        let Self { player, model, tape, to, detail, looks_up, .. } = &mut self;
-        player.seek(model, tape, *to, detail.as_ref());
+        let Self { player, model, tape, to, details, looks_up, .. } = &mut self;
+        player.seek(model, tape, *to, details);
         if *looks_up {
-            player.look_up(model, tape, detail.as_ref());
+            player.look_up(model, tape, details);
         }
-        let Self { number, player, model, to, detail, .. } = self;
-        SeekResult { number, player, model, to, detail }
+        let Self { number, player, model, to, details, .. } = self;
+        SeekResult { number, player, model, to, details }
     }
 }
 
@@ -70,7 +70,7 @@ pub struct SeekResult {
     player: Player,
     model: Model,
     to: u64,
-    detail: Option<Detail>,
+    details: Vec<Detail>,
 }
 
 /// A long seek in progress.

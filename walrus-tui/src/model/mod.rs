@@ -18,11 +18,14 @@ use std::{collections::VecDeque, sync::Arc};
 
 use walrus_admin_api::{
     connection::{Client, ClientList},
+    definition::{Definition, SettingList},
     event::{Event, Folded},
     finding::Object,
     group::{GroupList, GroupStatus},
+    impact::NodeImpact,
     partition::Chain,
     playbook::{PlaybookList, PlaybookRun},
+    rejection::RejectionList,
     security::UserList,
     snapshot::{PartitionEntry, Snapshot, TopicEntry},
     topic::{TopicList, TopicStatus},
@@ -30,7 +33,7 @@ use walrus_admin_api::{
 };
 pub use walrus_recording::data::PartitionName;
 use walrus_recording::data::{Detail, Update};
-use walrus_types::{TimestampMs, UptimeMs};
+use walrus_types::{NodeId, TimestampMs, UptimeMs};
 
 use self::{
     change::Change, disks::Disks, figures::Figures, last_stats::LastStats, loads::Loads,
@@ -74,7 +77,21 @@ pub struct Fetched<K, T> {
     pub failed: Option<String>,
 }
 
+/// How the requests for some detail data have ended.
+#[derive(Debug, Clone, Copy)]
+pub struct Response<'a> {
+    /// When data arrived last.
+    pub at: Option<UptimeMs>,
+    /// Why the last request failed.
+    pub failed: Option<&'a str>,
+}
+
 impl<K: PartialEq, T> Fetched<K, T> {
+    fn response(&self, of: &K) -> Option<Response<'_>> {
+        let at = self.newest.as_ref().map(|(_, at)| *at);
+        (self.of == *of).then_some(Response { at, failed: self.failed.as_deref() })
+    }
+
     /// The latest data.
     pub fn known(&self) -> Option<&T> {
         self.newest.as_ref().map(|(known, _)| &**known)
@@ -138,6 +155,12 @@ pub struct Model {
     pub topic: Option<Fetched<String, TopicStatus>>,
     /// The open explanation.
     pub why: Option<Fetched<Object, Why>>,
+    /// What operators have configured.
+    pub definition: Option<Fetched<(), Definition>>,
+    pub settings: Option<Fetched<(), SettingList>>,
+    pub rejections: Option<Fetched<(), RejectionList>>,
+    /// What would happen without the node that the screen asks about.
+    pub impact: Option<Fetched<NodeId, NodeImpact>>,
     /// The newest changes, with routine folded.
     pub headlines: Folded,
 }
@@ -167,37 +190,58 @@ impl Default for Model {
             topics: None,
             topic: None,
             why: None,
+            definition: None,
+            settings: None,
+            rejections: None,
+            impact: None,
             headlines: Folded::new(CHANGES_MAX),
         }
     }
 }
 
 impl Model {
-    /// Applies new data at `now`. Segments and group details are ignored unless they match `detail`.
-    pub fn hear(&mut self, told: Update, now: UptimeMs, detail: Option<&Detail>) {
+    /// Applies new data at `now`. The details of a single object are ignored unless they are among
+    /// `wanted`, because they belong to a screen that was closed.
+    pub fn hear(&mut self, told: Update, now: UptimeMs, wanted: &[Detail]) {
+        let is_wanted = told.detail().is_some_and(|detail| wanted.contains(&detail));
         match told {
             Update::Snapshot(snapshot) => self.snapshot(snapshot, now),
             Update::Events(events) => self.events(events),
+            Update::Lost { why, next_at } => self.lost(why, next_at),
             Update::Groups(groups) => Fetched::take(&mut self.groups, (), groups, now),
             Update::Clients(clients) => Fetched::take(&mut self.clients, (), clients, now),
             Update::Playbooks(runs) => Fetched::take(&mut self.playbooks, (), runs, now),
             Update::Users(users) => Fetched::take(&mut self.users, (), users, now),
             Update::Topics(topics) => Fetched::take(&mut self.topics, (), topics, now),
-            told if detail.is_some_and(|detail| told.is_of(detail)) => match told {
-                Update::Chain { name, chain } => Fetched::take(&mut self.chain, name, chain, now),
-                Update::Group { name, group } => Fetched::take(&mut self.group, name, group, now),
-                Update::Topic(name, topic) => Fetched::take(&mut self.topic, name, topic, now),
-                Update::Why(object, why) => Fetched::take(&mut self.why, object, why, now),
-                _ => {}
-            },
-            Update::Lost { why, next_at } => self.lost(why, next_at),
-            // Data for a screen that was closed, and messages about the recording.
-            Update::Chain { .. }
-            | Update::Group { .. }
-            | Update::Topic(..)
-            | Update::Why(..)
-            | Update::Kept(_)
-            | Update::Ended(_) => {}
+            Update::Definition(all) => Fetched::take(&mut self.definition, (), all, now),
+            Update::Settings(settings) => Fetched::take(&mut self.settings, (), settings, now),
+            Update::Rejections(ledger) => Fetched::take(&mut self.rejections, (), ledger, now),
+            Update::Kept(_) | Update::Ended(_) => {}
+            _ if !is_wanted => {}
+            Update::Chain { name, chain } => Fetched::take(&mut self.chain, name, chain, now),
+            Update::Group { name, group } => Fetched::take(&mut self.group, name, group, now),
+            Update::Topic(name, topic) => Fetched::take(&mut self.topic, name, topic, now),
+            Update::Why(object, why) => Fetched::take(&mut self.why, object, why, now),
+            Update::Impact(node, impact) => Fetched::take(&mut self.impact, node, impact, now),
+        }
+    }
+
+    /// The last response to the requests for some detail data; `None` before the first.
+    pub fn response(&self, detail: &Detail) -> Option<Response<'_>> {
+        match detail {
+            Detail::Chain(name) => self.chain.as_ref()?.response(name),
+            Detail::Clients => self.clients.as_ref()?.response(&()),
+            Detail::Groups => self.groups.as_ref()?.response(&()),
+            Detail::Playbooks => self.playbooks.as_ref()?.response(&()),
+            Detail::Users => self.users.as_ref()?.response(&()),
+            Detail::Group(name) => self.group.as_ref()?.response(name),
+            Detail::Topics => self.topics.as_ref()?.response(&()),
+            Detail::Topic(name) => self.topic.as_ref()?.response(name),
+            Detail::Why(object) => self.why.as_ref()?.response(object),
+            Detail::Definition => self.definition.as_ref()?.response(&()),
+            Detail::Settings => self.settings.as_ref()?.response(&()),
+            Detail::Rejections => self.rejections.as_ref()?.response(&()),
+            Detail::Impact(node) => self.impact.as_ref()?.response(node),
         }
     }
 
@@ -250,6 +294,10 @@ impl Model {
         self.topics = None;
         self.topic = None;
         self.why = None;
+        self.definition = None;
+        self.settings = None;
+        self.rejections = None;
+        self.impact = None;
     }
 
     /// Applies events; `None` means that the node does not send events.

@@ -11,9 +11,9 @@ use ratatui::{
 use walrus_types::UptimeMs;
 
 use crate::{
-    app::{App, Effect, Message},
+    app::{App, Message},
     source::{
-        DataRequest, Update,
+        Update,
         replay::Replay,
         simulated::{STEP_MS, Simulated},
     },
@@ -124,7 +124,7 @@ pub fn demo(
             simulated.step();
             let now = UptimeMs(ms);
             drop(app.update(Message::Update(Update::Snapshot(simulated.shared())), now));
-            if let Effect::Ask(DataRequest { detail: Some(detail), .. }) = app.ask() {
+            for detail in app.details() {
                 drop(app.update(Message::Update(simulated.tell(&detail)), now));
             }
             cast.draw(app, ms)?;

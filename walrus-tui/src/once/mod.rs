@@ -23,7 +23,7 @@ use crate::{
     model::{Fetched, change::Change},
     screen::Screen,
     source::{
-        DataRequest, Update,
+        Detail, Update,
         latest::{Item, Payload},
         replay::Replay,
         simulated::{STEP_MS, Simulated},
@@ -142,19 +142,10 @@ fn changed(change: &Change) -> serde_json::Value {
 
 /// Why the data of the current screen is missing.
 fn failed(app: &App) -> Option<&str> {
-    let model = &app.model;
-    match app.place() {
-        Place::Partition(_) => model.chain.as_ref()?.failed.as_deref(),
-        Place::Group(_) => model.group.as_ref()?.failed.as_deref(),
-        Place::Records(_) => None,
-        Place::Topic(_) => model.topic.as_ref()?.failed.as_deref(),
-        Place::Why(_) => model.why.as_ref()?.failed.as_deref(),
-        Place::Screen(Screen::Groups) => model.groups.as_ref()?.failed.as_deref(),
-        Place::Screen(Screen::Clients) => model.clients.as_ref()?.failed.as_deref(),
-        Place::Screen(Screen::Playbooks) => model.playbooks.as_ref()?.failed.as_deref(),
-        Place::Screen(Screen::Security) => model.users.as_ref()?.failed.as_deref(),
-        Place::Screen(_) => None,
-    }
+    // The screens that use the figures of all topics are useful without them, and old nodes have
+    // none.
+    let mut needed = app.details().into_iter().filter(|detail| *detail != Detail::Topics);
+    needed.find_map(|detail| app.model.response(&detail)?.failed)
 }
 
 /// Waits until the data of the current screen has arrived.
@@ -187,25 +178,16 @@ pub fn fill(app: &mut App, told: &Receiver<Update>, patience: Duration) -> Resul
         if let Some(why) = failed(app) {
             return Err(OnceError::Missing(why.to_owned()));
         }
-        let model = &app.model;
+        let has_details = app.details().iter().all(|detail| app.model.response(detail).is_some());
         let is_whole = match app.place() {
-            Place::Partition(_) => model.chain.is_some(),
-            Place::Group(_) => model.group.is_some(),
-            Place::Records(_) => true,
-            Place::Topic(_) => model.topic.is_some(),
-            Place::Why(_) => model.why.is_some(),
-            Place::Screen(Screen::Topics) => model.topics.is_some(),
-            Place::Screen(Screen::Groups) => model.groups.is_some(),
-            Place::Screen(Screen::Clients) => model.clients.is_some() && snapshots > 1,
             Place::Screen(Screen::Events) => events > 0,
-            Place::Screen(Screen::Playbooks) => model.playbooks.is_some(),
-            Place::Screen(Screen::Security) => model.users.is_some(),
-            Place::Screen(Screen::Operations) => true,
             // Rates need two snapshots.
-            Place::Screen(Screen::Leases | Screen::Raft) => true,
-            Place::Screen(_) => snapshots > 1,
+            Place::Screen(
+                Screen::Overview | Screen::Nodes | Screen::Storage | Screen::Gc | Screen::Clients,
+            ) => snapshots > 1,
+            _ => true,
         };
-        if is_whole && snapshots > 0 {
+        if has_details && is_whole && snapshots > 0 {
             return Ok(());
         }
     }
@@ -236,7 +218,7 @@ pub fn play(
         now = UptimeMs(now.0 + STEP_MS);
         tell(app, Update::Snapshot(simulated.shared()), now)?;
     }
-    if let Effect::Ask(DataRequest { detail: Some(detail), .. }) = app.ask() {
+    for detail in app.details() {
         tell(app, simulated.tell(&detail), now)?;
     }
     if let Some(why) = failed(app) {
@@ -258,8 +240,10 @@ pub fn press(app: &mut App, simulated: &mut Simulated, keys: &[Key]) {
                     let read = simulated.read(&reading);
                     drop(app.update(Message::Read(reading, read), now));
                 }
-                Effect::Ask(DataRequest { detail: Some(detail), .. }) => {
-                    drop(app.update(Message::Update(simulated.tell(&detail)), now));
+                Effect::Ask(request) => {
+                    for detail in &request.details {
+                        drop(app.update(Message::Update(simulated.tell(detail)), now));
+                    }
                 }
                 _ => {}
             }

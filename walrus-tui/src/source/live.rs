@@ -6,7 +6,7 @@
 //! key skips the pause. A slow console loses no state, because nodes merge changes for it.
 
 mod access;
-mod beside;
+mod details;
 mod records;
 mod search;
 mod tasks;
@@ -34,10 +34,7 @@ use walrus_admin_client::{
 };
 use walrus_types::{UptimeMs, chance::Chance};
 
-use self::{
-    access::LiveAccess,
-    beside::{Asking, Beside},
-};
+use self::{access::LiveAccess, details::Loader};
 use super::{ClusterAccess, DataRequest, Detail, Source, Update};
 use crate::model::find;
 
@@ -82,10 +79,10 @@ struct Asked {
     has_past: bool,
     wanted: watch::Receiver<DataRequest>,
     tell: SyncSender<Update>,
-    asking: Option<Asking>,
-    /// Whether the current node sends lists through a stream. True until proven otherwise.
-    tells_lists: bool,
-    asked_at: Option<Instant>,
+    /// They use the current node.
+    loaders: Vec<Loader>,
+    /// The number of reloads that the loaders have seen.
+    refreshes: u64,
 }
 
 impl Asked {
@@ -102,9 +99,8 @@ impl Asked {
             has_past: false,
             wanted,
             tell,
-            asking: None,
-            tells_lists: true,
-            asked_at: None,
+            loaders: Vec::new(),
+            refreshes: 0,
         }
     }
 
@@ -118,7 +114,6 @@ impl Asked {
             return Ok(Ended::Nothing("there are no addresses to connect to".to_owned()));
         };
         let after = self.known.as_ref().map(|known| known.metadata_version);
-        self.tells_lists = true;
         match Following::begin(self.client.port(&at), WANTED, after, (ANSWER_MAX, ANSWER_MAX)).await
         {
             Ok(following) => self.follow(&at, following).await,
@@ -139,14 +134,9 @@ impl Asked {
         loop {
             let news = tokio::select! {
                 news = following.next() => news,
-                beside = beside::asking(&mut self.asking) => {
-                    self.take_beside(at, beside)?;
-                    continue;
-                }
                 changed = self.wanted.changed() => {
                     changed.map_err(|_gone| Unheard)?;
-                    self.asking = None;
-                    self.ask_also(at);
+                    self.load_details(at);
                     continue;
                 }
             };
@@ -225,7 +215,6 @@ impl Asked {
     /// Polls a node without a stream.
     async fn poll(&mut self, at: &Endpoint) -> Result<Ended, Unheard> {
         let mut has_data = false;
-        self.tells_lists = false;
         self.tell(Update::Events(None))?;
         loop {
             let began = Instant::now();
@@ -239,16 +228,11 @@ impl Asked {
             }
             has_data = true;
             self.take(at, snapshot)?;
-            if let Some(asking) = self.asking.take() {
-                let beside = asking.await;
-                self.take_beside(at, beside)?;
-            }
             // A new request ends the pause. If the sender was dropped, the console has ended.
             let pause = EVERY.saturating_sub(began.elapsed());
             if let Ok(Err(_)) = timeout(pause, self.wanted.changed()).await {
                 return Err(Unheard);
             }
-            self.asked_at = None;
         }
     }
 
@@ -272,7 +256,7 @@ impl Asked {
         }
     }
 
-    /// Forwards a snapshot, and requests detail data if it is due.
+    /// Forwards a snapshot, and keeps the detail data coming.
     fn take(&mut self, at: &Endpoint, snapshot: Snapshot) -> Result<(), Unheard> {
         let snapshot = Arc::new(snapshot);
         let before = self.known.replace(Arc::clone(&snapshot));
@@ -280,41 +264,31 @@ impl Asked {
         if !before.as_deref().is_some_and(is_known) {
             self.learn(&snapshot);
         }
-        // Slightly less than the interval, because snapshots are not exactly periodic.
-        let is_due = self.asked_at.is_none_or(|asked| asked.elapsed() >= EVERY * 9 / 10);
-        if (is_due && self.asking.is_none()) || self.is_another(before.as_deref(), &snapshot) {
-            self.ask_also(at);
-        }
+        // The segments of a partition that has changed are requested at once.
+        self.loaders.retain(|loader| {
+            let (Detail::Chain(name), Some(before)) = (&loader.detail, &before) else {
+                return true;
+            };
+            let entry = |of| find(of, name).map(|(_, partition)| partition);
+            entry(before) == entry(&snapshot)
+        });
+        self.load_details(at);
         self.tell(Update::Snapshot(snapshot))
     }
 
-    /// Whether the open partition has changed. Then its segments are requested at once, and a
-    /// pending response is outdated.
-    fn is_another(&self, before: Option<&Snapshot>, now: &Snapshot) -> bool {
-        let Some(Detail::Chain(name)) = &self.wanted.borrow().detail else { return false };
-        let told = |of| find(of, name).map(|(_, partition)| partition);
-        before.is_some_and(|before| told(before) != told(now))
-    }
-
-    fn ask_also(&mut self, at: &Endpoint) {
-        let wish = self.wanted.borrow_and_update().clone();
-        self.asked_at = Some(Instant::now());
-        if let Some(wish) = wish.detail {
-            let tells_lists = self.tells_lists;
-            let beside = beside::begin(self.client.clone(), at.clone(), wish, tells_lists);
-            self.asking = Some(Box::pin(beside));
+    /// Starts and stops loaders, so that there is one for each detail that is wanted.
+    fn load_details(&mut self, at: &Endpoint) {
+        let DataRequest { details, refreshes } = self.wanted.borrow_and_update().clone();
+        if std::mem::replace(&mut self.refreshes, refreshes) != refreshes {
+            self.loaders.clear();
         }
-    }
-
-    /// Forwards detail data, and waits for the next if it comes from a stream.
-    fn take_beside(&mut self, at: &Endpoint, beside: Beside) -> Result<(), Unheard> {
-        let Beside { told, following, tells_lists } = beside;
-        self.tells_lists = tells_lists;
-        let next = |(wish, following)| {
-            Box::pin(beside::next(self.client.clone(), at.clone(), wish, following)) as Asking
-        };
-        self.asking = following.map(next);
-        self.tell(told)
+        self.loaders.retain(|loader| details.contains(&loader.detail));
+        for detail in details {
+            if self.loaders.iter().all(|loader| loader.detail != detail) {
+                let tell = self.tell.clone();
+                self.loaders.push(Loader::start(self.client.clone(), at.clone(), detail, tell));
+            }
+        }
     }
 
     fn tell_events(&mut self, list: EventList) -> Result<(), Unheard> {
@@ -409,12 +383,13 @@ async fn follow(asked: &mut Asked, began: Instant) -> Result<(), Unheard> {
     let mut failures = 0_u32;
     loop {
         let began_asking = Instant::now();
-        match asked.stay().await? {
+        let ended = asked.stay().await?;
+        asked.loaders.clear();
+        match ended {
             Ended::Failed => {
                 silent = 0;
                 failures = 0;
                 first = None;
-                asked.asking = None;
                 // Limits the rate of reconnects to a node that accepts connections and fails at
                 // once.
                 sleep(EVERY.saturating_sub(began_asking.elapsed())).await;

@@ -204,7 +204,7 @@ impl Played {
             match effect {
                 Effect::Quit => assert!(may_quit, "ended by another key"),
                 Effect::Ask(wish) => {
-                    if let Some(detail) = &wish.detail {
+                    for detail in &wish.details {
                         let told = self.simulated.tell(detail);
                         self.told(if self.is_odd { odd_chain(told) } else { told });
                     }

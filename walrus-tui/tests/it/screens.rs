@@ -59,8 +59,10 @@ fn press(app: &mut App, simulated: &Simulated, keys: &str) {
         let key = Message::Key(KeyEvent::new(code, KeyModifiers::NONE));
         for effect in app.update(key, now) {
             match effect {
-                Effect::Ask(DataRequest { detail: Some(detail), .. }) => {
-                    app.update(Message::Update(simulated.tell(&detail)), now);
+                Effect::Ask(DataRequest { details, .. }) => {
+                    for detail in &details {
+                        app.update(Message::Update(simulated.tell(detail)), now);
+                    }
                 }
                 Effect::Read(reading) => {
                     let read = simulated.read(&reading);

@@ -11,17 +11,20 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use walrus_admin_api::{
     connection::ClientList,
+    definition::{Definition, SettingList},
     event::Event,
     finding::Object,
     group::{GroupList, GroupStatus},
+    impact::NodeImpact,
     partition::Chain,
     playbook::PlaybookList,
+    rejection::RejectionList,
     security::UserList,
     snapshot::Snapshot,
     topic::{TopicList, TopicStatus},
     why::Why,
 };
-use walrus_types::UptimeMs;
+use walrus_types::{NodeId, UptimeMs};
 use zstd::zstd_safe::{CCtx, CParameter, ResetDirective, get_error_name};
 
 use crate::data::{PartitionName, Update};
@@ -80,6 +83,10 @@ enum Kept<'a> {
     Topics(Result<Cow<'a, TopicList>, Cow<'a, str>>),
     Topic(String, Result<Cow<'a, TopicStatus>, Cow<'a, str>>),
     Why(Object, Result<Cow<'a, Why>, Cow<'a, str>>),
+    Definition(Result<Cow<'a, Definition>, Cow<'a, str>>),
+    Settings(Result<Cow<'a, SettingList>, Cow<'a, str>>),
+    Rejections(Result<Cow<'a, RejectionList>, Cow<'a, str>>),
+    Impact(NodeId, Result<Cow<'a, NodeImpact>, Cow<'a, str>>),
     Lost {
         why: Cow<'a, str>,
         next_at_ms: u64,
@@ -150,6 +157,10 @@ fn plain(told: &Update) -> Kept<'_> {
         Update::Topics(topics) => Kept::Topics(lent(topics)),
         Update::Topic(name, topic) => Kept::Topic(name.clone(), lent(topic)),
         Update::Why(object, why) => Kept::Why(object.clone(), lent(why)),
+        Update::Definition(definition) => Kept::Definition(lent(definition)),
+        Update::Settings(settings) => Kept::Settings(lent(settings)),
+        Update::Rejections(rejections) => Kept::Rejections(lent(rejections)),
+        Update::Impact(node, impact) => Kept::Impact(*node, lent(impact)),
         Update::Users(users) => Kept::Users(lent(users)),
         Update::Group { name, group } => {
             Kept::Group { name: Cow::Borrowed(name), group: lent(group) }
@@ -188,6 +199,10 @@ pub(super) fn told(body: &[u8], known: &mut Option<Arc<Snapshot>>) -> Result<Upd
         Kept::Topics(topics) => Update::Topics(owned(topics)),
         Kept::Topic(name, topic) => Update::Topic(name, owned(topic)),
         Kept::Why(object, why) => Update::Why(object, owned(why)),
+        Kept::Definition(definition) => Update::Definition(owned(definition)),
+        Kept::Settings(settings) => Update::Settings(owned(settings)),
+        Kept::Rejections(rejections) => Update::Rejections(owned(rejections)),
+        Kept::Impact(node, impact) => Update::Impact(node, owned(impact)),
         Kept::Users(users) => Update::Users(owned(users)),
         Kept::Group { name, group } => {
             Update::Group { name: name.into_owned(), group: owned(group) }

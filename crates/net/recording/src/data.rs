@@ -5,17 +5,20 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use walrus_admin_api::{
     connection::ClientList,
+    definition::{Definition, SettingList},
     event::{Event, Severity},
     finding::Object,
     group::{GroupList, GroupStatus},
+    impact::NodeImpact,
     partition::Chain,
     playbook::PlaybookList,
+    rejection::RejectionList,
     security::UserList,
     snapshot::Snapshot,
     topic::{TopicList, TopicStatus},
     why::Why,
 };
-use walrus_types::{PartitionIndex, TimestampMs, UptimeMs};
+use walrus_types::{NodeId, PartitionIndex, TimestampMs, UptimeMs};
 
 /// Topic and partition, like `orders/0`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -65,6 +68,14 @@ pub enum Update {
     Topic(String, Result<Arc<TopicStatus>, String>),
     /// The requested explanation.
     Why(Object, Result<Arc<Why>, String>),
+    /// Topics, ACLs, quotas and schemas as operators have configured them.
+    Definition(Result<Arc<Definition>, String>),
+    /// The settings of all nodes.
+    Settings(Result<Arc<SettingList>, String>),
+    /// The errors that clients have got.
+    Rejections(Result<Arc<RejectionList>, String>),
+    /// What would happen without the requested node.
+    Impact(NodeId, Result<Arc<NodeImpact>, String>),
     /// No node responds.
     Lost {
         why: String,
@@ -78,21 +89,49 @@ pub enum Update {
 }
 
 impl Update {
-    /// Whether this is the requested detail data.
+    /// The message that detail data is missing, with the reason.
     #[must_use]
-    pub fn is_of(&self, detail: &Detail) -> bool {
-        match (self, detail) {
-            (Self::Chain { name, .. }, Detail::Chain(wanted)) => name == wanted,
-            (Self::Why(object, _), Detail::Why(wanted)) => object == wanted,
-            (Self::Topic(name, _), Detail::Topic(wanted))
-            | (Self::Group { name, .. }, Detail::Group(wanted)) => name == wanted,
-            (Self::Groups(_), Detail::Groups)
-            | (Self::Topics(_), Detail::Topics)
-            | (Self::Clients(_), Detail::Clients)
-            | (Self::Playbooks(_), Detail::Playbooks)
-            | (Self::Users(_), Detail::Users) => true,
-            _ => false,
+    pub fn failed(detail: Detail, why: String) -> Self {
+        match detail {
+            Detail::Chain(name) => Self::Chain { name, chain: Err(why) },
+            Detail::Clients => Self::Clients(Err(why)),
+            Detail::Groups => Self::Groups(Err(why)),
+            Detail::Playbooks => Self::Playbooks(Err(why)),
+            Detail::Users => Self::Users(Err(why)),
+            Detail::Group(name) => Self::Group { name, group: Err(why) },
+            Detail::Topics => Self::Topics(Err(why)),
+            Detail::Topic(name) => Self::Topic(name, Err(why)),
+            Detail::Why(object) => Self::Why(object, Err(why)),
+            Detail::Definition => Self::Definition(Err(why)),
+            Detail::Settings => Self::Settings(Err(why)),
+            Detail::Rejections => Self::Rejections(Err(why)),
+            Detail::Impact(node) => Self::Impact(node, Err(why)),
         }
+    }
+
+    /// The detail data that this message has, if it has any.
+    #[must_use]
+    pub fn detail(&self) -> Option<Detail> {
+        Some(match self {
+            Self::Chain { name, .. } => Detail::Chain(name.clone()),
+            Self::Clients(_) => Detail::Clients,
+            Self::Groups(_) => Detail::Groups,
+            Self::Playbooks(_) => Detail::Playbooks,
+            Self::Users(_) => Detail::Users,
+            Self::Group { name, .. } => Detail::Group(name.clone()),
+            Self::Topics(_) => Detail::Topics,
+            Self::Topic(name, _) => Detail::Topic(name.clone()),
+            Self::Why(object, _) => Detail::Why(object.clone()),
+            Self::Definition(_) => Detail::Definition,
+            Self::Settings(_) => Detail::Settings,
+            Self::Rejections(_) => Detail::Rejections,
+            Self::Impact(node, _) => Detail::Impact(*node),
+            Self::Snapshot(_)
+            | Self::Events(_)
+            | Self::Lost { .. }
+            | Self::Kept(_)
+            | Self::Ended(_) => return None,
+        })
     }
 }
 
@@ -115,13 +154,30 @@ pub enum Detail {
     Topics,
     Topic(String),
     Why(Object),
+    Definition,
+    Settings,
+    Rejections,
+    Impact(NodeId),
+}
+
+impl Detail {
+    /// How often it is requested. What changes slowly, or costs the nodes much, is requested less
+    /// often than once a second.
+    #[must_use]
+    pub const fn every_ms(&self) -> u64 {
+        match self {
+            Self::Topics | Self::Rejections | Self::Impact(_) => 2_000,
+            Self::Definition | Self::Settings => 5_000,
+            _ => 1_000,
+        }
+    }
 }
 
 /// A request to a source.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct DataRequest {
-    /// Detail data to send with each snapshot.
-    pub detail: Option<Detail>,
+    /// The detail data to send beside the snapshots.
+    pub details: Vec<Detail>,
     /// Incremented to request data at once.
     pub refreshes: u64,
 }

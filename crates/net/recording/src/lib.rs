@@ -81,17 +81,7 @@ impl Recorder {
                 let body = self.packer.plain(told)?;
                 self.record(Kind::Detail, mark, now, body)
             }
-            Update::Chain { .. }
-            | Update::Groups(_)
-            | Update::Clients(_)
-            | Update::Playbooks(_)
-            | Update::Users(_)
-            | Update::Topics(_)
-            | Update::Topic(..)
-            | Update::Why(..)
-            | Update::Group { .. }
-            | Update::Kept(_)
-            | Update::Ended(_) => {
+            _detail => {
                 let body = self.packer.plain(told)?;
                 self.record(Kind::Detail, None, now, body)
             }

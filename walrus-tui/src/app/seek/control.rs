@@ -15,7 +15,7 @@ impl App {
 
     /// Seeks to a record.
     pub(in crate::app) fn seek(&mut self, number: u64) {
-        let detail = self.detail();
+        let details = self.details();
         let Some(past) = &mut self.past else { return };
         past.moved = true;
         if let Some(pending_seek) = &mut past.pending_seek {
@@ -26,31 +26,31 @@ impl App {
         if bytes > self.seeks.at_once_max {
             return self.leave(number, false);
         }
-        past.player.seek(&mut self.model, &self.tape, number, detail.as_ref());
+        past.player.seek(&mut self.model, &self.tape, number, &details);
         self.relist();
     }
 
     /// Restores the detail data of the current screen from the tape.
     pub(in crate::app) fn look_up(&mut self) {
-        let detail = self.detail();
+        let details = self.details();
         let Some(past) = &self.past else { return };
         if past.pending_seek.is_some() {
             // This happens again after the seek.
             return self.model.forget_beside();
         }
-        let bytes = past.player.bytes_to_look_up(&self.tape, detail.as_ref());
+        let bytes = past.player.bytes_to_look_up(&self.tape, &details);
         match past.player.at() {
             Some(at) if bytes > self.seeks.at_once_max => {
                 self.model.forget_beside();
                 self.leave(at, true);
             }
-            _ => past.player.look_up(&mut self.model, &self.tape, detail.as_ref()),
+            _ => past.player.look_up(&mut self.model, &self.tape, &details),
         }
     }
 
     /// Starts a long seek.
     fn leave(&mut self, to: u64, looks_up: bool) {
-        let detail = self.detail();
+        let details = self.details();
         let Some(past) = &mut self.past else { return };
         self.seeks.count += 1;
         let number = self.seeks.count;
@@ -58,13 +58,13 @@ impl App {
         let player = past.player.leave();
         let model = self.model.clone();
         let tape = self.tape.clone();
-        let seek = Seek { number, player, model, tape, to, detail, looks_up };
+        let seek = Seek { number, player, model, tape, to, details, looks_up };
         self.seeks.leaving = Some(Box::new(seek));
     }
 
     /// Shows the result of a long seek, unless it is obsolete.
     pub(in crate::app) fn seek_result(&mut self, seek_result: SeekResult) {
-        let SeekResult { number, player, model, to, detail } = seek_result;
+        let SeekResult { number, player, model, to, details } = seek_result;
         let Some(past) = &mut self.past else { return };
         let Some(pending_seek) =
             past.pending_seek.take_if(|pending_seek| pending_seek.number == number)
@@ -74,7 +74,7 @@ impl App {
         past.player = player;
         self.model = model;
         self.stand(to);
-        if detail != self.detail() {
+        if details != self.details() {
             self.look_up();
         }
         if pending_seek.to != to {

@@ -160,7 +160,7 @@ fn the_chain_that_is_shown_is_asked_for_as_soon_as_it_is_another() {
         }
     }));
     let (told, wanted) = follow(vec![at]);
-    wanted.send(DataRequest { detail: Some(Detail::Chain(name)), refreshes: 0 }).unwrap();
+    wanted.send(DataRequest { details: vec![Detail::Chain(name)], refreshes: 0 }).unwrap();
     for expected in [1, 2] {
         assert_eq!(chains.recv_timeout(PATIENCE), Ok(expected));
     }
@@ -177,7 +177,9 @@ fn groups(name: &str) -> String {
 
 #[test]
 fn a_list_is_followed_where_the_node_tells_it_and_asked_for_where_it_does_not() {
-    for (tells_lists, expected) in [(true, ["first", "second"]), (false, ["asked", "asked"])] {
+    for (tells_lists, expected) in
+        [(true, &["first", "second", "asked"][..]), (false, &["asked", "asked"])]
+    {
         let at = node(move |asked| {
             if asked.starts_with("get /v1/stream?kinds=group") {
                 let told = ["first", "second"]
@@ -197,27 +199,14 @@ fn a_list_is_followed_where_the_node_tells_it_and_asked_for_where_it_does_not() 
                 _ => body("200 OK", "application/json", &snapshot(7)),
             }
         });
-        let client = Client::new(vec![at.clone()], ANSWER_MAX);
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        let name = |told: &Update| match told {
-            Update::Groups(Ok(groups)) => groups.items[0].group.clone(),
-            other => format!("{other:?}"),
-        };
-        runtime.block_on(async {
-            let told = beside::begin(client.clone(), at.clone(), Detail::Groups, true).await;
-            assert_eq!((name(&told.told), told.tells_lists), (expected[0].to_owned(), tells_lists));
-            let again = match told.following {
-                Some((wish, following)) => {
-                    beside::next(client.clone(), at.clone(), wish, following).await
-                }
-                None => beside::begin(client.clone(), at.clone(), Detail::Groups, false).await,
-            };
-            assert_eq!(name(&again.told), expected[1]);
-            // When the stream ends the node is asked once more.
-            if let Some((wish, following)) = again.following {
-                let ended = beside::next(client, at, wish, following).await;
-                assert_eq!((name(&ended.told), ended.following.is_none()), ("asked".into(), true));
+        let (told, wanted) = follow(vec![at]);
+        wanted.send(DataRequest { details: vec![Detail::Groups], refreshes: 0 }).unwrap();
+        let mut names = Vec::new();
+        while names.len() < expected.len() {
+            if let Update::Groups(groups) = told.recv_timeout(PATIENCE).unwrap() {
+                names.push(groups.unwrap().items[0].group.clone());
             }
-        });
+        }
+        assert_eq!(names, expected);
     }
 }

@@ -2,8 +2,11 @@
 
 use walrus_admin_api::{
     connection::{Activity, Client, ClientList, Protocol},
+    rejection::{Caller, Class, Rejection, RejectionList, ResourceKind, Streak},
     security::{User, UserList},
 };
+
+use walrus_types::TimestampMs;
 
 use super::{Simulated, node_id};
 
@@ -40,6 +43,33 @@ impl Simulated {
             usage: self.usage(&items),
             items,
         }
+    }
+
+    /// One client was rejected some minutes before the demo began.
+    pub(super) fn rejections(&self) -> RejectionList {
+        let at = TimestampMs(super::BEGAN + 1_800_000);
+        let ago_ms = self.now().0.abs_diff(at.0);
+        let caller = Caller {
+            client: Some("billing-1".to_owned()),
+            user: Some("User:billing".to_owned()),
+            address: "10.0.4.12".to_owned(),
+        };
+        let rejection = Rejection {
+            node: node_id(0),
+            caller: Some(caller),
+            request: "Produce".to_owned(),
+            action: "write to topic invoices".to_owned(),
+            resource: Some(ResourceKind::Topic.named("invoices")),
+            reason: "TopicAuthorizationFailed".to_owned(),
+            class: Class::Fault,
+            why: "no ACL allows it".to_owned(),
+            next: Some("walrusctl acl allow billing write topic:invoices".to_owned()),
+            count: 12,
+            first_at_ms: at,
+            last_at_ms: at,
+            streak: Streak { count: 12, first_ms: ago_ms, last_ms: ago_ms },
+        };
+        RejectionList { items: vec![rejection], ..RejectionList::default() }
     }
 
     fn client(&self, at: usize, index: usize) -> Client {

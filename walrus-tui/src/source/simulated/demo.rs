@@ -87,10 +87,11 @@ async fn seconds(demo: &Demo, mut wanted: watch::Receiver<DataRequest>, tell: &S
             }
         }
         let wish = wanted.borrow_and_update().clone();
-        if let Some(detail) = &wish.detail
-            && tell.send(demo.made().tell(detail)).is_err()
-        {
-            return;
+        for detail in &wish.details {
+            let told = demo.made().tell(detail);
+            if tell.send(told).is_err() {
+                return;
+            }
         }
         // A new request ends the pause. If the sender was dropped, the console has ended.
         if let Ok(Err(_)) = timeout_at(next, wanted.changed()).await {

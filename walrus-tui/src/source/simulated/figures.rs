@@ -54,7 +54,7 @@ impl Simulated {
             partitions: topic.partitions.len() as u64,
             keeps: topic.keeps.unwrap_or_default(),
             writers: [format!("{}-api", topic.topic)].into(),
-            configs: [("min.insync.replicas".to_owned(), "2".to_owned())].into(),
+            configs: self.topic_configs(&topic.topic),
             ..TopicStatus::default()
         };
         let mut all: Vec<TopicStatus> =

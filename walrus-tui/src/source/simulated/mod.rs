@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use walrus_admin_api::{
     cluster::MetadataQuorum,
+    definition::Definition,
     node::NodeState,
     partition::{Chain, Segment},
     snapshot::{Keeps, PartitionEntry, Snapshot, TopicEntry, Traffic},
@@ -20,6 +21,7 @@ use super::{CHAIN_LINKS, Detail, Update};
 use crate::model::PartitionName;
 
 mod clients;
+mod definition;
 mod deletions;
 mod demo;
 mod groups;
@@ -95,6 +97,8 @@ pub struct Simulated {
     /// Number and stop time of the playbook run that was stopped.
     stopped: Option<(u64, u64)>,
     is_calm: bool,
+    /// What operators have configured, without the topics that have the usual configs.
+    configured: Definition,
     /// Topics for the next snapshot. Unchanged topics are shared with the previous one.
     topics: Vec<Arc<TopicEntry>>,
     /// Indexes in `logs` whose entries in `topics` are outdated.
@@ -155,6 +159,7 @@ impl Simulated {
             operators: operations::Operators::default(),
             stopped: None,
             is_calm: false,
+            configured: definition::at_start(),
             topics: Vec::new(),
             changed: Vec::new(),
         };
@@ -456,6 +461,10 @@ impl Simulated {
                     .map(Arc::new)
                     .ok_or_else(|| format!("the demo has no figures of {}", object.name)),
             ),
+            Detail::Definition => Update::Definition(Ok(Arc::new(self.definition()))),
+            Detail::Settings => Update::Settings(Ok(Arc::new(self.settings()))),
+            Detail::Rejections => Update::Rejections(Ok(Arc::new(self.rejections()))),
+            Detail::Impact(node) => Update::Impact(*node, Ok(Arc::new(self.impact(*node)))),
             Detail::Users => Update::Users(Ok(Arc::new(clients::users()))),
             Detail::Group(name) => {
                 Update::Group { name: name.clone(), group: self.group(name).map(Arc::new) }
