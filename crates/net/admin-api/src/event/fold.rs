@@ -1,4 +1,4 @@
-//! Makes one line of many routine events with the same cause.
+//! Makes one line of many routine events with the same cause, and of a bulk change.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -18,6 +18,7 @@ pub struct Folded {
     lines_max: usize,
     /// The number of the first line.
     dropped: usize,
+    folds_bulk_changes: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -32,13 +33,23 @@ struct Line {
 impl Folded {
     /// Keeps the newest `lines_max` lines.
     pub const fn new(lines_max: usize) -> Self {
-        Self { lines: VecDeque::new(), lines_max, dropped: 0 }
+        Self { lines: VecDeque::new(), lines_max, dropped: 0, folds_bulk_changes: false }
+    }
+
+    /// Also folds the same change of many objects, such as the deletion of 600 topics.
+    #[must_use]
+    pub const fn with_bulk_changes(mut self) -> Self {
+        self.folds_bulk_changes = true;
+        self
     }
 
     /// Returns the number of the event's line.
     pub fn push(&mut self, event: &Event) -> usize {
+        let takes = |line: &Line| {
+            line.takes(event) || (self.folds_bulk_changes && line.is_repeated_by(event))
+        };
         let mut open = self.lines.iter_mut().enumerate().rev().take(OPEN_MAX);
-        if let Some((at, line)) = open.find(|(_, line)| line.takes(event)) {
+        if let Some((at, line)) = open.find(|(_, line)| takes(line)) {
             line.count += 1;
             line.until = line.until.max(event.at_ms);
             if line.topic != event.topic {
@@ -82,10 +93,32 @@ impl Line {
             && (is_steady || is_same_move)
     }
 
+    /// Whether the same person has made the same change to another object a moment later.
+    fn is_repeated_by(&self, event: &Event) -> bool {
+        let first = &self.first;
+        let is_edit = matches!(
+            event.kind,
+            EventKind::Topic
+                | EventKind::Config
+                | EventKind::User
+                | EventKind::Acl
+                | EventKind::Quota
+        );
+        is_edit
+            && (first.kind, &first.by, &first.message) == (event.kind, &event.by, &event.message)
+            && first.subject != event.subject
+            && event.at_ms.0.abs_diff(self.until.0) <= MOVES_MS
+    }
+
     fn event(&self) -> Event {
         let Self { first, count, until, topic } = self.clone();
         if count == 1 {
             return first;
+        }
+        if !first.is_routine() {
+            let subject = format!("{} and {} more", first.subject, count - 1);
+            // One entry of the journal would undo only a part of the line.
+            return Event { subject, topic: None, node: None, entry: None, undo: None, ..first };
         }
         let took = short_span(Duration::from_millis(until.0.abs_diff(first.at_ms.0).max(1)));
         let reason = first.reason.as_deref().unwrap_or_default();
