@@ -60,7 +60,7 @@ impl Section {
         Self::Schemas,
     ];
 
-    const fn name(self) -> &'static str {
+    pub const fn name(self) -> &'static str {
         match self {
             Self::Settings => "settings",
             Self::Topics => "topics",

@@ -6,10 +6,30 @@ use walrus_admin_api::definition::Definition;
 use walrus_config::{KafkaKind, dynamic, group::GroupConfig, topic};
 use walrus_security::{Operation, PatternType, Permission, ResourceType, Role};
 
-use crate::{Configs, stored};
+use crate::{Configs, read::Section, stored};
 
 /// The file that `export` writes.
 pub fn yaml(definition: &Definition) -> String {
+    serde_yaml::to_string(&tree(definition)).expect("plain data")
+}
+
+/// A file with only one section. An empty section is only its name, so that entries can follow it.
+pub fn section(definition: &Definition, section: Section) -> String {
+    let name = section.name();
+    let entries = tree(definition)[name].clone();
+    let is_empty = match &entries {
+        Yaml::Mapping(entries) => entries.is_empty(),
+        Yaml::Sequence(items) => items.is_empty(),
+        _ => true,
+    };
+    if is_empty {
+        return format!("{name}:\n");
+    }
+    let file = serde_yaml::Mapping::from_iter([(name.into(), entries)]);
+    serde_yaml::to_string(&file).expect("plain data")
+}
+
+fn tree(definition: &Definition) -> Yaml {
     let mut definition = definition.clone();
     with_units(&mut definition.settings, |name, text| {
         Some(stored::setting(name, text).ok()?.value)
@@ -22,7 +42,7 @@ pub fn yaml(definition: &Definition) -> String {
     }
     let mut tree = serde_yaml::to_value(definition).expect("plain data");
     unquote(&mut tree);
-    serde_yaml::to_string(&tree).expect("plain data")
+    tree
 }
 
 /// Writes `30d` for `2592000000`. A unit is used only if `read` turns it into the same value again.
