@@ -24,7 +24,6 @@ use walrus_tui::{
     },
     ui::{
         frame,
-        paint::Canvas,
         theme::{Colors, Theme},
     },
 };
@@ -93,12 +92,9 @@ impl Bench {
     }
 
     fn draw(&mut self) -> io::Result<()> {
-        let theme = self.app.theme;
         let app = &mut self.app;
         self.terminal.draw(|frame| {
-            let area = frame.area();
-            app.fit(area.width, area.height);
-            frame::draw(app, &mut Canvas::new(frame.buffer_mut(), area, theme));
+            frame::draw(app, frame.buffer_mut());
         })?;
         self.terminal.backend_mut().flush()
     }

@@ -13,7 +13,7 @@ use walrus_admin_api::printable_lines;
 use walrus_admin_client::context::Config;
 use walrus_recording::file::Writer;
 use walrus_tui::{
-    app::{App, Effect},
+    app::App,
     args::{Args, Command, Output, Replay},
     once,
     once::{cast, svg},
@@ -95,12 +95,9 @@ fn show(args: &Args) -> Result<(), Failed> {
         Box::new(live::Cluster::of(&chosen).map_err(wrong)?)
     };
     let file = args.record.as_deref().map(recording).transpose()?;
-    let running = runtime::start(source, began).map_err(failed)?;
+    let running = source::start(source, began).map_err(failed)?;
     if view.once {
-        if let Effect::Ask(wish) = app.ask() {
-            drop(running.wanted.send_replace(wish));
-        }
-        once::fill(&mut app, &running.told, PATIENCE).map_err(failed)?;
+        once::fill(&mut app, &running, PATIENCE).map_err(failed)?;
         return write_once(args, app);
     }
     let recording = Recording { in_memory: true, file };
@@ -123,7 +120,7 @@ fn terminal() -> Result<(), Failed> {
     ))
 }
 
-fn run(args: &Args, app: App, running: runtime::Running, settings: Settings) -> Result<(), Failed> {
+fn run(args: &Args, app: App, running: source::Running, settings: Settings) -> Result<(), Failed> {
     signals()?;
     let drawn = || assert!(!args.test_panic, "as asked for");
     runtime::run(app, running, settings, drawn).map_err(failed)
@@ -150,7 +147,7 @@ fn play(args: &Args, replay: &Replay) -> Result<(), Failed> {
 fn run_recording(args: &Args, app: App, recording: Box<dyn Source>) -> Result<(), Failed> {
     terminal()?;
     let began = Instant::now();
-    let running = runtime::start(recording, began).map_err(failed)?;
+    let running = source::start(recording, began).map_err(failed)?;
     let settings = Settings { began, recording: Recording::default(), config: Config::default() };
     run(args, app, running, settings)
 }

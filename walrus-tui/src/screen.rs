@@ -5,7 +5,7 @@ use clap::ValueEnum;
 /// A screen of the cluster as a whole. A single partition has one of its own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub enum Screen {
-    /// Cluster health, traffic, nodes and events
+    /// Cluster health, the flow of data, charts and nodes
     Overview,
     /// State, load and disk of each node
     Nodes,
@@ -16,10 +16,12 @@ pub enum Screen {
     /// The metadata quorum (Raft)
     Raft,
     /// Write-ahead logs, flush times and disks
+    #[value(alias = "disks")]
     Storage,
     /// Consumer groups and their lag
     Groups,
     /// Changes of the cluster
+    #[value(alias = "journal")]
     Events,
     /// Playbook runs
     Playbooks,
@@ -30,9 +32,44 @@ pub enum Screen {
     /// Client connections
     Clients,
     /// Certificates, refused logins and requests, users
+    #[value(alias = "users")]
     Security,
     /// Mirrors of other clusters, with their lag
     Links,
+    /// The chain of segments of each partition
+    Segments,
+    /// Subjects of the schema registry
+    Schemas,
+    /// Errors that clients have got
+    Rejections,
+    /// Who may do what
+    Acls,
+    /// Limits of users and clients
+    Quotas,
+    /// Settings of all nodes, with their sources
+    Settings,
+}
+
+/// The screens of each tab. The tab opens the first.
+pub const TABS: [Tab; 5] = {
+    use Screen::*;
+    [
+        Tab { title: "Overview", screens: &[Overview] },
+        Tab { title: "Topics", screens: &[Topics, Leases, Segments, Gc, Schemas] },
+        Tab { title: "Groups", screens: &[Groups] },
+        Tab { title: "Clients", screens: &[Clients, Rejections, Security, Acls, Quotas] },
+        Tab {
+            title: "Cluster",
+            screens: &[Nodes, Storage, Raft, Links, Settings, Operations, Playbooks, Events],
+        },
+    ]
+};
+
+/// A group of screens.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Tab {
+    pub title: &'static str,
+    pub screens: &'static [Screen],
 }
 
 impl Screen {
@@ -45,15 +82,34 @@ impl Screen {
             Self::Topics => "Topics",
             Self::Leases => "Leases",
             Self::Raft => "Raft",
-            Self::Storage => "Storage",
+            Self::Storage => "Disks",
             Self::Groups => "Groups",
-            Self::Events => "Events",
+            Self::Events => "Journal",
             Self::Playbooks => "Playbooks",
             Self::Operations => "Operations",
             Self::Gc => "GC",
             Self::Clients => "Clients",
-            Self::Security => "Security",
+            Self::Security => "Users",
             Self::Links => "Links",
+            Self::Segments => "Segments",
+            Self::Schemas => "Schemas",
+            Self::Rejections => "Rejections",
+            Self::Acls => "ACLs",
+            Self::Quotas => "Quotas",
+            Self::Settings => "Settings",
         }
+    }
+
+    /// What it shows, as in `--help`.
+    #[must_use]
+    pub fn about(self) -> String {
+        let value = self.to_possible_value();
+        value.and_then(|value| value.get_help().map(ToString::to_string)).unwrap_or_default()
+    }
+
+    /// The index of its tab in [`TABS`].
+    #[must_use]
+    pub fn tab(self) -> usize {
+        TABS.iter().position(|tab| tab.screens.contains(&self)).unwrap_or(0)
     }
 }

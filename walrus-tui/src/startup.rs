@@ -7,9 +7,10 @@ use walrus_admin_client::context::{
 };
 
 use crate::{
-    app::{App, Place, Target, command, guard::Guard},
+    app::{App, Place, Target, guard::Guard},
     args::{Args, ColorsArg, Output, View},
     input::keymap::{Keymap, KeysError},
+    place,
     screen::Screen,
     source::simulated::{Simulated, Size},
     theme::{Colors, Theme},
@@ -86,7 +87,7 @@ pub fn app(view: &View, config: &Config) -> Result<App, StartupError> {
     app.keys = keys(config)?;
     match (&view.partition, &view.group) {
         (Some(given), _) => {
-            let name = command::partition(given);
+            let name = place::partition(given);
             let name = name.ok_or_else(|| StartupError::NotAPartition(given.clone()))?;
             app.places = vec![Place::Screen(Screen::Topics), Place::Partition(name)];
         }

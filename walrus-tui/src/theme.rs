@@ -5,7 +5,7 @@ use ratatui::style::{Color, Modifier, Style};
 
 use walrus_admin_client::context::Colour;
 
-use crate::model::change::Level;
+use crate::{model::change::Level, view::Tone};
 
 /// How many colours a terminal has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -27,19 +27,26 @@ pub struct Theme {
     pub ascii: bool,
 }
 
-/// Blue, orange, teal, violet, ochre, sky, rose, grey: distinguishable with any colour vision.
+/// Blue, violet, cyan, pink, and paler and darker shades of them. Green, amber and red are not among
+/// them, because those mean levels.
 const NODES_TRUE: [(u8, u8, u8); 8] = [
-    (86, 156, 255),
-    (240, 160, 60),
-    (60, 190, 165),
-    (190, 140, 240),
-    (205, 185, 90),
-    (120, 205, 240),
-    (230, 130, 170),
-    (170, 170, 170),
+    (76, 141, 255),
+    (186, 140, 255),
+    (72, 202, 228),
+    (232, 130, 205),
+    (158, 186, 255),
+    (130, 100, 220),
+    (52, 140, 175),
+    (214, 196, 235),
 ];
-const NODES_SIXTEEN: [Color; 6] =
-    [Color::Blue, Color::Yellow, Color::Cyan, Color::Magenta, Color::LightBlue, Color::White];
+const NODES_SIXTEEN: [Color; 6] = [
+    Color::LightBlue,
+    Color::Magenta,
+    Color::Cyan,
+    Color::LightMagenta,
+    Color::Blue,
+    Color::LightCyan,
+];
 
 impl Theme {
     /// The next theme in the cycle.
@@ -93,7 +100,7 @@ impl Theme {
         Style::new()
     }
 
-    /// Less important text: column titles, boxes, units.
+    /// Less important text: column titles, labels, units.
     #[must_use]
     pub fn dim(self) -> Style {
         match self.colors {
@@ -135,12 +142,12 @@ impl Theme {
         let color = match (self.colors, level) {
             (Colors::None, Level::Info) => return Style::new(),
             (Colors::None, _) => return Style::new().add_modifier(Modifier::BOLD),
-            (Colors::Sixteen, Level::Info) => Color::Cyan,
+            (Colors::Sixteen, Level::Info) => Color::Green,
             (Colors::Sixteen, Level::Warn) => Color::Yellow,
             (Colors::Sixteen, Level::Error) => Color::LightRed,
-            (Colors::True, Level::Info) => Color::Rgb(60, 190, 165),
-            (Colors::True, Level::Warn) => Color::Rgb(240, 160, 60),
-            (Colors::True, Level::Error) => Color::Rgb(255, 95, 70),
+            (Colors::True, Level::Info) => Color::Rgb(84, 196, 130),
+            (Colors::True, Level::Warn) => Color::Rgb(240, 178, 60),
+            (Colors::True, Level::Error) => Color::Rgb(255, 99, 88),
         };
         Style::new().fg(color)
     }
@@ -158,26 +165,55 @@ impl Theme {
         }
     }
 
-    /// The colour of a heat map field, from 0 to 1.
+    /// The style of what a view describes.
     #[must_use]
-    pub fn heat(self, share: f32) -> Style {
-        let share = share.clamp(0.0, 1.0);
-        match self.colors {
-            Colors::None => Style::new(),
-            Colors::Sixteen if share < 0.34 => Style::new().fg(Color::DarkGray),
-            Colors::Sixteen if share < 0.67 => Style::new().fg(Color::Cyan),
-            Colors::Sixteen => Style::new().fg(Color::Yellow),
-            Colors::True => {
-                let mix = |from: f32, to: f32| from + (to - from) * share;
-                let red = mix(60.0, 250.0);
-                let green = mix(80.0, 170.0);
-                let blue = mix(110.0, 60.0);
-                #[expect(clippy::cast_possible_truncation, reason = "they are between 0 and 255")]
-                #[expect(clippy::cast_sign_loss, reason = "they are between 0 and 255")]
-                let byte = |part: f32| part as u8;
-                Style::new().fg(Color::Rgb(byte(red), byte(green), byte(blue)))
-            }
+    pub fn tone(self, tone: Tone) -> Style {
+        match (tone, self.colors) {
+            (Tone::Plain, _) | (Tone::Amount, Colors::None) => self.text(),
+            (Tone::Dim, _) => self.dim(),
+            (Tone::Strong, _) => self.strong(),
+            (Tone::Level(level), _) => self.level(level),
+            (Tone::Node(place), _) => self.node(place),
+            (Tone::Amount, Colors::Sixteen) => Style::new().fg(Color::Gray),
+            (Tone::Amount, Colors::True) => Style::new().fg(Color::Rgb(150, 168, 194)),
         }
+    }
+
+    /// The same for a large area, which would glare in the colour of text.
+    #[must_use]
+    pub fn fill(self, tone: Tone) -> Style {
+        let style = self.tone(tone);
+        let Some(Color::Rgb(red, green, blue)) = style.fg else { return style };
+        let darker = |part: u8| part - part / 4;
+        style.fg(Color::Rgb(darker(red), darker(green), darker(blue)))
+    }
+
+    /// Boxes, axes and connections.
+    #[must_use]
+    pub fn faint(self) -> Style {
+        if self.colors == Colors::True {
+            Style::new().fg(Color::Rgb(78, 88, 104))
+        } else {
+            self.dim()
+        }
+    }
+
+    /// The title of a box, over its line.
+    #[must_use]
+    pub fn heading(self) -> Style {
+        Style::new().fg(Color::Reset).remove_modifier(Modifier::DIM)
+    }
+
+    /// The current tab.
+    #[must_use]
+    pub fn current(self) -> Style {
+        self.bar().add_modifier(Modifier::BOLD)
+    }
+
+    /// The current screen of that tab.
+    #[must_use]
+    pub fn underlined(self) -> Style {
+        self.strong().add_modifier(Modifier::UNDERLINED)
     }
 
     #[must_use]

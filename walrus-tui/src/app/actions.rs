@@ -13,11 +13,13 @@ use walrus_admin_api::{
 use super::{
     App, Effect, Place, Typing,
     command::rollover,
-    dialog::{ChangeResponse, Dialog, DialogResult, MenuItem},
+    dialog::{ChangeResponse, Dialog, DialogResult, MenuItem, Task},
     lists::{Listing, RowOf, told_operations},
     stopping,
 };
 use crate::{
+    draft::{Draft, Editable},
+    format::text,
     input::keymap::Action,
     model::{PartitionName, find},
     screen::Screen,
@@ -29,13 +31,73 @@ impl App {
         if let Err(why) = self.permit() {
             return self.tell(why.to_string());
         }
-        let mut wishes = self.wishes();
-        wishes.extend(self.commands().into_iter().map(MenuItem::Type));
+        let wishes = self.actions();
         if wishes.is_empty() {
-            let what = "no actions here: select a node (2), a topic (3) or an operation (0)";
+            let what = "no actions here: select an object first, or find an action with :";
             return self.tell(what.to_owned());
         }
         self.dialog = Some(Dialog::Menu { wishes, at: 0 });
+    }
+
+    /// The actions for the selected row and for the screen.
+    #[must_use]
+    pub fn actions(&self) -> Vec<MenuItem> {
+        let mut actions = self.wishes();
+        actions.extend(self.chosen_editable().map(MenuItem::Edit));
+        actions.extend(self.commands().into_iter().map(MenuItem::Type));
+        if *self.place() == Place::Screen(Screen::Events) {
+            actions
+                .extend(self.chosen_entry().map(|entry| MenuItem::Task(Task::Undo(Some(entry)))));
+            actions.push(MenuItem::Task(Task::Undo(None)));
+        }
+        actions
+    }
+
+    /// The entry of the journal that is selected, if it can be undone.
+    fn chosen_entry(&self) -> Option<u64> {
+        let changes = self.lists.of(Listing::Changes);
+        changes.change(&self.model, changes.chosen_row()?.0)?.entry
+    }
+
+    /// Plans to undo the selected entry of the journal, and on other screens the last change.
+    pub(super) fn undo_chosen(&mut self) -> Vec<Effect> {
+        let is_journal = *self.place() == Place::Screen(Screen::Events);
+        let entry = self.chosen_entry().filter(|_| is_journal);
+        if is_journal && entry.is_none() {
+            self.tell("this line cannot be undone; select a single change of a value".to_owned());
+            return Vec::new();
+        }
+        self.begin(MenuItem::Task(Task::Undo(entry)))
+    }
+
+    pub(super) fn edit_chosen(&mut self) -> Vec<Effect> {
+        let Some(editable) = self.chosen_editable() else {
+            self.tell("select a topic, a group, a setting, an ACL or the like first".to_owned());
+            return Vec::new();
+        };
+        self.begin(MenuItem::Edit(editable))
+    }
+
+    /// Plans what the user has written in the editor.
+    pub(super) fn edited(&mut self, draft: Draft) -> Vec<Effect> {
+        match draft.edits() {
+            Ok(edits) if edits.is_empty() => self.tell("nothing was changed".to_owned()),
+            // The lock may have closed meanwhile, and the text must not be lost for that.
+            Ok(edits) => match self.permit() {
+                Ok(_asked_again) => return self.begin(MenuItem::Task(Task::Edit(edits))),
+                Err(why) => {
+                    self.dialog = Some(Dialog::Mistaken(Box::new(draft), vec![why.to_string()]))
+                }
+            },
+            Err(mistakes) => self.dialog = Some(Dialog::Mistaken(Box::new(draft), mistakes)),
+        }
+        Vec::new()
+    }
+
+    /// The command that writes a bundle, with a name for its file.
+    pub(super) fn bundle_command(&self) -> String {
+        let time = self.wall_now().map(text::clock).unwrap_or_default().replace(':', "");
+        format!("bundle walrus-bundle-{time}.tar.gz")
     }
 
     /// Starts an action that was entered as a command.
@@ -68,6 +130,7 @@ impl App {
                 self.typing = Some(Typing::Command(start));
                 Vec::new()
             }
+            DialogResult::Edits(draft) => vec![Effect::Edit(draft)],
             DialogResult::On(dialog) => {
                 self.dialog = Some(dialog);
                 Vec::new()
@@ -92,11 +155,19 @@ impl App {
 
     /// Handles the response of the cluster.
     pub(super) fn response(&mut self, response: ChangeResponse) -> Vec<Effect> {
+        if let ChangeResponse::Described(Ok(draft)) = response {
+            let is_awaited = self.dialog.take_if(|dialog| *dialog == Dialog::Describing).is_some();
+            return if is_awaited { vec![Effect::Edit(draft)] } else { Vec::new() };
+        }
+        // The screen shows the result of a change at once.
+        let has_changed = matches!(response, ChangeResponse::Done(Ok(_)));
+        self.refreshes += u64::from(has_changed);
         let begun = match &response {
             ChangeResponse::Begun(Ok(operation)) => Some((operation.id, operation.state)),
             ChangeResponse::Planned(_)
             | ChangeResponse::Begun(Err(_))
             | ChangeResponse::Proposed(..)
+            | ChangeResponse::Described(_)
             | ChangeResponse::Done(_)
             | ChangeResponse::Stopped(_) => None,
         };
@@ -114,7 +185,9 @@ impl App {
         let is_production = self.target.is_production;
         self.dialog =
             self.dialog.take().and_then(|dialog| dialog.respond(response, now, is_production));
-        let Some((id, state)) = begun else { return Vec::new() };
+        let Some((id, state)) = begun else {
+            return Vec::from_iter(has_changed.then(|| self.ask()));
+        };
         self.tell(format!("operation {id} is {}", state.name()));
         // Shows the operation in the list, unless the user has started something else.
         if was_sent && self.dialog.is_none() { self.go(Screen::Operations) } else { Vec::new() }
@@ -123,8 +196,7 @@ impl App {
     /// The actions for the selected row.
     fn wishes(&self) -> Vec<MenuItem> {
         let Some(snapshot) = self.model.seen() else { return Vec::new() };
-        let chosen = self.listing().and_then(|listing| self.lists.of(listing).chosen.as_ref());
-        match (chosen, self.place()) {
+        match (self.chosen_row(), self.place()) {
             (Some(RowOf::Partition(name)), _) | (None, Place::Partition(name)) => {
                 of_partition(snapshot, name)
             }
@@ -166,26 +238,25 @@ impl App {
             match object.kind {
                 ObjectKind::Topic | ObjectKind::Partition => {
                     let topic = name.split('/').next().unwrap_or_default();
-                    vec![
-                        format!("topic alter {topic} "),
-                        format!("produce {name} "),
-                        format!("topic delete {topic}"),
-                    ]
+                    vec![format!("produce {name} "), format!("topic delete {topic}")]
                 }
-                ObjectKind::Group => vec![
-                    format!("group reset {name} "),
-                    format!("config group={name} "),
-                    "txn abort ".into(),
-                ],
+                ObjectKind::Group => vec![format!("group reset {name} "), "txn abort ".into()],
                 ObjectKind::Client => vec![format!("quota client-id={name} ")],
-                ObjectKind::Node => vec![format!("config node={name} "), "config ".into()],
+                ObjectKind::Node => vec![format!("config node={name} ")],
             }
         });
+        if *self.place() == Place::Screen(Screen::Settings)
+            && let Some(Editable::Settings(Some(key))) = self.chosen_editable()
+        {
+            all.push(format!("config {key}="));
+        }
         let general: &[&str] = match self.place() {
             Place::Screen(Screen::Topics) => &["topic create "],
             Place::Screen(Screen::Security) => {
                 &["acl allow ", "acl deny ", "acl remove ", "quota user="]
             }
+            Place::Screen(Screen::Acls) => &["acl allow ", "acl deny ", "acl remove "],
+            Place::Screen(Screen::Quotas) => &["quota "],
             _ => &[],
         };
         all.extend(general.iter().map(ToString::to_string));

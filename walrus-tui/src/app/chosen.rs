@@ -3,25 +3,74 @@
 use walrus_admin_api::finding::{Finding, Object, ObjectKind, RecordAt};
 
 use super::{
-    App, Place, command,
+    App, Place,
     lists::{self, RowOf},
 };
 use crate::{
-    model::{PartitionName, verdict::verdict},
+    draft::Editable,
+    model::{PartitionName, flow, verdict::verdict},
+    place,
     screen::Screen,
 };
 
 impl App {
-    fn chosen_row(&self) -> Option<&RowOf> {
+    pub(super) fn chosen_row(&self) -> Option<&RowOf> {
         self.lists.of(self.listing()?).chosen.as_ref()
+    }
+
+    /// The index of the selected row in the data of its list.
+    pub(super) fn chosen_index(&self) -> Option<usize> {
+        Some(self.lists.of(self.listing()?).chosen_row()?.0)
+    }
+
+    /// On the overview, the selection goes through the findings and then through the topics.
+    fn chosen_stream(&self) -> Option<Object> {
+        if *self.place() != Place::Screen(Screen::Overview) {
+            return None;
+        }
+        let at = self.link.checked_sub(verdict(&self.model, self.now).facts.len())?;
+        Some(ObjectKind::Topic.named(&flow::topics(&self.model).get(at)?.topic))
+    }
+
+    /// What the edit key opens.
+    pub(super) fn chosen_editable(&self) -> Option<Editable> {
+        let at = self.chosen_index();
+        let defined = self.model.defined();
+        Some(match self.place() {
+            Place::Screen(Screen::Acls) => {
+                let rule = at.and_then(|at| defined?.acls.iter().nth(at));
+                Editable::Acls(rule.map(|rule| rule.principal.clone()))
+            }
+            Place::Screen(Screen::Settings) => {
+                let setting =
+                    at.and_then(|at| self.model.settings.as_ref()?.known()?.items.get(at));
+                let dynamic = setting.filter(|setting| setting.is_dynamic);
+                Editable::Settings(dynamic.map(|setting| setting.key.clone()))
+            }
+            Place::Screen(Screen::Schemas) => {
+                Editable::Subject(defined?.schemas.keys().nth(at?)?.clone())
+            }
+            Place::Screen(Screen::Quotas) => Editable::Quotas,
+            Place::Screen(Screen::Security) => Editable::Users,
+            Place::Screen(Screen::Links) => Editable::Links,
+            Place::Screen(Screen::Rejections) => Editable::Acls(None),
+            _ => {
+                let Object { kind, name } = self.chosen_object()?;
+                match kind {
+                    ObjectKind::Topic => Editable::Topic(name),
+                    ObjectKind::Partition => Editable::Topic(place::partition(&name)?.topic),
+                    ObjectKind::Group => Editable::Group(name),
+                    ObjectKind::Client => Editable::Quotas,
+                    ObjectKind::Node => Editable::Settings(None),
+                }
+            }
+        })
     }
 
     pub(super) fn chosen_finding(&self) -> Option<Finding> {
         match (self.place(), self.chosen_row()) {
             (Place::Screen(Screen::Overview), _) => {
-                let facts = verdict(&self.model, self.now).facts;
-                // The list may have become shorter since the line was selected.
-                facts.get(self.link).or(facts.last())?.finding.clone()
+                verdict(&self.model, self.now).facts.get(self.link)?.finding.clone()
             }
             (Place::Why(_), _) => Some(self.model.why.as_ref()?.known()?.cause.clone()),
             (Place::Group(_), _) => self.model.group.as_ref()?.known()?.group.cause.clone(),
@@ -33,7 +82,8 @@ impl App {
         }
     }
 
-    pub(super) fn chosen_partition(&self) -> Option<PartitionName> {
+    #[must_use]
+    pub fn chosen_partition(&self) -> Option<PartitionName> {
         match (self.place(), self.chosen_row()) {
             (Place::Partition(name) | Place::Records(name), _)
             | (_, Some(RowOf::Partition(name) | RowOf::Deletions(_, _, Some(name)))) => {
@@ -53,19 +103,27 @@ impl App {
                 lists::leads_to(self.model.changes.get(index)?)
             }
             _ => match self.chosen_finding()?.object? {
-                Object { kind: ObjectKind::Partition, name } => command::partition(&name),
+                Object { kind: ObjectKind::Partition, name } => place::partition(&name),
                 _ => None,
             },
         }
     }
 
-    pub(super) fn chosen_object(&self) -> Option<Object> {
+    #[must_use]
+    pub fn chosen_object(&self) -> Option<Object> {
+        if let Some(topic) = self.chosen_stream() {
+            return Some(topic);
+        }
         Some(match (self.place(), self.chosen_row()) {
             (Place::Group(name), _) | (_, Some(RowOf::Group(name))) => {
                 ObjectKind::Group.named(name)
             }
             (_, Some(RowOf::Topic(name))) => ObjectKind::Topic.named(name),
-            (_, Some(RowOf::Node(node))) => Object::node(*node),
+            (Place::Impact(node), _) | (_, Some(RowOf::Node(node))) => Object::node(*node),
+            (Place::Screen(Screen::Rejections), _) => {
+                let ledger = self.model.rejections.as_ref()?.known()?;
+                ledger.items.get(self.chosen_index()?)?.caller.as_ref()?.object()
+            }
             (_, Some(RowOf::Client(node, number))) => {
                 let mut clients = self.model.client_list().iter();
                 let client =

@@ -1,10 +1,10 @@
 //! Parses and completes commands after `:`, such as a screen, a partition or `drain n2`.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, path::PathBuf};
 
 use clap::ValueEnum as _;
 use walrus_admin_api::{
-    finding::{Object, ObjectKind},
+    finding::ObjectKind,
     operation::OperationState,
     plan::{PROMOTE_QUIET_MS, ROLLOVER_PER_MINUTE, TopicOrPartition, Wanted, Which},
 };
@@ -12,19 +12,21 @@ use walrus_types::{NodeId, units};
 
 use super::{dialog::MenuItem, lists::told_operations, stopping, task};
 use crate::{
+    draft::Editable,
     model::{Model, PartitionName},
+    place::{Link, Place, partition},
     screen::Screen,
 };
 
 /// A parsed command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Goal {
-    Screen(Screen),
-    /// The segments of a partition.
-    Partition(PartitionName),
-    /// The partitions of a topic.
-    Topic(String),
-    Group(String),
+    /// Show a screen or an object.
+    Open(Link),
+    /// Continue typing after this beginning of a command.
+    Type(String),
+    /// Write a bundle to this file.
+    Bundle(PathBuf),
     /// Switch to another context.
     Context(String),
     /// A change of the cluster.
@@ -35,20 +37,16 @@ pub enum Goal {
     Shut,
     /// End the console.
     Quit,
-    /// `why KIND NAME`.
-    Why(Object),
 }
 
 /// Prefix of the command that switches the context.
 const CONTEXT: &str = "context ";
 
-/// Maximum number of suggestions.
-const OFFERED_MAX: usize = 200;
-
 /// Parses a command; `None` if it matches nothing.
 #[must_use]
 pub fn goal(model: &Model, contexts: &[String], typed: &str) -> Option<Goal> {
     let typed = typed.trim();
+    let open = |place: Place| Some(Goal::Open(place.into()));
     match typed {
         "q" | "quit" => return Some(Goal::Quit),
         "rw" => return Some(Goal::Unlock),
@@ -60,41 +58,32 @@ pub fn goal(model: &Model, contexts: &[String], typed: &str) -> Option<Goal> {
         return known.map(|name| Goal::Context(name.clone()));
     }
     if let Some((kind, name)) = typed.strip_prefix("why ").and_then(|rest| rest.split_once(' ')) {
-        return Some(Goal::Why(kind.parse::<ObjectKind>().ok()?.named(name)));
+        return open(Place::Why(kind.parse::<ObjectKind>().ok()?.named(name)));
+    }
+    if let Some(node) = typed.strip_prefix("impact ") {
+        return open(Place::Impact(node.trim().parse().ok()?));
+    }
+    if let Some(file) = typed.strip_prefix("bundle ") {
+        return Some(Goal::Bundle(file.trim().into()));
     }
     if let Some(wish) = wish(model, typed).or_else(|| task::parse(typed).map(MenuItem::Task)) {
         return Some(Goal::Do(wish));
     }
     if let Ok(screen) = Screen::from_str(typed, true) {
-        return Some(Goal::Screen(screen));
+        return open(Place::Screen(screen));
     }
     if let Some(name) = partition(typed)
         && model.seen().is_some_and(|snapshot| crate::model::find(snapshot, &name).is_some())
     {
-        return Some(Goal::Partition(name));
+        return open(Place::Partition(name));
     }
     let topics = model.seen().map(|snapshot| snapshot.topics.as_slice()).unwrap_or_default();
     if topics.iter().any(|topic| topic.topic == typed) {
-        return Some(Goal::Topic(typed.to_owned()));
+        return open(Place::Topic(typed.to_owned()));
     }
     let groups = model.group_list().map(|list| list.items.as_slice()).unwrap_or_default();
-    groups.iter().any(|group| group.group == typed).then(|| Goal::Group(typed.to_owned()))
+    open(Place::Group(groups.iter().find(|group| group.group == typed)?.group.clone()))
 }
-
-/// Verbs that take a target.
-const VERBS: [&str; 11] = [
-    "drain",
-    "undrain",
-    "remove",
-    "rollover",
-    "transfer",
-    "cancel",
-    "stop",
-    "relieve",
-    "move-leader",
-    "voters",
-    "promote",
-];
 
 /// Parses a verb with its target. The server validates the target when it makes the plan.
 fn wish(model: &Model, typed: &str) -> Option<MenuItem> {
@@ -140,6 +129,15 @@ fn wish(model: &Model, typed: &str) -> Option<MenuItem> {
                 quiet_ms: PROMOTE_QUIET_MS,
             })
         }
+        "edit" => MenuItem::Edit(Editable::parse(of)?),
+        "unsafe-seal" => {
+            let PartitionName { topic, partition } = partition(of)?;
+            MenuItem::Plan(Wanted::UnsafeSeal { topic, partition })
+        }
+        "give-up" => {
+            let PartitionName { topic, partition } = partition(of)?;
+            MenuItem::Plan(Wanted::GiveUpSegments { topic, partition })
+        }
         "rollover" => rollover(which(model, of)?),
         "cancel" => {
             let id = of.parse().ok()?;
@@ -177,19 +175,10 @@ fn which(model: &Model, of: &str) -> Option<Which> {
     of.parse::<NodeId>().ok().map(Which::LedBy)
 }
 
-/// Parses `topic/partition`.
-#[must_use]
-pub fn partition(given: &str) -> Option<PartitionName> {
-    let (topic, partition) = given.rsplit_once('/')?;
-    let partition = walrus_types::PartitionIndex(partition.parse().ok()?);
-    Some(PartitionName { topic: topic.to_owned(), partition })
-}
-
 /// Suggestions for the target of the entered verb.
-fn objects(model: &Model, typed: &str) -> Vec<String> {
-    let Some((verb, _)) = typed.split_once(' ').filter(|(verb, _)| VERBS.contains(verb)) else {
-        return Vec::new();
-    };
+pub(super) fn targets(model: &Model, typed: &str) -> Vec<String> {
+    let Some(form) = task::form(typed) else { return Vec::new() };
+    let verb = form.start.trim_end();
     let Some(snapshot) = model.seen() else { return Vec::new() };
     let names: Vec<String> = match verb {
         "cancel" => told_operations(model)
@@ -204,6 +193,21 @@ fn objects(model: &Model, typed: &str) -> Vec<String> {
         "rollover" => std::iter::once("all".to_owned())
             .chain(snapshot.topics.iter().map(|topic| topic.topic.clone()))
             .collect(),
+        "topic alter" | "topic delete" | "produce" => {
+            snapshot.topics.iter().map(|topic| topic.topic.clone()).collect()
+        }
+        "undo" => vec!["last".to_owned()],
+        "edit" => {
+            let sections = ["settings", "acls", "quotas", "users", "links"].map(str::to_owned);
+            let topics = snapshot.topics.iter().map(|topic| format!("topic {}", topic.topic));
+            sections.into_iter().chain(topics).collect()
+        }
+        "config" => {
+            let settings = model.settings.iter().filter_map(|settings| settings.known());
+            let dynamic = settings.flat_map(|list| &list.items).filter(|item| item.is_dynamic);
+            let keys: BTreeSet<_> = dynamic.map(|setting| format!("{}=", setting.key)).collect();
+            keys.into_iter().collect()
+        }
         "move-leader" => snapshot.topics.iter().map(|topic| format!("{}/", topic.topic)).collect(),
         "promote" => {
             let stats = snapshot.nodes.iter().filter_map(|entry| entry.vitals.as_ref());
@@ -213,38 +217,12 @@ fn objects(model: &Model, typed: &str) -> Vec<String> {
                 linked.map(|sum| format!("{} {}", sum.link, sum.topic)).collect();
             names.into_iter().collect()
         }
-        _ => snapshot.nodes.iter().map(|entry| entry.node.node.to_string()).collect(),
+        _ if form.rest.starts_with("NODE") => {
+            snapshot.nodes.iter().map(|entry| entry.node.node.to_string()).collect()
+        }
+        _ => Vec::new(),
     };
     names.into_iter().map(|name| format!("{verb} {name}")).collect()
-}
-
-/// Suggestions that start with the entered text.
-#[must_use]
-pub fn offers(model: &Model, contexts: &[String], typed: &str) -> Vec<String> {
-    let screens = Screen::value_variants()
-        .iter()
-        .filter_map(|screen| Some(screen.to_possible_value()?.get_name().to_owned()));
-    let topics = model.seen().map(|snapshot| snapshot.topics.as_slice()).unwrap_or_default();
-    let groups = model.group_list().map(|list| list.items.as_slice()).unwrap_or_default();
-    let names = screens
-        .chain(["quit", "ro", "rw"].map(str::to_owned))
-        .chain(contexts.iter().map(|name| format!("{CONTEXT}{name}")))
-        .chain(VERBS.iter().map(|verb| format!("{verb} ")))
-        .chain(
-            task::FORMS
-                .iter()
-                .map(|(start, _)| (*start).to_owned())
-                .filter(|start| is_begun(start, typed)),
-        )
-        .chain(objects(model, typed))
-        .chain(topics.iter().map(|topic| topic.topic.clone()))
-        .chain(groups.iter().map(|group| group.group.clone()));
-    names.filter(|name| name.starts_with(typed)).take(OFFERED_MAX).collect()
-}
-
-/// Commands are offered after their first word, so that `top` still completes to the screen.
-fn is_begun(start: &str, typed: &str) -> bool {
-    start.split(' ').next().is_some_and(|first| typed.starts_with(first))
 }
 
 /// The longest common prefix of the suggestions.
@@ -276,11 +254,11 @@ mod tests {
         model.snapshot(Arc::new(snapshot), UptimeMs(0));
         let orders = PartitionName { topic: "orders".into(), partition: PartitionIndex(3) };
         for (typed, expected) in [
-            ("raft", Some(Goal::Screen(Screen::Raft))),
-            (" GC ", Some(Goal::Screen(Screen::Gc))),
+            ("raft", Some(Goal::Open(Place::Screen(Screen::Raft).into()))),
+            (" GC ", Some(Goal::Open(Place::Screen(Screen::Gc).into()))),
             ("q", Some(Goal::Quit)),
-            ("orders", Some(Goal::Topic("orders".into()))),
-            ("orders/3", Some(Goal::Partition(orders))),
+            ("orders", Some(Goal::Open(Place::Topic("orders".into()).into()))),
+            ("orders/3", Some(Goal::Open(Place::Partition(orders).into()))),
             ("orders/99", None),
             ("", None),
             ("rw", Some(Goal::Unlock)),

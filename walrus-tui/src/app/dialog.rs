@@ -17,7 +17,8 @@ use walrus_admin_api::{
 };
 use walrus_types::{OperationId, UptimeMs};
 
-use super::stopping::Stopping;
+use super::{stopping::Stopping, task};
+use crate::draft::{Draft, Editable};
 pub use crate::source::change::{ChangeRequest, ChangeResponse, Proposal, Task, unreachable};
 
 /// Minimum time that a plan is visible before a key can confirm it.
@@ -31,6 +32,8 @@ pub enum MenuItem {
     /// A change with a plan.
     Plan(Wanted),
     Task(Task),
+    /// Edit the YAML of an object.
+    Edit(Editable),
     /// Opens the command line with this text.
     Type(String),
     /// Cancel an operation.
@@ -53,6 +56,36 @@ impl MenuItem {
     pub fn cancel(operation: &Operation) -> Self {
         let Operation { id, verb, subject, .. } = operation;
         Self::Cancel { id: *id, what: format!("{verb} {subject} ({id})") }
+    }
+
+    /// The command that begins the same action, for the items of a menu.
+    #[must_use]
+    pub fn command(&self) -> Option<String> {
+        Some(match self {
+            Self::Plan(Wanted::Drain { node }) => format!("drain {node}"),
+            Self::Plan(Wanted::Undrain { node }) => format!("undrain {node}"),
+            Self::Plan(Wanted::Remove { node }) => format!("remove {node}"),
+            Self::Plan(Wanted::TransferRaft { to }) => format!("transfer {to}"),
+            Self::Plan(Wanted::Rollover { which: Which::LedBy(node), .. }) => {
+                format!("rollover {node}")
+            }
+            Self::Plan(wanted @ Wanted::Rollover { .. }) => {
+                format!("rollover {}", wanted.subject())
+            }
+            Self::Plan(Wanted::UnsafeSeal { topic, partition }) => {
+                format!("unsafe-seal {topic}/{partition}")
+            }
+            Self::Plan(Wanted::GiveUpSegments { topic, partition }) => {
+                format!("give-up {topic}/{partition}")
+            }
+            Self::Task(Task::Undo(Some(entry))) => format!("undo {entry}"),
+            Self::Task(Task::Undo(None)) => "undo last".to_owned(),
+            Self::Edit(editable) => format!("edit {editable}"),
+            Self::Type(start) => start.clone(),
+            Self::Cancel { id, .. } => format!("cancel {id}"),
+            Self::Stop { run, .. } => format!("stop {run}"),
+            Self::Plan(_) | Self::Task(_) => return None,
+        })
     }
 
     /// The text in the menu.
@@ -81,8 +114,13 @@ impl MenuItem {
                 format!("give up the lost segments of {}", wanted.subject())
             }
             Self::Plan(other) => format!("{} {}", other.verb().replace('_', " "), other.subject()),
+            Self::Task(Task::Undo(Some(_))) => "undo this change".to_owned(),
+            Self::Task(Task::Undo(None)) => "undo the last change".to_owned(),
             Self::Task(_) => "change".to_owned(),
-            Self::Type(start) => format!(":{start}..."),
+            Self::Edit(editable) => format!("edit {editable}"),
+            Self::Type(start) => {
+                task::form(start).map_or(start.as_str(), |form| form.what).to_owned()
+            }
             Self::Cancel { what, .. } => format!("cancel {what}"),
             Self::Stop { run, name } => format!("stop run {run} of playbook {name}"),
         }
@@ -126,6 +164,10 @@ pub enum Dialog {
     Planning(Wanted),
     /// The same for a task.
     Proposing(Task),
+    /// Waiting for the YAML of an object.
+    Describing,
+    /// Showing the mistakes in the YAML that the user has written.
+    Mistaken(Box<Draft>, Vec<String>),
     /// Showing the plan.
     Confirming(Confirming),
     /// Asking whether to stop a playbook run.
@@ -177,6 +219,8 @@ pub enum DialogResult {
     Copies(String, Dialog),
     /// The dialog closes, and the command line opens with this text.
     Types(String),
+    /// The dialog closes, and the editor opens with this text.
+    Edits(Box<Draft>),
 }
 
 impl Dialog {
@@ -189,6 +233,9 @@ impl Dialog {
             }
             MenuItem::Task(task) => {
                 DialogResult::Asks(ChangeRequest::Propose(task.clone()), Self::Proposing(task))
+            }
+            MenuItem::Edit(editable) => {
+                DialogResult::Asks(ChangeRequest::Describe(editable), Self::Describing)
             }
             MenuItem::Type(start) => DialogResult::Types(start),
             MenuItem::Cancel { id, what } => DialogResult::Asks(
@@ -208,13 +255,19 @@ impl Dialog {
             Self::Menu { wishes, at } => menu(wishes, at, key, now),
             Self::Stopping(stopping) => stopping.key(key, now),
             Self::Confirming(confirming) => confirming.key(key, now),
-            // The request continues in the background if the user closes the dialog.
-            Self::Proposing(_) | Self::Planning(_) | Self::Sent(_) | Self::Refused(_) => {
-                match key.code {
-                    KeyCode::Esc | KeyCode::Enter => DialogResult::Over,
-                    _ => DialogResult::On(self),
-                }
+            Self::Mistaken(draft, _) if key.code == KeyCode::Char('e') => {
+                DialogResult::Edits(draft)
             }
+            // The request continues in the background if the user closes the dialog.
+            Self::Proposing(_)
+            | Self::Planning(_)
+            | Self::Describing
+            | Self::Mistaken(..)
+            | Self::Sent(_)
+            | Self::Refused(_) => match key.code {
+                KeyCode::Esc | KeyCode::Enter => DialogResult::Over,
+                _ => DialogResult::On(self),
+            },
         }
     }
 
@@ -243,6 +296,7 @@ impl Dialog {
                 Some(plan.map_or_else(Self::Refused, confirming))
             }
             (Self::Planning(_), ChangeResponse::Planned(Err(why)))
+            | (Self::Describing, ChangeResponse::Described(Err(why)))
             | (
                 Self::Sent(_),
                 ChangeResponse::Begun(Err(why))
@@ -383,7 +437,9 @@ mod tests {
         for code in keys {
             match dialog.key(&KeyEvent::new(*code, KeyModifiers::NONE), UptimeMs(1_000 + late)) {
                 DialogResult::On(next) | DialogResult::Copies(_, next) => dialog = next,
-                DialogResult::Over | DialogResult::Types(_) => return None,
+                DialogResult::Over | DialogResult::Types(_) | DialogResult::Edits(_) => {
+                    return None;
+                }
                 DialogResult::Asks(act, _) => return Some(act),
             }
         }

@@ -1,6 +1,6 @@
 //! Opens the records screen: with the latest records, at a group's next one, or with a search.
 
-use std::{collections::HashMap, sync::Arc};
+use std::collections::HashMap;
 
 use walrus_admin_api::finding::{Object, ObjectKind, RecordAt};
 use walrus_types::{PartitionIndex, TimestampMs};
@@ -88,7 +88,7 @@ impl App {
             self.places.push(Place::Records(name.clone()));
             self.format = Format::Text;
         }
-        self.records = Some(Records { query: query.map(Arc::new), ..Records::new(name) });
+        self.records = Some(Records::new(name, query));
         std::iter::once(self.ask()).chain(self.read_records(None)).collect()
     }
 }

@@ -1,5 +1,6 @@
 //! The lists of the screens: filter, sort order and selected row.
 
+mod named;
 mod partitions;
 
 use std::{cmp::Reverse, collections::BTreeSet};
@@ -13,13 +14,14 @@ use walrus_admin_api::{
 };
 use walrus_types::{NodeId, OperationId};
 
-use super::{connected, deletions, window::Window};
+use super::{connected, deletions};
 use crate::{
     model::{
         Model, PartitionName,
         change::{Change, Subject},
     },
     screen::Screen,
+    window::Window,
 };
 
 /// The content of a list.
@@ -41,14 +43,44 @@ pub enum Listing {
     Operations,
     /// Playbook runs, newest first.
     Playbooks,
+    Rejections,
+    Users,
+    Acls,
+    Quotas,
+    /// Of the schema registry.
+    Subjects,
+    /// Those that differ come first. It is the last variant, by which [`Lists`] has its size.
+    Settings,
 }
 
 impl Listing {
+    /// What one row is.
+    #[must_use]
+    pub const fn noun(self) -> &'static str {
+        match self {
+            Self::Topics => "topic",
+            Self::Partitions => "partition",
+            Self::Nodes => "node",
+            Self::Groups => "group",
+            Self::Clients => "connection",
+            Self::Deletions => "deletion",
+            Self::Changes => "change",
+            Self::Operations => "operation",
+            Self::Playbooks => "playbook run",
+            Self::Rejections => "rejection",
+            Self::Users => "user",
+            Self::Acls => "ACL",
+            Self::Quotas => "quota",
+            Self::Subjects => "subject",
+            Self::Settings => "setting",
+        }
+    }
+
     #[must_use]
     pub const fn of(screen: Screen) -> Option<Self> {
         match screen {
             Screen::Topics => Some(Self::Topics),
-            Screen::Leases => Some(Self::Partitions),
+            Screen::Leases | Screen::Segments => Some(Self::Partitions),
             Screen::Nodes => Some(Self::Nodes),
             Screen::Groups => Some(Self::Groups),
             Screen::Events => Some(Self::Changes),
@@ -56,11 +88,13 @@ impl Listing {
             Screen::Gc => Some(Self::Deletions),
             Screen::Clients => Some(Self::Clients),
             Screen::Playbooks => Some(Self::Playbooks),
-            Screen::Overview
-            | Screen::Raft
-            | Screen::Storage
-            | Screen::Security
-            | Screen::Links => None,
+            Screen::Rejections => Some(Self::Rejections),
+            Screen::Security => Some(Self::Users),
+            Screen::Acls => Some(Self::Acls),
+            Screen::Quotas => Some(Self::Quotas),
+            Screen::Schemas => Some(Self::Subjects),
+            Screen::Settings => Some(Self::Settings),
+            Screen::Overview | Screen::Raft | Screen::Storage | Screen::Links => None,
         }
     }
 
@@ -74,7 +108,9 @@ impl Listing {
             Self::Groups => &["name", "record lag", "time lag", "risk"],
             Self::Clients => &["node", "name", "requests", "bytes in", "bytes out", "idle"],
             Self::Deletions => &["urgency", "bytes", "node"],
-            Self::Changes | Self::Operations | Self::Playbooks => &["time"],
+            Self::Changes | Self::Operations | Self::Playbooks | Self::Rejections => &["time"],
+            Self::Users | Self::Acls | Self::Quotas | Self::Subjects => &["name"],
+            Self::Settings => &["difference", "name"],
         }
     }
 
@@ -93,7 +129,9 @@ impl Listing {
             (Self::Nodes | Self::Topics, "IN/s") => "bytes in",
             (Self::Nodes, "CPU") => "CPU",
             (Self::Groups, "GROUP") => "name",
-            (Self::Groups, "RECORDS") => "record lag",
+            (Self::Settings, "SETTING") => "name",
+            (Self::Settings, "STATE") => "difference",
+            (Self::Groups, "LAG") => "record lag",
             (Self::Groups, "TIME") => "time lag",
             (Self::Groups, "RISK") => "risk",
             (Self::Clients | Self::Deletions, "NODE") => "node",
@@ -126,6 +164,24 @@ pub enum RowOf {
     Operation(OperationId),
     /// Number of the run.
     Playbook(u64),
+    /// A row of any other list.
+    Named(String),
+}
+
+impl RowOf {
+    /// The name of the row in its list.
+    #[must_use]
+    pub fn name(&self) -> String {
+        match self {
+            Self::Topic(name) | Self::Group(name) | Self::Named(name) => name.clone(),
+            Self::Partition(name) => name.to_string(),
+            Self::Node(node) => node.to_string(),
+            Self::Client(node, connection) => format!("{node}/{connection}"),
+            Self::Deletions(node, name, _) => format!("{node} {name}"),
+            Self::Operation(id) => id.to_string(),
+            Self::Change(number) | Self::Playbook(number) => number.to_string(),
+        }
+    }
 }
 
 #[derive(Debug, Clone, Default)]
@@ -145,49 +201,21 @@ pub struct Listed {
     pub is_toggled: bool,
     /// The inputs of the current list of partitions.
     made: Option<partitions::Made>,
+    /// For a list of [`RowOf::Named`]: the name of each entry of its data.
+    names: Vec<String>,
 }
 
 #[derive(Debug, Clone, Default)]
-pub struct Lists {
-    topics: Listed,
-    partitions: Listed,
-    nodes: Listed,
-    groups: Listed,
-    clients: Listed,
-    deletions: Listed,
-    changes: Listed,
-    operations: Listed,
-    playbooks: Listed,
-}
+pub struct Lists([Listed; Listing::Settings as usize + 1]);
 
 impl Lists {
     #[must_use]
     pub const fn of(&self, listing: Listing) -> &Listed {
-        match listing {
-            Listing::Topics => &self.topics,
-            Listing::Partitions => &self.partitions,
-            Listing::Nodes => &self.nodes,
-            Listing::Groups => &self.groups,
-            Listing::Clients => &self.clients,
-            Listing::Deletions => &self.deletions,
-            Listing::Changes => &self.changes,
-            Listing::Operations => &self.operations,
-            Listing::Playbooks => &self.playbooks,
-        }
+        &self.0[listing as usize]
     }
 
     pub const fn of_mut(&mut self, listing: Listing) -> &mut Listed {
-        match listing {
-            Listing::Topics => &mut self.topics,
-            Listing::Partitions => &mut self.partitions,
-            Listing::Nodes => &mut self.nodes,
-            Listing::Groups => &mut self.groups,
-            Listing::Clients => &mut self.clients,
-            Listing::Deletions => &mut self.deletions,
-            Listing::Changes => &mut self.changes,
-            Listing::Operations => &mut self.operations,
-            Listing::Playbooks => &mut self.playbooks,
-        }
+        &mut self.0[listing as usize]
     }
 
     /// Updates a list from the model.
@@ -197,13 +225,14 @@ impl Lists {
         let rows = &listed.rows;
         let chosen = listed.chosen.as_ref().and_then(|chosen| match chosen {
             RowOf::Partition(name) => partitions::position(listed, model, name),
-            _ => rows.iter().position(|row| row_of(listing, model, *row).as_ref() == Some(chosen)),
+            _ => rows
+                .iter()
+                .position(|row| listed.row_of(listing, model, *row).as_ref() == Some(chosen)),
         });
         let last = listed.rows.len().saturating_sub(1);
         listed.window.chosen = chosen.unwrap_or_else(|| listed.window.chosen.min(last));
         // With the first row selected, the selection follows the newest entry.
-        let is_new_first =
-            matches!(listing, Listing::Changes | Listing::Operations | Listing::Playbooks);
+        let is_new_first = listing.orders() == ["time"];
         let follows = is_new_first && listed.window.chosen == 0;
         let chosen = if follows { None } else { self.chosen(listing, model) };
         self.of_mut(listing).chosen = chosen;
@@ -218,14 +247,20 @@ impl Lists {
     }
 
     fn chosen(&self, listing: Listing, model: &Model) -> Option<RowOf> {
+        self.row_of(listing, model, self.of(listing).window.chosen)
+    }
+
+    /// What a row stands for.
+    #[must_use]
+    pub fn row_of(&self, listing: Listing, model: &Model, row: usize) -> Option<RowOf> {
         let listed = self.of(listing);
-        row_of(listing, model, *listed.rows.get(listed.window.chosen)?)
+        listed.row_of(listing, model, *listed.rows.get(row)?)
     }
 }
 
 impl Listed {
     fn refresh(&mut self, listing: Listing, model: &Model) {
-        let Self { order, reversed, filter, .. } = &*self;
+        let Self { order, filter, .. } = &*self;
         let mut rows = match listing {
             Listing::Partitions => return partitions::refresh(self, model),
             Listing::Topics => topics(model, filter, *order, self.is_toggled),
@@ -238,8 +273,13 @@ impl Listed {
             Listing::Changes => changes(model, filter, self.folds()),
             Listing::Operations => operations(model, filter),
             Listing::Playbooks => playbooks(model, filter),
+            _ => {
+                let (names, rows) = named::rows(listing, model, filter, *order);
+                self.names = names;
+                rows
+            }
         };
-        if *reversed {
+        if self.reversed {
             rows.reverse();
         }
         self.rows = rows;
@@ -249,33 +289,48 @@ impl Listed {
     pub const fn folds(&self) -> bool {
         !self.is_toggled && self.filter.is_empty()
     }
-}
 
-fn row_of(listing: Listing, model: &Model, at: (usize, usize)) -> Option<RowOf> {
-    Some(match listing {
-        Listing::Partitions => {
-            let (topic, partition) = partition_at(model.seen()?, at)?;
-            let topic = topic.topic.clone();
-            let partition = partition.partition;
-            RowOf::Partition(PartitionName { topic, partition })
-        }
-        Listing::Topics => RowOf::Topic(model.seen()?.topics.get(at.0)?.topic.clone()),
-        Listing::Nodes => RowOf::Node(model.seen()?.nodes.get(at.0)?.node.node),
-        Listing::Groups => RowOf::Group(model.group_list()?.items.get(at.0)?.group.clone()),
-        Listing::Clients => {
-            let client = model.client_list().get(at.0)?;
-            RowOf::Client(client.node, client.connection)
-        }
-        Listing::Deletions => {
-            let (node, entry) = deletions::entry_at(model.seen()?, at)?;
-            RowOf::Deletions(node.node.node, entry.name(), entry.partition())
-        }
-        Listing::Operations => RowOf::Operation(told_operations(model).get(at.0)?.id),
-        Listing::Playbooks => RowOf::Playbook(model.runs().get(at.0)?.run),
-        Listing::Changes => {
-            RowOf::Change(model.changes_dropped + u64::try_from(at.0).unwrap_or(u64::MAX))
-        }
-    })
+    /// The indexes of the selected row.
+    #[must_use]
+    pub fn chosen_row(&self) -> Option<(usize, usize)> {
+        self.rows.get(self.window.chosen).copied()
+    }
+
+    /// The change with this index, or the line that it is folded into.
+    #[must_use]
+    pub fn change(&self, model: &Model, at: usize) -> Option<Change> {
+        let change = model.changes.get(at)?;
+        let line = model.headlines.line(change.line).filter(|_| self.folds());
+        Some(line.map_or_else(|| change.clone(), Change::from))
+    }
+
+    fn row_of(&self, listing: Listing, model: &Model, at: (usize, usize)) -> Option<RowOf> {
+        Some(match listing {
+            Listing::Partitions => {
+                let (topic, partition) = partition_at(model.seen()?, at)?;
+                let topic = topic.topic.clone();
+                let partition = partition.partition;
+                RowOf::Partition(PartitionName { topic, partition })
+            }
+            Listing::Topics => RowOf::Topic(model.seen()?.topics.get(at.0)?.topic.clone()),
+            Listing::Nodes => RowOf::Node(model.seen()?.nodes.get(at.0)?.node.node),
+            Listing::Groups => RowOf::Group(model.group_list()?.items.get(at.0)?.group.clone()),
+            Listing::Clients => {
+                let client = model.client_list().get(at.0)?;
+                RowOf::Client(client.node, client.connection)
+            }
+            Listing::Deletions => {
+                let (node, entry) = deletions::entry_at(model.seen()?, at)?;
+                RowOf::Deletions(node.node.node, entry.name(), entry.partition())
+            }
+            Listing::Operations => RowOf::Operation(told_operations(model).get(at.0)?.id),
+            Listing::Playbooks => RowOf::Playbook(model.runs().get(at.0)?.run),
+            Listing::Changes => {
+                RowOf::Change(model.changes_dropped + u64::try_from(at.0).unwrap_or(u64::MAX))
+            }
+            _ => RowOf::Named(self.names.get(at.0)?.clone()),
+        })
+    }
 }
 
 /// Finds the partition of a row.

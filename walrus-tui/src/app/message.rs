@@ -8,9 +8,12 @@ use super::{
     dialog::{ChangeRequest, ChangeResponse},
     seek::{Seek, SeekResult},
 };
-use crate::source::{
-    DataRequest, Update,
-    latest::{Page, ReadError, Reading},
+use crate::{
+    draft::Draft,
+    source::{
+        DataRequest, Update,
+        latest::{Page, ReadError, Reading},
+    },
 };
 
 /// An input.
@@ -33,6 +36,8 @@ pub enum Message {
     ChangeResponse(ChangeResponse),
     /// The result of [`Effect::Read`].
     Read(Reading, Result<Page, ReadError>),
+    /// The result of [`Effect::Edit`].
+    Edited(Box<Draft>),
     /// The result of [`Effect::Seek`].
     SeekResult(Box<SeekResult>),
 }
@@ -54,6 +59,10 @@ pub enum Effect {
     Switch(String),
     /// Send a request that plans or changes something.
     ChangeRequest(ChangeRequest),
+    /// Let the user edit a text.
+    Edit(Box<Draft>),
+    /// Write a bundle to a new file.
+    Bundle(PathBuf),
     /// Read records.
     Read(Reading),
     /// Cancel the reading of records, because their screen was closed.

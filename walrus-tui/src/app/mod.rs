@@ -9,8 +9,10 @@ pub mod command;
 mod connected;
 pub mod deletions;
 pub mod dialog;
+pub mod finder;
 mod finding;
 pub mod guard;
+mod hints;
 pub mod lists;
 mod message;
 mod mouse;
@@ -23,7 +25,6 @@ mod step;
 pub mod stopping;
 pub mod task;
 mod typing;
-pub mod window;
 
 use crossterm::event::KeyEvent;
 use walrus_admin_client::context::{Chosen, Colour};
@@ -41,9 +42,10 @@ use self::{
 };
 pub use self::{
     message::{Effect, Message},
-    navigation::Place,
+    navigation::FINDER_DETAILS,
     typing::Typing,
 };
+pub use crate::place::Place;
 use crate::{
     format::payload::Format,
     input::{
@@ -105,7 +107,7 @@ pub struct App {
     /// The navigation path, with the current screen last. Never empty.
     pub places: Vec<Place>,
     pub lists: Lists,
-    /// Selected row on the screen of a partition (counted from the newest segment) or a group.
+    /// The selected row on a screen without a [`lists::Listing`].
     pub link: usize,
     /// Data of the records screen.
     pub records: Option<Records>,
@@ -113,6 +115,8 @@ pub struct App {
     pub format: Format,
     /// The open text input.
     pub typing: Option<Typing>,
+    /// The match of the finder that the user has moved to.
+    pub chosen_match: Option<usize>,
     pub overlay: Option<Overlay>,
     /// The open dialog for a change.
     pub dialog: Option<Dialog>,
@@ -155,6 +159,7 @@ impl App {
             records: None,
             format: Format::Text,
             typing: None,
+            chosen_match: None,
             overlay: None,
             dialog: None,
             keys: Keymap::default(),
@@ -177,7 +182,7 @@ impl App {
     /// The shown time by the cluster's clock; `None` without data.
     #[must_use]
     pub fn wall(&self) -> Option<TimestampMs> {
-        wall(&self.model, self.now)
+        self.model.wall(self.now)
     }
 
     /// The present time by the cluster's clock, also while the past is shown; `None` for a
@@ -186,7 +191,7 @@ impl App {
     pub fn wall_now(&self) -> Option<TimestampMs> {
         match &self.past {
             None => self.wall(),
-            Some(past) => wall(past.live.as_ref()?, self.clock),
+            Some(past) => past.live.as_ref()?.wall(self.clock),
         }
     }
 
@@ -198,7 +203,15 @@ impl App {
             Some(_) => self.play(),
             None => self.now = clock,
         }
+        let wanted = self.details();
         let mut effects = self.happens(message);
+        // A preview and the finder need other data without a change of the screen.
+        if self.details() != wanted
+            && !effects.iter().any(|effect| matches!(effect, Effect::Ask(_)))
+        {
+            self.look_up();
+            effects.push(self.ask());
+        }
         effects.extend(self.forget_records());
         effects.extend(self.seeks.leaving.take().map(Effect::Seek));
         effects
@@ -211,6 +224,7 @@ impl App {
             Message::Paste(text) if self.typing.is_some() => self.typed(&text),
             Message::Paste(_) | Message::Resized | Message::Tick => {}
             Message::Update(told) => self.told(told),
+            Message::Edited(draft) => return self.edited(*draft),
             Message::Said(what) => self.tell(what),
             Message::ChangeResponse(response) => return self.response(response),
             Message::Read(reading, read) => return self.read(&reading, read).into_iter().collect(),
@@ -285,6 +299,7 @@ impl App {
         self.now = self.clock;
         self.places = vec![Place::Screen(Screen::Overview)];
         self.lists = Lists::default();
+        self.link = 0;
     }
 
     fn key(&mut self, key: &KeyEvent) -> Vec<Effect> {
@@ -310,10 +325,19 @@ impl App {
     }
 
     fn act(&mut self, action: Action) -> Vec<Effect> {
+        self.chosen_match = None;
         match action {
             Action::Quit => return vec![Effect::Quit],
             Action::Help => self.overlay = Some(Overlay::Help),
             Action::Go(screen) => return self.go(screen),
+            Action::NextTab => return self.go_to_tab(Direction::On),
+            Action::PreviousTab => return self.go_to_tab(Direction::Back),
+            Action::NextScreen => return self.go_within_tab(Direction::On),
+            Action::PreviousScreen => return self.go_within_tab(Direction::Back),
+            Action::Edit => return self.edit_chosen(),
+            Action::Undo => return self.undo_chosen(),
+            Action::Impact => return self.ask_impact(),
+            Action::Bundle => self.typing = Some(Typing::Command(self.bundle_command())),
             Action::Open => return self.open(),
             Action::Back => return self.back(),
             Action::Filter => self.typing = self.can_filter().then_some(Typing::Filter),
@@ -405,12 +429,6 @@ impl App {
             self.relist();
         }
     }
-}
-
-fn wall(model: &Model, now: UptimeMs) -> Option<TimestampMs> {
-    let (snapshot, at) = model.newest.as_ref()?;
-    let ago = i64::try_from(now.since(*at)).unwrap_or(0);
-    Some(TimestampMs(snapshot.at_ms.0.saturating_add(ago)))
 }
 
 /// Whether a record has an event.

@@ -1,5 +1,5 @@
-//! Mouse input: the wheel scrolls, a click selects a row, a double click opens it, and a click on a
-//! column title sorts.
+//! Mouse input: the wheel scrolls, a click selects a row, a double click opens it, a click on a
+//! column title sorts, and one on a tab opens it.
 
 use crossterm::event::{MouseButton, MouseEvent, MouseEventKind};
 
@@ -22,7 +22,8 @@ impl App {
             MouseEventKind::Down(MouseButton::Left) => {
                 match self.hits.at(event.column, event.row) {
                     Some(Hit::Row(row)) => return self.clicked(row),
-                    Some(Hit::Title(title)) => self.order_by(title),
+                    Some(Hit::Title(title)) => self.order_by(&title),
+                    Some(Hit::Tab(screen)) => return self.go(screen),
                     None => {}
                 }
             }

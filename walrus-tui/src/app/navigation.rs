@@ -3,42 +3,27 @@
 use walrus_admin_api::finding::{Object, ObjectKind};
 
 use super::{
-    App, Effect,
+    App, Effect, Typing,
     lists::{Listing, RowOf},
     records::Records,
+    step::Step,
 };
 use crate::{
-    model::{Fetched, PartitionName, verdict::verdict},
-    screen::Screen,
-    source::{DataRequest, Detail},
+    model::{Fetched, flow, verdict::verdict},
+    place::{Link, Place},
+    screen::{Screen, TABS},
+    source::{DataRequest, Detail, tape::Direction},
 };
 
-/// A screen in the navigation path.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Place {
-    /// A screen of the whole cluster.
-    Screen(Screen),
-    /// The segments of a partition.
-    Partition(PartitionName),
-    Group(String),
-    Topic(String),
-    /// An explanation.
-    Why(Object),
-    /// The latest records of a partition.
-    Records(PartitionName),
-}
+/// What the finder searches besides the snapshot.
+pub const FINDER_DETAILS: [Detail; 4] =
+    [Detail::Groups, Detail::Clients, Detail::Definition, Detail::Settings];
 
-impl Place {
-    /// The name in the header.
-    #[must_use]
-    pub fn title(&self) -> String {
-        match self {
-            Self::Screen(screen) => screen.title().to_owned(),
-            Self::Partition(name) => name.to_string(),
-            Self::Group(name) | Self::Topic(name) => name.clone(),
-            Self::Why(object) => format!("why {}", object.name),
-            Self::Records(_) => "records".to_owned(),
-        }
+/// The neighbour of an index among `count`, in a circle.
+const fn beside(at: usize, count: usize, way: Direction) -> usize {
+    match way {
+        Direction::On => (at + 1) % count,
+        Direction::Back => (at + count - 1) % count,
     }
 }
 
@@ -50,6 +35,12 @@ impl App {
     #[must_use]
     pub fn place(&self) -> &Place {
         self.places.last().expect("the path is never empty")
+    }
+
+    /// The screen whose tab is marked.
+    #[must_use]
+    pub fn screen(&self) -> Screen {
+        self.place().screen()
     }
 
     /// The list of the current screen.
@@ -70,14 +61,28 @@ impl App {
             Place::Group(name) => Some(Detail::Group(name.clone())),
             Place::Topic(name) => Some(Detail::Topic(name.clone())),
             Place::Why(object) => Some(Detail::Why(object.clone())),
-            Place::Screen(Screen::Topics) => Some(Detail::Topics),
+            Place::Impact(node) => Some(Detail::Impact(*node)),
+            Place::Screen(Screen::Segments) => self.chosen_partition().map(Detail::Chain),
+            Place::Screen(Screen::Acls | Screen::Quotas | Screen::Schemas) => {
+                Some(Detail::Definition)
+            }
+            Place::Screen(Screen::Settings) => Some(Detail::Settings),
+            Place::Screen(Screen::Rejections) => Some(Detail::Rejections),
+            Place::Screen(Screen::Overview | Screen::Topics) => Some(Detail::Topics),
             Place::Screen(Screen::Groups) => Some(Detail::Groups),
             Place::Screen(Screen::Clients) => Some(Detail::Clients),
             Place::Screen(Screen::Playbooks) => Some(Detail::Playbooks),
             Place::Screen(Screen::Security) => Some(Detail::Users),
             Place::Screen(_) => None,
         };
-        detail.into_iter().collect()
+        let mut details = Vec::from_iter(detail.clone());
+        if let Some(RowOf::Group(name)) = self.chosen_row() {
+            details.push(Detail::Group(name.clone()));
+        }
+        if let Some(Typing::Command(_)) = self.typing {
+            details.extend(FINDER_DETAILS.into_iter().filter(|more| Some(more) != detail.as_ref()));
+        }
+        details
     }
 
     /// The request for the data of the current screen.
@@ -103,8 +108,10 @@ impl App {
             Place::Why(_) => {
                 self.model.why.as_ref().and_then(Fetched::known).map_or(0, |why| why.evidence.len())
             }
-            Place::Screen(Screen::Overview) => verdict(&self.model, self.now).facts.len(),
-            Place::Screen(_) | Place::Records(_) => 0,
+            Place::Screen(Screen::Overview) => {
+                verdict(&self.model, self.now).facts.len() + flow::topics(&self.model).len()
+            }
+            Place::Screen(_) | Place::Records(_) | Place::Impact(_) => 0,
         }
     }
 
@@ -112,9 +119,75 @@ impl App {
         self.places = vec![Place::Screen(screen)];
         self.typing = None;
         self.link = 0;
+        // The list comes first, because a preview needs the data of the selected row.
+        self.relist();
         self.look_up();
         self.relist();
         vec![self.ask()]
+    }
+
+    pub(super) fn go_to_tab(&mut self, way: Direction) -> Vec<Effect> {
+        self.go(TABS[beside(self.screen().tab(), TABS.len(), way)].screens[0])
+    }
+
+    pub(super) fn go_within_tab(&mut self, way: Direction) -> Vec<Effect> {
+        let screens = TABS[self.screen().tab()].screens;
+        if screens.len() == 1 {
+            return self.go_to_tab(way);
+        }
+        let at = screens.iter().position(|screen| *screen == self.screen()).unwrap_or(0);
+        self.go(screens[beside(at, screens.len(), way)])
+    }
+
+    /// Shows the place of a link above the screen that lists it, and selects its row.
+    pub fn follow(&mut self, link: &Link) -> Vec<Effect> {
+        let effects = self.go(link.place.screen());
+        match &link.place {
+            Place::Screen(screen) => {
+                if let (Some(listing), Some(name)) = (Listing::of(*screen), &link.row) {
+                    self.lists.of_mut(listing).filter.clear();
+                    self.relist();
+                    self.select(name);
+                }
+                effects
+            }
+            Place::Records(name) => {
+                drop(self.open_place(Place::Partition(name.clone())));
+                self.find(link.find.as_deref().unwrap_or_default())
+            }
+            place => vec![self.open_place(place.clone())],
+        }
+    }
+
+    /// The name of a row of the table whose rows can be selected. It stays valid while the rows of
+    /// a list change their order.
+    #[must_use]
+    pub fn row_name(&self, row: usize) -> Option<String> {
+        match (self.listing(), &self.records) {
+            (Some(listing), _) => {
+                self.lists.row_of(listing, &self.model, row).map(|row| row.name())
+            }
+            (None, Some(records)) => records.name_of(row),
+            (None, None) => Some(row.to_string()),
+        }
+    }
+
+    /// Selects the row with this name. Returns false if there is none.
+    pub fn select(&mut self, name: &str) -> bool {
+        let rows = match (self.listing(), &self.records) {
+            (Some(listing), _) => self.lists.of(listing).rows.len(),
+            (None, Some(records)) => records.rows.len(),
+            (None, None) => self.links(),
+        };
+        let found = (0..rows).find(|row| self.row_name(*row).is_some_and(|other| other == name));
+        if let Some(row) = found {
+            let wanted = self.details();
+            drop(self.step(Step::To(row)));
+            if self.details() != wanted {
+                self.look_up();
+            }
+        }
+        found.is_some()
     }
 
     pub(super) fn open(&mut self) -> Vec<Effect> {
@@ -140,6 +213,17 @@ impl App {
         self.open_new(Place::Why(object))
     }
 
+    pub(super) fn ask_impact(&mut self) -> Vec<Effect> {
+        let node = self.chosen_object().filter(|object| object.kind == ObjectKind::Node);
+        match node.and_then(|node| node.name.parse().ok()) {
+            Some(node) => self.open_new(Place::Impact(node)),
+            None => {
+                self.typing = Some(Typing::Command("impact ".to_owned()));
+                Vec::new()
+            }
+        }
+    }
+
     /// Opens a screen, or returns to it if it is on the path.
     fn open_new(&mut self, place: Place) -> Vec<Effect> {
         if *self.place() == place {
@@ -157,6 +241,7 @@ impl App {
         self.model.group = None;
         self.model.topic = None;
         self.model.why = None;
+        self.model.impact = None;
         self.places.push(place);
         self.look_up();
         self.ask()
@@ -189,18 +274,12 @@ impl App {
     pub(super) fn chosen_name(&self) -> Option<String> {
         if let Some(listing) = self.listing() {
             return Some(match self.lists.of(listing).chosen.as_ref()? {
-                RowOf::Partition(name) => name.to_string(),
-                RowOf::Node(node) => node.to_string(),
-                RowOf::Topic(name) | RowOf::Group(name) | RowOf::Deletions(_, name, _) => {
-                    name.clone()
-                }
-                RowOf::Client(node, connection) => format!("{node}/{connection}"),
-                RowOf::Operation(id) => id.to_string(),
-                RowOf::Playbook(run) => run.to_string(),
+                RowOf::Deletions(_, name, _) => name.clone(),
                 RowOf::Change(number) => {
                     let index = number.checked_sub(self.model.changes_dropped)?;
                     self.model.changes.get(usize::try_from(index).ok()?)?.subject.to_string()
                 }
+                row => row.name(),
             });
         }
         match self.place() {
@@ -208,6 +287,7 @@ impl App {
             Place::Group(name) | Place::Topic(name) => Some(name.clone()),
             Place::Why(_) => self.chosen_finding().map(|cause| cause.message),
             Place::Records(_) => self.chosen_value(),
+            Place::Impact(node) => Some(node.to_string()),
             Place::Screen(_) => None,
         }
     }

@@ -4,17 +4,15 @@ use std::sync::Arc;
 
 use walrus_types::TimestampMs;
 
-use super::{App, Effect, Place, lists::passes, step::Step, window::Window};
+use super::{App, Effect, Place, lists::passes, step::Step};
 use crate::{
-    format::{
-        payload::{Format, whole},
-        record::{last_top, seen_rows},
-    },
+    format::payload::whole,
     model::PartitionName,
     source::{
         latest::{Item, Page, ReadError, Reading},
         query::Query,
     },
+    window::Window,
 };
 
 /// Maximum number of loaded records.
@@ -23,7 +21,7 @@ pub const RECORDS_MAX: usize = 1_000;
 pub const BYTES_MAX: usize = 16 << 20;
 
 /// State of the records screen.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Records {
     pub of: PartitionName,
     /// The loaded records.
@@ -49,7 +47,8 @@ pub struct Records {
 }
 
 impl Records {
-    pub(super) fn new(of: PartitionName) -> Self {
+    #[must_use]
+    pub fn new(of: PartitionName, query: Option<Query>) -> Self {
         Self {
             of,
             page: None,
@@ -60,7 +59,7 @@ impl Records {
             rows: Vec::new(),
             window: Window::default(),
             open: None,
-            query: None,
+            query: query.map(Arc::new),
             is_full: false,
         }
     }
@@ -79,6 +78,50 @@ impl Records {
     #[must_use]
     pub fn chosen(&self) -> Option<&Item> {
         self.at(self.window.chosen)
+    }
+
+    /// The name of a row: partition and offset.
+    #[must_use]
+    pub fn name_of(&self, row: usize) -> Option<String> {
+        self.at(row).map(|item| format!("{}/{}", item.partition, item.offset))
+    }
+
+    /// The request for the latest records, for those before an offset, or for the search.
+    pub fn begin_reading(&mut self, number: u64, before: Option<i64>) -> Reading {
+        let search = self.query.clone().map(|query| (query, None));
+        if search.is_some() {
+            self.page = None;
+            self.rows = Vec::new();
+            self.is_full = false;
+        }
+        let reading = Reading { number, of: self.of.clone(), before, search };
+        self.reading = Some(reading.clone());
+        reading
+    }
+
+    /// Takes the result of a request at the time `wall`, and returns the next step of a search.
+    pub fn received(
+        &mut self,
+        reading: &Reading,
+        read: Result<Page, ReadError>,
+        wall: Option<TimestampMs>,
+    ) -> Option<Reading> {
+        self.reading.take_if(|wanted| *wanted == *reading)?;
+        match read {
+            Ok(page) if reading.search.is_some() => {
+                return self.found(reading, page);
+            }
+            Ok(page) => {
+                let is_older = reading.before.is_some();
+                if !is_older {
+                    self.read_at = wall;
+                }
+                self.failed = None;
+                self.take(page, is_older);
+            }
+            Err(why) => self.failed = Some(why),
+        }
+        None
     }
 
     /// Adds records that were read.
@@ -103,7 +146,7 @@ impl Records {
                 *page = Some(read);
                 let is_last = self.window.chosen + 1 >= self.rows.len();
                 self.relist(if is_last { None } else { chosen });
-                // `fit` reduces this to the last possible position.
+                // Drawing reduces this to the last possible position.
                 self.window.top = usize::MAX;
             }
         }
@@ -123,7 +166,7 @@ impl Records {
         self.rows = rows;
     }
 
-    pub(super) fn edit_filter(&mut self, change: impl FnOnce(&mut String)) {
+    pub fn edit_filter(&mut self, change: impl FnOnce(&mut String)) {
         let chosen = self.chosen().map(|item| item.offset);
         change(&mut self.filter);
         self.relist(chosen);
@@ -142,15 +185,6 @@ impl Records {
             self.edit_filter(String::clear);
         }
         is_filtered
-    }
-
-    /// Scrolls so that the selection is visible in a terminal of this size.
-    pub(super) fn fit(&mut self, size: (usize, usize), format: Format) {
-        let rows = self.rows.len();
-        self.window = self.window.fitted(rows, seen_rows(rows, size.1));
-        if let (Some(top), Some(item)) = (self.open, self.chosen()) {
-            self.open = Some(top.min(last_top(item, format, size)));
-        }
     }
 
     fn older(&self) -> Older {
@@ -178,15 +212,7 @@ impl App {
     pub(super) fn read_records(&mut self, before: Option<i64>) -> Option<Effect> {
         let records = self.records.as_mut()?;
         self.readings += 1;
-        let search = records.query.clone().map(|query| (query, None));
-        if search.is_some() {
-            records.page = None;
-            records.rows = Vec::new();
-            records.is_full = false;
-        }
-        let reading = Reading { number: self.readings, of: records.of.clone(), before, search };
-        records.reading = Some(reading.clone());
-        Some(Effect::Read(reading))
+        Some(Effect::Read(records.begin_reading(self.readings, before)))
     }
 
     /// Handles the result of a read, unless the screen was closed.
@@ -196,23 +222,7 @@ impl App {
         read: Result<Page, ReadError>,
     ) -> Option<Effect> {
         let wall = self.wall_now();
-        let records = self.records.as_mut()?;
-        records.reading.take_if(|wanted| *wanted == *reading)?;
-        match read {
-            Ok(page) if reading.search.is_some() => {
-                return records.found(reading, page).map(Effect::Read);
-            }
-            Ok(page) => {
-                let is_older = reading.before.is_some();
-                if !is_older {
-                    records.read_at = wall;
-                }
-                records.failed = None;
-                records.take(page, is_older);
-            }
-            Err(why) => records.failed = Some(why),
-        }
-        None
+        self.records.as_mut()?.received(reading, read, wall).map(Effect::Read)
     }
 
     /// Moves the selection, or scrolls the open record. A step up from the first record reads older
@@ -220,7 +230,7 @@ impl App {
     pub(super) fn step_records(&mut self, step: Step) -> Vec<Effect> {
         let Some(records) = &mut self.records else { return Vec::new() };
         if let Some(top) = &mut records.open {
-            // `fit` limits this to the length of the record.
+            // Drawing limits this to the length of the record.
             *top = step.leads_to(*top, usize::MAX);
             return Vec::new();
         }

@@ -1,9 +1,7 @@
 //! Moves the selection and scrolls.
 
 use super::{App, Effect, Place};
-
-/// Height of everything around the rows of a list: box, titles, header and footer.
-const AROUND: usize = 5;
+use crate::input::hits::Hits;
 
 /// A step through rows or lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,21 +44,20 @@ impl App {
         Vec::new()
     }
 
-    /// Scrolls so that the selected row is visible in a terminal of this size.
-    pub fn fit(&mut self, columns: u16, rows: u16) {
-        let columns = usize::from(columns);
-        let rows = usize::from(rows);
-        if let Some(listing) = self.listing() {
-            let listed = self.lists.of_mut(listing);
-            let seen = rows.saturating_sub(AROUND);
-            listed.window = listed.window.fitted(listed.rows.len(), seen);
+    /// Takes over how far the last frame was scrolled, so that the next one begins there.
+    pub fn drawn(&mut self, hits: Hits) {
+        let top = hits.table.as_ref().map(|table| table.top);
+        if let (Some(listing), Some(top)) = (self.listing(), top) {
+            self.lists.of_mut(listing).window.top = top;
         } else if let Some(records) = &mut self.records {
-            records.fit((columns, rows), self.format);
+            records.window.top = top.unwrap_or(records.window.top);
+            records.open = records.open.map(|open| hits.scroll.unwrap_or(open));
         }
+        self.hits = hits;
     }
 
     /// Updates the current list. The selected row stays selected.
-    pub(super) fn relist(&mut self) {
+    pub fn relist(&mut self) {
         if let Some(listing) = self.listing() {
             self.lists.refresh(listing, &self.model);
         }

@@ -11,26 +11,78 @@ use walrus_admin_api::{
 
 use crate::source::change::{NewRecord, Task};
 
-/// How each command begins, and what follows.
-pub const FORMS: [(&str, &str); 12] = [
-    ("topic create ", "TOPIC [partitions=N] [replication-factor=N] [CONFIG=VALUE]"),
-    ("topic alter ", "TOPIC CONFIG=VALUE, CONFIG= to unset, partitions=N, replication-factor=N"),
-    ("topic delete ", "TOPIC"),
-    ("config ", "KEY=VALUE, KEY= to unset [node=N] [group=GROUP]"),
-    ("quota ", "user=USER, client-id=ID or ip=IP, and producer_byte_rate=10MiB; KEY= to unset"),
-    ("acl allow ", "USER read,write topic:NAME"),
-    ("acl deny ", "USER read,write topic:NAME"),
-    ("acl remove ", "USER read,write topic:NAME"),
-    ("acl remove-deny ", "USER read,write topic:NAME"),
-    ("group reset ", "GROUP earliest|latest|1200|-100|+1|2h [TOPIC[/PARTITION]]"),
-    ("txn abort ", "TRANSACTIONAL-ID"),
-    ("produce ", "TOPIC[/PARTITION] [key=KEY] 'VALUE'"),
+/// The form of a command.
+#[derive(Debug, Clone, Copy)]
+pub struct Form {
+    pub start: &'static str,
+    /// What follows the start.
+    pub rest: &'static str,
+    /// What it does.
+    pub what: &'static str,
+}
+
+const fn of(start: &'static str, rest: &'static str, what: &'static str) -> Form {
+    Form { start, rest, what }
+}
+
+/// All commands that take words. `command.rs` parses those that are no tasks.
+pub const FORMS: &[Form] = &[
+    of(
+        "topic create ",
+        "TOPIC [partitions=N] [replication-factor=N] [CONFIG=VALUE]",
+        "create a topic",
+    ),
+    of(
+        "topic alter ",
+        "TOPIC CONFIG=VALUE, CONFIG= to unset, partitions=N, replication-factor=N",
+        "change the configs of a topic",
+    ),
+    of("topic delete ", "TOPIC", "delete a topic"),
+    of("config ", "KEY=VALUE, KEY= to unset [node=N] [group=GROUP]", "change a setting"),
+    of(
+        "quota ",
+        "user=USER, client-id=ID or ip=IP, and producer_byte_rate=10MiB; KEY= to unset",
+        "set a quota",
+    ),
+    of("acl allow ", "USER read,write topic:NAME", "allow an operation"),
+    of("acl deny ", "USER read,write topic:NAME", "deny an operation"),
+    of("acl remove ", "USER read,write topic:NAME", "remove an ACL that allows"),
+    of("acl remove-deny ", "USER read,write topic:NAME", "remove an ACL that denies"),
+    of(
+        "group reset ",
+        "GROUP earliest|latest|1200|-100|+1|2h [TOPIC[/PARTITION]]",
+        "reset the offsets of a group",
+    ),
+    of("txn abort ", "TRANSACTIONAL-ID", "abort a transaction"),
+    of("produce ", "TOPIC[/PARTITION] [key=KEY] 'VALUE'", "write a record"),
+    of(
+        "edit ",
+        "topic NAME, group NAME, subject NAME, settings, acls, quotas, users or links",
+        "edit the YAML of an object",
+    ),
+    of("undo ", "ENTRY of the journal, or last", "take back a change"),
+    of("impact ", "NODE", "is it safe to stop a node?"),
+    of("bundle ", "FILE", "write a bundle for diagnosis"),
+    of("why ", "group|client|topic|partition|node NAME", "explain an object"),
+    of("drain ", "NODE [--leaders-only | DISK]", "move the data off a node or a disk"),
+    of("undrain ", "NODE", "let a drained node take data again"),
+    of("remove ", "NODE", "remove a node permanently"),
+    of("rollover ", "all|TOPIC|TOPIC/PARTITION|NODE", "seal segments and open new ones"),
+    of("transfer ", "NODE", "make a node the controller"),
+    of("relieve ", "NODE SIZE", "free space on a node"),
+    of("move-leader ", "TOPIC/PARTITION NODE", "move the leader of a partition"),
+    of("voters ", "NODE NODE NODE, or auto", "choose the voters of the metadata quorum"),
+    of("promote ", "LINK TOPIC...", "make mirrors writable"),
+    of("unsafe-seal ", "TOPIC/PARTITION", "continue a partition without its lost replicas"),
+    of("give-up ", "TOPIC/PARTITION", "give up the lost segments of a partition"),
+    of("cancel ", "OPERATION", "cancel an operation"),
+    of("stop ", "RUN", "stop a playbook run"),
 ];
 
-/// What follows in the command that is being typed.
+/// The form of the command that is being typed.
 #[must_use]
-pub fn form(typed: &str) -> Option<&'static str> {
-    FORMS.iter().find(|(start, _)| typed.starts_with(start)).map(|(_, rest)| *rest)
+pub fn form(typed: &str) -> Option<&'static Form> {
+    FORMS.iter().find(|form| typed.starts_with(form.start))
 }
 
 #[must_use]
@@ -44,6 +96,8 @@ pub fn parse(typed: &str) -> Option<Task> {
         ["group", "reset", group, to, of] => {
             Task::Reset { group: group.into(), to: to.into(), place: Some(place(of)?) }
         }
+        ["undo", "last"] => Task::Undo(None),
+        ["undo", entry] => Task::Undo(Some(entry.parse().ok()?)),
         ["txn", "abort", id] => Task::Abort(id.into()),
         ["produce", to, ref key @ .., value] => {
             let (topic, partition) = place(to)?;

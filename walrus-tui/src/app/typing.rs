@@ -8,8 +8,8 @@ use super::{
     App, Effect, Place,
     command::{self, Goal},
     lists::Listing,
+    task,
 };
-use crate::screen::Screen;
 
 /// Maximum length of the text.
 const TYPED_MAX: usize = 250;
@@ -38,22 +38,18 @@ impl App {
             }
             (KeyCode::Backspace, _) => self
                 .edit(|text| text.truncate(text.floor_char_boundary(text.len().saturating_sub(1)))),
-            (KeyCode::Tab, Typing::Command(text)) => {
-                let offers = command::offers(&self.model, &self.contexts, text);
-                if let Some(completed) = command::completed(&offers) {
-                    self.typing = Some(Typing::Command(completed));
-                }
+            (KeyCode::Tab, Typing::Command(text)) => self.complete(text),
+            (KeyCode::Down, Typing::Command(text)) => {
+                let last = self.matches(text).len().saturating_sub(1);
+                self.chosen_match = Some(last.min(self.chosen_match.unwrap_or(0) + 1));
             }
+            (KeyCode::Up, Typing::Command(_)) => {
+                self.chosen_match = Some(self.chosen_match.unwrap_or(0).saturating_sub(1));
+            }
+            // These would leave the screen, and the text would be lost.
+            (KeyCode::Tab | KeyCode::BackTab | KeyCode::Left | KeyCode::Right, _) => {}
             (KeyCode::Enter, Typing::Filter) => self.typing = None,
-            (KeyCode::Enter, Typing::Command(text)) => {
-                self.typing = None;
-                let goal = command::goal(&self.model, &self.contexts, text);
-                // An incomplete command stays, with its form beside it.
-                if goal.is_none() && super::task::form(text).is_some() {
-                    self.typing = Some(typing.clone());
-                }
-                return Some(goal.map_or_else(Vec::new, |goal| self.reach(goal)));
-            }
+            (KeyCode::Enter, Typing::Command(text)) => return Some(self.enter_command(text)),
             (KeyCode::Enter, Typing::Time(text)) => {
                 self.typing = None;
                 self.go_to_time(text);
@@ -78,6 +74,44 @@ impl App {
         Some(Vec::new())
     }
 
+    /// Completes the text as far as the names that begin with it agree, or to the selected match.
+    fn complete(&mut self, text: &str) {
+        let matches = self.matches(text);
+        let first = matches.get(self.chosen_match.unwrap_or(0)).map(|found| found.name.clone());
+        // Whole names count before the verbs of actions, so that `top` completes to a screen.
+        let whole = matches.into_iter().filter(|found| !matches!(found.goal, Goal::Type(_)));
+        let mut names = Vec::from_iter(whole.map(|found| found.name));
+        names.retain(|name| name.starts_with(text) && self.chosen_match.is_none());
+        let common = command::completed(&names).filter(|common| common != text);
+        if let Some(completed) = common.or(first) {
+            self.typing = Some(Typing::Command(completed));
+            self.chosen_match = None;
+        }
+    }
+
+    /// A whole command or name counts before the first match, unless the user has moved to one.
+    fn enter_command(&mut self, text: &str) -> Vec<Effect> {
+        let typed = command::goal(&self.model, &self.contexts, text);
+        let mut matches = self.matches(text).into_iter().map(|found| found.goal);
+        let goal = match self.chosen_match.take() {
+            Some(chosen) => matches.nth(chosen).or(typed),
+            None if text.trim().is_empty() => None,
+            None => typed.or_else(|| matches.next()),
+        };
+        // An incomplete command stays, with its form beside it.
+        if goal.is_none() && task::form(text).is_some() {
+            return Vec::new();
+        }
+        self.typing = None;
+        let Some(goal) = goal else {
+            if !text.trim().is_empty() {
+                self.tell(format!("no screen, object or action matches {text}"));
+            }
+            return Vec::new();
+        };
+        self.reach(goal)
+    }
+
     pub(super) fn typed(&mut self, text: &str) {
         self.edit(|so_far| {
             let room = TYPED_MAX.saturating_sub(so_far.chars().count());
@@ -98,6 +132,7 @@ impl App {
                 _,
             ) => {
                 change(text);
+                self.chosen_match = None;
             }
             (Some(Typing::Filter), Some(Place::Screen(screen))) => {
                 if let Some(listing) = Listing::of(*screen) {
@@ -132,22 +167,11 @@ impl App {
                 Vec::new()
             }
             Goal::Do(wish) => self.begin(wish),
-            Goal::Why(object) => {
-                self.places.truncate(1);
-                vec![self.open_place(Place::Why(object))]
-            }
-            Goal::Screen(screen) => self.go(screen),
-            Goal::Partition(name) => {
-                self.places = vec![Place::Screen(Screen::Topics)];
-                vec![self.open_place(Place::Partition(name))]
-            }
-            Goal::Group(name) => {
-                self.places = vec![Place::Screen(Screen::Groups)];
-                vec![self.open_place(Place::Group(name))]
-            }
-            Goal::Topic(topic) => {
-                self.places = vec![Place::Screen(Screen::Topics)];
-                vec![self.open_place(Place::Topic(topic))]
+            Goal::Open(link) => self.follow(&link),
+            Goal::Bundle(file) => vec![Effect::Bundle(file)],
+            Goal::Type(start) => {
+                self.typing = Some(Typing::Command(start));
+                Vec::new()
             }
         }
     }

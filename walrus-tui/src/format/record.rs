@@ -1,37 +1,15 @@
-//! The text of a record as lines, and how the records screen divides its height.
+//! The text of a record as lines.
 
 use walrus_admin_api::printable;
 
 use super::{
-    payload::{Format, LINES_MAX, broken, lines, one_line},
+    payload::{Format, broken, lines, one_line},
     text,
 };
 use crate::source::latest::{Item, Payload};
 
-/// Maximum height of the preview.
-const BELOW_MAX: usize = 24;
-/// Height of header and footer.
-const AROUND: usize = 2;
-/// Height of the table's box and titles.
-const TABLE_AROUND: usize = 3;
 /// Width of the labels `key` and `header`, in cells.
 pub(crate) const LABEL: usize = 8;
-
-/// Height of the table with its box.
-pub(crate) fn table_height(rows: usize, height: usize) -> usize {
-    (rows + TABLE_AROUND).min(height - BELOW_MAX.min(height / 2))
-}
-
-/// Number of visible records in a terminal of this height.
-pub(crate) fn seen_rows(rows: usize, height: usize) -> usize {
-    table_height(rows, height.saturating_sub(AROUND)).saturating_sub(TABLE_AROUND)
-}
-
-/// The greatest scroll position of a record, for this terminal size.
-pub(crate) fn last_top(item: &Item, format: Format, (width, height): (usize, usize)) -> usize {
-    let all = detail(item, format, width.saturating_sub(4), LINES_MAX).len();
-    all.saturating_sub(height.saturating_sub(AROUND + 2))
-}
 
 /// Formats a header as `name=value`.
 pub(crate) fn header(

@@ -1,4 +1,7 @@
 //! Formats numbers, times and names.
+//!
+//! Each kind of number has one form. Amounts and rates are rounded (`1.2 k`, `1.5 KiB`). Offsets,
+//! indexes and versions are exact (`41 882 310`), because people compare and type them.
 
 use unicode_width::UnicodeWidthChar as _;
 pub use walrus_admin_api::finding::whole;
@@ -67,22 +70,22 @@ pub const fn cut_sign(ascii: bool) -> &'static str {
 #[must_use]
 pub fn wrapped(text: &str, cells: usize) -> Vec<String> {
     let cells = cells.max(1);
-    let mut lines = vec![String::new()];
+    let mut lines = Vec::new();
+    let mut line = String::new();
+    let mut used = 0;
     for word in text.split_inclusive(' ') {
-        let line = lines.last_mut().expect("there is a line");
-        let have = width(line);
-        let need = width(word.trim_end());
-        if have > 0 && have + need > cells {
-            lines.push(String::new());
-        }
+        let mut begins_line = used > 0 && used + width(word.trim_end()) > cells;
         for c in word.chars() {
-            let line = lines.last_mut().expect("there is a line");
-            if width(line) + c.width().unwrap_or(0) > cells {
-                lines.push(String::new());
+            let wide = c.width().unwrap_or(0);
+            if std::mem::take(&mut begins_line) || used + wide > cells {
+                lines.push(std::mem::take(&mut line));
+                used = 0;
             }
-            lines.last_mut().expect("there is a line").push(c);
+            line.push(c);
+            used += wide;
         }
     }
+    lines.push(line);
     lines
 }
 
@@ -92,9 +95,30 @@ pub fn bytes(bytes: f64) -> String {
     scaled(bytes, 1024.0, &["B", "KiB", "MiB", "GiB", "TiB", "PiB"])
 }
 
-/// Formats a count, like `1.2 k`.
+/// Formats a size, like `1.5 KiB`.
+#[must_use]
+pub fn size(size: u64) -> String {
+    bytes(size as f64)
+}
+
+/// Formats a number of things, like `1.2 k`.
+#[must_use]
+pub fn amount(amount: u64) -> String {
+    count(amount as f64)
+}
+
+/// Formats an index or a version with all its digits.
+#[must_use]
+pub fn position(position: u64) -> String {
+    whole(i64::try_from(position).unwrap_or(i64::MAX))
+}
+
+/// Formats a count or a rate, like `1.2 k`. A rate that is not 0 never looks like 0.
 #[must_use]
 pub fn count(count: f64) -> String {
+    if count > 0.0 && count < 0.95 {
+        return format!("{:.1}", count.max(0.1));
+    }
     scaled(count, 1000.0, &["", "k", "M", "G", "T"])
 }
 
@@ -116,7 +140,7 @@ pub fn span(ms: u64) -> String {
     match seconds {
         0..=9 => format!("{}.{} s", seconds, ms % 1000 / 100),
         10..=119 => format!("{seconds} s"),
-        120..=7_199 => format!("{} m", seconds / 60),
+        120..=7_199 => format!("{} min", seconds / 60),
         7_200..=172_799 => format!("{} h", seconds / 3600),
         _ => format!("{} d", seconds / 86_400),
     }
@@ -124,14 +148,13 @@ pub fn span(ms: u64) -> String {
 
 /// Formats a duration in microseconds.
 #[must_use]
-pub fn micros(us: u64, ascii: bool) -> String {
-    let unit = if ascii { "us" } else { "µs" };
+pub fn micros(us: u64) -> String {
     let ms = us as f64 / 1_000.0;
     match us {
-        0..=999 => format!("{us} {unit}"),
-        1_000..=99_999 => format!("{ms:.1} ms"),
-        100_000..=999_999 => format!("{ms:.0} ms"),
-        _ => span(us / 1_000),
+        0..=994 => format!("{ms:.2} ms"),
+        995..=99_949 => format!("{ms:.1} ms"),
+        99_950..=999_499 => format!("{ms:.0} ms"),
+        _ => span(us.saturating_add(500) / 1_000),
     }
 }
 
@@ -185,10 +208,10 @@ mod tests {
         assert_eq!([count(999.0), count(1_250.0), count(3e9)], ["999", "1.2 k", "3.0 G"]);
         assert_eq!([whole(0), whole(1_000), whole(-41_882_310)], ["0", "1 000", "-41 882 310"]);
         let spans = [0, 1_449, 11_000, 150_000, 7_300_000, 200_000_000].map(span);
-        assert_eq!(spans, ["0.0 s", "1.4 s", "11 s", "2 m", "2 h", "2 d"]);
-        let times = [0, 999, 1_500, 99_949, 250_000, 3_000_000].map(|us| micros(us, false));
-        assert_eq!(micros(7, true), "7 us");
-        assert_eq!(times, ["0 µs", "999 µs", "1.5 ms", "99.9 ms", "250 ms", "3.0 s"]);
+        assert_eq!(spans, ["0.0 s", "1.4 s", "11 s", "2 min", "2 h", "2 d"]);
+        let times = [0, 410, 999, 1_500, 99_949, 250_000, 3_000_000].map(micros);
+        assert_eq!(times, ["0.00 ms", "0.41 ms", "1.0 ms", "1.5 ms", "99.9 ms", "250 ms", "3.0 s"]);
+        assert_eq!([count(0.0), count(0.01), count(0.4), count(2.5)], ["0", "0.1", "0.4", "2"]);
         assert_eq!([percent(1, 3), percent(5, 0)], ["33 %", "-"]);
         assert_eq!([signed_bytes(-2048.0), signed_bytes(10.0)], ["-2.0 KiB", "10 B"]);
         assert_eq!(clock(TimestampMs(1_767_268_861_000)), "12:01:01");

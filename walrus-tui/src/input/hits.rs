@@ -1,6 +1,10 @@
-//! Positions of tables in a frame, for mouse clicks.
+//! What is where in a frame, for mouse clicks and for scrolling.
+
+use std::borrow::Cow;
 
 use ratatui::layout::Rect;
+
+use crate::screen::Screen;
 
 /// A table whose rows can be selected.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -11,28 +15,45 @@ pub struct TableHit {
     pub top: usize,
     pub rows: usize,
     /// The titles, each with its first column and the column after it.
-    pub titles: Vec<(&'static str, u16, u16)>,
+    pub titles: Vec<(Cow<'static, str>, u16, u16)>,
+}
+
+/// A tab, or a screen of the current tab.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TabHit {
+    pub area: Rect,
+    pub screen: Screen,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Hits(pub Vec<TableHit>);
+pub struct Hits {
+    pub table: Option<TableHit>,
+    pub tabs: Vec<TabHit>,
+    /// The first visible line of the open record.
+    pub scroll: Option<usize>,
+}
 
 /// The target of a click.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Hit {
     /// A row of a table.
     Row(usize),
-    Title(&'static str),
+    Title(Cow<'static, str>),
+    Tab(Screen),
 }
 
 impl Hits {
     /// Finds the target at a position of the frame.
     #[must_use]
     pub fn at(&self, column: u16, row: u16) -> Option<Hit> {
-        let table = self.0.iter().find(|table| table.area.contains((column, row).into()))?;
+        if let Some(tab) = self.tabs.iter().find(|tab| tab.area.contains((column, row).into())) {
+            return Some(Hit::Tab(tab.screen));
+        }
+        let table =
+            self.table.as_ref().filter(|table| table.area.contains((column, row).into()))?;
         if row == table.area.y {
             let title = table.titles.iter().find(|(_, from, to)| (*from..*to).contains(&column))?;
-            return Some(Hit::Title(title.0));
+            return Some(Hit::Title(title.0.clone()));
         }
         let at = table.top + usize::from(row - table.area.y - 1);
         (at < table.rows).then_some(Hit::Row(at))
@@ -49,13 +70,13 @@ mod tests {
             area: Rect::new(2, 5, 20, 4),
             top: 7,
             rows: 9,
-            titles: vec![("ID", 3, 6), ("STATE", 7, 12)],
+            titles: vec![("ID".into(), 3, 6), ("STATE".into(), 7, 12)],
         };
-        let hits = Hits(vec![table]);
+        let hits = Hits { table: Some(table), ..Hits::default() };
         for ((column, row), expected) in [
-            ((3, 5), Some(Hit::Title("ID"))),
+            ((3, 5), Some(Hit::Title("ID".into()))),
             ((6, 5), None),
-            ((11, 5), Some(Hit::Title("STATE"))),
+            ((11, 5), Some(Hit::Title("STATE".into()))),
             ((3, 6), Some(Hit::Row(7))),
             ((21, 7), Some(Hit::Row(8))),
             ((3, 8), None),

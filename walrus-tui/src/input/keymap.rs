@@ -12,6 +12,11 @@ use crate::screen::Screen;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Action {
     Go(Screen),
+    NextTab,
+    PreviousTab,
+    /// The next screen of the current tab.
+    NextScreen,
+    PreviousScreen,
     /// Open the selected row.
     Open,
     /// Return to the previous screen.
@@ -30,6 +35,14 @@ pub enum Action {
     Command,
     /// Show the actions for the selected row.
     Do,
+    /// Edit the YAML of the selected object.
+    Edit,
+    /// Take back the selected change, or the last one.
+    Undo,
+    /// Ask whether it is safe to stop the selected node.
+    Impact,
+    /// Write a bundle.
+    Bundle,
     /// Sort by the next column.
     Sort,
     /// Reverse the sort order.
@@ -120,8 +133,21 @@ pub const KEYS: &[Binding] = &[
     bind(&[Code(KeyCode::Esc), Char('q')], Action::Back, "back", "back"),
     bind(&[Char('y')], Action::Why, "why", "why"),
     bind(&[Char('/')], Action::Filter, "filter", "filter"),
-    bind(&[Char(':')], Action::Command, "command", "command"),
+    bind(&[Char(':')], Action::Command, "command", "find anything"),
     bind(&[Char('a')], Action::Do, "actions", "actions"),
+    bind(&[Char('e')], Action::Edit, "edit", "edit the YAML"),
+    bind(&[Char('u')], Action::Undo, "undo", "undo a change"),
+    bind(&[Char('I')], Action::Impact, "impact", "safe to stop?"),
+    bind(&[Char('B')], Action::Bundle, "bundle", "write a bundle"),
+    bind(&[Code(KeyCode::Tab)], Action::NextTab, "next-tab", "next tab"),
+    bind(&[Code(KeyCode::BackTab)], Action::PreviousTab, "previous-tab", "previous tab"),
+    bind(&[Code(KeyCode::Right), Char('l')], Action::NextScreen, "next-screen", "next screen"),
+    bind(
+        &[Code(KeyCode::Left), Char('h')],
+        Action::PreviousScreen,
+        "previous-screen",
+        "previous screen",
+    ),
     bind(&[Char('s')], Action::Sort, "sort", "sort"),
     bind(&[Char(' ')], Action::Freeze, "freeze", "pause"),
     bind(&[Char('[')], Action::SampleBack, "sample-back", "step back"),
@@ -166,8 +192,20 @@ pub const KEYS: &[Binding] = &[
     goes(&[Char('M')], Screen::Links, "links"),
 ];
 
-/// How many actions of the table the footer shows, besides quit.
-pub const IN_FOOTER: usize = 11;
+/// A configuration file may be older than these actions, and use their keys for something else.
+const NEWER: [Action; 11] = [
+    Action::Why,
+    Action::Find,
+    Action::Internal,
+    Action::Edit,
+    Action::Undo,
+    Action::Impact,
+    Action::Bundle,
+    Action::NextTab,
+    Action::PreviousTab,
+    Action::NextScreen,
+    Action::PreviousScreen,
+];
 
 impl Key {
     /// The name in `[keys]` and in the help, like `space` or `^C`.
@@ -179,6 +217,7 @@ impl Key {
             Ctrl(c) => format!("^{}", c.to_ascii_uppercase()),
             Code(KeyCode::Enter) => "enter".to_owned(),
             Code(KeyCode::PageDown) => "pagedown".to_owned(),
+            Code(KeyCode::BackTab) => "shift-tab".to_owned(),
             Code(KeyCode::PageUp) => "pageup".to_owned(),
             Code(code) => code.to_string().to_lowercase(),
         }
@@ -203,6 +242,7 @@ impl Key {
             "enter" => Code(KeyCode::Enter),
             "esc" => Code(KeyCode::Esc),
             "tab" => Code(KeyCode::Tab),
+            "shift-tab" => Code(KeyCode::BackTab),
             "backspace" => Code(KeyCode::Backspace),
             "insert" => Code(KeyCode::Insert),
             "delete" => Code(KeyCode::Delete),
@@ -327,8 +367,7 @@ impl Keymap {
                 return Err(KeysError::None { name: name.to_owned() });
             }
         }
-        // Files may be older than these actions, and use their keys for something else.
-        for action in [Action::Why, Action::Find, Action::Internal] {
+        for action in NEWER {
             let others = map.bound.iter().filter(|other| other.action != action);
             let taken: Vec<Key> = others.flat_map(|other| other.keys.clone()).collect();
             for (bound, default) in map.bound.iter_mut().zip(KEYS) {

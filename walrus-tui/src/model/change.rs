@@ -23,7 +23,7 @@ pub enum Subject {
     Node(String),
     Topic(String),
     Partition(PartitionName),
-    /// A group, a user or a client.
+    /// A group, a user, a client, or the objects of a bulk change.
     Other(String),
 }
 
@@ -46,12 +46,18 @@ pub struct Change {
     pub text: String,
     /// The number of its line among the folded ones.
     pub line: usize,
+    /// Its number in the journal, if it can be undone.
+    pub entry: Option<u64>,
+    /// Whether it is one of the many rolls and deletions of segments.
+    pub is_routine: bool,
 }
 
 impl From<Event> for Change {
     fn from(event: Event) -> Self {
         let level = event.severity;
         let text = event.text();
+        let is_routine = event.is_routine();
+        let entry = event.entry.filter(|_| event.undo.is_some());
         let subject = match (event.topic, event.partition, event.kind) {
             (Some(topic), Some(partition), _) => {
                 Subject::Partition(PartitionName { topic, partition })
@@ -64,12 +70,19 @@ impl From<Event> for Change {
             (None, _, EventKind::Playbook) if event.subject != "cluster" => {
                 Subject::Node(event.subject)
             }
-            (None, _, EventKind::Group | EventKind::User | EventKind::Acl | EventKind::Quota) => {
-                Subject::Other(event.subject)
-            }
+            (
+                None,
+                _,
+                EventKind::Topic
+                | EventKind::Config
+                | EventKind::Group
+                | EventKind::User
+                | EventKind::Acl
+                | EventKind::Quota,
+            ) if event.subject != "cluster" => Subject::Other(event.subject),
             _ => Subject::Cluster,
         };
-        Self { at: event.at_ms, level, subject, text, line: 0 }
+        Self { at: event.at_ms, level, subject, text, line: 0, entry, is_routine }
     }
 }
 

@@ -7,16 +7,20 @@ pub mod bound;
 pub mod change;
 pub mod disks;
 pub mod figures;
+pub mod flow;
 pub mod last_stats;
 pub mod loads;
 pub mod rates;
-pub mod series;
+pub mod settings;
 pub mod terms;
+pub mod trends;
+pub mod troubles;
 pub mod verdict;
 
-use std::{collections::VecDeque, sync::Arc};
+use std::{collections::VecDeque, slice, sync::Arc};
 
 use walrus_admin_api::{
+    Endpoint,
     connection::{Client, ClientList},
     definition::{Definition, SettingList},
     event::{Event, Folded},
@@ -37,7 +41,7 @@ use walrus_types::{NodeId, TimestampMs, UptimeMs};
 
 use self::{
     change::Change, disks::Disks, figures::Figures, last_stats::LastStats, loads::Loads,
-    rates::Rates, series::Series, terms::Terms,
+    rates::Rates, terms::Terms, trends::Trends, troubles::Troubles,
 };
 
 /// Maximum number of changes; the oldest are dropped.
@@ -45,8 +49,6 @@ pub const CHANGES_MAX: usize = 2_000;
 
 /// Age from which on data is shown as stale.
 pub const STALE_MS: u64 = 5_000;
-/// Number of rates for the charts, one per second: half an hour.
-pub const SERIES_MAX: usize = 1_800;
 
 /// State of the connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -125,10 +127,10 @@ pub struct Model {
     pub loads: Loads,
     /// Growth of the used disk space.
     pub disks: Disks,
-    /// Bytes per second that all nodes received from clients.
-    pub bytes_in: Series,
-    /// Bytes per second that all nodes sent to clients.
-    pub bytes_out: Series,
+    /// Figures over time.
+    pub trends: Trends,
+    /// The objects that have findings.
+    pub troubles: Troubles,
     /// Changes of the cluster, newest last.
     pub changes: VecDeque<Change>,
     /// Number of dropped changes.
@@ -175,8 +177,8 @@ impl Default for Model {
             rates: Rates::default(),
             loads: Loads::default(),
             disks: Disks::default(),
-            bytes_in: Series::new(SERIES_MAX),
-            bytes_out: Series::new(SERIES_MAX),
+            trends: Trends::default(),
+            troubles: Troubles::default(),
             changes: VecDeque::new(),
             changes_dropped: 0,
             terms: Terms::default(),
@@ -194,7 +196,7 @@ impl Default for Model {
             settings: None,
             rejections: None,
             impact: None,
-            headlines: Folded::new(CHANGES_MAX),
+            headlines: Folded::new(CHANGES_MAX).with_bulk_changes(),
         }
     }
 }
@@ -204,6 +206,7 @@ impl Model {
     /// `wanted`, because they belong to a screen that was closed.
     pub fn hear(&mut self, told: Update, now: UptimeMs, wanted: &[Detail]) {
         let is_wanted = told.detail().is_some_and(|detail| wanted.contains(&detail));
+        self.follow(&told, now);
         match told {
             Update::Snapshot(snapshot) => self.snapshot(snapshot, now),
             Update::Events(events) => self.events(events),
@@ -224,6 +227,29 @@ impl Model {
             Update::Why(object, why) => Fetched::take(&mut self.why, object, why, now),
             Update::Impact(node, impact) => Fetched::take(&mut self.impact, node, impact, now),
         }
+    }
+
+    /// Adds the figures of detail data to the trends.
+    fn follow(&mut self, told: &Update, now: UptimeMs) {
+        let Some(at) = self.wall(now) else { return };
+        match told {
+            Update::Topics(Ok(list)) => self.trends.take_topics(&list.items, at),
+            Update::Topic(_, Ok(topic)) => self.trends.take_topics(slice::from_ref(topic), at),
+            Update::Groups(Ok(list)) => self.trends.take_groups(&list.items, at),
+            Update::Group { group: Ok(status), .. } => {
+                self.trends.take_groups(slice::from_ref(&status.group), at);
+            }
+            Update::Clients(Ok(list)) => self.trends.take_clients(list, at),
+            _ => {}
+        }
+    }
+
+    /// A time of the console by the cluster's clock; `None` without data.
+    #[must_use]
+    pub fn wall(&self, now: UptimeMs) -> Option<TimestampMs> {
+        let (snapshot, at) = self.newest.as_ref()?;
+        let ago = i64::try_from(now.since(*at)).unwrap_or(0);
+        Some(TimestampMs(snapshot.at_ms.0.saturating_add(ago)))
     }
 
     /// The last response to the requests for some detail data; `None` before the first.
@@ -264,6 +290,7 @@ impl Model {
                 self.last_stats = LastStats::default();
                 self.disks = Disks::default();
                 self.terms = Terms::default();
+                self.trends = Trends::default();
                 self.forget_beside();
                 self.happened(change::other_cluster(&snapshot));
             }
@@ -276,10 +303,8 @@ impl Model {
         self.rates.take(&snapshot);
         self.loads.take(&snapshot);
         self.disks.take(&snapshot, now);
-        if let Some(total) = self.rates.total() {
-            self.bytes_in.push(total.bytes_in);
-            self.bytes_out.push(total.bytes_out);
-        }
+        self.trends.take_nodes(&snapshot, &self.rates);
+        self.troubles.take(snapshot.health.as_ref());
         self.newest = Some((snapshot, now));
     }
 
@@ -325,6 +350,12 @@ impl Model {
     #[must_use]
     pub fn group_list(&self) -> Option<&GroupList> {
         self.groups.as_ref().and_then(Fetched::known)
+    }
+
+    /// What operators have configured, if it was loaded.
+    #[must_use]
+    pub fn defined(&self) -> Option<&Definition> {
+        self.definition.as_ref().and_then(Fetched::known)
     }
 
     /// The loaded client connections.
@@ -381,6 +412,14 @@ impl Model {
     pub fn topic_entry(&self, name: &str) -> Option<&TopicEntry> {
         let topics = &self.seen()?.topics;
         Some(&topics[topics.binary_search_by(|topic| topic.topic.as_str().cmp(name)).ok()?])
+    }
+
+    /// The admin ports that the nodes advertise.
+    #[must_use]
+    pub fn admin_endpoints(&self) -> Vec<Endpoint> {
+        let nodes = self.seen().map_or(&[][..], |snapshot| &snapshot.nodes);
+        let named = nodes.iter().filter_map(|entry| entry.node.addresses.admin.parse().ok());
+        named.filter(Endpoint::is_reachable).collect()
     }
 
     /// Whether leaders and states are unknown, because the node that responds has lost the quorum.

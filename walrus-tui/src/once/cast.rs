@@ -17,7 +17,7 @@ use crate::{
         replay::Replay,
         simulated::{STEP_MS, Simulated},
     },
-    ui::{frame, paint::Canvas},
+    ui::frame,
 };
 
 /// Maximum number of frames, because a recording may be long.
@@ -84,11 +84,8 @@ impl Cast {
         if self.frames == FRAMES_MAX {
             return Err(CastError::TooLong);
         }
-        let theme = app.theme;
         let drawn = self.terminal.draw(|frame| {
-            let area = frame.area();
-            app.fit(area.width, area.height);
-            frame::draw(app, &mut Canvas::new(frame.buffer_mut(), area, theme));
+            frame::draw(app, frame.buffer_mut());
         });
         drawn?;
         self.terminal.backend_mut().flush()?;

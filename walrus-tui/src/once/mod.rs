@@ -5,7 +5,7 @@ pub mod svg;
 
 use std::{
     fs::File,
-    sync::{Mutex, PoisonError, mpsc::Receiver},
+    sync::{Mutex, PoisonError},
     time::Duration,
 };
 
@@ -23,16 +23,19 @@ use crate::{
     model::{Fetched, change::Change},
     screen::Screen,
     source::{
-        Detail, Update,
+        DataRequest, Detail, Running, Update,
         latest::{Item, Payload},
         replay::Replay,
         simulated::{STEP_MS, Simulated},
     },
-    ui::{frame, paint::Canvas},
+    ui::frame,
 };
 
 /// How long the simulated cluster runs before the frame is drawn.
 pub const DEMO_SECONDS: u64 = 100;
+
+/// For how many of its last seconds it gives detail data.
+const DETAIL_SECONDS: u64 = 60;
 
 /// Why there is no frame to draw.
 #[derive(Debug, thiserror::Error)]
@@ -60,8 +63,7 @@ pub enum OnceError {
 pub fn picture(app: &mut App, (columns, rows): (u16, u16)) -> Buffer {
     let area = Rect::new(0, 0, columns, rows);
     let mut buffer = Buffer::empty(area);
-    let theme = app.theme;
-    frame::draw(app, &mut Canvas::new(&mut buffer, area, theme));
+    frame::draw(app, &mut buffer);
     buffer
 }
 
@@ -90,6 +92,23 @@ pub fn json(app: &App) -> serde_json::Value {
         Place::Records(_) => return records(app),
         Place::Topic(_) => serde_json::to_value(model.topic.as_ref().and_then(Fetched::known)),
         Place::Why(_) => serde_json::to_value(model.why.as_ref().and_then(Fetched::known)),
+        Place::Impact(_) => serde_json::to_value(model.impact.as_ref().and_then(Fetched::known)),
+        Place::Screen(Screen::Segments) => {
+            serde_json::to_value(model.chain.as_ref().and_then(Fetched::known))
+        }
+        Place::Screen(Screen::Acls) => serde_json::to_value(model.defined().map(|all| &all.acls)),
+        Place::Screen(Screen::Quotas) => {
+            serde_json::to_value(model.defined().map(|all| &all.quotas))
+        }
+        Place::Screen(Screen::Schemas) => {
+            serde_json::to_value(model.defined().map(|all| &all.schemas))
+        }
+        Place::Screen(Screen::Settings) => {
+            serde_json::to_value(model.settings.as_ref().and_then(Fetched::known))
+        }
+        Place::Screen(Screen::Rejections) => {
+            serde_json::to_value(model.rejections.as_ref().and_then(Fetched::known))
+        }
         Place::Screen(Screen::Topics) => serde_json::to_value(model.seen()).map(|mut all| {
             all["topic_status"] = serde_json::json!(model.topics.as_ref().and_then(Fetched::known));
             all
@@ -142,23 +161,28 @@ fn changed(change: &Change) -> serde_json::Value {
 
 /// Why the data of the current screen is missing.
 fn failed(app: &App) -> Option<&str> {
-    // The screens that use the figures of all topics are useful without them, and old nodes have
-    // none.
-    let mut needed = app.details().into_iter().filter(|detail| *detail != Detail::Topics);
-    needed.find_map(|detail| app.model.response(&detail)?.failed)
+    // The first detail is that of the screen, and the others are for its preview. The screens that
+    // use the figures of all topics are useful without them, and old nodes have none.
+    let needed = app.details().into_iter().next().filter(|detail| *detail != Detail::Topics)?;
+    app.model.response(&needed)?.failed
 }
 
 /// Waits until the data of the current screen has arrived.
 ///
 /// # Errors
 /// The source failed, or the data did not arrive within `patience`.
-pub fn fill(app: &mut App, told: &Receiver<Update>, patience: Duration) -> Result<(), OnceError> {
+pub fn fill(app: &mut App, running: &Running, patience: Duration) -> Result<(), OnceError> {
     let began = std::time::Instant::now();
     let mut snapshots = 0;
     let mut events = 0;
     loop {
+        // What a preview needs is known only when its list has arrived.
+        let request = DataRequest { details: app.details(), refreshes: 0 };
+        running
+            .wanted
+            .send_if_modified(|wanted| std::mem::replace(wanted, request.clone()) != request);
         let rest = patience.saturating_sub(began.elapsed());
-        let Ok(told) = told.recv_timeout(rest) else {
+        let Ok(told) = running.told.recv_timeout(rest) else {
             return Err(OnceError::Late);
         };
         if let Update::Lost { why, .. } = &told {
@@ -213,13 +237,16 @@ pub fn play(
         app.update(Message::Update(told), now);
         Ok::<(), OnceError>(())
     };
-    for _ in 0..seconds {
+    for second in 0..seconds {
         simulated.step();
         now = UptimeMs(now.0 + STEP_MS);
         tell(app, Update::Snapshot(simulated.shared()), now)?;
-    }
-    for detail in app.details() {
-        tell(app, simulated.tell(&detail), now)?;
+        // The charts of the last seconds need detail data too, and a large demo is slow to give it.
+        if second + DETAIL_SECONDS >= seconds {
+            for detail in app.details() {
+                tell(app, simulated.tell(&detail), now)?;
+            }
+        }
     }
     if let Some(why) = failed(app) {
         return Err(OnceError::Missing(why.to_owned()));

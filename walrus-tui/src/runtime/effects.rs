@@ -4,25 +4,27 @@ use std::{
     fs::File,
     io::{self, Write as _},
     ops::ControlFlow,
-    path::Path,
+    path::{Path, PathBuf},
     sync::{Arc, Mutex, PoisonError, mpsc::SyncSender},
     thread,
 };
 
+use rustix::process::{Signal, getpid, kill_process};
 use tokio::sync::{oneshot, watch};
 use walrus_admin_api::Endpoint;
 use walrus_admin_client::{CredentialsError, context::NoContext};
 use walrus_types::UptimeMs;
 
 use super::{
-    Item, Settings, clipboard,
-    listen::{self, Running},
-    terminal::Screen,
+    Item, KEYBOARD, Settings, clipboard, editor, listen,
+    terminal::{self, Screen},
 };
 use crate::{
     app::{App, Effect, Message, Target, dialog::ChangeRequest, seek::Seek},
+    draft::Draft,
+    format::text,
     once::{self, svg},
-    source::{ClusterAccess, DataRequest, latest::Reading, live::Cluster},
+    source::{self, ClusterAccess, DataRequest, Running, latest::Reading, live::Cluster},
 };
 
 /// Maximum length of a text for OSC 52. Most terminals ignore longer sequences.
@@ -50,6 +52,8 @@ pub(super) struct Effects {
     access: Option<Arc<dyn ClusterAccess>>,
     /// Cancels the current read of records when it is dropped.
     reading: Option<oneshot::Sender<()>>,
+    /// Whether an editor has the terminal.
+    pub(super) is_editing: bool,
 }
 
 impl Effects {
@@ -60,7 +64,8 @@ impl Effects {
         running: Running,
     ) -> std::io::Result<Self> {
         let Running { told, wanted, access } = running;
-        let effects = Self { settings, send, number: 0, wanted, access, reading: None };
+        let effects =
+            Self { settings, send, number: 0, wanted, access, reading: None, is_editing: false };
         effects.listen(told)?;
         Ok(effects)
     }
@@ -103,6 +108,8 @@ impl Effects {
                 None
             }
             Effect::ChangeRequest(act) => self.act(act, app),
+            Effect::Edit(draft) => self.edit(draft),
+            Effect::Bundle(path) => Some(self.bundle(path, app)),
             Effect::Read(reading) => self.read(reading, app),
             Effect::StopReading => {
                 self.reading = None;
@@ -158,12 +165,54 @@ impl Effects {
         let Some(access) = self.access.clone() else {
             return Some("not connected to a cluster".to_owned());
         };
-        let known = known(app);
+        let known = app.model.admin_endpoints();
         let send = self.send.clone();
         let number = self.number;
         let asks = move || drop(send.send(Item::ChangeResponse(number, access.act(act, known))));
         let named = thread::Builder::new().name("act".to_owned());
         named.spawn(asks).err().map(|why| format!("cannot send the request: {why}"))
+    }
+
+    /// Runs the editor on another thread, so that the data stays current. Returns an error message.
+    fn edit(&mut self, mut draft: Box<Draft>) -> Option<String> {
+        let send = self.send.clone();
+        let edits = move || {
+            let keyboard = KEYBOARD.lock().unwrap_or_else(PoisonError::into_inner);
+            // The thread that reads keys wakes up as after a resize, and then leaves them alone.
+            let _woken = kill_process(getpid(), Signal::WINCH);
+            terminal::restore();
+            let message = match editor::edit(&draft.text) {
+                Ok(text) => {
+                    draft.text = text;
+                    Message::Edited(draft)
+                }
+                Err(why) => Message::Said(format!("nothing was changed: {why}")),
+            };
+            drop(send.send(Item::EditorEnded(message)));
+            drop(keyboard);
+        };
+        let started = thread::Builder::new().name("editor".to_owned()).spawn(edits);
+        self.is_editing = started.is_ok();
+        started.err().map(|why| format!("cannot start the editor: {why}"))
+    }
+
+    /// Writes a bundle on another thread. Returns a message.
+    fn bundle(&self, path: PathBuf, app: &App) -> String {
+        let Some(access) = self.access.clone() else {
+            return "not connected to a cluster".to_owned();
+        };
+        let known = app.model.admin_endpoints();
+        let send = self.send.clone();
+        let begun = format!("writing {}; a message follows when it is complete", path.display());
+        let writes = move || {
+            let said = match write_bundle(&*access, &path, known) {
+                Ok(contents) => format!("saved {contents} to {}", path.display()),
+                Err(why) => format!("{} was not written: {why}", path.display()),
+            };
+            drop(send.send(Item::Message(Message::Said(said))));
+        };
+        let started = thread::Builder::new().name("bundle".to_owned()).spawn(writes);
+        started.map_or_else(|why| format!("cannot write a bundle: {why}"), |_| begun)
     }
 
     /// Reads records on another thread, and cancels the previous read. Returns an error message.
@@ -175,7 +224,7 @@ impl Effects {
         self.reading = Some(stop);
         let send = self.send.clone();
         let number = self.number;
-        let known = known(app);
+        let known = app.model.admin_endpoints();
         let reads = move || {
             if let Some(read) = access.read(&reading, known, stopped) {
                 drop(send.send(Item::Read(number, reading, read)));
@@ -221,7 +270,7 @@ impl Effects {
     fn switch(&mut self, name: &str, app: &mut App) -> Result<(), SwitchError> {
         let chosen = self.settings.config.named(name)?;
         let source = Box::new(Cluster::of(&chosen)?);
-        let running = listen::start(source, self.settings.began)?;
+        let running = source::start(source, self.settings.began)?;
         self.number += 1;
         self.wanted = running.wanted;
         self.access = running.access;
@@ -233,11 +282,23 @@ impl Effects {
     }
 }
 
-/// Admin ports that the nodes advertise.
-fn known(app: &App) -> Vec<Endpoint> {
-    let nodes = app.model.seen().map_or(&[][..], |snapshot| &snapshot.nodes);
-    let named = nodes.iter().filter_map(|entry| entry.node.addresses.admin.parse().ok());
-    named.filter(Endpoint::is_reachable).collect()
+/// The archive gets its name only when it is complete. Returns its size and what it lacks.
+fn write_bundle(
+    access: &dyn ClusterAccess,
+    path: &Path,
+    known: Vec<Endpoint>,
+) -> io::Result<String> {
+    if path.try_exists()? {
+        return Err(io::Error::other("the file exists"));
+    }
+    let file = tempfile::NamedTempFile::new_in(path.parent().unwrap_or(path))?;
+    let contents = access.bundle(file.as_file(), known).map_err(io::Error::other)?;
+    file.persist_noclobber(path)?;
+    let size = text::size(contents.bytes);
+    Ok(match contents.missing.len() {
+        0 => size,
+        parts => format!("{size} without {parts} parts (see its missing.txt)"),
+    })
 }
 
 /// Writes the screen to a new file. The extension selects the format.

@@ -1,35 +1,20 @@
-//! The threads of a data source: one runs it, the other forwards its data to the console and
-//! records it.
+//! The thread that forwards the data of a source to the console, and records it.
 
 use std::{
     fs::File,
     sync::{
         Arc, Mutex, PoisonError,
-        mpsc::{self, Receiver, SyncSender},
+        mpsc::{Receiver, SyncSender},
     },
     thread,
     time::Instant,
 };
 
-use tokio::sync::watch;
 use walrus_recording::{Recorder, file::Writer};
 use walrus_types::UptimeMs;
 
-use super::{Item, WAITING_MAX};
-use crate::{
-    app::Message,
-    source::{ClusterAccess, DataRequest, Source, Update},
-};
-
-/// A running source.
-pub struct Running {
-    /// Data from the source.
-    pub told: Receiver<Update>,
-    /// Requests to the source.
-    pub wanted: watch::Sender<DataRequest>,
-    /// Sends changes and reads records; `None` for a recording.
-    pub access: Option<Arc<dyn ClusterAccess>>,
-}
+use super::Item;
+use crate::{app::Message, source::Update};
 
 /// Where data is recorded.
 #[derive(Debug, Clone, Default)]
@@ -38,19 +23,6 @@ pub struct Recording {
     pub in_memory: bool,
     /// The file of `--record`. It stays the same when the context is switched.
     pub file: Option<Arc<Mutex<Writer<File>>>>,
-}
-
-/// Starts a source. It ends when the receiver of its data is dropped.
-///
-/// # Errors
-/// The thread cannot be started.
-pub fn start(source: Box<dyn Source>, began: Instant) -> std::io::Result<Running> {
-    let (wanted, wishes) = watch::channel(DataRequest::default());
-    let (tell, told) = mpsc::sync_channel(WAITING_MAX);
-    let access = source.access();
-    let named = thread::Builder::new().name("source".to_owned());
-    drop(named.spawn(move || source.run(began, wishes, tell))?);
-    Ok(Running { told, wanted, access })
 }
 
 /// Forwards the data of source `number` to the console, and records it.

@@ -5,6 +5,7 @@
 //! otherwise once per second to update ages.
 
 mod clipboard;
+mod editor;
 mod effects;
 mod hangup;
 mod listen;
@@ -12,7 +13,10 @@ mod terminal;
 mod terse;
 
 use std::{
-    sync::mpsc::{self, RecvTimeoutError, SyncSender},
+    sync::{
+        Mutex, PoisonError,
+        mpsc::{self, RecvTimeoutError, SyncSender},
+    },
     thread,
     time::{Duration, Instant},
 };
@@ -22,18 +26,14 @@ use walrus_admin_client::context::Config;
 use walrus_types::UptimeMs;
 
 use self::{effects::Effects, terminal::Screen};
-pub use self::{
-    listen::{Recording, Running, start},
-    terminal::restore,
-    terse::Terse,
-};
+pub use self::{listen::Recording, terminal::restore, terse::Terse};
 use crate::{
     app::{App, Message, dialog::ChangeResponse, seek},
     source::{
-        Update,
+        Running, Update,
         latest::{Page, ReadError, Reading},
     },
-    ui::{frame, paint::Canvas},
+    ui::frame,
 };
 
 /// Minimum time between two frames.
@@ -47,6 +47,9 @@ const HELD_MAX: Duration = Duration::from_secs(60);
 /// Capacity of the message queue.
 const WAITING_MAX: usize = 256;
 
+/// It is held while an editor has the terminal. The thread that reads keys waits for it.
+static KEYBOARD: Mutex<()> = Mutex::new(());
+
 /// A message to the thread that draws.
 enum Item {
     /// From the terminal or from the console's own threads.
@@ -55,6 +58,8 @@ enum Item {
     Update(u64, Update),
     /// Response of the cluster, with the number of the source.
     ChangeResponse(u64, ChangeResponse),
+    /// The editor has ended, and the console has the terminal again.
+    EditorEnded(Message),
     /// Records, with the number of the source.
     Read(u64, Reading, Result<Page, ReadError>),
 }
@@ -89,7 +94,7 @@ pub fn run(
     let mut effects = Effects::new(settings, send, running)?;
     effects.ask(&app);
     app.seeks.at_once_max = seek::AT_ONCE_MAX;
-    draw(&mut app, &mut screen)?;
+    screen.draw(|buffer| frame::draw(&mut app, buffer))?;
     drawn_first();
     let mut drawn = Instant::now();
     let mut is_dirty = false;
@@ -116,6 +121,11 @@ pub fn run(
         for item in item.into_iter().chain(items.try_iter()) {
             let message = match item {
                 Item::Message(message) => message,
+                Item::EditorEnded(message) => {
+                    effects.is_editing = false;
+                    screen.resume(app.mouse)?;
+                    message
+                }
                 Item::Update(number, told) if effects.listens_to(number) => Message::Update(told),
                 Item::ChangeResponse(number, response) if effects.listens_to(number) => {
                     Message::ChangeResponse(response)
@@ -146,23 +156,15 @@ pub fn run(
         // While paused, only keys change the screen.
         is_dirty |= (!came && !app.is_held()) || says != has_said;
         if is_dirty && drawn.elapsed() >= gap {
-            draw(&mut app, &mut screen)?;
+            if !effects.is_editing {
+                screen.draw(|buffer| frame::draw(&mut app, buffer))?;
+            }
             drawn = Instant::now();
             is_dirty = false;
             has_said = says;
             gap = PICTURE_MIN;
         }
     }
-}
-
-fn draw(app: &mut App, screen: &mut Screen) -> std::io::Result<()> {
-    let theme = app.theme;
-    screen.draw(|area, buffer| {
-        app.fit(area.width, area.height);
-        let mut canvas = Canvas::new(buffer, area, theme);
-        frame::draw(app, &mut canvas);
-        app.hits = canvas.hits();
-    })
 }
 
 /// Starts the thread that reads terminal events.
@@ -179,6 +181,7 @@ fn keys(send: SyncSender<Item>) -> std::io::Result<()> {
             if send.send(Item::Message(message)).is_err() {
                 return;
             }
+            drop(KEYBOARD.lock().unwrap_or_else(PoisonError::into_inner));
         }
     };
     drop(thread::Builder::new().name("keys".to_owned()).spawn(read)?);

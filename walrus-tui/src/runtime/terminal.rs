@@ -12,11 +12,11 @@ use crossterm::{
     execute, queue,
     style::ResetColor,
     terminal::{
-        BeginSynchronizedUpdate, EndSynchronizedUpdate, EnterAlternateScreen, LeaveAlternateScreen,
-        disable_raw_mode, enable_raw_mode,
+        BeginSynchronizedUpdate, Clear, ClearType, EndSynchronizedUpdate, EnterAlternateScreen,
+        LeaveAlternateScreen, disable_raw_mode, enable_raw_mode,
     },
 };
-use ratatui::{Terminal, buffer::Buffer, layout::Rect};
+use ratatui::{Terminal, buffer::Buffer};
 
 use super::Terse;
 
@@ -42,17 +42,24 @@ impl Screen {
             // Without one of its threads the console would show outdated data.
             std::process::exit(PANICKED);
         }));
-        TAKEN.store(true, Ordering::SeqCst);
-        enable_raw_mode()?;
-        execute!(io::stdout(), EnterAlternateScreen, EnableBracketedPaste, cursor::Hide)?;
-        let backend = Terse::new(BufWriter::with_capacity(64 << 10, io::stdout()));
-        Ok(Self { terminal: Terminal::new(backend)? })
+        take()?;
+        Ok(Self { terminal: terminal()? })
+    }
+
+    /// Takes the terminal again after another program has used it.
+    pub(super) fn resume(&mut self, has_mouse: bool) -> io::Result<()> {
+        take()?;
+        self.mouse(has_mouse)?;
+        // A new terminal knows nothing of the screen, and so it draws all of it.
+        execute!(io::stdout(), Clear(ClearType::All))?;
+        self.terminal = terminal()?;
+        Ok(())
     }
 
     /// Draws a frame, as one atomic update if the terminal supports that.
-    pub(super) fn draw(&mut self, picture: impl FnOnce(Rect, &mut Buffer)) -> io::Result<()> {
+    pub(super) fn draw(&mut self, picture: impl FnOnce(&mut Buffer)) -> io::Result<()> {
         queue!(self.terminal.backend_mut(), BeginSynchronizedUpdate)?;
-        self.terminal.draw(|frame| picture(frame.area(), frame.buffer_mut()))?;
+        self.terminal.draw(|frame| picture(frame.buffer_mut()))?;
         queue!(self.terminal.backend_mut(), EndSynchronizedUpdate)?;
         self.terminal.backend_mut().flush()
     }
@@ -76,6 +83,16 @@ impl Screen {
     pub(super) fn copy(&mut self, text: &str) -> io::Result<()> {
         execute!(io::stdout(), CopyToClipboard::to_clipboard_from(text))
     }
+}
+
+fn take() -> io::Result<()> {
+    TAKEN.store(true, Ordering::SeqCst);
+    enable_raw_mode()?;
+    execute!(io::stdout(), EnterAlternateScreen, EnableBracketedPaste, cursor::Hide)
+}
+
+fn terminal() -> io::Result<Terminal<Terse<BufWriter<Stdout>>>> {
+    Terminal::new(Terse::new(BufWriter::with_capacity(64 << 10, io::stdout())))
 }
 
 impl Drop for Screen {

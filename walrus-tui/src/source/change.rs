@@ -9,7 +9,9 @@ use walrus_admin_api::{
     preview::Preview,
 };
 use walrus_kafka_client::reset::Reset;
-use walrus_types::{OperationId, PlanId, TimestampMs};
+use walrus_types::{OperationId, PlanId, TimestampMs, size::Size};
+
+use crate::draft::{Draft, Editable};
 
 /// A change that is no operation of the controller, as the user has typed it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,6 +26,8 @@ pub enum Task {
     /// The open transaction with this id.
     Abort(String),
     Write(NewRecord),
+    /// An entry of the journal, or the last change.
+    Undo(Option<u64>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -57,6 +61,25 @@ pub struct Proposal {
     pub request: Option<ChangeRequest>,
 }
 
+impl Proposal {
+    /// The numbers of the plan in one line.
+    #[must_use]
+    pub fn impact_in_words(&self) -> Option<String> {
+        let impact = self.impact.as_ref()?;
+        let Impact { leases_move, segments_roll, segments_copy, quorum, voters, .. } = impact;
+        let copies = match segments_copy {
+            0 => "0 B copied".to_owned(),
+            number => format!("{number} segments copied ({})", Size(impact.bytes_copy)),
+        };
+        let clients = impact.clients.map(|number| format!(", {number} client connections"));
+        Some(format!(
+            "{leases_move} leaders move, {segments_roll} segments are sealed, {copies}; quorum \
+             {quorum} of {voters} voters{}",
+            clients.unwrap_or_default()
+        ))
+    }
+}
+
 impl From<Plan> for Proposal {
     fn from(plan: Plan) -> Self {
         let request = plan.changes.then_some(ChangeRequest::Run { plan: plan.id, confirm: None });
@@ -88,6 +111,8 @@ pub enum ChangeRequest {
     /// Make the plan of a task.
     Propose(Task),
     Do(Work),
+    /// Get the YAML of an object, to edit it.
+    Describe(Editable),
 }
 
 impl ChangeRequest {
@@ -99,6 +124,7 @@ impl ChangeRequest {
             Self::Run { .. } | Self::Cancel(_) => ChangeResponse::Begun(Err(why)),
             Self::Propose(task) => ChangeResponse::Proposed(task.clone(), Err(why)),
             Self::Do(_) => ChangeResponse::Done(Err(why)),
+            Self::Describe(_) => ChangeResponse::Described(Err(why)),
             Self::Stop(_) => ChangeResponse::Stopped(Err(why)),
         }
     }
@@ -112,6 +138,7 @@ pub enum ChangeResponse {
     Begun(Result<Box<Operation>, ApiError>),
     Stopped(Result<Box<PlaybookRun>, ApiError>),
     Proposed(Task, Result<Box<Proposal>, ApiError>),
+    Described(Result<Box<Draft>, ApiError>),
     /// What was done, in a sentence.
     Done(Result<String, ApiError>),
 }
@@ -120,5 +147,5 @@ pub enum ChangeResponse {
 #[must_use]
 pub fn unreachable(why: String) -> ApiError {
     ApiError::new(Code::Unavailable, why)
-        .hint("the outcome is unknown: check the operations screen (0) and the events (8)")
+        .hint("the outcome is unknown: check the screens Operations and Journal")
 }

@@ -14,12 +14,18 @@ pub mod simulated;
 pub mod tape;
 
 use std::{
-    sync::{Arc, mpsc::SyncSender},
+    fs::File,
+    sync::{
+        Arc,
+        mpsc::{self, Receiver, SyncSender},
+    },
+    thread,
     time::Instant,
 };
 
 use tokio::sync::{oneshot, watch};
 use walrus_admin_api::Endpoint;
+use walrus_admin_client::bundle::Contents;
 pub use walrus_recording::data::{DataRequest, Detail, Update};
 
 use self::{
@@ -59,7 +65,38 @@ pub trait ClusterAccess: Send + Sync {
         known: Vec<Endpoint>,
         stop: oneshot::Receiver<()>,
     ) -> Option<Result<Page, ReadError>>;
+
+    /// Writes a bundle with the last day. `known` as for [`ClusterAccess::act`].
+    ///
+    /// # Errors
+    /// No node responds, or the file cannot be written.
+    fn bundle(&self, file: &File, known: Vec<Endpoint>) -> Result<Contents, String>;
 }
 
 /// Maximum number of segments to request. More than the largest terminal can show.
 pub const CHAIN_LINKS: usize = 500;
+/// The messages of a source that may wait to be received.
+const WAITING_MAX: usize = 256;
+
+/// A running source.
+pub struct Running {
+    /// Data from the source.
+    pub told: Receiver<Update>,
+    /// Requests to the source.
+    pub wanted: watch::Sender<DataRequest>,
+    /// Sends changes and reads records; `None` for a recording.
+    pub access: Option<Arc<dyn ClusterAccess>>,
+}
+
+/// Starts a source. It ends when the receiver of its data is dropped.
+///
+/// # Errors
+/// The thread cannot be started.
+pub fn start(source: Box<dyn Source>, began: Instant) -> std::io::Result<Running> {
+    let (wanted, wishes) = watch::channel(DataRequest::default());
+    let (tell, told) = mpsc::sync_channel(WAITING_MAX);
+    let access = source.access();
+    let named = thread::Builder::new().name("source".to_owned());
+    drop(named.spawn(move || source.run(began, wishes, tell))?);
+    Ok(Running { told, wanted, access })
+}

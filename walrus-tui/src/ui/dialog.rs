@@ -1,6 +1,6 @@
 //! Draws the dialog for changes of the cluster: menu, plan and confirmation.
 
-use walrus_admin_api::{plan::Impact, preview::Preview};
+use walrus_admin_api::preview::Preview;
 
 use super::{overlay::boxed, paint::Canvas, text};
 use crate::{
@@ -23,6 +23,12 @@ pub(super) fn draw(app: &App, dialog: &Dialog, canvas: &mut Canvas<'_>) {
             lines(canvas, "Plan", &[(Style::Text, format!("planning: {what}"))]);
         }
         Dialog::Proposing(_) => lines(canvas, "Plan", &[(Style::Text, "planning".into())]),
+        Dialog::Describing => lines(canvas, "Edit", &[(Style::Text, "loading".into())]),
+        Dialog::Mistaken(_, mistakes) => {
+            let mut all = Vec::from_iter(mistakes.iter().map(|line| (Style::Error, line.clone())));
+            all.push((Style::Strong, "e edits your text again; esc discards it".to_owned()));
+            lines(canvas, "Nothing was changed", &all);
+        }
         Dialog::Stopping(Stopping { run, name, .. }) => {
             let what = "The run undoes its faults, reads back the records and ends with a verdict \
                         on the part that was run.";
@@ -101,25 +107,10 @@ fn told(plan: &Proposal) -> Vec<(Style, String)> {
         told.push((Style::Error, format!("x  {}", refusal.message)));
         told.extend(refusal.hint.iter().map(|hint| (Style::Text, format!("   {hint}"))));
     }
-    if let Some(numbers) = &plan.impact {
-        told.extend([(Style::Text, String::new()), (Style::Dim, impact(numbers))]);
+    if let Some(numbers) = plan.impact_in_words() {
+        told.extend([(Style::Text, String::new()), (Style::Dim, numbers)]);
     }
     told
-}
-
-fn impact(impact: &Impact) -> String {
-    let Impact { leases_move, segments_roll, segments_copy, bytes_copy, clients, .. } = impact;
-    let copies = match segments_copy {
-        0 => "0 B copied".to_owned(),
-        number => format!("{number} segments copied ({})", text::bytes(*bytes_copy as f64)),
-    };
-    let clients =
-        clients.map_or_else(String::new, |number| format!(", {number} client connections"));
-    format!(
-        "{leases_move} leaders move, {segments_roll} segments are sealed, {copies}; quorum {} of \
-         {} voters{clients}",
-        impact.quorum, impact.voters
-    )
 }
 
 fn question(confirming: &Confirming, canvas: &Canvas<'_>) -> Vec<(Style, String)> {

@@ -1,19 +1,39 @@
 //! Draws a frame: header, current screen, footer.
 
-use super::{footer, overlay, paint::Canvas, screens, scrubber, text};
+use ratatui::buffer::Buffer;
+
+use super::{
+    footer,
+    layout::{self, Need},
+    overlay,
+    paint::Canvas,
+    panel, scrubber, tabs, text,
+};
 use crate::{
     app::{
         App, Overlay, Place,
         past::{Pace, Past},
     },
-    model::{Link, change::Level, verdict},
+    model::{change::Level, verdict},
+    screens::{self, status},
+    view::{Block, Page, Panel},
 };
 
+/// From this width on, two stacks of panels stand side by side.
+const BESIDE_WIDTH: usize = 120;
 /// Below this size, only the verdict is shown.
 const TABLES_WIDTH: usize = 60;
 const TABLES_HEIGHT: usize = 16;
 
-pub fn draw(app: &App, canvas: &mut Canvas<'_>) {
+/// Draws a frame, and lets the console know what is where in it.
+pub fn draw(app: &mut App, buffer: &mut Buffer) {
+    let area = buffer.area;
+    let mut canvas = Canvas::new(buffer, area, app.theme);
+    whole(app, &mut canvas);
+    app.drawn(canvas.hits());
+}
+
+fn whole(app: &App, canvas: &mut Canvas<'_>) {
     let width = canvas.width();
     let height = canvas.height();
     if width < 20 || height < 4 {
@@ -35,52 +55,82 @@ pub fn draw(app: &App, canvas: &mut Canvas<'_>) {
     if width < TABLES_WIDTH || height < TABLES_HEIGHT {
         return card(app, &mut body);
     }
-    body.old_ms = old(app);
-    match app.place() {
-        Place::Screen(screen) => screens::draw(app, *screen, &mut body),
-        Place::Partition(name) => screens::partition::draw(app, name, &mut body),
-        Place::Group(name) => screens::group::draw(app, name, &mut body),
-        Place::Topic(name) => screens::topic::draw(app, name, &mut body),
-        Place::Why(object) => screens::why::draw(app, object, &mut body),
-        Place::Records(name) => screens::records::draw(app, name, &mut body),
-    }
-    body.old_ms = None;
-    if let Some(dialog) = &app.dialog {
-        return super::dialog::draw(app, dialog, &mut body);
-    }
-    match app.overlay {
-        Some(Overlay::Help) => overlay::help(app, &mut body),
-        None => {}
+    let tabs = tabs::draw(app, &mut body);
+    let rows = body.height() - tabs;
+    page(&mut body.part(0, tabs, width, rows), screens::page(app));
+    match (&app.dialog, app.overlay) {
+        (Some(dialog), _) => super::dialog::draw(app, dialog, &mut body),
+        (None, Some(Overlay::Help)) => overlay::help(app, &mut body),
+        (None, None) => overlay::finder(app, &mut body),
     }
 }
 
-/// Age of the data, if it is stale.
-fn old(app: &App) -> Option<u64> {
-    let age = app.model.age_ms(app.now)?;
-    let is_lost = matches!(app.model.link, Link::Lost { .. });
-    (is_lost || age > app.model.stale_ms()).then_some(age)
+fn page(canvas: &mut Canvas<'_>, page: Page<'_>) {
+    let width = canvas.width();
+    let height = canvas.height();
+    let theme = canvas.theme;
+    let main_width = width * 3 / 5;
+    let mut blocks = Vec::new();
+    for block in page {
+        match block {
+            Block::Beside { main, side } if width < BESIDE_WIDTH => {
+                blocks.extend(main.into_iter().chain(side).map(Block::Panel));
+            }
+            block => blocks.push(block),
+        }
+    }
+    let needs_of = |panels: &[Panel<'_>], width| -> Vec<Need> {
+        panels.iter().map(|one| panel::need(one, (width, height), theme)).collect()
+    };
+    let need = |block: &Block<'_>| match block {
+        Block::Panel(one) => panel::need(one, (width, height), theme),
+        Block::Beside { main, side } => {
+            Need::beside(&needs_of(main, main_width), &needs_of(side, width - main_width))
+        }
+    };
+    let needs: Vec<Need> = blocks.iter().map(need).collect();
+    stack(canvas, &blocks, &needs, |part, block| match block {
+        Block::Panel(one) => panel::draw(part, one),
+        Block::Beside { main, side } => {
+            for (panels, x, width) in
+                [(main, 0, main_width), (side, main_width, width - main_width)]
+            {
+                let mut column = part.part(x, 0, width, height);
+                stack(&mut column, panels, &needs_of(panels, width), panel::draw);
+            }
+        }
+    });
 }
 
-/// State of the connection and age of the data, for the header.
-fn age(app: &App) -> (Level, String) {
-    let theme = app.theme;
-    let full = theme.glyph("●", "*");
-    let half = theme.glyph("◐", "!");
-    let none = theme.glyph("○", "o");
+/// Draws items below each other.
+fn stack<T>(
+    canvas: &mut Canvas<'_>,
+    items: &[T],
+    needs: &[Need],
+    draw: impl Fn(&mut Canvas<'_>, &T),
+) {
+    let width = canvas.width();
+    let mut y = 0;
+    for (item, height) in items.iter().zip(layout::heights(needs, canvas.height())) {
+        if height > 0 {
+            draw(&mut canvas.part(0, y, width, height), item);
+        }
+        y += height;
+    }
+}
+
+/// State of the connection and age of the data, or the time that is shown.
+fn age(app: &App) -> String {
     if let Some(past) = &app.past {
-        return (Level::Warn, past_in_words(app, past));
+        return past_in_words(app, past);
     }
-    match (&app.model.link, app.model.age_ms(app.now)) {
-        (Link::Connecting, _) => (Level::Warn, format!("{none} CONNECTING")),
-        (Link::Lost { tries, next_at, .. }, _) => {
-            let wait = text::span(next_at.since(app.now));
-            (Level::Error, format!("{none} DISCONNECTED, retry in {wait} ({tries})"))
-        }
-        (Link::Live, Some(age)) if age > app.model.stale_ms() => {
-            (Level::Warn, format!("{half} STALE {}", text::span(age)))
-        }
-        (Link::Live, age) => (Level::Info, format!("{full} LIVE {}", text::span(age.unwrap_or(0)))),
-    }
+    let (level, state) = status::connection(app);
+    let sign = match level {
+        Level::Info => app.theme.glyph("●", "*"),
+        Level::Warn => app.theme.glyph("◐", "!"),
+        Level::Error => app.theme.glyph("○", "o"),
+    };
+    format!("{sign} {state}")
 }
 
 /// Describes the time that is shown instead of the present.
@@ -150,26 +200,16 @@ fn header(app: &App, canvas: &mut Canvas<'_>) {
     let way: Vec<String> = app.places.iter().map(Place::title).collect();
     let way = way.join(theme.glyph(" › ", " > "));
     let mut left = format!(" walrus{}", target(app, bar));
-    let mut right = Vec::new();
-    let (_, age) = age(app);
-    right.push(age);
+    let mut right = vec![age(app)];
     if let Some(snapshot) = app.model.seen() {
         let room = if width < 100 { 7 } else { 22 };
         left.push_str(&format!(" {bar}{}", text::cut(&snapshot.cluster, room, theme.ascii)));
-        let serve = snapshot
-            .nodes
-            .iter()
-            .filter(|entry| entry.silent.is_none() && entry.node.state.serves());
-        let known = snapshot
-            .nodes
-            .iter()
-            .filter(|entry| entry.node.state != walrus_admin_api::node::NodeState::Removed);
         let leads = snapshot.group.leader.map_or("none".to_owned(), |leader| leader.to_string());
         right.push(match snapshot.group.silent_ms {
             Some(ms) => format!("NO QUORUM for {}", text::span(ms)),
             None => format!("controller {leads}, term {}", snapshot.group.term),
         });
-        right.push(format!("{}/{} nodes", serve.count(), known.count()));
+        right.push(status::nodes(snapshot));
     }
     right.extend(app.wall_now().map(text::clock));
     left.push_str(&format!(" {bar}{way}"));

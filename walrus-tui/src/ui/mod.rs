@@ -1,17 +1,21 @@
-//! Draws the console: functions from the state to the cells of a frame, without I/O.
+//! Draws the console in a terminal: the [`crate::view`] of the current screen, and what is around
+//! and above it. These are functions from the state to the cells of a frame, without I/O.
 
-pub mod chain;
+mod cell;
+mod chart;
 mod dialog;
+mod flow;
 mod footer;
 pub mod frame;
-mod heat;
+mod layout;
 mod overlay;
-pub mod paint;
-pub mod screens;
-pub mod scrubber;
-pub mod spark;
-pub mod table;
-mod terms;
+mod paint;
+mod panel;
+mod pictures;
+mod scrubber;
+mod table;
+mod tabs;
+mod writing;
 
 pub use crate::{
     format::{payload, text},

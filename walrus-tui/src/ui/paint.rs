@@ -1,11 +1,11 @@
 //! Writes text to a frame. Everything outside of the given area is clipped.
 
-use std::{cell::RefCell, rc::Rc};
+use std::{cell::RefCell, ops::Range, rc::Rc};
 
 use ratatui::{buffer::Buffer, layout::Rect, style::Style};
 
 use super::{
-    hits::{Hits, TableHit},
+    hits::{Hits, TabHit, TableHit},
     text,
     theme::Theme,
 };
@@ -13,35 +13,31 @@ use crate::model::change::Level;
 
 /// An area of a frame. Columns and rows count from its upper left corner.
 #[derive(Debug)]
-pub struct Canvas<'a> {
+pub(super) struct Canvas<'a> {
     buffer: &'a mut Buffer,
     area: Rect,
     /// Colours and characters.
-    pub theme: Theme,
-    /// Age of the data, if it is stale. Boxes show it in their title.
-    pub old_ms: Option<u64>,
+    pub(super) theme: Theme,
     hits: Rc<RefCell<Hits>>,
 }
 
 impl<'a> Canvas<'a> {
     /// Clips `area` to the frame.
-    pub fn new(buffer: &'a mut Buffer, area: Rect, theme: Theme) -> Self {
+    pub(super) fn new(buffer: &'a mut Buffer, area: Rect, theme: Theme) -> Self {
         let area = area.intersection(buffer.area);
-        Self { buffer, area, theme, old_ms: None, hits: Rc::default() }
+        Self { buffer, area, theme, hits: Rc::default() }
     }
 
-    #[must_use]
-    pub const fn width(&self) -> usize {
+    pub(super) const fn width(&self) -> usize {
         self.area.width as usize
     }
 
-    #[must_use]
-    pub const fn height(&self) -> usize {
+    pub(super) const fn height(&self) -> usize {
         self.area.height as usize
     }
 
     /// The area at column `x` and row `y` with this size, clipped to this canvas.
-    pub fn part(&mut self, x: usize, y: usize, width: usize, height: usize) -> Canvas<'_> {
+    pub(super) fn part(&mut self, x: usize, y: usize, width: usize, height: usize) -> Canvas<'_> {
         let x = x.min(self.width());
         let y = y.min(self.height());
         let area = Rect {
@@ -51,28 +47,36 @@ impl<'a> Canvas<'a> {
             height: cells(height.min(self.height() - y)),
         };
         let hits = Rc::clone(&self.hits);
-        Canvas { buffer: self.buffer, area, theme: self.theme, old_ms: self.old_ms, hits }
+        Canvas { buffer: self.buffer, area, theme: self.theme, hits }
     }
 
     /// Position and size in the frame.
-    #[must_use]
-    pub const fn area(&self) -> Rect {
+    pub(super) const fn area(&self) -> Rect {
         self.area
     }
 
     /// Registers a table for mouse clicks.
-    pub fn hit(&self, table: TableHit) {
-        self.hits.borrow_mut().0.push(table);
+    pub(super) fn hit(&self, table: TableHit) {
+        self.hits.borrow_mut().table = Some(table);
     }
 
-    /// All tables that were registered with [`Self::hit`].
-    #[must_use]
-    pub fn hits(&self) -> Hits {
+    /// The same for a tab.
+    pub(super) fn hit_tab(&self, tab: TabHit) {
+        self.hits.borrow_mut().tabs.push(tab);
+    }
+
+    /// Registers how far the open record is scrolled.
+    pub(super) fn scrolled(&self, top: Option<usize>) {
+        self.hits.borrow_mut().scroll = top;
+    }
+
+    /// All that was registered.
+    pub(super) fn hits(&self) -> Hits {
         self.hits.borrow().clone()
     }
 
     /// Clears text and styles. Styles must go too, because later styles are added to existing ones.
-    pub fn wipe(&mut self) {
+    pub(super) fn wipe(&mut self) {
         for row in self.area.rows() {
             for cell in row.columns() {
                 self.buffer[cell.as_position()].reset();
@@ -82,7 +86,7 @@ impl<'a> Canvas<'a> {
     }
 
     /// Writes a text, truncated to the area. Returns the column after it.
-    pub fn put(&mut self, x: usize, y: usize, text: &str, style: Style) -> usize {
+    pub(super) fn put(&mut self, x: usize, y: usize, text: &str, style: Style) -> usize {
         if y >= self.height() || x >= self.width() {
             return x;
         }
@@ -121,28 +125,41 @@ impl<'a> Canvas<'a> {
     }
 
     /// Writes a character that is one cell wide.
-    pub fn sign(&mut self, x: usize, y: usize, sign: &'static str, style: Style) {
+    pub(super) fn sign(&mut self, x: usize, y: usize, sign: &'static str, style: Style) {
         if x < self.width() && y < self.height() {
             self.cell((self.area.x + cells(x), self.area.y + cells(y)), sign, style);
         }
     }
 
+    /// Fills some columns of a row with such a character.
+    pub(super) fn repeat(
+        &mut self,
+        columns: Range<usize>,
+        y: usize,
+        sign: &'static str,
+        style: Style,
+    ) {
+        for x in columns {
+            self.sign(x, y, sign, style);
+        }
+    }
+
     /// Writes a right-aligned text that ends before column `end`.
-    pub fn put_right(&mut self, end: usize, y: usize, text: &str, style: Style) {
+    pub(super) fn put_right(&mut self, end: usize, y: usize, text: &str, style: Style) {
         let wide = text::width_cleaned(text);
         self.put(end.saturating_sub(wide), y, text, style);
     }
 
     /// Changes the style of a row.
-    pub fn restyle(&mut self, y: usize, style: Style) {
+    pub(super) fn restyle(&mut self, y: usize, style: Style) {
         if y < self.height() {
             let row = Rect { y: self.area.y + cells(y), height: 1, ..self.area };
             self.buffer.set_style(row, style);
         }
     }
 
-    /// Draws a box with a title, and returns its inner area.
-    pub fn framed(&mut self, title: &str) -> Canvas<'_> {
+    /// Draws a box with a title, and returns its inner area. A level colours both.
+    pub(super) fn framed(&mut self, title: &str, level: Option<Level>) -> Canvas<'_> {
         let width = self.width();
         let height = self.height();
         if width < 2 || height < 2 {
@@ -151,26 +168,25 @@ impl<'a> Canvas<'a> {
         let theme = self.theme;
         let line = theme.glyph("─", "-");
         let post = theme.glyph("│", "|");
-        let style = theme.dim();
+        let style = level.map_or_else(|| theme.faint(), |level| theme.level(level));
         let corners = if theme.ascii { ["+", "+", "+", "+"] } else { ["┌", "┐", "└", "┘"] };
         for (y, ends) in [(0, [corners[0], corners[1]]), (height - 1, [corners[2], corners[3]])] {
             self.sign(0, y, ends[0], style);
-            (1..width - 1).for_each(|x| self.sign(x, y, line, style));
+            self.repeat(1..width - 1, y, line, style);
             self.sign(width - 1, y, ends[1], style);
         }
         for y in 1..height - 1 {
             self.sign(0, y, post, style);
             self.sign(width - 1, y, post, style);
         }
-        let old = self.old_ms.map(|ms| format!(" {} old ", text::span(ms)));
-        let old = old.filter(|old| text::width(old) + 6 < width);
-        let taken = old.as_ref().map_or(0, |old| text::width(old) + 1);
-        if let Some(old) = &old {
-            self.put_right(width - 2, 0, old, theme.level(Level::Warn));
-        }
-        if !title.is_empty() && width > taken + 6 {
-            let mut head = self.part(2, 0, width - 4 - taken, 1);
-            head.put(0, 0, &format!(" {title} "), theme.strong());
+        if !title.is_empty() && width > 6 {
+            let ink = level.map_or_else(|| theme.heading(), |level| theme.level(level));
+            self.part(2, 0, width - 4, 1).put(
+                0,
+                0,
+                &format!(" {title} "),
+                ink.patch(theme.strong()),
+            );
         }
         self.part(1, 1, width - 2, height - 2)
     }

@@ -1,150 +1,102 @@
-//! Draws tables. Only visible rows are formatted.
+//! Draws a table. Only visible rows are formatted.
 
-use ratatui::style::Style;
+use super::{cell, hits::TableHit, paint::Canvas};
+use crate::view::{Cell, Column, Side, Table};
 
-use super::{hits::TableHit, paint::Canvas};
-pub use crate::app::window::Window;
-
-/// Alignment of a column.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Side {
-    /// For text.
-    Left,
-    /// For numbers.
-    Right,
-}
-
-#[derive(Debug, Clone, Copy)]
-pub struct Column {
-    pub title: &'static str,
-    /// Width in cells.
-    pub width: usize,
-    pub side: Side,
-    /// Columns with a higher rank are dropped first if there is not enough room.
-    pub rank: u8,
-    /// Whether the column takes the remaining width.
-    pub grows: bool,
-}
-
-#[must_use]
-pub const fn words(title: &'static str, width: usize, rank: u8) -> Column {
-    Column { title, width, side: Side::Left, rank, grows: false }
-}
-
-#[must_use]
-pub const fn numbers(title: &'static str, width: usize, rank: u8) -> Column {
-    Column { title, width, side: Side::Right, rank, grows: false }
-}
-
-/// A text column that takes the remaining width, at least `width`.
-#[must_use]
-pub const fn rest(title: &'static str, width: usize, rank: u8) -> Column {
-    Column { title, width, side: Side::Left, rank, grows: true }
-}
-
-/// A text with its style.
-#[derive(Debug, Clone)]
-pub struct Cell {
-    pub text: String,
-    pub style: Style,
-}
-
-impl Cell {
-    pub fn new(text: impl Into<String>, style: Style) -> Self {
-        Self { text: text.into(), style }
+/// Draws the titles and the visible rows. Returns the number of rows below them.
+pub(super) fn draw(canvas: &mut Canvas<'_>, table: &Table<'_>) -> usize {
+    let theme = canvas.theme;
+    if table.rows == 0 {
+        canvas.put(1, 0, table.empty, theme.dim());
+        return 0;
     }
-}
-
-impl From<String> for Cell {
-    fn from(text: String) -> Self {
-        Self::new(text, Style::new())
+    let room = canvas.height().saturating_sub(1);
+    let window = table.window.map(|window| window.fitted(table.rows, room));
+    let top = window.map_or(0, |window| window.top);
+    let rows: Vec<Vec<Cell>> = (top..table.rows).take(room).map(&table.row).collect();
+    let width = canvas.width().saturating_sub(2);
+    let placed = place(&sized(&table.columns, &rows, width), width);
+    let mut titles = Vec::with_capacity(placed.len());
+    for Placed { index, x, width } in placed {
+        let column = &table.columns[index];
+        let mut part = canvas.part(1 + x, 0, width, room + 1);
+        titles.push((column.title.clone(), part.area().left(), part.area().right()));
+        let title = Cell::dim(column.title.as_ref());
+        let cells = rows.iter().map(|row| row.get(index));
+        for (y, cell) in std::iter::once(Some(&title)).chain(cells).enumerate() {
+            let Some(cell) = cell else { continue };
+            let x = match column.side {
+                Side::Left => 0,
+                Side::Right => width.saturating_sub(cell::width(cell).unwrap_or(width)),
+            };
+            cell::put(&mut part, x, y, cell);
+        }
     }
+    if let Some(window) = window {
+        canvas.restyle(1 + window.chosen - top, theme.chosen());
+        canvas.hit(TableHit { area: canvas.area(), top, rows: table.rows, titles });
+    }
+    table.rows - top - rows.len()
 }
 
-/// Indexes of the columns that fit into `width`.
-#[must_use]
-pub fn fitting(columns: &[Column], width: usize) -> Vec<usize> {
+/// Gives each column of text the width of its visible cells, up to two fifths of the table. Numbers
+/// keep their usual width, so that the columns do not move when the figures change.
+fn sized(columns: &[Column], rows: &[Vec<Cell>], width: usize) -> Vec<Column> {
+    let mut columns = columns.to_vec();
+    for (index, column) in columns.iter_mut().enumerate() {
+        let cells = rows.iter().filter_map(|row| row.get(index));
+        let needed = cells.map(|cell| cell::width(cell).unwrap_or(column.width)).max().unwrap_or(0);
+        let least = if column.side == Side::Right { column.width } else { column.title.len() };
+        let most = if column.grows { column.width } else { column.width.max(width * 2 / 5) };
+        column.width = needed.min(most).max(least);
+    }
+    columns
+}
+
+/// Where a column is drawn.
+#[derive(Debug, PartialEq, Eq)]
+struct Placed {
+    index: usize,
+    x: usize,
+    width: usize,
+}
+
+/// Drops the columns of the highest rank until the others fit, and spreads the room that is left.
+fn place(columns: &[Column], width: usize) -> Vec<Placed> {
     let mut kept: Vec<usize> = (0..columns.len()).collect();
     let needed = |kept: &[usize]| kept.iter().map(|at| columns[*at].width + 1).sum::<usize>();
     while kept.len() > 1 && needed(&kept) > width + 1 {
         let goes = kept.iter().copied().max_by_key(|at| (columns[*at].rank, *at)).unwrap_or(0);
         kept.retain(|at| *at != goes);
     }
-    kept
-}
-
-/// Gives the remaining width to the first column that grows.
-fn grown(columns: &[Column], kept: &[usize], width: usize) -> Vec<Column> {
-    let mut columns = columns.to_vec();
-    let needed: usize = kept.iter().map(|at| columns[*at].width + 1).sum();
-    if let Some(at) = kept.iter().find(|at| columns[**at].grows) {
-        columns[*at].width += (width + 1).saturating_sub(needed);
+    let mut free = (width + 1).saturating_sub(needed(&kept));
+    let is_roomy = free >= 2 * kept.len();
+    if is_roomy {
+        free -= kept.len();
     }
-    columns
-}
-
-/// Draws the titles and the rows from `window.top` on. `row` returns a cell for each column.
-pub fn draw(
-    canvas: &mut Canvas<'_>,
-    columns: &[Column],
-    (rows, window): (usize, Option<Window>),
-    mut row: impl FnMut(usize) -> Vec<Cell>,
-) {
-    let theme = canvas.theme;
-    let kept = fitting(columns, canvas.width().saturating_sub(2));
-    let columns = grown(columns, &kept, canvas.width().saturating_sub(2));
-    let mut x = 1;
-    let mut titles = Vec::with_capacity(kept.len());
-    for at in &kept {
-        let column = &columns[*at];
-        let mut part = canvas.part(x, 0, column.width, 1);
-        let area = part.area();
-        titles.push((column.title, area.left(), area.right()));
-        column.put(&mut part, &Cell::new(column.title, theme.dim()));
-        x += column.width + 1;
+    let mut x = 0;
+    let mut placed = Vec::with_capacity(kept.len());
+    for index in kept {
+        let column = &columns[index];
+        let width = column.width + if column.grows { std::mem::take(&mut free) } else { 0 };
+        placed.push(Placed { index, x, width });
+        x += width + 1 + usize::from(is_roomy);
     }
-    if let Some(window) = window {
-        canvas.hit(TableHit { area: canvas.area(), top: window.top, rows, titles });
-    }
-    let seen = canvas.height().saturating_sub(1);
-    let top = window.map_or(0, |window| window.top);
-    for line in 0..seen.min(rows.saturating_sub(top)) {
-        let cells = row(top + line);
-        let mut x = 1;
-        for at in &kept {
-            if let Some(cell) = cells.get(*at) {
-                columns[*at].put(&mut canvas.part(x, line + 1, columns[*at].width, 1), cell);
-            }
-            x += columns[*at].width + 1;
-        }
-        if window.is_some_and(|window| window.chosen == top + line) {
-            canvas.restyle(line + 1, theme.chosen());
-        }
-    }
-}
-
-impl Column {
-    /// Draws a cell with the column's alignment.
-    fn put(&self, part: &mut Canvas<'_>, cell: &Cell) {
-        match self.side {
-            Side::Left => {
-                part.put(0, 0, &cell.text, cell.style);
-            }
-            Side::Right => part.put_right(self.width, 0, &cell.text, cell.style),
-        }
-    }
+    placed
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::view::words;
 
     #[test]
     fn columns_of_the_highest_rank_go_first() {
         let columns = [words("A", 5, 0), words("B", 5, 2), words("C", 5, 1)];
-        assert_eq!(fitting(&columns, 17), [0, 1, 2]);
-        assert_eq!(fitting(&columns, 16), [0, 2]);
-        assert_eq!(fitting(&columns, 11), [0, 2]);
-        assert_eq!(fitting(&columns, 1), [0]);
+        let kept = |width| Vec::from_iter(place(&columns, width).iter().map(|placed| placed.index));
+        assert_eq!(kept(17), [0, 1, 2]);
+        assert_eq!(kept(16), [0, 2]);
+        assert_eq!(kept(11), [0, 2]);
+        assert_eq!(kept(1), [0]);
     }
 }

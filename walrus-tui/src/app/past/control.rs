@@ -105,13 +105,17 @@ impl App {
         what: &str,
     ) {
         let tape = &self.tape;
+        // Detail data belongs to the sample before it, and a step back must leave that sample.
+        let back_from = |at: u64| {
+            let sample = tape.find(at + 1, Direction::Back, Record::is_sample);
+            tape.find(sample.unwrap_or(at), Direction::Back, &is)
+        };
         let found = match (self.past.as_ref().map(|_| self.stands_at()), way) {
             (None, Direction::On) => return self.tell("this is the present".to_owned()),
-            (None | Some(None), Direction::Back) => {
-                tape.last().and_then(|last| tape.find(last, way, is))
-            }
-            (Some(None), Direction::On) => tape.find(tape.first(), way, is),
-            (Some(Some(at)), _) => tape.find(at, way, is),
+            (None | Some(None), Direction::Back) => tape.last().and_then(back_from),
+            (Some(None), Direction::On) => tape.find(tape.first(), way, &is),
+            (Some(Some(at)), Direction::Back) => back_from(at),
+            (Some(Some(at)), Direction::On) => tape.find(at, way, &is),
         };
         match (found, way) {
             (Some(number), _) => self.show(number),

@@ -1,6 +1,9 @@
 //! Sends changes to a cluster, and reads its records.
 
-use std::time::Duration;
+use std::{
+    fs::File,
+    time::{Duration, SystemTime},
+};
 
 use tokio::sync::oneshot;
 use walrus_admin_api::{
@@ -9,12 +12,16 @@ use walrus_admin_api::{
     plan::{Plan, RunRequest},
     playbook::{PlaybookRun, StopRequest},
 };
-use walrus_admin_client::{Client, Credentials, actor};
+use walrus_admin_client::{
+    Client, Credentials, actor,
+    bundle::{self, Contents},
+};
 
 use super::{
     ANSWER_MAX, records,
     tasks::{self, refused},
 };
+use crate::draft::Draft;
 use crate::source::{
     ClusterAccess,
     change::{ChangeRequest, ChangeResponse, unreachable},
@@ -28,6 +35,8 @@ pub(super) struct LiveAccess {
     pub(super) credentials: Credentials,
 }
 
+/// How far the history in a bundle goes back.
+const BUNDLE_SPAN: Duration = Duration::from_secs(86_400);
 /// Timeout for a change.
 const ACT_MAX: Duration = Duration::from_secs(15);
 
@@ -57,6 +66,11 @@ impl LiveAccess {
                 tasks::propose(&client, task).await.map(Box::new),
             ),
             ChangeRequest::Do(work) => ChangeResponse::Done(tasks::carry_out(&client, work).await),
+            ChangeRequest::Describe(editable) => {
+                let definition = client.get("/v1/definition").await.map_err(refused);
+                let draft = definition.and_then(|definition| Draft::of(editable, definition));
+                ChangeResponse::Described(draft.map(Box::new))
+            }
             ChangeRequest::Cancel(id) => {
                 let request = CancelRequest { actor: actor() };
                 let path = format!("/v1/operations/{id}/cancel");
@@ -104,5 +118,16 @@ impl ClusterAccess for LiveAccess {
         // Does not wait for a DNS lookup, which cannot be cancelled.
         runtime.shutdown_background();
         read
+    }
+
+    fn bundle(&self, file: &File, known: Vec<Endpoint>) -> Result<Contents, String> {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        let client = self.client(known, ACT_MAX);
+        runtime.map_err(|why| why.to_string())?.block_on(async {
+            let health = client.health().await.map_err(|why| why.to_string())?;
+            let since = (SystemTime::now() - BUNDLE_SPAN).into();
+            let written = bundle::write(file, &client, &health, since, |_, _| {}).await;
+            written.map_err(|why| why.to_string())
+        })
     }
 }

@@ -4,10 +4,10 @@ use std::{collections::BTreeMap, time::SystemTime};
 
 use walrus_admin_api::{
     ApiError, Code,
-    edit::{Edit, EditPlan, EditRequest, Edited},
+    edit::{Edit, EditPlan, EditRequest, Edited, Undo},
     escape,
     event::{JournalNote, Noted},
-    finding::count,
+    finding::{count, time_of_day},
     group::GroupStatus,
     in_shell,
     plan::Danger,
@@ -71,6 +71,7 @@ pub(super) async fn propose(client: &Client, task: Task) -> Result<Proposal, Api
     match task {
         Task::Edit(edits) => propose_edits(client, edits).await,
         Task::Reset { group, to, place } => propose_reset(client, group, &to, place).await,
+        Task::Undo(entry) => propose_undo(client, entry).await,
         Task::Abort(id) => propose_abort(client, id).await,
         Task::Write(record) => propose_write(client, record).await,
     }
@@ -84,6 +85,18 @@ async fn propose_edits(client: &Client, edits: Vec<Edit>) -> Result<Proposal, Ap
     let preview = Preview::of_edits(&plan);
     let work = (!plan.edits.is_empty()).then_some(Work::Edit(plan.edits));
     Ok(proposal("change", subject, preview, command, work))
+}
+
+async fn propose_undo(client: &Client, entry: Option<u64>) -> Result<Proposal, ApiError> {
+    let query = entry.map_or_else(String::new, |entry| format!("?entry={entry}"));
+    let undo: Undo = client.get(&format!("/v1/undo{query}")).await.map_err(refused)?;
+    let mut proposal = propose_edits(client, undo.edits).await?;
+    for event in &undo.entries {
+        let change = format!("{}: {}", event.subject, event.text());
+        let when = time_of_day(event.at_ms);
+        proposal.preview.effects.push(format!("This undoes the change of {when}: {change}"));
+    }
+    Ok(Proposal { verb: "undo a change of", ..proposal })
 }
 
 async fn propose_abort(client: &Client, id: String) -> Result<Proposal, ApiError> {

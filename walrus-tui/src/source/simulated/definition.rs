@@ -3,20 +3,25 @@
 use std::collections::BTreeMap;
 
 use walrus_admin_api::{
-    acl,
+    ApiError, Code, acl,
     definition::{Definition, Quota, QuotaEntity, SettingList, SettingValue, TopicDefinition},
+    edit::{Edit, Values},
+    finding::count,
     impact::NodeImpact,
+    plan::Danger,
+    preview::Preview,
     schema::{SchemaVersion, SubjectDefinition},
 };
 use walrus_types::NodeId;
 
 use super::{Simulated, node_id};
+use crate::source::change::{ChangeRequest, Proposal, Work};
 
 /// Each setting with its name in Kafka and its default.
 const SETTINGS: [(&str, &str, &str); 4] = [
     ("topics.auto-create", "auto.create.topics.enable", "true"),
     ("topics.partitions", "num.partitions", "1"),
-    ("topics.retention-bytes", "log.retention.bytes", "-1"),
+    ("topics.replication-factor", "default.replication.factor", "3"),
     ("topics.retention-ms", "log.retention.ms", "604800000"),
 ];
 const ORDER: &str = r#"{"type":"record","name":"Order","fields":[{"name":"order","type":"long"},{"name":"customer","type":"long"},{"name":"total","type":"double"}]}"#;
@@ -52,6 +57,15 @@ pub(super) fn at_start() -> Definition {
 
 fn one(key: &str, value: &str) -> BTreeMap<String, String> {
     [(key.to_owned(), value.to_owned())].into()
+}
+
+fn set(configs: &mut BTreeMap<String, String>, values: &Values) {
+    for (key, value) in values {
+        match value {
+            Some(value) => configs.insert(key.clone(), value.clone()),
+            None => configs.remove(key),
+        };
+    }
 }
 
 impl Simulated {
@@ -90,6 +104,53 @@ impl Simulated {
             });
         }
         SettingList { items, missing: Vec::new() }
+    }
+
+    pub(super) fn propose(&self, edits: &[Edit]) -> Result<Proposal, ApiError> {
+        self.edited(edits)?;
+        let commands: Vec<String> = edits.iter().flat_map(Edit::commands).collect();
+        let changes =
+            commands.iter().map(|command| command.replacen("walrusctl ", "", 1)).collect();
+        let preview = Preview { changes, ..Preview::empty(Danger::Low) };
+        Ok(Proposal {
+            verb: "change",
+            subject: edits.first().map(Edit::subject).unwrap_or_default(),
+            preview: preview
+                .unknown("the demo keeps the new values, but they have no effect on it"),
+            impact: None,
+            command: commands.join(" && "),
+            request: Some(ChangeRequest::Do(Work::Edit(edits.to_vec()))),
+        })
+    }
+
+    pub(super) fn carry_out(&mut self, edits: &[Edit]) -> Result<String, ApiError> {
+        self.configured = self.edited(edits)?;
+        Ok(count(edits.len(), "change"))
+    }
+
+    /// What is configured after some edits.
+    fn edited(&self, edits: &[Edit]) -> Result<Definition, ApiError> {
+        let mut configured = self.configured.clone();
+        for edit in edits {
+            match edit {
+                Edit::TopicConfigs { topic, values } if self.topic_status(topic).is_some() => {
+                    let config = self.topic_configs(topic);
+                    let usual = TopicDefinition { config, ..TopicDefinition::default() };
+                    set(
+                        &mut configured.topics.entry(topic.clone()).or_insert(usual).config,
+                        values,
+                    );
+                }
+                Edit::Settings { node: None, values } => set(&mut configured.settings, values),
+                Edit::AddAcl { rule } => configured.acls.extend([rule.clone()]),
+                Edit::RemoveAcl { rule } => configured.acls.retain(|other| other != rule),
+                _ => {
+                    let why = "the demo changes only ACLs, settings and the configs of its topics";
+                    return Err(ApiError::new(Code::Refused, why).hint("connect to a cluster"));
+                }
+            }
+        }
+        Ok(configured)
     }
 
     /// Only the metadata quorum is judged.

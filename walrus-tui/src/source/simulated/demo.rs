@@ -1,6 +1,7 @@
 //! The simulated cluster as a data source. It runs in real time and accepts changes.
 
 use std::{
+    fs::File,
     sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc::SyncSender},
     time::{Duration, Instant},
 };
@@ -10,6 +11,7 @@ use tokio::{
     time::timeout_at,
 };
 use walrus_admin_api::Endpoint;
+use walrus_admin_client::bundle::Contents;
 use walrus_types::UptimeMs;
 
 use super::{STEP_MS, Simulated};
@@ -50,6 +52,10 @@ impl ClusterAccess for Demo {
             std::thread::sleep(std::time::Duration::from_millis(super::STEP_MS));
         }
         Some(self.made().read(reading))
+    }
+
+    fn bundle(&self, _file: &File, _known: Vec<Endpoint>) -> Result<Contents, String> {
+        Err("a bundle needs a real cluster".to_owned())
     }
 }
 

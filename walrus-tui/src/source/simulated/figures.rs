@@ -53,7 +53,7 @@ impl Simulated {
             topic: topic.topic.clone(),
             partitions: topic.partitions.len() as u64,
             keeps: topic.keeps.unwrap_or_default(),
-            writers: [format!("{}-api", topic.topic)].into(),
+            writers: writers(&topic.topic),
             configs: self.topic_configs(&topic.topic),
             ..TopicStatus::default()
         };
@@ -164,6 +164,14 @@ impl Simulated {
                 why::node(entry, entry.silent.is_none().then_some(&[usage.clone(), usage]), health)
             }
         })
+    }
+}
+
+fn writers(topic: &str) -> BTreeSet<String> {
+    match topic {
+        "clicks" => ["clickstream", "mobile-gateway"].map(str::to_owned).into(),
+        "orders" => ["checkout-1", "refunds"].map(str::to_owned).into(),
+        _ => [format!("{topic}-api")].into(),
     }
 }
 

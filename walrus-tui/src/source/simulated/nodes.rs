@@ -87,7 +87,7 @@ impl Simulated {
                 leaders_drained: false,
                 storage: StorageId(uuid(at)),
                 incarnation: BrokerEpoch(life.incarnation),
-                rack: None,
+                rack: Some(format!("zone-{}", ["a", "b", "c"][at % 3])),
                 addresses: Addresses {
                     client: address(9092),
                     listeners: std::collections::BTreeMap::new(),

@@ -10,7 +10,10 @@ use walrus_admin_api::{
 use walrus_types::{NodeId, OperationId, PlanId, TimestampMs};
 
 use super::{Simulated, node_id};
-use crate::source::change::{ChangeRequest, ChangeResponse};
+use crate::{
+    draft::Draft,
+    source::change::{ChangeRequest, ChangeResponse, Task, Work},
+};
 
 /// Number of partitions that an operation rolls or moves per second.
 const EACH_STEP: usize = 4;
@@ -55,9 +58,16 @@ impl Simulated {
                 ChangeResponse::Begun(self.run_plan(*plan, "you").map(Box::new))
             }
             ChangeRequest::Cancel(id) => ChangeResponse::Begun(self.cancel(*id).map(Box::new)),
+            ChangeRequest::Describe(editable) => ChangeResponse::Described(
+                Draft::of(editable.clone(), self.definition()).map(Box::new),
+            ),
+            ChangeRequest::Propose(task @ Task::Edit(edits)) => {
+                ChangeResponse::Proposed(task.clone(), self.propose(edits).map(Box::new))
+            }
+            ChangeRequest::Do(Work::Edit(edits)) => ChangeResponse::Done(self.carry_out(edits)),
             ChangeRequest::Propose(_) | ChangeRequest::Do(_) => act.failed(ApiError::new(
                 Code::Refused,
-                "the demo has only drains, rollovers and the like; this needs a real cluster",
+                "the demo cannot do this; it needs a real cluster",
             )),
             ChangeRequest::Stop(run) => ChangeResponse::Stopped(self.stop_run(*run).map(Box::new)),
         }

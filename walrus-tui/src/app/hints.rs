@@ -1,0 +1,88 @@
+//! The keys that matter on the current screen, for the footer and the help.
+
+use super::{App, Place, lists::Listing};
+use crate::{input::keymap::Action, screen::Screen};
+
+/// An action, with what it does here.
+type Hint = (Action, &'static str);
+
+const IN_PAST: [Hint; 8] = [
+    (Action::SampleBack, "step back"),
+    (Action::SampleOn, "forward"),
+    (Action::Live, "now"),
+    (Action::EventBack, "previous event"),
+    (Action::EventOn, "next"),
+    (Action::Time, "time"),
+    (Action::Slower, "slower"),
+    (Action::Faster, "faster"),
+];
+
+const IN_RECORDS: [Hint; 9] = [
+    (Action::Find, "search"),
+    (Action::Live, "follow"),
+    (Action::Refresh, "reload"),
+    (Action::Open, "whole record"),
+    (Action::Format, "text, JSON, hex"),
+    (Action::Filter, "filter"),
+    (Action::Up, "older"),
+    (Action::Copy, "copy the value"),
+    (Action::Write, "write to a file"),
+];
+
+impl App {
+    /// The keys of the current screen, the most useful first.
+    #[must_use]
+    pub fn hints(&self) -> Vec<Hint> {
+        if self.past.is_some() {
+            let freeze = (Action::Freeze, if self.is_held() { "play" } else { "pause" });
+            return [&[freeze], &IN_PAST[..]].concat();
+        }
+        if let Some(records) = &self.records {
+            let is_searching = records.query.is_some() && records.reading.is_some();
+            let back = (Action::Back, if is_searching { "stop" } else { "back" });
+            return [&[back], &IN_RECORDS[..]].concat();
+        }
+        let mut hints = vec![(Action::Command, "find")];
+        if self.listing().is_some() {
+            hints.push((Action::Filter, "filter"));
+        }
+        hints.push((Action::Do, "actions"));
+        hints.extend(self.own_hints());
+        if self.chosen_editable().is_some() {
+            hints.push((Action::Edit, "edit"));
+        }
+        if self.chosen_object().is_some() && !matches!(self.place(), Place::Why(_)) {
+            hints.push((Action::Why, "why"));
+            hints.push((Action::Open, "open"));
+        }
+        if self.places.len() > 1 {
+            hints.push((Action::Back, "back"));
+        }
+        if self.listing().is_some_and(|listing| listing.orders().len() > 1) {
+            hints.push((Action::Sort, "sort"));
+        }
+        if self.listing() == Some(Listing::Topics) {
+            hints.push((Action::Internal, "internal topics"));
+        }
+        hints.extend([(Action::Freeze, "pause"), (Action::SampleBack, "step back")]);
+        hints
+    }
+
+    fn own_hints(&self) -> &'static [Hint] {
+        match self.place() {
+            _ if self.next_record().is_some() => &[(Action::Records, "its next record")],
+            Place::Screen(Screen::Topics) | Place::Topic(_) => {
+                &[(Action::Records, "records"), (Action::Find, "search")]
+            }
+            Place::Screen(Screen::Leases | Screen::Segments) | Place::Partition(_) => {
+                &[(Action::Records, "records, hot keys")]
+            }
+            Place::Screen(Screen::Nodes) => &[(Action::Impact, "safe to stop?")],
+            Place::Screen(Screen::Events) => {
+                &[(Action::Undo, "undo"), (Action::Internal, "fold on/off")]
+            }
+            Place::Screen(Screen::Overview | Screen::Operations) => &[(Action::Bundle, "bundle")],
+            _ => &[],
+        }
+    }
+}

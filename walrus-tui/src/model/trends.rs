@@ -1,0 +1,177 @@
+//! Figures over time, for the charts. They begin when the console first gets them.
+
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
+
+use walrus_admin_api::{
+    connection::ClientList, group::GroupSummary, snapshot::Snapshot, topic::TopicStatus,
+    usage::Flow,
+};
+use walrus_types::{NodeId, TimestampMs};
+
+use super::rates::Rates;
+
+/// The points of one series. At one per second that is ten minutes.
+const POINTS_MAX: usize = 600;
+/// When there are more series, the one that has had no point for the longest time is dropped.
+const SERIES_MAX: usize = 800;
+/// Of a list of topics, groups or clients, only this number of the busiest is followed.
+pub const FOLLOWED_MAX: usize = 60;
+
+/// What a series measures.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Measure {
+    /// Bytes per second from producers.
+    In(Of),
+    /// Bytes per second to consumers.
+    Out(Of),
+    /// The 99th percentile of a node's time for Produce, in microseconds.
+    Produce(NodeId),
+    /// The same for Fetch.
+    Fetch(NodeId),
+    /// The records that a group has not read.
+    Lag(String),
+}
+
+/// Whose traffic it is.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Of {
+    Node(NodeId),
+    Topic(String),
+    Client(String),
+}
+
+/// A value at a time.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Point {
+    pub at: TimestampMs,
+    /// `None` if it is known that there is no value, as for a node that does not respond.
+    pub value: Option<f32>,
+}
+
+/// The latest points of a figure, oldest first.
+pub type Series = VecDeque<Point>;
+
+/// All series. A copy shares them until they change.
+#[derive(Debug, Clone, Default)]
+pub struct Trends(BTreeMap<Measure, Arc<Series>>);
+
+impl Trends {
+    #[must_use]
+    pub fn of(&self, measure: &Measure) -> Option<&Series> {
+        self.0.get(measure).map(Arc::as_ref)
+    }
+
+    pub(super) fn take_nodes(&mut self, snapshot: &Snapshot, rates: &Rates) {
+        let at = snapshot.at_ms;
+        for entry in &snapshot.nodes {
+            let node = entry.node.node;
+            let rate = rates.of(node);
+            self.push(Measure::In(Of::Node(node)), at, rate.map(|rate| rate.bytes_in));
+            self.push(Measure::Out(Of::Node(node)), at, rate.map(|rate| rate.bytes_out));
+            let stats = entry.vitals.as_ref().filter(|_| entry.silent.is_none());
+            let latencies = stats.and_then(|stats| stats.latencies.as_ref());
+            let produce = latencies.and_then(|latencies| latencies.produce.as_ref());
+            let fetch = latencies.and_then(|latencies| latencies.fetch.as_ref());
+            self.push(Measure::Produce(node), at, produce.map(|timing| timing.p99_us as f64));
+            self.push(Measure::Fetch(node), at, fetch.map(|timing| timing.p99_us as f64));
+        }
+    }
+
+    pub(super) fn take_topics(&mut self, topics: &[TopicStatus], at: TimestampMs) {
+        for topic in busiest(topics, |topic| topic.now.bytes_in + topic.now.bytes_out) {
+            let flow = (topic.known > 0).then_some(topic.now);
+            self.push_flow(Of::Topic(topic.topic.clone()), at, flow);
+        }
+    }
+
+    pub(super) fn take_groups(&mut self, groups: &[GroupSummary], at: TimestampMs) {
+        for group in busiest(groups, |group| group.lag_records as f64) {
+            let lag = (group.unknown == 0).then_some(group.lag_records as f64);
+            self.push(Measure::Lag(group.group.clone()), at, lag);
+        }
+    }
+
+    pub(super) fn take_clients(&mut self, clients: &ClientList, at: TimestampMs) {
+        let mut sums = BTreeMap::<&str, Flow>::new();
+        for usage in &clients.usage {
+            *sums.entry(&usage.client).or_default() += usage.now.flow;
+        }
+        let sums = Vec::from_iter(sums);
+        for (client, flow) in busiest(&sums, |(_, flow)| flow.bytes_in + flow.bytes_out) {
+            self.push_flow(Of::Client((*client).to_owned()), at, Some(*flow));
+        }
+    }
+
+    fn push_flow(&mut self, of: Of, at: TimestampMs, flow: Option<Flow>) {
+        self.push(Measure::In(of.clone()), at, flow.map(|flow| flow.bytes_in));
+        self.push(Measure::Out(of), at, flow.map(|flow| flow.bytes_out));
+    }
+
+    #[expect(clippy::cast_possible_truncation, reason = "a chart needs no more digits")]
+    fn push(&mut self, measure: Measure, at: TimestampMs, value: Option<f64>) {
+        if self.0.len() >= SERIES_MAX && !self.0.contains_key(&measure) {
+            self.drop_idlest();
+        }
+        let series = Arc::make_mut(self.0.entry(measure).or_default());
+        // A second has one point. Later points go too, because they come from another node's clock.
+        while series.back().is_some_and(|last| last.at.0 / 1_000 >= at.0 / 1_000) {
+            series.pop_back();
+        }
+        if series.len() == POINTS_MAX {
+            series.pop_front();
+        }
+        series.push_back(Point { at, value: value.map(|value| value as f32) });
+    }
+
+    fn drop_idlest(&mut self) {
+        let idlest = self.0.iter().min_by_key(|(_, series)| series.back().map(|last| last.at));
+        if let Some(measure) = idlest.map(|(measure, _)| measure.clone()) {
+            self.0.remove(&measure);
+        }
+    }
+}
+
+/// The [`FOLLOWED_MAX`] items with the greatest load.
+fn busiest<T>(items: &[T], load: impl Fn(&T) -> f64) -> Vec<&T> {
+    let mut busiest: Vec<&T> = items.iter().collect();
+    if busiest.len() > FOLLOWED_MAX {
+        busiest
+            .select_nth_unstable_by(FOLLOWED_MAX, |one, other| load(other).total_cmp(&load(one)));
+        busiest.truncate(FOLLOWED_MAX);
+    }
+    busiest
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn lag(number: usize) -> Measure {
+        Measure::Lag(number.to_string())
+    }
+
+    #[test]
+    fn a_series_stays_in_order_when_the_clock_goes_back() {
+        let mut trends = Trends::default();
+        for at in [1_000, 2_000, 2_400, 9_000, 3_000] {
+            trends.push(lag(0), TimestampMs(at), Some(1.0));
+        }
+        let times: Vec<i64> = trends.of(&lag(0)).unwrap().iter().map(|point| point.at.0).collect();
+        assert_eq!(times, [1_000, 2_400, 3_000]);
+    }
+
+    #[test]
+    fn the_oldest_points_and_the_idlest_series_make_room() {
+        let mut trends = Trends::default();
+        for (number, second) in (0..=SERIES_MAX).zip(0..) {
+            trends.push(lag(0), TimestampMs(second * 1_000), None);
+            trends.push(lag(number), TimestampMs(second * 1_000), None);
+        }
+        assert_eq!(trends.0.len(), SERIES_MAX);
+        assert_eq!(trends.of(&lag(0)).map(Series::len), Some(POINTS_MAX));
+        assert!(trends.of(&lag(1)).is_none());
+    }
+}

@@ -1,0 +1,107 @@
+//! Everything that the console can show, and links to it.
+
+use walrus_admin_api::finding::{Object, ObjectKind};
+use walrus_recording::data::PartitionName;
+use walrus_types::{NodeId, PartitionIndex};
+
+use crate::screen::Screen;
+
+/// A screen in the navigation path.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Place {
+    /// A screen of the whole cluster.
+    Screen(Screen),
+    /// The segments of a partition.
+    Partition(PartitionName),
+    Group(String),
+    Topic(String),
+    /// An explanation.
+    Why(Object),
+    /// The latest records of a partition.
+    Records(PartitionName),
+    /// Whether it is safe to stop a node.
+    Impact(NodeId),
+}
+
+impl Place {
+    /// The name in the header.
+    #[must_use]
+    pub fn title(&self) -> String {
+        match self {
+            Self::Screen(screen) => screen.title().to_owned(),
+            Self::Partition(name) => name.to_string(),
+            Self::Group(name) | Self::Topic(name) => name.clone(),
+            Self::Why(object) => format!("why {}", object.name),
+            Self::Records(_) => "records".to_owned(),
+            Self::Impact(node) => format!("without {node}"),
+        }
+    }
+
+    /// The screen that lists it.
+    #[must_use]
+    pub const fn screen(&self) -> Screen {
+        match self {
+            Self::Screen(screen) => *screen,
+            Self::Partition(_) | Self::Topic(_) | Self::Records(_) => Screen::Topics,
+            Self::Group(_) => Screen::Groups,
+            Self::Impact(_) => Screen::Nodes,
+            Self::Why(object) => match object.kind {
+                ObjectKind::Topic | ObjectKind::Partition => Screen::Topics,
+                ObjectKind::Group => Screen::Groups,
+                ObjectKind::Client => Screen::Clients,
+                ObjectKind::Node => Screen::Nodes,
+            },
+        }
+    }
+}
+
+/// A place, and what is selected there.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Link {
+    pub place: Place,
+    /// The name of the row to select.
+    pub row: Option<String>,
+    /// On the records screen: the search.
+    pub find: Option<String>,
+}
+
+impl From<Place> for Link {
+    fn from(place: Place) -> Self {
+        Self { place, row: None, find: None }
+    }
+}
+
+impl Link {
+    /// A row of the list on a screen.
+    #[must_use]
+    pub fn row(screen: Screen, name: impl Into<String>) -> Self {
+        Self { row: Some(name.into()), ..Place::Screen(screen).into() }
+    }
+
+    /// Where an object is shown.
+    #[must_use]
+    pub fn to(kind: ObjectKind, name: &str) -> Self {
+        match (kind, partition(name)) {
+            (ObjectKind::Topic, _) => Place::Topic(name.to_owned()).into(),
+            (ObjectKind::Group, _) => Place::Group(name.to_owned()).into(),
+            (ObjectKind::Node, _) => Self::row(Screen::Nodes, name),
+            (ObjectKind::Partition, Some(name)) => Place::Partition(name).into(),
+            (ObjectKind::Partition | ObjectKind::Client, _) => Place::Why(kind.named(name)).into(),
+        }
+    }
+
+    /// One record, and those after it.
+    #[must_use]
+    pub fn record(of: PartitionName, offset: i64) -> Self {
+        let row = Some(format!("{}/{offset}", of.partition));
+        Self { place: Place::Records(of), row, find: Some(format!("@{offset}")) }
+    }
+}
+
+/// Parses `topic/partition`.
+#[must_use]
+pub fn partition(given: &str) -> Option<PartitionName> {
+    let (topic, partition) = given.rsplit_once('/')?;
+    let partition = PartitionIndex(partition.parse().ok()?);
+    Some(PartitionName { topic: topic.to_owned(), partition })
+}

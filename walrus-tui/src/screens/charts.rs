@@ -1,0 +1,87 @@
+//! The charts of nodes, topics, groups and clients.
+
+use walrus_types::{NodeId, TimestampMs};
+
+use super::objects;
+use crate::{
+    app::App,
+    model::{
+        change::Level,
+        trends::{FOLLOWED_MAX, Measure, Of},
+    },
+    view::{Cell, Chart, Combine, Content, Curve, Line, Mark, Panel, Tone, Unit},
+};
+
+/// The newest changes that a chart marks.
+const MARKS_MAX: usize = 50;
+
+/// Throughput and latency of some nodes, each in its colour. The most important chart is first.
+pub(super) fn of_nodes<'a>(app: &'a App, nodes: &[NodeId]) -> [Panel<'a>; 4] {
+    let each = |measure: fn(NodeId) -> Measure| {
+        let curve = |node: &NodeId| {
+            (Cell::new(node.to_string(), objects::tone_of(app, *node)), measure(*node))
+        };
+        nodes.iter().map(curve).collect()
+    };
+    [
+        chart(app, "Bytes in", each(|node| Measure::In(Of::Node(node)))),
+        chart(app, "Produce p99", each(Measure::Produce)),
+        chart(app, "Bytes out", each(|node| Measure::Out(Of::Node(node)))),
+        chart(app, "Fetch p99", each(Measure::Fetch)),
+    ]
+}
+
+/// What a topic or a client gets and sends.
+pub(super) fn traffic(app: &App, of: Of, rank: u8) -> Vec<Panel<'_>> {
+    vec![
+        single(app, "Bytes in", Measure::In(of.clone())).rank(rank),
+        single(app, "Bytes out", Measure::Out(of)).rank(rank + 1),
+    ]
+}
+
+pub(super) fn lag<'a>(app: &'a App, group: &str) -> Panel<'a> {
+    single(app, "Lag in records", Measure::Lag(group.to_owned()))
+}
+
+fn single<'a>(app: &'a App, title: &str, measure: Measure) -> Panel<'a> {
+    if app.model.trends.of(&measure).is_none() {
+        let why = format!(
+            "No figures yet. A list follows its {FOLLOWED_MAX} busiest entries, and a topic or a \
+             group is also followed while it is open."
+        );
+        return Panel::new(title, vec![Line::sentence(Cell::dim(why))]);
+    }
+    chart(app, title, vec![(Cell::new("", Tone::Amount), measure)])
+}
+
+fn chart<'a>(app: &'a App, title: &str, measures: Vec<(Cell, Measure)>) -> Panel<'a> {
+    let (combine, unit) = match measures.first() {
+        Some((_, Measure::Produce(_) | Measure::Fetch(_))) => (Combine::Worst, Unit::Micros),
+        Some((_, Measure::Lag(_))) => (Combine::Sum, Unit::Records),
+        _ => (Combine::Sum, Unit::BytesPerSecond),
+    };
+    let curve = |(name, measure)| Some(Curve { name, series: app.model.trends.of(&measure)? });
+    let curves = measures.into_iter().filter_map(curve).collect();
+    let until = app.wall().unwrap_or(TimestampMs(0));
+    let chart = Chart { curves, combine, unit, until, marks: marks(app) };
+    let latest = chart.latest().map_or_else(|| "-".to_owned(), |value| unit.show(value));
+    Panel::new(format!("{title}  {latest}"), Content::Chart(chart))
+}
+
+/// Segments roll all the time, so such changes are marked only if they are a warning.
+fn marks(app: &App) -> Vec<Mark<'_>> {
+    let changes = app.model.changes.iter().rev();
+    let mut marks: Vec<Mark<'_>> = Vec::new();
+    let mut last_line = None;
+    for change in changes.filter(|change| !change.is_routine || change.level > Level::Info) {
+        if last_line.replace(change.line) == Some(change.line) {
+            continue;
+        }
+        let subject = change.subject.to_string();
+        marks.push(Mark { at: change.at, level: change.level, subject, text: &change.text });
+        if marks.len() == MARKS_MAX {
+            break;
+        }
+    }
+    marks
+}

@@ -1,0 +1,138 @@
+//! The screen of one group: its lag in each partition, and its members.
+
+use walrus_admin_api::{
+    finding::{ObjectKind, count},
+    group::{GroupMember, GroupStatus, PartitionLag, ReadState},
+};
+
+use super::{charts, groups::loss, objects, panels};
+use crate::{
+    app::App,
+    format::text,
+    model::{PartitionName, change::Level},
+    place::Link,
+    source::Detail,
+    view::{Block, Cell, Column, Line, Page, Panel, Table, Window, numbers, rest, words},
+};
+
+const PARTITIONS: &[Column] = &[
+    words("TOPIC/P", 20, 0),
+    words("STATE", 12, 0),
+    numbers("COMMITTED", 14, 1),
+    numbers("END", 14, 3),
+    numbers("LAG", 7, 0),
+    numbers("BYTES", 9, 4),
+    numbers("TIME", 7, 0),
+    numbers("READS/s", 8, 2),
+    numbers("APPENDS/s", 9, 3),
+    words("MEMBER", 20, 4),
+    rest("RISK", 20, 0),
+];
+const MEMBERS: &[Column] = &[
+    words("MEMBER", 44, 0),
+    words("CLIENT", 20, 1),
+    words("HOST", 22, 1),
+    numbers("PARTITIONS", 10, 0),
+    words("INSTANCE ID", 20, 2),
+];
+
+pub(super) fn page<'a>(app: &'a App, name: &str) -> Page<'a> {
+    let detail = Detail::Group(name.to_owned());
+    let seen = app.model.group.as_ref().filter(|seen| seen.of == name);
+    let Some(status) = seen.and_then(|seen| seen.known()) else {
+        return vec![panels::waiting(app, &detail, name).into()];
+    };
+    let mut page = Page::new();
+    if let Some(cause) = &status.group.cause {
+        page.push(Panel::new("Why", vec![objects::finding(cause)]).into());
+    }
+    let table = partitions(app, status).selecting(Window::at(app.link));
+    page.push(panels::loaded(app, &detail, Panel::new(title(status), table)).into());
+    let queue = status.items.get(app.link).map(|lag| status.queue_lines(lag)).unwrap_or_default();
+    if !queue.is_empty() {
+        page.push(
+            Panel::new("Queue", Vec::from_iter(queue.into_iter().map(Line::sentence))).into(),
+        );
+    }
+    let members = &status.member_list;
+    let table = Table::new(MEMBERS, members.len(), move |at| member(app, &members[at]));
+    let members = Panel::new(count(members.len(), "member"), table.or("the group has no members"));
+    page.push(Block::Beside {
+        main: vec![members.rank(1)],
+        side: vec![charts::lag(app, name).rank(2)],
+    });
+    page
+}
+
+pub(super) fn partitions<'a>(app: &'a App, status: &'a GroupStatus) -> Table<'a> {
+    let has_members = status.group.members > 0;
+    let row = move |at: usize| partition(app, &status.items[at], has_members);
+    Table::new(PARTITIONS, status.items.len(), row)
+}
+
+fn member(app: &App, member: &GroupMember) -> Vec<Cell> {
+    vec![
+        member.member.as_str().into(),
+        objects::name(app, ObjectKind::Client, &member.client_id),
+        member.client_host.as_str().into(),
+        member.partitions.to_string().into(),
+        member.instance.clone().into(),
+    ]
+}
+
+fn title(status: &GroupStatus) -> String {
+    let group = &status.group;
+    let unknown = match group.unknown {
+        0 => String::new(),
+        unknown => format!(", lag of {unknown} partitions unknown"),
+    };
+    format!(
+        "{}  {}, generation {}, coordinator {}, lag {} records and {}{unknown}",
+        group.group,
+        group.state,
+        status.generation,
+        group.coordinator,
+        text::amount(group.lag_records),
+        text::span(group.lag_ms),
+    )
+}
+
+fn partition(app: &App, lag: &PartitionLag, has_members: bool) -> Vec<Cell> {
+    let (level, state) = match lag.state {
+        ReadState::Read => (Level::Info, "up to date"),
+        _ if lag.held_by.is_some() => (Level::Warn, "held"),
+        ReadState::Behind if lag.queue.as_ref().is_some_and(|queue| queue.unfinished.held > 0) => {
+            (Level::Info, "at work")
+        }
+        ReadState::Behind if has_members && lag.stuck_ms.is_some() => (Level::Warn, "stuck"),
+        ReadState::Behind if !has_members => (Level::Warn, "behind"),
+        ReadState::Behind => (Level::Info, "behind"),
+        ReadState::Lost => (Level::Error, "lost"),
+        ReadState::NoCommit => (Level::Warn, "no commit"),
+        ReadState::PastEnd => (Level::Warn, "past end"),
+        ReadState::Unknown => (Level::Warn, "unknown"),
+    };
+    let risk = match (lag.unknown.first(), &lag.risk) {
+        (Some(why), _) => Cell::state(Level::Warn, why),
+        (None, Some(risk)) => loss(risk),
+        (None, None) => Cell::dim("-"),
+    };
+    let name = PartitionName { topic: lag.topic.clone(), partition: lag.partition };
+    let mut committed = Cell::from(lag.committed.map(|at| text::whole(at.0)));
+    if let Some(next) = lag.next().filter(|_| lag.lag_records.is_some_and(|records| records > 0)) {
+        committed = committed.linked(Link::record(name.clone(), next.0));
+    }
+    vec![
+        objects::name(app, ObjectKind::Partition, &name.to_string()),
+        Cell::state(level, state),
+        committed,
+        lag.end.map(|at| text::whole(at.0)).into(),
+        lag.lag_records.map(text::amount).into(),
+        lag.lag_bytes.map(text::size).into(),
+        lag.lag_ms.map(text::span).into(),
+        lag.reads_per_s.map(text::count).into(),
+        lag.appends_per_s.map(text::count).into(),
+        lag.member.clone().into(),
+        risk,
+    ]
+}

@@ -1,0 +1,94 @@
+//! Describes each screen once, as a [`Page`]: one file for each screen, and for what several show.
+//! No I/O. A panel or a column that is added here appears in the terminal and in the browser.
+
+mod access;
+mod charts;
+mod clients;
+mod events;
+mod flow;
+mod gc;
+mod group;
+mod groups;
+mod leases;
+mod links;
+mod node_row;
+mod nodes;
+mod objects;
+mod operations;
+mod overview;
+mod panels;
+mod partition;
+mod partitions;
+mod playbooks;
+mod raft;
+mod records;
+mod rejections;
+mod schemas;
+mod security;
+mod settings;
+pub mod status;
+mod storage;
+mod topic;
+mod topics;
+mod why;
+
+use walrus_admin_api::snapshot::Snapshot;
+
+use crate::{
+    app::App,
+    place::Place,
+    screen::Screen,
+    view::{Block, Page},
+};
+
+/// The current screen of a console.
+#[must_use]
+pub fn page(app: &App) -> Page<'_> {
+    let Some(snapshot) = app.model.seen() else { return panels::no_cluster(app) };
+    let mut page = match app.place() {
+        Place::Screen(screen) => of_cluster(app, snapshot, *screen),
+        Place::Partition(name) => partition::page(app, snapshot, name),
+        Place::Group(name) => group::page(app, name),
+        Place::Topic(name) => topic::page(app, name),
+        Place::Why(object) => why::page(app, object),
+        Place::Impact(node) => why::impact(app, *node),
+        // Records are not updated, and their title says when they were read.
+        Place::Records(name) => return records::page(app, name),
+    };
+    let old_ms = status::old_ms(app);
+    for block in &mut page {
+        let panels = match block {
+            Block::Panel(panel) => vec![panel],
+            Block::Beside { main, side } => main.iter_mut().chain(side).collect(),
+        };
+        for panel in panels {
+            panel.old_ms = panel.old_ms.or(old_ms);
+        }
+    }
+    page
+}
+
+fn of_cluster<'a>(app: &'a App, snapshot: &'a Snapshot, screen: Screen) -> Page<'a> {
+    match screen {
+        Screen::Overview => overview::page(app, snapshot),
+        Screen::Nodes => nodes::page(app, snapshot),
+        Screen::Topics => topics::page(app, snapshot),
+        Screen::Leases => leases::page(app, snapshot),
+        Screen::Segments => partition::with_list(app, snapshot),
+        Screen::Raft => raft::page(app, snapshot),
+        Screen::Storage => storage::page(app, snapshot),
+        Screen::Groups => groups::page(app),
+        Screen::Events => events::page(app),
+        Screen::Gc => gc::page(app, snapshot),
+        Screen::Clients => clients::page(app, snapshot),
+        Screen::Rejections => rejections::page(app),
+        Screen::Security => security::page(app, snapshot),
+        Screen::Acls => access::acls(app),
+        Screen::Quotas => access::quotas(app),
+        Screen::Schemas => schemas::page(app),
+        Screen::Settings => settings::page(app),
+        Screen::Links => links::page(app, snapshot),
+        Screen::Operations => operations::page(app),
+        Screen::Playbooks => playbooks::page(app, snapshot),
+    }
+}

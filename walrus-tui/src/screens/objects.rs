@@ -1,0 +1,53 @@
+//! Names of objects. Each links to its object, and has the colour of its trouble.
+
+use walrus_admin_api::finding::{Finding, ObjectKind};
+use walrus_types::NodeId;
+
+use crate::{
+    app::App,
+    model::verdict::level,
+    place::Link,
+    view::{Cell, Line, Tone},
+};
+
+pub(super) fn name(app: &App, kind: ObjectKind, name: &str) -> Cell {
+    let cell = match app.model.troubles.of(kind, name) {
+        Some(finding) => Cell::new(name, Tone::Level(level(finding.severity))),
+        None => Cell::strong(name),
+    };
+    cell.linked(Link::to(kind, name))
+}
+
+/// A node that is not in trouble has its own colour.
+pub(super) fn node(app: &App, node: NodeId) -> Cell {
+    let cell = name(app, ObjectKind::Node, &node.to_string());
+    if cell.tone == Tone::Strong { Cell { tone: tone_of(app, node), ..cell } } else { cell }
+}
+
+/// The colour of what belongs to a node.
+pub(super) fn tone_of(app: &App, node: NodeId) -> Tone {
+    let nodes = app.model.seen().map_or(&[][..], |snapshot| &snapshot.nodes);
+    nodes.iter().position(|entry| entry.node.node == node).map_or(Tone::Dim, Tone::Node)
+}
+
+/// Node IDs, separated by spaces.
+pub(super) fn nodes(nodes: &[NodeId]) -> String {
+    nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
+}
+
+/// A finding in two or three words.
+pub(super) fn short(finding: &Finding) -> Cell {
+    let words = finding.code.trim_start_matches("group_").replace('_', " ");
+    Cell::state(level(finding.severity), words)
+}
+
+/// A finding with its next step.
+pub(super) fn finding(finding: &Finding) -> Line {
+    let cell = Cell::state(level(finding.severity), &finding.message);
+    Line { next: finding.next.clone(), ..Line::sentence(cell) }
+}
+
+/// The worst finding about an object, if it has one.
+pub(super) fn trouble(app: &App, kind: ObjectKind, name: &str) -> Option<Line> {
+    app.model.troubles.of(kind, name).map(finding)
+}

@@ -1,0 +1,94 @@
+//! The overview: the verdict with its reasons, the flow of data, charts, nodes and recent changes.
+
+use walrus_admin_api::{finding::count, snapshot::Snapshot};
+
+use super::{charts, events, flow, node_row::NodeRow, nodes};
+use crate::{
+    app::App,
+    format::text,
+    model::{
+        change::{Change, Level},
+        verdict::{self, Fact},
+    },
+    place::Link,
+    view::{Block, Cell, Column, Content, Line, Page, Panel, Table, Text, numbers, rest, words},
+};
+
+/// The journal has the older ones.
+const CHANGES_SHOWN: usize = 8;
+const NODES: &[Column] = &[
+    words("RACK", 12, 0),
+    words("ID", 4, 0),
+    rest("STATE", 11, 0),
+    numbers("LEADS", 6, 2),
+    numbers("IN/s", 9, 1),
+    numbers("OUT/s", 9, 3),
+    numbers("CPU", 5, 4),
+    words("DISK", 16, 2),
+    numbers("AGE", 7, 0),
+];
+
+pub(super) fn page<'a>(app: &'a App, snapshot: &'a Snapshot) -> Page<'a> {
+    let verdict = verdict::verdict(&app.model, app.now);
+    // The selection goes through the findings, and then through the topics of the flow.
+    let topic = app.link.checked_sub(verdict.facts.len());
+    let lines: Vec<Line> = verdict.facts.iter().map(line).collect();
+    let chosen = (topic.is_none() && verdict.facts.iter().any(|fact| fact.finding.is_some()))
+        .then_some(app.link);
+    let mut health = Panel::new(verdict.word(), Content::Text(Text { lines, chosen }));
+    health.level = Some(verdict.level);
+    if verdict.troubles > 0 {
+        health.title += &format!(", with {} beside it", count(verdict.troubles, "trouble"));
+    }
+    let recent = app.model.headlines.lines().rev().take(CHANGES_SHOWN).map(Change::from).collect();
+    let main = vec![
+        flow::panel(app, topic),
+        by_rack(app, snapshot).rank(1),
+        events::recent(app, "Recent changes", recent).rank(4),
+    ];
+    let all: Vec<_> = snapshot.nodes.iter().map(|entry| entry.node.node).collect();
+    let charts = charts::of_nodes(app, &all).into_iter().zip([2, 3, 5, 6]);
+    let side = charts.map(|(chart, rank)| chart.rank(rank)).collect();
+    vec![health.into(), Block::Beside { main, side }]
+}
+
+fn line(fact: &Fact) -> Line {
+    let Some(finding) = &fact.finding else {
+        return Line::sentence(Cell::state(fact.level, &fact.text));
+    };
+    let mut cell = match fact.level {
+        Level::Info => Cell::from(format!("- {}", fact.text)),
+        level => Cell::state(level, &fact.text),
+    };
+    if let Some(object) = &finding.object {
+        cell = cell.linked(Link::to(object.kind, &object.name));
+    }
+    let is_nested = finding.caused_by.is_some();
+    Line { next: finding.next.clone(), is_nested, ..Line::sentence(cell) }
+}
+
+fn by_rack<'a>(app: &'a App, snapshot: &'a Snapshot) -> Panel<'a> {
+    let mut entries = Vec::from_iter(&snapshot.nodes);
+    entries.sort_by_key(|entry| &entry.node.rack);
+    let has_racks = entries.iter().any(|entry| entry.node.rack.is_some());
+    let skipped = usize::from(!has_racks);
+    let table = Table::new(&NODES[skipped..], entries.len(), move |at| {
+        let entry = entries[at];
+        let row = NodeRow { app, entry };
+        let is_first_of_rack = at == 0 || entries[at - 1].node.rack != entry.node.rack;
+        let rack = if is_first_of_rack { entry.node.rack.clone().into() } else { Cell::default() };
+        let mut cells = vec![
+            rack,
+            row.name(),
+            row.state(nodes::state(entry)),
+            text::amount(app.model.figures.leads(entry.node.node)).into(),
+            row.per_second(|rate| rate.bytes_in, text::bytes),
+            row.per_second(|rate| rate.bytes_out, text::bytes),
+            row.cpu(),
+            row.bar(row.disk().map(|disk| (disk.used_bytes(), disk.total_bytes))),
+            row.age(),
+        ];
+        cells.split_off(skipped)
+    });
+    Panel::new(if has_racks { "Nodes by rack" } else { "Nodes" }, table)
+}

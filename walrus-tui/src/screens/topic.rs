@@ -1,0 +1,135 @@
+//! The screen of one topic: its flow and configs, and its partitions with their skew.
+
+use walrus_admin_api::{
+    finding::ObjectKind,
+    snapshot::{PartitionEntry, TopicEntry},
+    topic::{PartitionStatus, TopicStatus},
+    usage::Flow,
+};
+
+use super::{charts, flow, objects, panels, partitions, topics};
+use crate::{
+    app::App,
+    format::text,
+    model::trends::Of,
+    source::Detail,
+    view::{Block, Cell, Column, Content, Line, Page, Panel, Table, Window, numbers, words},
+};
+
+/// The most lines about schemas. `walrusctl topic describe` shows all of them.
+const SCHEMA_LINES_MAX: usize = 6;
+const COLUMNS: &[Column] = &[
+    numbers("P", 4, 0),
+    words("STATE", 14, 0),
+    words("LEADER", 6, 0),
+    words("REPLICAS", 12, 2),
+    numbers("SIZE", 9, 0),
+    numbers("SKEW", 4, 0),
+    numbers("IN/s", 9, 0),
+    numbers("OUT/s", 9, 1),
+    numbers("ERRORS/s", 8, 5),
+    numbers("LOG START", 14, 4),
+    numbers("END", 13, 1),
+    numbers("WRITTEN", 11, 3),
+    numbers("SEGMENTS", 8, 2),
+    words("OPEN REASON", 12, 3),
+];
+
+pub(super) fn page<'a>(app: &'a App, name: &str) -> Page<'a> {
+    let Some(topic) = app.model.topic_entry(name) else {
+        return panels::notice(name, "The topic does not exist.");
+    };
+    let detail = Detail::Topic(name.to_owned());
+    let seen = app.model.topic.as_ref().filter(|seen| seen.of == name);
+    let status = seen.and_then(|seen| seen.known());
+    let row = move |at: usize| cells(app, topic, &topic.partitions[at], status);
+    let table = Table::new(COLUMNS, topic.partitions.len(), row).selecting(Window::at(app.link));
+    let above = match status {
+        Some(status) => {
+            Block::Beside { main: summary(app, status, &detail), side: charts(app, status) }
+        }
+        None => panels::waiting(app, &detail, name).into(),
+    };
+    vec![above, Panel::new("Partitions", table).into()]
+}
+
+/// The facts and the flow of a topic whose figures have come as `detail`.
+pub(super) fn summary<'a>(app: &App, status: &TopicStatus, detail: &Detail) -> Vec<Panel<'a>> {
+    let stream = flow::stream(app, status, status.now.bytes_in);
+    vec![
+        panels::loaded(app, detail, Panel::new(&status.topic, facts(app, status))).rank(1),
+        Panel::new("Writers and readers", Content::Flow(vec![stream], None)).rank(2),
+    ]
+}
+
+pub(super) fn charts<'a>(app: &'a App, status: &TopicStatus) -> Vec<Panel<'a>> {
+    charts::traffic(app, Of::Topic(status.topic.clone()), 3)
+}
+
+fn facts(app: &App, status: &TopicStatus) -> Vec<Line> {
+    let bytes = status.at_least(text::size(status.bytes));
+    let records = status.at_least(text::amount(status.records));
+    let mut lines = Vec::from_iter(objects::trouble(app, ObjectKind::Topic, &status.topic));
+    lines.extend([
+        Line::fact(
+            "size",
+            format!("{bytes}, {records} records; retention: {}", status.retention()),
+        ),
+        Line::fact("10 s", rates(status.now)),
+        Line::fact("5 min", rates(status.minutes)),
+    ]);
+    let configs: Vec<String> =
+        status.configs.iter().map(|(key, value)| format!("{key}={value}")).collect();
+    let configs = if configs.is_empty() { "the defaults".into() } else { configs.join(" ") };
+    lines.push(Line::fact("configs", configs));
+    let schemas = status.schema_lines().take(SCHEMA_LINES_MAX);
+    lines.extend(schemas.map(|(label, line)| Line::fact(label, line)));
+    lines
+}
+
+fn rates(flow: Flow) -> String {
+    let [records_in, records_out] = [flow.records_in, flow.records_out].map(text::count);
+    let [bytes_in, bytes_out] = [flow.bytes_in, flow.bytes_out].map(text::bytes);
+    let mut rates =
+        format!("in {records_in}/s ({bytes_in}/s), out {records_out}/s ({bytes_out}/s)");
+    if flow.errors() > 0.0 {
+        rates += &format!(", {} errors/s", text::count(flow.errors()));
+    }
+    rates
+}
+
+fn cells(
+    app: &App,
+    topic: &TopicEntry,
+    entry: &PartitionEntry,
+    status: Option<&TopicStatus>,
+) -> Vec<Cell> {
+    let name = format!("{}/{}", topic.topic, entry.partition);
+    let led = status.and_then(|status| status.partition(entry.partition));
+    let figure = |of: &dyn Fn(&PartitionStatus) -> String| {
+        Cell::from(led.map_or_else(|| "?".to_owned(), of))
+    };
+    let skew = |led: &PartitionStatus| match status.and_then(|status| status.skew(led)) {
+        Some(skew) => format!("{skew:.1}"),
+        None => "-".to_owned(),
+    };
+    vec![
+        Cell {
+            text: entry.partition.to_string(),
+            ..objects::name(app, ObjectKind::Partition, &name)
+        },
+        partitions::state(app, topic, entry, (ObjectKind::Partition, &name)),
+        partitions::leader(app, entry),
+        objects::nodes(&entry.members).into(),
+        figure(&|led| text::size(led.bytes)),
+        figure(&skew),
+        figure(&|led| text::bytes(led.now.bytes_in)),
+        figure(&|led| text::bytes(led.now.bytes_out)),
+        led.map_or_else(|| Cell::from("?"), |led| topics::errors(led.now)),
+        text::whole(entry.log_start.0).into(),
+        figure(&|led| text::whole(led.end.0)),
+        figure(&|led| topics::ago(app, led.last_write_ms)),
+        text::amount(entry.segments).into(),
+        Cell::dim(&entry.reason),
+    ]
+}

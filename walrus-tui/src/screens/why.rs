@@ -1,0 +1,60 @@
+//! Explanations: why an object is as it is, and whether it is safe to stop a node.
+
+use walrus_admin_api::finding::Object;
+use walrus_types::NodeId;
+
+use super::{objects, panels};
+use crate::{
+    app::App,
+    model::change::Level,
+    source::Detail,
+    view::{Cell, Content, Line, Page, Panel, Text},
+};
+
+pub(super) fn page<'a>(app: &App, object: &Object) -> Page<'a> {
+    let title = object.command();
+    let detail = Detail::Why(object.clone());
+    // An explanation that could not be updated may be wrong now.
+    let seen = app.model.why.as_ref().filter(|seen| seen.of == *object && seen.failed.is_none());
+    let Some(why) = seen.and_then(|seen| seen.known()) else {
+        return vec![panels::waiting(app, &detail, &title).into()];
+    };
+    let cause = Panel::new(title, vec![objects::finding(&why.cause)]);
+    let mut page = vec![panels::loaded(app, &detail, cause).into()];
+    let evidence = |line: &String| Line {
+        is_nested: line.starts_with("  "),
+        ..Line::sentence(line.trim_start())
+    };
+    let text = Text { lines: why.evidence.iter().map(evidence).collect(), chosen: Some(app.link) };
+    page.push(Panel::new("Evidence", Content::Text(text)).into());
+    for (title, lines) in [("Ruled out", &why.ruled_out), ("Not checked", &why.not_checked)] {
+        if !lines.is_empty() {
+            page.push(Panel::new(title, Vec::from_iter(lines.iter().map(evidence))).rank(1).into());
+        }
+    }
+    page
+}
+
+pub(super) fn impact<'a>(app: &App, node: NodeId) -> Page<'a> {
+    let detail = Detail::Impact(node);
+    let seen = app.model.impact.as_ref().filter(|seen| seen.of == node && seen.failed.is_none());
+    let Some(impact) = seen.and_then(|seen| seen.known()) else {
+        return vec![panels::waiting(app, &detail, &format!("Is it safe to stop {node}?")).into()];
+    };
+    let mut lines = Vec::new();
+    lines.extend(
+        impact.stops.iter().map(|what| Line::fact("stops", Cell::state(Level::Error, what))),
+    );
+    lines
+        .extend(impact.risks.iter().map(|what| Line::fact("risk", Cell::state(Level::Warn, what))));
+    lines.extend(impact.notes.iter().map(|what| Line::fact("note", what.as_str())));
+    if impact.safe {
+        lines.insert(0, Line::sentence("Nothing would stop, and no record would be at risk."));
+    }
+    lines.push(Line::fact("command", Cell::code(format!("walrusctl impact {node}"))));
+    let (level, verdict) =
+        if impact.safe { (Level::Info, "SAFE") } else { (Level::Error, "NOT SAFE") };
+    let panel =
+        Panel { level: Some(level), ..Panel::new(format!("{verdict} to stop {node} now"), lines) };
+    vec![panels::loaded(app, &detail, panel).into()]
+}

@@ -1,0 +1,142 @@
+//! Draws facts, sentences and records. They are wrapped and not cut off.
+
+use std::ops::Range;
+
+use super::{
+    paint::Canvas,
+    payload::{self, Format, LINES_MAX},
+    text,
+    theme::Theme,
+};
+use crate::{
+    format::record::{self, LABEL},
+    source::latest::Item,
+    view::{Line, Shape, Text, Tone},
+};
+
+/// The margin on each side of a text.
+const MARGINS: usize = 2;
+
+/// One row of a text.
+struct Row {
+    /// A label or a sign, with its column and its tone.
+    lead: (usize, &'static str, Tone),
+    /// The same for the text behind it.
+    text: (usize, String, Tone),
+}
+
+/// The rows that a text has in a panel of this inner width.
+pub(super) fn height(text: &Text, width: usize, theme: Theme) -> usize {
+    rows(text, width, theme, true).0.len()
+}
+
+/// Returns the number of rows below the visible ones.
+pub(super) fn draw(canvas: &mut Canvas<'_>, text: &Text) -> usize {
+    let theme = canvas.theme;
+    let (mut all, mut chosen) = rows(text, canvas.width(), theme, true);
+    if all.len() > canvas.height() && text.chosen.is_some() {
+        (all, chosen) = rows(text, canvas.width(), theme, false);
+    }
+    let top = chosen.end.saturating_sub(canvas.height()).min(chosen.start);
+    for (y, Row { lead, text }) in all.iter().skip(top).take(canvas.height()).enumerate() {
+        canvas.put(1 + lead.0, y, lead.1, theme.tone(lead.2));
+        canvas.put(1 + text.0, y, &text.1, theme.tone(text.2));
+    }
+    if !chosen.is_empty() && text.lines.len() > 1 {
+        canvas.sign(0, chosen.start - top, theme.glyph("›", ">"), theme.strong());
+    }
+    all.len().saturating_sub(top + canvas.height())
+}
+
+/// All rows, and those of the selected line. Without `has_room`, only that line has its next step.
+fn rows(text: &Text, width: usize, theme: Theme, has_room: bool) -> (Vec<Row>, Range<usize>) {
+    let labels = text.lines.iter().map(|line| line.label.len()).max().unwrap_or(0);
+    let room = width.saturating_sub(MARGINS);
+    let mut all = Vec::new();
+    let mut chosen = 0..0;
+    for (at, line) in text.lines.iter().enumerate() {
+        let first = all.len();
+        let is_chosen = text.chosen == Some(at);
+        let x = add_line(&mut all, line, labels, room, theme);
+        if let Some(next) = line.next.as_ref().filter(|_| has_room || is_chosen) {
+            const NEXT: &str = "next:";
+            let parts = wrapped(next, room.saturating_sub(x + NEXT.len() + 1));
+            add(&mut all, (x, NEXT, Tone::Dim), x + NEXT.len() + 1, parts, Tone::Plain);
+        }
+        if is_chosen {
+            chosen = first..all.len();
+        }
+    }
+    (all, chosen)
+}
+
+/// Returns the column at which the text begins.
+fn add_line(all: &mut Vec<Row>, line: &Line, labels: usize, room: usize, theme: Theme) -> usize {
+    let cell = &line.cell;
+    let indent = if line.is_nested { 2 } else { 0 };
+    let sign = cell.sign().map(|level| theme.sign(level));
+    let (lead, x, content) = match (line.label, sign) {
+        ("", None) => ((indent, "", Tone::Dim), indent, cell.text.clone()),
+        ("", Some(sign)) => ((indent, sign, cell.tone), indent + 2, cell.text.clone()),
+        (label, None) => ((0, label, Tone::Dim), labels + 2, cell.text.clone()),
+        (label, Some(sign)) => ((0, label, Tone::Dim), labels + 2, format!("{sign} {}", cell.text)),
+    };
+    let room = room.saturating_sub(x).max(1);
+    let parts = match cell.shape {
+        Shape::Code => payload::broken(&content, room).collect(),
+        _ => wrapped(&content, room),
+    };
+    add(all, lead, x, parts, cell.tone);
+    x
+}
+
+fn wrapped(content: &str, room: usize) -> Vec<String> {
+    let mut parts = text::wrapped(&text::clean(content), room);
+    if parts.len() > 1 {
+        parts.retain(|part| !part.trim().is_empty());
+    }
+    parts
+}
+
+/// The lead stands only before the first part.
+fn add(
+    all: &mut Vec<Row>,
+    lead: (usize, &'static str, Tone),
+    x: usize,
+    parts: Vec<String>,
+    tone: Tone,
+) {
+    for (at, part) in parts.into_iter().enumerate() {
+        let lead = if at == 0 { lead } else { (0, "", Tone::Dim) };
+        all.push(Row { lead, text: (x, part, tone) });
+    }
+}
+
+/// The rows that a record has in a panel of this inner width, up to `most`.
+pub(super) fn record_height(item: &Item, format: Format, width: usize, most: usize) -> usize {
+    record::detail(item, format, width.saturating_sub(MARGINS), most).len()
+}
+
+/// Draws a record from the row `top` on. Returns the number of rows below the visible ones.
+pub(super) fn draw_record(
+    canvas: &mut Canvas<'_>,
+    item: &Item,
+    format: Format,
+    top: Option<usize>,
+) -> usize {
+    /// A preview counts the rows below it only up to this number.
+    const COUNTED_MAX: usize = 99;
+    let theme = canvas.theme;
+    let height = canvas.height();
+    let most = if top.is_some() { LINES_MAX } else { height + COUNTED_MAX };
+    let lines = record::detail(item, format, canvas.width().saturating_sub(MARGINS), most);
+    let top = top.map(|top| top.min(lines.len().saturating_sub(height)));
+    canvas.scrolled(top);
+    let below = &lines[top.unwrap_or(0)..];
+    for (y, line) in below.iter().take(height).enumerate() {
+        let x = if line.label.is_empty() { 1 } else { 1 + LABEL };
+        canvas.put(1, y, line.label, theme.dim());
+        canvas.put(x, y, &line.text, if line.is_note { theme.dim() } else { theme.text() });
+    }
+    below.len().saturating_sub(height)
+}
