@@ -19,7 +19,7 @@ use walrus_tui::{
         simulated::{Simulated, Size},
         tape::Ended,
     },
-    ui::{frame, paint::Canvas, theme::Theme},
+    ui::theme::Theme,
 };
 use walrus_types::{Offset, TimestampMs, UptimeMs};
 
@@ -39,7 +39,7 @@ fn keys() -> impl Strategy<Value = Event> {
     let code = prop_oneof![
         any::<char>().prop_map(KeyCode::Char),
         prop::sample::select(
-            "1234567890DK/sS?qjkgGr: aayC[[[]]{}<>tLmcwTRRf"
+            "1234567890DK/sS?qjkgGr: aayC[[[]]{}<>tLmcwTRRfeeuIBhlllUM"
                 .chars()
                 .map(KeyCode::Char)
                 .collect::<Vec<_>>()
@@ -52,6 +52,8 @@ fn keys() -> impl Strategy<Value = Event> {
             KeyCode::PageDown,
             KeyCode::PageUp,
             KeyCode::End,
+            KeyCode::Tab,
+            KeyCode::Right,
             KeyCode::Backspace,
         ]),
     ];
@@ -181,11 +183,6 @@ impl Played {
         assert_eq!((picture.area.width, picture.area.height), (columns, rows));
         let signs = once::text(&picture);
         assert!(!signs.chars().any(|c| c.is_control() && c != '\n'), "{signs:?}");
-        let mut buffer = picture;
-        let area = buffer.area;
-        let mut canvas = Canvas::new(&mut buffer, area, self.app.theme);
-        frame::draw(&self.app, &mut canvas);
-        self.app.hits = canvas.hits();
     }
 
     fn key(&mut self, code: KeyCode, control: bool) {
@@ -209,7 +206,11 @@ impl Played {
                         self.told(if self.is_odd { odd_chain(told) } else { told });
                     }
                 }
-                Effect::Copy(_) | Effect::Write(_) | Effect::Mouse(_) => {}
+                Effect::Copy(_) | Effect::Write(_) | Effect::Mouse(_) | Effect::Bundle(_) => {}
+                Effect::Edit(mut draft) => {
+                    draft.text = draft.text.replace('2', "3");
+                    self.happens(Message::Edited(draft), false);
+                }
                 Effect::ChangeRequest(act) => {
                     assert!(self.app.permit().is_ok(), "asked for without leave: {act:?}");
                     let response = self.simulated.act(&act);

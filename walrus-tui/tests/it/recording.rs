@@ -11,7 +11,7 @@ use walrus_recording::{
     format::{Broken, Reader},
 };
 use walrus_tui::{
-    app::{App, Effect, Message},
+    app::{App, Message},
     once,
     source::{
         Update,
@@ -57,9 +57,7 @@ impl Live {
         self.now.0 += 1_000;
         self.simulated.step();
         self.told(Update::Snapshot(self.simulated.shared()));
-        if let Effect::Ask(wish) = self.app.ask()
-            && let Some(detail) = wish.detail
-        {
+        for detail in self.app.details() {
             self.told(self.simulated.tell(&detail));
         }
     }
@@ -329,7 +327,8 @@ fn a_recording_that_is_cut_off_plays_up_to_there_and_says_so() {
     }
     let mut app = replayed(&live.file[..live.file.len() - 1]);
     press(&mut app, 'L', UptimeMs(0));
-    assert_eq!(app.now, UptimeMs(4_000));
+    // The record that is cut has the topics of the last second, and follows its snapshot.
+    assert_eq!(app.now, UptimeMs(5_000));
     assert!(matches!(app.ended(), Some(Ended::Short(why)) if why.contains("truncated")));
     let picture = once::text(&once::picture(&mut app, SIZE));
     assert!(picture.contains("the recording is truncated at byte"), "{picture}");

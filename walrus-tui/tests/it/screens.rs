@@ -44,6 +44,9 @@ fn console(seconds: u64, theme: Theme) -> (App, Simulated, UptimeMs) {
         let record = recorder.take(&told, now).expect("it is small");
         app.update(Message::Update(told), now);
         app.update(Message::Update(Update::Kept(record)), now);
+        for detail in app.details() {
+            app.update(Message::Update(simulated.tell(&detail)), now);
+        }
     }
     (app, simulated, now)
 }
@@ -108,7 +111,7 @@ fn topics_their_records_and_causes_are_a_few_keys_away() {
     for (name, keys) in [
         ("topics", "3s"),
         ("topic", ":orders\nj"),
-        ("why-group", "Gy"),
+        ("why-group", "jy"),
         ("why-client", "Ky"),
         ("why-node", "2y"),
         ("found", "3jjjFhoney where @.customer > 9000\n"),
@@ -189,6 +192,13 @@ fn every_other_screen_is_as_it_was() {
         ("playbook-failed", "9j"),
         ("playbook-stop", "9a\n"),
         ("command", ":or"),
+        ("segments", ":segments\nj"),
+        ("schemas", ":schemas\n"),
+        ("rejections", "Kl"),
+        ("acls", ":acls\n"),
+        ("quotas", ":quotas\n"),
+        ("settings", ":settings\n"),
+        ("impact", "2jI"),
     ];
     for (name, keys) in keys {
         let (mut app, simulated, _) = console(60, Theme::default());

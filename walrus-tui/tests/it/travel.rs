@@ -46,7 +46,7 @@ impl Live {
             match effect {
                 Effect::Seek(seek) => self.seeks.push_back(seek),
                 Effect::Ask(wish) => {
-                    if let Some(detail) = &wish.detail {
+                    for detail in &wish.details {
                         self.told(self.simulated.tell(detail));
                     }
                 }
@@ -96,7 +96,8 @@ fn while_a_way_is_gone_the_picture_says_so_and_keys_work() {
     let now = live.picture();
     live.press("[");
     assert!(live.header().contains("⟲ GOING BACK to 12:41:39"), "{}", live.header());
-    let lines = |picture: &str| picture.lines().skip(1).take(30).map(str::to_owned).collect();
+    // The timeline takes a line, so only the panels at the top keep their size.
+    let lines = |picture: &str| picture.lines().skip(1).take(10).map(str::to_owned).collect();
     let before: Vec<_> = lines(&now);
     let meanwhile: Vec<_> = lines(&live.picture());
     assert_eq!(before, meanwhile, "what is shown stays");

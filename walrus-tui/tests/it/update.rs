@@ -14,7 +14,7 @@ use walrus_tui::{
         Update,
         simulated::{Simulated, Size},
     },
-    ui::{frame, keymap::Keymap, paint::Canvas, theme::Theme},
+    ui::{keymap::Keymap, theme::Theme},
 };
 use walrus_types::{NodeId, UptimeMs};
 
@@ -118,11 +118,7 @@ fn keys_of_the_file_are_in_the_footer_and_do_what_they_say() {
 
 /// What happens at a cell, after a picture was drawn.
 fn point(app: &mut App, kind: MouseEventKind, column: u16, row: u16, now: UptimeMs) {
-    let mut buffer = once::picture(app, (120, 40));
-    let area = buffer.area;
-    let mut canvas = Canvas::new(&mut buffer, area, app.theme);
-    frame::draw(app, &mut canvas);
-    app.hits = canvas.hits();
+    drop(once::picture(app, (120, 40)));
     let event = MouseEvent { kind, column, row, modifiers: KeyModifiers::NONE };
     drop(app.update(Message::Mouse(event), now));
 }
@@ -136,24 +132,26 @@ fn the_mouse_chooses_opens_orders_and_scrolls_only_where_it_is_taken() {
     let now = at(&app);
     let chosen = |app: &App| app.lists.of(Listing::Nodes).chosen.clone();
     let before = chosen(&app);
-    point(&mut app, click, 10, 4, now);
+    point(&mut app, click, 10, 6, now);
     assert_eq!(chosen(&app), before, "it is not taken");
     press(&mut app, "m");
-    point(&mut app, click, 10, 4, now);
+    point(&mut app, click, 10, 6, now);
     assert_eq!(chosen(&app), Some(RowOf::Node(NodeId(2))));
     point(&mut app, MouseEventKind::ScrollDown, 10, 30, now);
     assert_eq!(chosen(&app), Some(RowOf::Node(NodeId(3))));
-    point(&mut app, click, 3, 2, now);
+    point(&mut app, click, 3, 4, now);
     assert_eq!(app.lists.of(Listing::Nodes).order, 0);
     assert!(app.lists.of(Listing::Nodes).reversed, "by the same, turned around");
 
     press(&mut app, "3");
     let later = |ms: u64| UptimeMs(now.0 + ms);
-    point(&mut app, click, 10, 5, later(0));
-    point(&mut app, click, 10, 5, later(900));
+    point(&mut app, click, 10, 6, later(0));
+    point(&mut app, click, 10, 6, later(900));
     assert_eq!(app.place(), &Place::Screen(Screen::Topics), "too slow for two");
-    point(&mut app, click, 10, 6, later(1_000));
+    point(&mut app, click, 10, 7, later(1_000));
     assert_eq!(app.place(), &Place::Screen(Screen::Topics), "another row");
-    point(&mut app, click, 10, 6, later(1_200));
+    point(&mut app, click, 10, 7, later(1_200));
     assert!(matches!(app.place(), Place::Topic(_)), "{:?}", app.place());
+    point(&mut app, click, 22, 1, later(2_000));
+    assert_eq!(app.place(), &Place::Screen(Screen::Groups), "a tab");
 }
