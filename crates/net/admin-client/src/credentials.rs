@@ -112,9 +112,24 @@ impl Credentials {
         if let Some((user, password)) = &login
             && authorization.is_none()
         {
-            authorization = Some(Secret::new(format!("Basic {}", plain::to_basic(user, password))));
+            authorization = Some(basic(user, password));
         }
         Ok(Self { tls: connector(&settings)?, settings, authorization, login })
+    }
+
+    /// The login of another user at the same cluster. It keeps only the authority of this one, so
+    /// that the user gets nothing by this program's certificate, token or registry.
+    ///
+    /// # Errors
+    /// The file of the authority cannot be used.
+    pub fn of_user(&self, user: &str, password: Secret) -> Result<Self, CredentialsError> {
+        let settings = LoginSettings { ca: self.settings.ca.clone(), ..LoginSettings::default() };
+        let authorization = Some(basic(user, &password));
+        Ok(Self {
+            authorization,
+            login: Some((user.to_owned(), password)),
+            ..Self::load(&settings)?
+        })
     }
 
     /// For a server that is not a node.
@@ -173,6 +188,10 @@ fn connector(settings: &LoginSettings) -> Result<Option<Connector>, CredentialsE
         }
         (Some(_), None) | (None, Some(_)) => return Err(CredentialsError::Half),
     }))
+}
+
+fn basic(user: &str, password: &Secret) -> Secret {
+    Secret::new(format!("Basic {}", plain::to_basic(user, password)))
 }
 
 fn bearer(token: &Secret) -> Secret {
