@@ -1,0 +1,187 @@
+//! The URL of a page: everything that decides what it shows.
+
+use std::fmt;
+
+use clap::ValueEnum as _;
+use walrus_admin_api::{escape, finding::ObjectKind, unescape};
+use walrus_types::{PartitionIndex, TimestampMs, time::Utc};
+
+use super::http::{Fields, url};
+use crate::{
+    format::{payload::Format, text},
+    model::PartitionName,
+    place::{Link, Place},
+    screen::Screen,
+};
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Address {
+    pub(super) link: Link,
+    pub(super) filter: String,
+    /// The name of the list's order; empty for its first.
+    pub(super) order: String,
+    pub(super) is_reversed: bool,
+    /// Whether internal topics and routine events are shown.
+    pub(super) shows_all: bool,
+    /// From 1 on. Without it, the page with the selected row is shown.
+    pub(super) page: Option<usize>,
+    pub(super) format: Format,
+    /// A time in the past, as [`walrus_types::units::past`] reads it; empty for the present.
+    pub(super) at: String,
+}
+
+impl Address {
+    pub(super) fn of(link: impl Into<Link>) -> Self {
+        Self::with(link.into(), &Fields::default())
+    }
+
+    fn with(link: Link, fields: &Fields) -> Self {
+        let formats = [Format::Json, Format::Hex];
+        Self {
+            link,
+            filter: fields.text("filter").to_owned(),
+            order: fields.text("sort").to_owned(),
+            is_reversed: fields.given("reverse").is_some(),
+            shows_all: fields.given("all").is_some(),
+            page: fields.text("page").parse().ok(),
+            format: formats
+                .into_iter()
+                .find(|format| format.name() == fields.text("format"))
+                .unwrap_or_default(),
+            at: fields.text("at").trim().to_owned(),
+        }
+    }
+
+    pub(super) fn parse(path: &str, fields: &Fields) -> Option<Self> {
+        let link =
+            Link { place: place(path)?, row: fields.given("row"), find: fields.given("find") };
+        Some(Self::with(link, fields))
+    }
+
+    /// The page that a form returns to. Anything but a page of the console means the overview.
+    pub(super) fn back(url: &str) -> Self {
+        let (path, query) = url.split_once('?').unwrap_or((url, ""));
+        let address = Self::parse(path, &Fields::parse(query.as_bytes()));
+        address.unwrap_or_else(|| Self::of(Place::Screen(Screen::Overview)))
+    }
+
+    /// Another page at the same time.
+    pub(super) fn to(&self, link: impl Into<Link>) -> Self {
+        Self { at: self.at.clone(), ..Self::of(link) }
+    }
+
+    /// The same page at another time.
+    pub(super) fn at(&self, time: TimestampMs) -> Self {
+        Self { at: format!("{:#}T{}Z", Utc::from(time), text::clock(time)), ..self.clone() }
+    }
+
+    /// The same page with another row selected.
+    pub(super) fn selecting(&self, row: Option<String>) -> Self {
+        Self { link: Link { row, ..self.link.clone() }, page: None, ..self.clone() }
+    }
+
+    pub(super) fn path(&self) -> String {
+        let partition =
+            |name: &PartitionName| format!("/topics/{}/{}", part(&name.topic), name.partition);
+        match &self.link.place {
+            Place::Screen(Screen::Overview) => "/".to_owned(),
+            Place::Screen(screen) => format!("/{}", screen.title().to_lowercase()),
+            Place::Topic(name) => format!("/topics/{}", part(name)),
+            Place::Partition(name) => partition(name),
+            Place::Records(name) => format!("{}/records", partition(name)),
+            Place::Group(name) => format!("/groups/{}", part(name)),
+            Place::Why(object) => format!("/why/{}/{}", object.kind.name(), part(&object.name)),
+            Place::Impact(node) => format!("/nodes/{node}/impact"),
+        }
+    }
+
+    /// The fields of the query; those that are empty are not set.
+    pub(super) fn fields(&self) -> [(&'static str, String); 9] {
+        let flag = |is_set: bool| if is_set { "1" } else { "" }.to_owned();
+        let format = Some(self.format).filter(|format| *format != Format::default());
+        [
+            ("find", self.link.find.clone().unwrap_or_default()),
+            ("filter", self.filter.clone()),
+            ("sort", self.order.clone()),
+            ("reverse", flag(self.is_reversed)),
+            ("all", flag(self.shows_all)),
+            ("page", self.page.map(|page| page.to_string()).unwrap_or_default()),
+            ("row", self.link.row.clone().unwrap_or_default()),
+            ("format", format.map_or("", Format::name).to_owned()),
+            ("at", self.at.clone()),
+        ]
+    }
+}
+
+impl fmt::Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let fields = self.fields();
+        let fields = fields.each_ref().map(|(name, value)| (*name, value.as_str()));
+        f.write_str(&url(&self.path(), &fields))
+    }
+}
+
+/// A name as a part of a path. Browsers resolve `.` and `..` even if they are escaped, so such a
+/// name, and an empty one, gets a `~` before it.
+fn part(name: &str) -> String {
+    let mark = if matches!(name, "" | "." | "..") { "~" } else { "" };
+    format!("{mark}{}", escape(name).replace("%2E", "."))
+}
+
+fn place(path: &str) -> Option<Place> {
+    let parts: Vec<&str> = path.strip_prefix('/')?.split_terminator('/').collect();
+    let name = |part: &str| unescape(part.strip_prefix('~').unwrap_or(part));
+    let partition = |topic, index: &str| {
+        Some(PartitionName { topic: name(topic)?, partition: PartitionIndex(index.parse().ok()?) })
+    };
+    Some(match parts[..] {
+        [] => Place::Screen(Screen::Overview),
+        [screen] => Place::Screen(Screen::from_str(screen, true).ok()?),
+        ["topics", topic] => Place::Topic(name(topic)?),
+        ["topics", topic, index] => Place::Partition(partition(topic, index)?),
+        ["topics", topic, index, "records"] => Place::Records(partition(topic, index)?),
+        ["groups", group] => Place::Group(name(group)?),
+        ["why", kind, object] => Place::Why(kind.parse::<ObjectKind>().ok()?.named(name(object)?)),
+        ["nodes", node, "impact"] => Place::Impact(node.parse().ok()?),
+        _ => return None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use walrus_types::NodeId;
+
+    use super::*;
+
+    #[test]
+    fn every_place_and_every_name_comes_back_from_its_url() {
+        let mut places =
+            Vec::from_iter(Screen::value_variants().iter().copied().map(Place::Screen));
+        places.push(Place::Impact(NodeId(2)));
+        for name in ["orders.eu", "..", "", "~x", "a/b?c=d#e", "100%", "<b>\"'\n", "日本"] {
+            let partition = PartitionName { topic: name.to_owned(), partition: PartitionIndex(3) };
+            places.extend([
+                Place::Topic(name.to_owned()),
+                Place::Group(name.to_owned()),
+                Place::Why(ObjectKind::Client.named(name)),
+                Place::Partition(partition.clone()),
+                Place::Records(partition),
+            ]);
+        }
+        for place in places {
+            let link =
+                Link { place, row: Some("a&b".to_owned()), find: Some("key=\"1 +\"".to_owned()) };
+            let address = Address { format: Format::Hex, is_reversed: true, ..Address::of(link) };
+            let url = address.at(TimestampMs(0)).to_string();
+            assert!(!url.contains("/..") && !url.contains("//"), "{url}");
+            assert_eq!(Address::back(&url), address.at(TimestampMs(0)), "{url}");
+        }
+    }
+
+    #[test]
+    fn a_form_never_returns_to_another_site() {
+        for url in ["//other.example.org", "https://other.example.org/topics", "javascript:1", ""] {
+            assert_eq!(Address::back(url).to_string(), "/");
+        }
+    }
+}

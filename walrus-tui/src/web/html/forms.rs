@@ -1,0 +1,200 @@
+//! Writes the pages that ask something: the login, commands, the editor, plans, and their results.
+
+use maud::{Markup, html};
+use uuid::Uuid;
+use walrus_admin_api::{ApiError, plan::Danger, printable};
+
+use super::document;
+use crate::{
+    app::{finder::Match, task},
+    draft::Draft,
+    source::change::Proposal,
+    web::{address::Address, http::url},
+};
+
+/// The page that plans a command. One that ends in a blank or in `=` is only a beginning, and the
+/// page asks for the rest.
+pub(in crate::web) fn plan_url(command: &str, back: &Address) -> String {
+    let begin = if command.ends_with([' ', '=']) { "1" } else { "" };
+    url("/plan", &[("command", command), ("begin", begin), ("back", &back.to_string())])
+}
+
+/// A page for somebody who is not let in, or is lost.
+pub(in crate::web) fn notice(title: &str, sentence: &str) -> Markup {
+    let body = html! {
+        main.alone { .panel { h1 { (title) } p { (sentence) } p { a href="/" { "Go to the overview" } } } }
+    };
+    document(title, &body)
+}
+
+pub(in crate::web) fn login(back: &Address, user: &str, failure: Option<&str>) -> Markup {
+    let body = html! {
+        main.alone {
+            form.panel.form method="post" action="/login" {
+                h1.brand { img src="/icon.svg" alt="" width="34" height="34"; "Walrus" }
+                p.dim { "Log in as a user of the cluster. You will have the permissions of that user." }
+                @if let Some(why) = failure { p.error role="alert" { (printable(why)) } }
+                input type="hidden" name="back" value=(back);
+                label { "User" input name="user" value=(user) required autofocus autocomplete="username" autocapitalize="none"; }
+                label { "Password" input type="password" name="password" required autocomplete="current-password"; }
+                button.primary { "Log in" }
+            }
+        }
+    };
+    document("Log in", &body)
+}
+
+/// Each match with its URL.
+pub(in crate::web) fn matches(typed: &str, found: &[(String, Match)]) -> Markup {
+    html! {
+        .heading { h1 { "Matches for " (printable(typed)) } }
+        .panel {
+            ul #matches .matches {
+                @for (url, found) in found {
+                    li { a href=(url) { span.kind { (found.kind) } strong { (printable(&found.name)) } span.dim { (printable(&found.about)) } } }
+                }
+                @if found.is_empty() {
+                    li.empty {
+                        @match task::form(typed) {
+                            Some(form) => { (form.start) (form.rest) },
+                            None => "No screen, object or action matches.",
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn buttons(submit: Option<(&str, &str)>, back: &Address) -> Markup {
+    html! {
+        input type="hidden" name="back" value=(back);
+        .buttons {
+            @if let Some((name, class)) = submit { button class=(class) { (name) } }
+            a.button href=(back) { @if submit.is_some() { "Cancel" } @else { "Back" } }
+        }
+    }
+}
+
+/// Asks for the rest of a command. Unless it `is_beginning`, the user has sent it as it is.
+pub(in crate::web) fn command(typed: &str, is_beginning: bool, back: &Address) -> Markup {
+    let form = task::form(typed);
+    html! {
+        form.panel.form action="/plan" {
+            h1.sentence { (form.map_or("a command", |form| form.what)) }
+            @if !is_beginning { p.error role="alert" { "This is not a complete command, or its object does not exist." } }
+            label { "Command" input.code name="command" value=(typed) required autofocus spellcheck="false" autocomplete="off" autocapitalize="none"; }
+            @if let Some(form) = form { p.dim { "Its form: " code { (form.start) (form.rest) } } }
+            (buttons(Some(("Show the plan", "primary")), back))
+        }
+    }
+}
+
+fn draft_fields(draft: &Draft) -> Markup {
+    html! {
+        input type="hidden" name="of" value=(draft.of);
+        input type="hidden" name="original" value=(draft.original);
+    }
+}
+
+pub(in crate::web) fn editor(draft: &Draft, mistakes: &[String], back: &Address) -> Markup {
+    html! {
+        form.panel.form method="post" action="/edit" {
+            h1 { "Edit " (printable(&draft.of.to_string())) }
+            @if !mistakes.is_empty() {
+                ul.error role="alert" { @for mistake in mistakes { li { (printable(mistake)) } } }
+            }
+            (draft_fields(draft))
+            // A browser drops the first line end of a text area.
+            label { "YAML" textarea name="text" rows="18" spellcheck="false" autocapitalize="none" autofocus { "\n" (draft.text) } }
+            (buttons(Some(("Show the plan", "primary")), back))
+        }
+    }
+}
+
+/// A plan that waits for its confirmation.
+pub(in crate::web) struct Plan<'a> {
+    pub(in crate::web) proposal: &'a Proposal,
+    /// `None` if it cannot be carried out.
+    pub(in crate::web) id: Option<Uuid>,
+    /// Whether the user has to type the name of its subject.
+    pub(in crate::web) is_typed: bool,
+    /// Why the last confirmation did not count.
+    pub(in crate::web) mistake: Option<&'a str>,
+    /// The text that it comes from.
+    pub(in crate::web) draft: Option<&'a Draft>,
+}
+
+pub(in crate::web) fn plan(plan: &Plan<'_>, back: &Address) -> Markup {
+    let Proposal { verb, subject, preview, command, .. } = plan.proposal;
+    let class = if preview.danger == Danger::Severe { "danger" } else { "primary" };
+    html! {
+        .panel.form {
+            h1 { "Plan: " (verb.replace('_', " ")) " " (printable(subject)) }
+            ol { @for line in preview.changes.iter().chain(&preview.effects) { li { (printable(line)) } } }
+            @for warning in &preview.warnings { p.warn { "Warning: " (printable(warning)) } }
+            @for unknown in &preview.unknowns { p.warn { "Not known: " (printable(unknown)) } }
+            @for refusal in &preview.refusals { (error(refusal)) }
+            @if let Some(numbers) = plan.proposal.impact_in_words() { p.dim { (numbers) } }
+            @if !command.is_empty() { pre.command tabindex="0" { (printable(command)) } }
+            form method="post" action="/run" {
+                @if let Some(id) = plan.id {
+                    input type="hidden" name="plan" value=(id);
+                    @if let Some(mistake) = plan.mistake { p.error role="alert" { (mistake) } }
+                    @if plan.is_typed {
+                        label { span { "Type " strong { (printable(subject)) } " to confirm" } input name="confirm" required autocomplete="off" autocapitalize="none"; }
+                    }
+                } @else if preview.refusals.is_empty() {
+                    p { "There is nothing to do." }
+                }
+                (buttons(plan.id.map(|_| ("Carry out", class)), back))
+            }
+            @if let Some(draft) = plan.draft {
+                form method="post" action="/edit" {
+                    (draft_fields(draft))
+                    input type="hidden" name="text" value=(draft.text);
+                    input type="hidden" name="back" value=(back);
+                    button name="again" value="1" { "Edit the text again" }
+                }
+            }
+        }
+    }
+}
+
+fn error(why: &ApiError) -> Markup {
+    html! {
+        p.error.sentence role="alert" { (printable(&why.message)) }
+        @if let Some(hint) = &why.hint { p { span.dim { "next: " } (printable(hint)) } }
+    }
+}
+
+pub(in crate::web) fn refused(why: &ApiError, back: &Address) -> Markup {
+    // Without a response from the cluster the change may have been made.
+    let title =
+        if why.code.status() >= 500 { "The cluster has not confirmed this" } else { "Refused" };
+    html! { .panel.form data-level="error" { h1 { (title) } (error(why)) (buttons(None, back)) } }
+}
+
+pub(in crate::web) fn done(what: &str, back: &Address, journal: &Address) -> Markup {
+    html! {
+        .panel.form data-level="info" {
+            h1 { "Done: " (printable(what)) }
+            p { "The " a href=(journal) { "journal" } " lists changes, and can undo those of a value." }
+            (buttons(None, back))
+        }
+    }
+}
+
+pub(in crate::web) fn bundle(back: &Address) -> Markup {
+    html! {
+        form.panel.form method="post" action="/bundle" {
+            h1 { "Download a bundle" }
+            p {
+                "It has the health of the cluster, the journal, and the settings, log, metrics and last day of each node. "
+                "It has no records, but it names users and hosts. A large cluster takes some minutes. "
+                "Its file missing.txt lists what a node has not delivered."
+            }
+            (buttons(Some(("Download", "primary")), back))
+        }
+    }
+}

@@ -1,0 +1,177 @@
+//! Writes pages as HTML: the [`crate::view`] of a screen, the forms, and what is around them. No I/O.
+//!
+//! `maud` escapes every value, and nothing here is written unescaped. The content security policy
+//! allows no styles in a page, so sizes are attributes of SVG, and colours are classes.
+
+mod cell;
+mod chart;
+pub(super) mod forms;
+mod panel;
+mod pictures;
+pub(super) mod screen;
+mod table;
+
+use maud::{DOCTYPE, Markup, html};
+use walrus_admin_api::printable;
+
+pub(super) use self::table::PAGE_ROWS;
+use super::{address::Address, visitor::Visitor};
+use crate::{
+    app::App,
+    model::verdict,
+    place::Place,
+    screen::{Screen, TABS},
+    screens::status,
+    view::Cell,
+};
+
+/// How often the script of a page asks for it again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Pace {
+    Never,
+    Live,
+    /// Some data is on its way.
+    Loading,
+}
+
+/// What every part of a page may need.
+pub(super) struct Frame<'a> {
+    pub(super) app: &'a App,
+    pub(super) address: &'a Address,
+    pub(super) user: Option<&'a str>,
+    /// Whether there is no present to return to.
+    pub(super) is_recording: bool,
+    pub(super) pace: Pace,
+}
+
+impl<'a> Frame<'a> {
+    /// That of a page which is not updated.
+    pub(super) fn still(app: &'a App, address: &'a Address, visitor: &'a Visitor) -> Self {
+        let is_recording = visitor.hub.access.is_none();
+        Self { app, address, user: visitor.user.as_deref(), is_recording, pace: Pace::Never }
+    }
+}
+
+fn document(title: &str, body: &Markup) -> Markup {
+    html! {
+        (DOCTYPE)
+        html lang="en" {
+            head {
+                meta charset="utf-8";
+                meta name="viewport" content="width=device-width, initial-scale=1";
+                title { (printable(title)) " · Walrus" }
+                link rel="icon" href="/icon.svg";
+                link rel="stylesheet" href="/console.css";
+                script src="/console.js" {}
+            }
+            body { (body) }
+        }
+    }
+}
+
+/// A page with the header and the tabs.
+pub(super) fn page(frame: &Frame<'_>, main: &Markup) -> Markup {
+    let pace = match frame.pace {
+        Pace::Never => "never",
+        Pace::Live => "live",
+        Pace::Loading => "loading",
+    };
+    let body = html! {
+        div #page data-pace=(pace) {
+            header {
+                a.skip href="#main" { "Skip to the content" }
+                (top(frame))
+                (tabs(frame))
+                (lock(frame))
+            }
+            main #main tabindex="-1" { (main) }
+            footer {
+                span { kbd { ":" } " find" } span { kbd { "/" } " filter" }
+                span { kbd { "j" } kbd { "k" } " select a row" } span { kbd { "o" } " open it" }
+                span { kbd { "e" } " edit" } span { "Times are UTC." }
+            }
+        }
+        div #offline role="alert" hidden { "The console does not respond. What you see is out of date." }
+    };
+    document(&frame.app.place().title(), &body)
+}
+
+fn top(frame: &Frame<'_>) -> Markup {
+    let app = frame.app;
+    let verdict = verdict::verdict(&app.model, app.now);
+    let home = frame.address.to(Place::Screen(Screen::Overview));
+    let (level, connection) = status::connection(app);
+    html! {
+        .top {
+            a.brand href=(home) { img src="/icon.svg" alt="" width="26" height="26"; "Walrus" }
+            @if let Some(snapshot) = app.model.seen() {
+                span.cluster { (printable(app.target.context.as_ref().unwrap_or(&snapshot.cluster))) }
+                a.pill href=(home) { (cell::cell(frame, &Cell::state(verdict.level, verdict.word()))) }
+                span.nodes { (status::nodes(snapshot)) }
+            }
+            form #finder role="search" action="/find" aria-label="Screens, objects and actions" data-keep {
+                input type="hidden" name="back" value=(frame.address);
+                input type="search" name="q" autocomplete="off" spellcheck="false"
+                    aria-label="Find a screen, an object or an action"
+                    placeholder="Find a topic, group, setting, action…";
+                div #suggestions {}
+            }
+            @if frame.pace != Pace::Never {
+                span.connection { (cell::cell(frame, &Cell::state(level, connection))) }
+                button #pause type="button" aria-pressed="false" data-keep { "Pause" }
+            }
+            button #theme type="button" data-keep { "Light/dark" }
+            @if let Some(user) = frame.user {
+                form method="post" action="/logout" { button { "Log out " (printable(user)) } }
+            }
+        }
+    }
+}
+
+fn tabs(frame: &Frame<'_>) -> Markup {
+    let current = frame.app.screen();
+    let screens = TABS[current.tab()].screens;
+    let link = |screen: Screen| frame.address.to(Place::Screen(screen));
+    html! {
+        nav.tabs aria-label="Tabs" {
+            @for (at, tab) in TABS.iter().enumerate() {
+                a href=(link(tab.screens[0])) aria-current=[(at == current.tab()).then_some("true")] {
+                    (tab.title)
+                    @if let Some((level, count)) = status::trouble(frame.app, tab.screens[0]) {
+                        span.badge.(level.name()) title="in trouble" { (count) span.unseen { " in trouble" } }
+                    }
+                }
+            }
+        }
+        @if screens.len() > 1 {
+            nav.screens aria-label="Screens of this tab" {
+                @for screen in screens {
+                    a href=(link(*screen)) title=(screen.about()) aria-current=[(*screen == current).then_some("page")] {
+                        (screen.title())
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// The warning of a production cluster, with the button that unlocks it.
+fn lock(frame: &Frame<'_>) -> Markup {
+    let app = frame.app;
+    let is_shut = app.guard.is_shut(app.clock());
+    html! {
+        @if app.target.is_production && app.past.is_none() {
+            form.production method="post" action="/lock" {
+                input type="hidden" name="back" value=(frame.address);
+                strong { "Production" }
+                @if is_shut {
+                    "The console is read-only."
+                    button name="unlock" value="1" { "Unlock for 10 minutes" }
+                } @else {
+                    "Changes are allowed."
+                    button { "Lock" }
+                }
+            }
+        }
+    }
+}

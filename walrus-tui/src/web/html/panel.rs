@@ -1,0 +1,79 @@
+//! Writes the panels of a page.
+
+use maud::{Markup, html};
+use walrus_admin_api::printable;
+
+use super::{Frame, cell::cell, chart, pictures, table};
+use crate::{
+    format::{
+        payload::{Format, LINES_MAX},
+        record, text,
+    },
+    source::latest::Item,
+    view::{Block, Cell, Content, Line, Page, Panel, Shape},
+};
+
+/// The browser wraps the lines of a record. A longer one is broken here, which limits the page.
+const RECORD_LINE_MAX: usize = 1 << 20;
+
+pub(super) fn page(frame: &Frame<'_>, page: &Page<'_>) -> Markup {
+    html! {
+        @for block in page {
+            @match block {
+                Block::Panel(one) => (panel(frame, one)),
+                Block::Beside { main, side } => .beside {
+                    .stack { @for one in main { (panel(frame, one)) } }
+                    .stack { @for one in side { (panel(frame, one)) } }
+                },
+            }
+        }
+    }
+}
+
+fn panel(frame: &Frame<'_>, panel: &Panel<'_>) -> Markup {
+    html! {
+        .panel data-level=[panel.level.map(|level| level.name())] {
+            h2 {
+                (printable(&panel.title))
+                @if let Some(ms) = panel.old_ms { span.old.warn { (text::span(ms)) " old" } }
+            }
+            @match &panel.content {
+                Content::Table(rows) => (table::table(frame, &panel.title, rows)),
+                Content::Text(text) => .text { @for one in &text.lines { (line(frame, one)) } },
+                Content::Chart(figures) => (chart::chart(&panel.title, figures)),
+                Content::Flow(streams, _) => (pictures::flow(frame, streams)),
+                Content::Lanes(lanes) => (pictures::lanes(frame, lanes)),
+                Content::Map(fields) => (pictures::map(frame, fields)),
+                Content::Record(item, format, _) => (record(item, *format)),
+            }
+            @for note in &panel.notes { p.note.warn { (printable(note)) } }
+        }
+    }
+}
+
+fn line(frame: &Frame<'_>, line: &Line) -> Markup {
+    html! {
+        .line.nested[line.is_nested].fact[!line.label.is_empty()].code[line.cell.shape == Shape::Code] {
+            @if !line.label.is_empty() { span.label { (line.label) } }
+            div {
+                (cell(frame, &line.cell))
+                @if let Some(next) = &line.next {
+                    .next { span.label { "next: " } (cell(frame, &Cell::from(next.as_str()))) }
+                }
+            }
+        }
+    }
+}
+
+fn record(item: &Item, format: Format) -> Markup {
+    let lines = record::detail(item, format, RECORD_LINE_MAX, LINES_MAX);
+    let (facts, value): (Vec<_>, Vec<_>) = lines.iter().partition(|line| !line.label.is_empty());
+    html! {
+        .text {
+            @for fact in facts {
+                .line.fact { span.label { (fact.label) } code.dim[fact.is_note] { (fact.text) } }
+            }
+        }
+        pre.record tabindex="0" { @for line in value { span.dim[line.is_note] { (line.text) } "\n" } }
+    }
+}
