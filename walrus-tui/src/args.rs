@@ -1,6 +1,6 @@
 //! The command line.
 
-use std::{path::PathBuf, time::Duration};
+use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
 use clap::{Parser, Subcommand, ValueEnum};
 use walrus_admin_api::Endpoint;
@@ -8,7 +8,7 @@ use walrus_types::units;
 
 use crate::{app::past::Speed, input::keymap::Key, screen::Screen};
 
-/// Watch and operate a Walrus cluster in a terminal
+/// Watch and operate a Walrus cluster in a terminal or in a browser
 #[derive(Debug, Clone, Parser)]
 #[command(
     name = "walrus-tui",
@@ -19,6 +19,7 @@ use crate::{app::past::Speed, input::keymap::Key, screen::Screen};
         walrus-tui --context prod-eu --record bad-night.rec\n  \
         walrus-tui replay bad-night.rec --speed 4    space pauses, [ ] step, t goes to a time\n  \
         walrus-tui --at 03:12                        last night, although nobody recorded\n  \
+        walrus-tui --web                             serve the console to a browser, and print its URL\n  \
         walrus-tui --demo                            show a simulated cluster\n  \
         walrus-tui --once --screen leases -o json    for scripts\n\n\
         Environment:\n  \
@@ -29,6 +30,7 @@ use crate::{app::past::Speed, input::keymap::Key, screen::Screen};
         WALRUS_TOKEN      a token of walrusctl token create, to log in with\n  \
         XDG_CONFIG_HOME   folder of walrus/config.toml, which has the contexts [default: \
         ~/.config]\n  \
+        VISUAL, EDITOR    the editor of the key e [default: vi]\n  \
         NO_COLOR          no colours"
 )]
 pub struct Args {
@@ -70,6 +72,9 @@ pub struct Args {
     /// What to show, and how.
     #[command(flatten)]
     pub view: View,
+    /// The web console.
+    #[command(flatten)]
+    pub web: Web,
     /// For tests: panic after the first frame
     #[arg(long, hide = true)]
     pub test_panic: bool,
@@ -114,6 +119,30 @@ pub struct View {
     pub colors: ColorsArg,
 }
 
+/// Flags of the web console.
+#[derive(Debug, Clone, clap::Args)]
+#[command(next_help_heading = "In a browser")]
+pub struct Web {
+    /// Serve the console as a web application, and print its URL; the port 0 takes a free one
+    /// [default: 127.0.0.1:7070]
+    #[arg(long = "web", id = "web", global = true, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "127.0.0.1:7070", value_parser = listen_address, conflicts_with_all = ["once", "cast"])]
+    pub address: Option<SocketAddr>,
+    /// Certificate for HTTPS, as PEM. With it each visitor logs in as a user of the cluster
+    #[arg(long, global = true, value_name = "FILE", requires_all = ["web", "web_key"])]
+    pub web_certificate: Option<PathBuf>,
+    /// Private key of that certificate
+    #[arg(long, global = true, value_name = "FILE", requires = "web_certificate")]
+    pub web_key: Option<PathBuf>,
+    /// A further name under which browsers reach the console, besides addresses, localhost and the
+    /// names in the certificate; may be repeated
+    #[arg(long, global = true, value_name = "NAME", requires = "web", value_parser = host_name)]
+    pub web_host: Vec<String>,
+    /// Use the token in the URL on any address, and no login. Whoever has it gets the permissions
+    /// of this program. For a container whose port is published on loopback
+    #[arg(long, global = true, requires = "web")]
+    pub web_allow_token: bool,
+}
+
 /// The subcommands.
 #[derive(Debug, Clone, Subcommand)]
 pub enum Command {
@@ -137,8 +166,8 @@ pub struct Replay {
     /// Speed, from 0.25 to 256 times the original
     #[arg(long, value_name = "N", default_value = "1")]
     pub speed: Speed,
-    /// With --once: time to show, like 12:03:07, or +90s after the start [default: the end]
-    #[arg(long, value_name = "TIME", requires = "once")]
+    /// With --once or --web: time to show, like 12:03:07, or +90s after the start [default: the end]
+    #[arg(long, value_name = "TIME")]
     pub at: Option<String>,
 }
 
@@ -170,6 +199,25 @@ pub enum ColorsArg {
 fn keys(given: &str) -> Result<std::sync::Arc<[Key]>, String> {
     let named = |name| Key::of(name).ok_or_else(|| format!("{name:?} is not the name of a key"));
     given.split_whitespace().map(named).collect()
+}
+
+/// Parses `127.0.0.1:7070`, `localhost:7070`, or a port of loopback.
+fn listen_address(given: &str) -> Result<SocketAddr, String> {
+    let lower = given.to_lowercase();
+    match lower.strip_prefix("localhost:").unwrap_or(given).parse() {
+        Ok(port) => Ok(SocketAddr::from(([127, 0, 0, 1], port))),
+        Err(_) => given.parse().map_err(|_other| {
+            "use an IP address with a port, like 127.0.0.1:7070; a command such as replay comes before --web".to_owned()
+        }),
+    }
+}
+
+fn host_name(given: &str) -> Result<String, String> {
+    let is_name = !given.is_empty()
+        && given.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_'));
+    is_name
+        .then(|| given.to_owned())
+        .ok_or_else(|| "use a name without scheme and port, like console.example.org".to_owned())
 }
 
 fn size(given: &str) -> Result<(u16, u16), String> {

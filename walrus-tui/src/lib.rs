@@ -2,7 +2,7 @@
 //!
 //! [`source`] delivers data, [`model`] keeps it, and [`app`] reacts to keys. [`screens`] describes
 //! each screen as a [`view`], which [`ui`] draws for a terminal. These do no I/O. [`runtime`]
-//! connects them to the terminal. Read next: `app/mod.rs`.
+//! connects them to the terminal, and [`web`] serves the same views as HTML. Read next: `app/mod.rs`.
 
 pub mod app;
 pub mod args;
@@ -20,4 +20,5 @@ pub mod startup;
 pub mod theme;
 pub mod ui;
 pub mod view;
+pub mod web;
 pub mod window;

@@ -2,6 +2,7 @@
 
 use std::{
     io::{IsTerminal as _, Write as _},
+    net::SocketAddr,
     path::Path,
     process::ExitCode,
     sync::{Arc, Mutex},
@@ -22,6 +23,7 @@ use walrus_tui::{
     source,
     source::{Source, live, simulated::Demo},
     startup,
+    web::{self, Feed},
 };
 
 /// How long `--once` waits for data.
@@ -61,6 +63,16 @@ fn show(args: &Args) -> Result<(), Failed> {
     let view = &args.view;
     let config = startup::config(view).map_err(wrong)?;
     let mut app = startup::app(view, &config).map_err(wrong)?;
+    if let Some(listen) = args.web.address {
+        let feed = if args.demo {
+            Feed::Demo(Demo::of(startup::simulated(args)))
+        } else {
+            let chosen = startup::chosen(args, &config).map_err(wrong)?;
+            startup::send(&mut app, &chosen, &config);
+            Feed::Live(live::Cluster::of(&chosen).map_err(wrong)?)
+        };
+        return serve(args, listen, feed, &app);
+    }
     if let Some(path) = &view.cast {
         if !args.demo {
             return Err(wrong(
@@ -104,6 +116,21 @@ fn show(args: &Args) -> Result<(), Failed> {
     run(args, app, running, Settings { began, recording, config })
 }
 
+/// Runs `walrus-tui --web`, on the screen that `app` shows.
+fn serve(args: &Args, listen: SocketAddr, feed: Feed, app: &App) -> Result<(), Failed> {
+    if args.record.is_some() {
+        return Err(wrong("--record cannot be combined with --web; the nodes keep the last day"));
+    }
+    signals()?;
+    let ready = |url: &str| {
+        writeln!(std::io::stdout(), "{url}")?;
+        writeln!(std::io::stderr(), "Open this URL in a browser. Ctrl-C ends the console.")
+    };
+    let served =
+        web::serve(listen, &args.web, (feed, app.target.clone()), app.place().clone(), ready);
+    served.map_err(|why| if why.is_usage() { wrong(why) } else { failed(why) })
+}
+
 fn recording(path: &Path) -> Result<Arc<Mutex<Writer<std::fs::File>>>, Failed> {
     let file = Writer::create(path);
     let file = file.map_err(|why| failed(format!("cannot record to {}: {why}", path.display())))?;
@@ -131,11 +158,19 @@ fn play(args: &Args, replay: &Replay) -> Result<(), Failed> {
     let view = &args.view;
     let config = startup::config(view).map_err(wrong)?;
     let mut app = startup::app(view, &config).map_err(wrong)?;
+    if replay.at.is_some() && !view.once && args.web.address.is_none() {
+        return Err(wrong("--at needs --once or --web; in the console, the key t goes to a time"));
+    }
     app.replay(replay.speed);
     let mut recording = source::replay::Replay::open(&replay.file).map_err(failed)?;
     if let Some(path) = &view.cast {
         let frames = cast::replay(&mut app, &mut recording);
         return write_cast(path, view.size, frames);
+    }
+    if let Some(listen) = args.web.address {
+        app.tape = recording.into_tape();
+        app.show_at(replay.at.as_deref()).map_err(failed)?;
+        return serve(args, listen, Feed::Recording(app.tape.clone(), app.wall()), &app);
     }
     if view.once {
         once::at(&mut app, &mut recording, replay.at.as_deref()).map_err(failed)?;
@@ -160,6 +195,9 @@ fn look_back(args: &Args, at: walrus_types::TimestampMs) -> Result<(), Failed> {
         live::Cluster::of(&startup::chosen(args, &config).map_err(wrong)?).map_err(wrong)?;
     let file = std::io::Cursor::new(source::history::around(cluster, at).map_err(failed)?);
     let mut recording = source::replay::Replay::new(file).map_err(failed)?;
+    if let Some(listen) = args.web.address {
+        return serve(args, listen, Feed::Recording(recording.into_tape(), Some(at)), &app);
+    }
     app.replay("1".parse().map_err(failed)?);
     once::at(&mut app, &mut recording, None).map_err(failed)?;
     app.show_wall(at);

@@ -322,7 +322,7 @@ fn addresses(snapshot: &Snapshot) -> impl Iterator<Item = &Addresses> {
 }
 
 /// A cluster, with the admin ports of some of its nodes.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Cluster {
     pub endpoints: Vec<Endpoint>,
     pub credentials: Credentials,
@@ -336,6 +336,17 @@ impl Cluster {
     pub fn of(chosen: &Chosen) -> Result<Self, CredentialsError> {
         let credentials = Credentials::load(&chosen.context.login)?;
         Ok(Self { endpoints: chosen.context.endpoints.clone(), credentials })
+    }
+
+    /// Asks any node whether the login may look at the cluster. This blocks.
+    ///
+    /// # Errors
+    /// The request cannot be started.
+    pub fn check_login(&self) -> std::io::Result<Result<(), ClientError>> {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let client = Client::new(self.endpoints.clone(), ANSWER_MAX)
+            .with_credentials(self.credentials.clone());
+        Ok(runtime.block_on(client.get::<SelfStatus>("/v1/self")).map(drop))
     }
 }
 

@@ -15,7 +15,7 @@ use walrus_recording::{
     format::{Broken, Reader},
 };
 
-use super::{DataRequest, Source, Update};
+use super::{DataRequest, Source, Update, tape::Tape};
 
 /// How a bundle begins.
 const GZIP: &[u8] = b"\x1f\x8b";
@@ -74,6 +74,19 @@ impl<R: Read> Replay<R> {
     /// The file is not a recording, or has a newer version.
     pub fn new(file: R) -> Result<Self, Broken> {
         Reader::new(file).map(Self)
+    }
+
+    /// Reads all of it, as far as a tape has room.
+    pub fn into_tape(mut self) -> Tape {
+        let mut tape = Tape::replayed();
+        while tape.ended().is_none() {
+            match self.next_told() {
+                Update::Kept(record) => tape.push(record),
+                Update::Ended(how) => tape.end(how),
+                _ => {}
+            }
+        }
+        tape
     }
 
     /// The next message. The last one is [`Update::Ended`].

@@ -157,6 +157,14 @@ impl Tape {
         self.upto(|record| record.at <= at)
     }
 
+    /// Whether it has records from before a time of the cluster, and from that second or later.
+    #[must_use]
+    pub fn covers(&self, wall: TimestampMs) -> bool {
+        let times = || self.records.iter().filter_map(|record| record.wall);
+        times().next().is_some_and(|first| first <= wall)
+            && times().next_back().is_some_and(|last| last.0 / 1_000 >= wall.0 / 1_000 - 1)
+    }
+
     /// The last record at or before this time of the cluster.
     #[must_use]
     pub fn at_wall(&self, wall: TimestampMs) -> Option<u64> {

@@ -48,6 +48,11 @@ impl LiveAccess {
         Client::new(endpoints, answer_max).with_credentials(self.credentials.clone())
     }
 
+    /// The user of the login, because in the web console that is not the user of the process.
+    fn actor(&self) -> String {
+        self.credentials.login().map_or_else(actor, |(user, _)| user.clone())
+    }
+
     async fn ask(&self, act: ChangeRequest, known: Vec<Endpoint>) -> ChangeResponse {
         let client = self.client(known, ACT_MAX);
         match act {
@@ -56,7 +61,7 @@ impl LiveAccess {
                 ChangeResponse::Planned(plan.map(Box::new).map_err(refused))
             }
             ChangeRequest::Run { plan, confirm } => {
-                let request = RunRequest { actor: actor(), reason: String::new(), confirm };
+                let request = RunRequest { actor: self.actor(), reason: String::new(), confirm };
                 let path = format!("/v1/plans/{plan}/run");
                 let begun = client.send::<Operation>(&path, &request).await;
                 ChangeResponse::Begun(begun.map(Box::new).map_err(refused))
@@ -72,13 +77,13 @@ impl LiveAccess {
                 ChangeResponse::Described(draft.map(Box::new))
             }
             ChangeRequest::Cancel(id) => {
-                let request = CancelRequest { actor: actor() };
+                let request = CancelRequest { actor: self.actor() };
                 let path = format!("/v1/operations/{id}/cancel");
                 let told = client.send::<Operation>(&path, &request).await;
                 ChangeResponse::Begun(told.map(Box::new).map_err(refused))
             }
             ChangeRequest::Stop(run) => {
-                let request = StopRequest { actor: actor() };
+                let request = StopRequest { actor: self.actor() };
                 let path = format!("/v1/playbooks/{run}/stop");
                 let told = client.send::<PlaybookRun>(&path, &request).await;
                 if told.is_ok() {

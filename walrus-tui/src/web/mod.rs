@@ -1,0 +1,127 @@
+//! `walrus-tui --web`: the console as a web application.
+//!
+//! ```text
+//!  server ── site ── gate (host, origin) ── token or logins ─┬─ views ── hub, searches ─┬─ html
+//!                                                            └─ changes ── plans ───────┘
+//! ```
+//!
+//! The server writes whole pages, and a URL says all that a page shows. A small script asks for the
+//! same URL again and patches the page. All tabs of a user share one hub, which has the only
+//! connection to the cluster. So more tabs cause no more requests there.
+
+mod address;
+mod changes;
+mod gate;
+mod html;
+mod http;
+mod hub;
+mod logins;
+mod searches;
+mod server;
+mod site;
+mod views;
+mod visitor;
+
+use std::{io, net::SocketAddr, sync::Arc};
+
+use walrus_tls::{Acceptor, Clients, Files, TlsError};
+
+pub use self::hub::Feed;
+use self::{
+    address::Address,
+    gate::Gate,
+    hub::Hub,
+    logins::Logins,
+    site::{Door, Site},
+    visitor::Visitor,
+};
+use crate::{app::Target, args::Web, place::Place};
+
+/// Why the console is not served.
+#[derive(Debug, thiserror::Error)]
+pub enum WebError {
+    #[error(
+        "{0} is not a loopback address, so visitors have to log in over TLS; next: add \
+         --web-certificate and --web-key. If only this machine can reach the port, as with a \
+         container's port that is published on loopback, add --web-allow-token"
+    )]
+    Exposed(SocketAddr),
+    #[error(
+        "visitors cannot log in, because {0}; next: connect to a cluster that has TLS, with \
+         --tls-dir or a context, or add --web-allow-token to share your own permissions by a token"
+    )]
+    NoUsers(&'static str),
+    #[error(transparent)]
+    Tls(#[from] TlsError),
+    #[error("cannot listen on {0}: {1}; next: give another address, or the port 0 for a free one")]
+    Listen(SocketAddr, io::Error),
+    #[error("cannot start: {0}")]
+    Start(#[from] io::Error),
+}
+
+impl WebError {
+    /// Whether the command line is wrong.
+    #[must_use]
+    pub const fn is_usage(&self) -> bool {
+        matches!(self, Self::Exposed(_) | Self::NoUsers(_) | Self::Tls(_))
+    }
+}
+
+/// Serves the console until the program is ended. `ready` gets the URL of the place `first`.
+///
+/// # Errors
+/// The flags are not safe, or the address cannot be used.
+pub fn serve(
+    listen: SocketAddr,
+    flags: &Web,
+    (feed, target): (Feed, Target),
+    first: Place,
+    ready: impl FnOnce(&str) -> io::Result<()>,
+) -> Result<(), WebError> {
+    let tls = acceptor(flags)?;
+    let door = door(listen, flags, feed, target)?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    runtime.block_on(async {
+        let listener = walrus_host::net::TcpListener::bind(listen).await;
+        let listener = listener.map_err(|why| WebError::Listen(listen, why))?;
+        let bound = listener.local_addr()?;
+        let certificate = tls.as_ref().and_then(|tls| tls.path().into_iter().next());
+        let gate = Gate::new(flags.web_host.clone(), certificate);
+        let mut url = gate.origin(bound) + &Address::of(first).to_string();
+        if let Door::Token(token, _) = &door {
+            url += &format!("?token={}", token.expose());
+        }
+        ready(&url)?;
+        let site = Site::new(gate, door, bound.port());
+        server::run(listener, tls, Arc::new(site)).await
+    })
+}
+
+fn acceptor(flags: &Web) -> Result<Option<Arc<Acceptor>>, TlsError> {
+    let (Some(certificate), Some(key)) = (flags.web_certificate.clone(), flags.web_key.clone())
+    else {
+        return Ok(None);
+    };
+    // Browsers are not asked for a certificate, so no authority is needed to check one.
+    let files = Files { authority: certificate.clone(), certificate, key };
+    Ok(Some(Arc::new(Acceptor::load(files, Clients::ShowNone)?)))
+}
+
+fn door(listen: SocketAddr, flags: &Web, feed: Feed, target: Target) -> Result<Door, WebError> {
+    let has_tls = flags.web_certificate.is_some();
+    if flags.web_allow_token || (listen.ip().is_loopback() && !has_tls) {
+        let visitor = Visitor::new(None, Hub::start(feed)?, target);
+        return Ok(Door::Token(visitor::new_secret(), Arc::new(visitor)));
+    }
+    match feed {
+        _ if !has_tls => Err(WebError::Exposed(listen)),
+        Feed::Live(cluster) if cluster.credentials.has_tls() => {
+            Ok(Door::Login(Logins::new(cluster, target)))
+        }
+        // Without TLS an admin port checks no password.
+        Feed::Live(_) => Err(WebError::NoUsers("the connection to the cluster has no TLS")),
+        Feed::Demo(_) | Feed::Recording(..) => {
+            Err(WebError::NoUsers("a demo or a recording has no users"))
+        }
+    }
+}
