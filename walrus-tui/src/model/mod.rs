@@ -17,7 +17,7 @@ pub mod trends;
 pub mod troubles;
 pub mod verdict;
 
-use std::{collections::VecDeque, slice, sync::Arc};
+use std::{collections::VecDeque, sync::Arc};
 
 use walrus_admin_api::{
     Endpoint,
@@ -206,9 +206,12 @@ impl Model {
     /// `wanted`, because they belong to a screen that was closed.
     pub fn hear(&mut self, told: Update, now: UptimeMs, wanted: &[Detail]) {
         let is_wanted = told.detail().is_some_and(|detail| wanted.contains(&detail));
-        self.follow(&told, now);
+        if let Some(at) = self.wall(now) {
+            self.trends.take_detail(&told, at);
+        }
         match told {
             Update::Snapshot(snapshot) => self.snapshot(snapshot, now),
+            Update::Earlier(history) => self.trends.take_earlier(&history),
             Update::Events(events) => self.events(events),
             Update::Lost { why, next_at } => self.lost(why, next_at),
             Update::Groups(groups) => Fetched::take(&mut self.groups, (), groups, now),
@@ -226,21 +229,6 @@ impl Model {
             Update::Topic(name, topic) => Fetched::take(&mut self.topic, name, topic, now),
             Update::Why(object, why) => Fetched::take(&mut self.why, object, why, now),
             Update::Impact(node, impact) => Fetched::take(&mut self.impact, node, impact, now),
-        }
-    }
-
-    /// Adds the figures of detail data to the trends.
-    fn follow(&mut self, told: &Update, now: UptimeMs) {
-        let Some(at) = self.wall(now) else { return };
-        match told {
-            Update::Topics(Ok(list)) => self.trends.take_topics(&list.items, at),
-            Update::Topic(_, Ok(topic)) => self.trends.take_topics(slice::from_ref(topic), at),
-            Update::Groups(Ok(list)) => self.trends.take_groups(&list.items, at),
-            Update::Group { group: Ok(status), .. } => {
-                self.trends.take_groups(slice::from_ref(&status.group), at);
-            }
-            Update::Clients(Ok(list)) => self.trends.take_clients(list, at),
-            _ => {}
         }
     }
 

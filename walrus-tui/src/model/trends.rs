@@ -1,7 +1,10 @@
-//! Figures over time, for the charts. They begin when the console first gets them.
+//! Figures over time, for the charts. What the console has not seen itself comes from the history
+//! that a node keeps.
 
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::{BTreeMap, HashMap, VecDeque},
+    mem::discriminant,
+    slice,
     sync::Arc,
 };
 
@@ -9,12 +12,19 @@ use walrus_admin_api::{
     connection::ClientList, group::GroupSummary, snapshot::Snapshot, topic::TopicStatus,
     usage::Flow,
 };
+use walrus_recording::data::Update;
 use walrus_types::{NodeId, TimestampMs};
 
 use super::rates::Rates;
 
 /// The points of one series. At one per second that is ten minutes.
 const POINTS_MAX: usize = 600;
+/// Older points are dropped, so that the time axis keeps its length.
+pub const SPAN_MS: i64 = 600_000;
+/// A history has the lists of topics, groups and clients once in this time.
+const LIST_HOLDS_MS: i64 = 65_000;
+/// A point of a history is not needed if the series has one this near to it.
+const NEAR_MS: u64 = 3_000;
 /// When there are more series, the one that has had no point for the longest time is dropped.
 const SERIES_MAX: usize = 800;
 /// Of a list of topics, groups or clients, only this number of the busiest is followed.
@@ -80,21 +90,74 @@ impl Trends {
         }
     }
 
-    pub(super) fn take_topics(&mut self, topics: &[TopicStatus], at: TimestampMs) {
+    /// Fills the gaps of each series from the messages of a history.
+    pub(super) fn take_earlier(&mut self, history: &[Update]) {
+        let mut earlier = Self::default();
+        let mut rates = Rates::default();
+        // A history has a list only with every sixth snapshot, so a list holds until the next.
+        let mut lists = HashMap::new();
+        let mut at = TimestampMs(0);
+        for update in history {
+            let Update::Snapshot(snapshot) = update else {
+                earlier.take_detail(update, at);
+                lists.insert(discriminant(update), (update, at));
+                continue;
+            };
+            at = snapshot.at_ms;
+            rates.take(snapshot);
+            earlier.take_nodes(snapshot, &rates);
+            for (list, listed_at) in lists.values() {
+                if at.0.saturating_sub(listed_at.0) < LIST_HOLDS_MS {
+                    earlier.take_detail(list, at);
+                }
+            }
+        }
+        for (measure, points) in earlier.0 {
+            self.fill(measure, &points);
+        }
+    }
+
+    fn fill(&mut self, measure: Measure, points: &Series) {
+        let series = self.series(measure);
+        for point in points {
+            let is_near =
+                |own: &Point| own.value.is_some() && own.at.0.abs_diff(point.at.0) < NEAR_MS;
+            if !series.iter().any(is_near) {
+                series.insert(series.partition_point(|own| own.at <= point.at), *point);
+            }
+        }
+        series.drain(..series.len().saturating_sub(POINTS_MAX));
+    }
+
+    /// Takes the figures of detail data that has any.
+    pub(super) fn take_detail(&mut self, update: &Update, at: TimestampMs) {
+        match update {
+            Update::Topics(Ok(list)) => self.take_topics(&list.items, at),
+            Update::Topic(_, Ok(topic)) => self.take_topics(slice::from_ref(topic), at),
+            Update::Groups(Ok(list)) => self.take_groups(&list.items, at),
+            Update::Group { group: Ok(status), .. } => {
+                self.take_groups(slice::from_ref(&status.group), at)
+            }
+            Update::Clients(Ok(list)) => self.take_clients(list, at),
+            _ => {}
+        }
+    }
+
+    fn take_topics(&mut self, topics: &[TopicStatus], at: TimestampMs) {
         for topic in busiest(topics, |topic| topic.now.bytes_in + topic.now.bytes_out) {
             let flow = (topic.known > 0).then_some(topic.now);
             self.push_flow(Of::Topic(topic.topic.clone()), at, flow);
         }
     }
 
-    pub(super) fn take_groups(&mut self, groups: &[GroupSummary], at: TimestampMs) {
+    fn take_groups(&mut self, groups: &[GroupSummary], at: TimestampMs) {
         for group in busiest(groups, |group| group.lag_records as f64) {
             let lag = (group.unknown == 0).then_some(group.lag_records as f64);
             self.push(Measure::Lag(group.group.clone()), at, lag);
         }
     }
 
-    pub(super) fn take_clients(&mut self, clients: &ClientList, at: TimestampMs) {
+    fn take_clients(&mut self, clients: &ClientList, at: TimestampMs) {
         let mut sums = BTreeMap::<&str, Flow>::new();
         for usage in &clients.usage {
             *sums.entry(&usage.client).or_default() += usage.now.flow;
@@ -112,18 +175,23 @@ impl Trends {
 
     #[expect(clippy::cast_possible_truncation, reason = "a chart needs no more digits")]
     fn push(&mut self, measure: Measure, at: TimestampMs, value: Option<f64>) {
-        if self.0.len() >= SERIES_MAX && !self.0.contains_key(&measure) {
-            self.drop_idlest();
-        }
-        let series = Arc::make_mut(self.0.entry(measure).or_default());
+        let series = self.series(measure);
         // A second has one point. Later points go too, because they come from another node's clock.
         while series.back().is_some_and(|last| last.at.0 / 1_000 >= at.0 / 1_000) {
             series.pop_back();
         }
-        if series.len() == POINTS_MAX {
+        let oldest = TimestampMs(at.0.saturating_sub(SPAN_MS));
+        while series.len() >= POINTS_MAX || series.front().is_some_and(|first| first.at < oldest) {
             series.pop_front();
         }
         series.push_back(Point { at, value: value.map(|value| value as f32) });
+    }
+
+    fn series(&mut self, measure: Measure) -> &mut Series {
+        if self.0.len() >= SERIES_MAX && !self.0.contains_key(&measure) {
+            self.drop_idlest();
+        }
+        Arc::make_mut(self.0.entry(measure).or_default())
     }
 
     fn drop_idlest(&mut self) {
@@ -161,6 +229,23 @@ mod tests {
         }
         let times: Vec<i64> = trends.of(&lag(0)).unwrap().iter().map(|point| point.at.0).collect();
         assert_eq!(times, [1_000, 2_400, 3_000]);
+    }
+
+    #[test]
+    fn a_history_fills_gaps_and_replaces_nothing() {
+        let mut trends = Trends::default();
+        for at in [20_000, 41_000] {
+            trends.push(lag(0), TimestampMs(at), Some(1.0));
+        }
+        let history = [10_000, 20_000, 30_000, 40_000]
+            .map(|at| Point { at: TimestampMs(at), value: Some(2.0) });
+        for _twice in 0..2 {
+            trends.fill(lag(0), &history.into());
+        }
+        let points = Vec::from_iter(
+            trends.of(&lag(0)).unwrap().iter().map(|point| (point.at.0, point.value.unwrap())),
+        );
+        assert_eq!(points, [(10_000, 2.0), (20_000, 1.0), (30_000, 2.0), (41_000, 1.0)]);
     }
 
     #[test]

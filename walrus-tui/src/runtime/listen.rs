@@ -43,11 +43,12 @@ pub(super) fn listen(
             // If recording takes long, the data is forwarded first, so that the screen does not
             // wait. Otherwise both messages are sent together, which causes one redraw instead of
             // two.
-            let is_first = !recording.in_memory || recorder.takes_long(&told, now);
+            let is_recorded = recording.in_memory && told.is_recorded();
+            let is_first = !is_recorded || recorder.takes_long(&told, now);
             if is_first && !show() {
                 return;
             }
-            if !recording.in_memory {
+            if !is_recorded {
                 continue;
             }
             let kept = keep(&mut recorder, &recording, &told, now);

@@ -1,17 +1,20 @@
-//! `--at`: the samples that a node has kept of the hour around a time.
+//! The samples that a node has kept: of the hour around the time of `--at`, and of the last minutes.
 
-use std::time::Duration;
+use std::{ops::RangeInclusive, time::Duration};
 
-use walrus_admin_api::Endpoint;
+use walrus_admin_api::{Endpoint, snapshot::Snapshot};
 use walrus_admin_client::Client;
+use walrus_recording::format::Reader;
 use walrus_types::{TimestampMs, time::Utc};
 
-use super::live::Cluster;
+use super::{Update, live::Cluster};
 
 /// The recording reaches this far to each side of the time.
 const AROUND_MS: i64 = 1_800_000;
 /// A node whose last sample before the time is older was not running then.
 const GAP_MS: i64 = 30_000;
+/// The messages for the charts. A node keeps 90 of their ten minutes.
+const EARLIER_MAX: usize = 200;
 
 /// The recording of the first node that ran at that time.
 ///
@@ -48,4 +51,42 @@ async fn of_node(client: &Client, node: &Endpoint, at: TimestampMs) -> Result<Ve
         Some(nearest) => format!("{node}: the nearest is of {}", Utc::from(*nearest)),
         None => format!("{node}: none near it; a node keeps a day, within history.bytes-max"),
     })
+}
+
+/// What a node has kept of a span, for the charts; `None` if it has nothing to give.
+pub(super) async fn earlier(
+    client: Client,
+    node: Endpoint,
+    span: RangeInclusive<TimestampMs>,
+) -> Option<Update> {
+    let recording = client.history(&node, span.clone()).await.ok()?;
+    // Decoding takes long in a large cluster, and the present must not wait for it.
+    let decoded = tokio::task::spawn_blocking(move || figures(&recording.bytes, &span)).await;
+    decoded
+        .ok()
+        .filter(|updates| !updates.is_empty())
+        .map(|updates| Update::Earlier(updates.into()))
+}
+
+/// The messages of a recording that charts are made of. A damaged record ends them.
+fn figures(recording: &[u8], span: &RangeInclusive<TimestampMs>) -> Vec<Update> {
+    let Ok(mut reader) = Reader::new(recording) else { return Vec::new() };
+    let mut known = None;
+    let mut updates = Vec::new();
+    while let Ok(Some(record)) = reader.next_record()
+        && let Ok(update) = record.told(&mut known)
+        && updates.len() < EARLIER_MAX
+    {
+        match update {
+            _ if !record.wall.is_some_and(|at| span.contains(&at)) => {}
+            Update::Snapshot(whole) => {
+                let nodes =
+                    Snapshot { topics: Vec::new(), health: None, ..Snapshot::clone(&whole) };
+                updates.push(Update::Snapshot(nodes.into()));
+            }
+            Update::Topics(_) | Update::Groups(_) | Update::Clients(_) => updates.push(update),
+            _ => {}
+        }
+    }
+    updates
 }

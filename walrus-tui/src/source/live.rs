@@ -32,11 +32,11 @@ use walrus_admin_client::{
     context::Chosen,
     stream::{Following, News},
 };
-use walrus_types::{UptimeMs, chance::Chance};
+use walrus_types::{TimestampMs, UptimeMs, chance::Chance};
 
 use self::{access::LiveAccess, details::Loader};
-use super::{ClusterAccess, DataRequest, Detail, Source, Update};
-use crate::model::find;
+use super::{ClusterAccess, DataRequest, Detail, Source, Update, history};
+use crate::model::{find, trends};
 
 /// Interval for polling, and for heartbeats of the stream.
 const EVERY: Duration = Duration::from_secs(1);
@@ -50,6 +50,8 @@ const LEARNED_MAX: usize = 32;
 const WANTED: &str = "kinds=snapshot,event,vitals&every_ms=1000";
 /// Requests for events from before the start of the console: the journal, and the newest routine.
 const PAST: [&str; 2] = ["/v1/events?limit=500&routine=0", "/v1/events?limit=500"];
+/// The history is loaded for the charts at most once in this time.
+const EARLIER_PAUSE: Duration = Duration::from_secs(60);
 /// How long the other nodes get to say that they have the quorum.
 const READY_MAX: Duration = Duration::from_millis(500);
 
@@ -77,6 +79,7 @@ struct Asked {
     repeats: Repeats,
     /// Whether events from before the start of the console were received.
     has_past: bool,
+    earlier_loaded_at: Option<Instant>,
     wanted: watch::Receiver<DataRequest>,
     tell: SyncSender<Update>,
     /// They use the current node.
@@ -97,6 +100,7 @@ impl Asked {
             known: None,
             repeats: Repeats::default(),
             has_past: false,
+            earlier_loaded_at: None,
             wanted,
             tell,
             loaders: Vec::new(),
@@ -177,6 +181,20 @@ impl Asked {
                 self.tell_past(at).await?;
             }
         }
+    }
+
+    /// Loads the history that fills the charts. Without it, as from a node of an older version, they
+    /// have only what the console has seen.
+    fn load_earlier(&mut self, at: &Endpoint) {
+        let Some(now) = self.known.as_ref().map(|known| known.at_ms) else { return };
+        if self.earlier_loaded_at.is_some_and(|loaded| loaded.elapsed() < EARLIER_PAUSE) {
+            return;
+        }
+        self.earlier_loaded_at = Some(Instant::now());
+        let span = TimestampMs(now.0.saturating_sub(trends::SPAN_MS))..=now;
+        let loaded = history::earlier(self.client.clone(), at.clone(), span);
+        let tell = self.tell.clone();
+        drop(tokio::spawn(async move { loaded.await.map(|earlier| tell.send(earlier).is_ok()) }));
     }
 
     async fn tell_past(&mut self, at: &Endpoint) -> Result<(), Unheard> {
@@ -272,6 +290,9 @@ impl Asked {
             let entry = |of| find(of, name).map(|(_, partition)| partition);
             entry(before) == entry(&snapshot)
         });
+        if before.is_none() {
+            self.load_earlier(at);
+        }
         self.load_details(at);
         self.tell(Update::Snapshot(snapshot))
     }
@@ -285,6 +306,9 @@ impl Asked {
         self.loaders.retain(|loader| details.contains(&loader.detail));
         for detail in details {
             if self.loaders.iter().all(|loader| loader.detail != detail) {
+                if detail.has_charts() {
+                    self.load_earlier(at);
+                }
                 let tell = self.tell.clone();
                 self.loaders.push(Loader::start(self.client.clone(), at.clone(), detail, tell));
             }

@@ -8,8 +8,9 @@ use crate::{
     model::{change::Level, trends::Series},
 };
 
-/// The lengths of the time axis, in minutes. A chart has the first that holds all its points.
-const SPANS: [i64; 6] = [1, 2, 5, 10, 30, 60];
+/// The lengths of the time axis, in minutes. A chart has the first that holds all its points, or
+/// the last.
+const SPANS: [i64; 4] = [1, 2, 5, 10];
 /// A value is drawn for this time after its point. Nodes keep a sample every 10 seconds.
 const HOLDS_MS: i64 = 15_000;
 
@@ -113,7 +114,7 @@ impl Chart<'_> {
     pub fn sampled(&self, columns: usize) -> Sampled {
         let first = self.curves.iter().filter_map(|curve| Some(curve.series.front()?.at.0)).min();
         let extent = self.until.0.saturating_sub(first.unwrap_or(self.until.0));
-        let minutes = SPANS.into_iter().find(|minutes| minutes * 60_000 >= extent).unwrap_or(60);
+        let minutes = SPANS.into_iter().find(|minutes| minutes * 60_000 >= extent).unwrap_or(10);
         let count = i64::try_from(columns.max(1)).unwrap_or(i64::MAX);
         let step_ms = (minutes * 60_000 / count).max(1);
         let end = (self.until.0 / step_ms).saturating_add(1).saturating_mul(step_ms);

@@ -28,6 +28,8 @@ use crate::{
 
 /// Detail data is loaded until no page has asked for it for this time.
 const WATCH_IDLE: Duration = Duration::from_secs(15);
+/// The lists that charts are made of are loaded for longer, so that a visit elsewhere leaves no gap.
+const CHARTS_IDLE: Duration = Duration::from_secs(60);
 /// With more, that which no page has asked for for the longest time is given up.
 const WATCHES_MAX: usize = 48;
 /// The nodes are asked for a time that is at least this long ago. They sample every 10 seconds.
@@ -221,6 +223,12 @@ impl Hub {
     }
 }
 
+impl Watch {
+    fn is_idle(&self) -> bool {
+        self.asked_at.elapsed() >= if self.detail.has_charts() { CHARTS_IDLE } else { WATCH_IDLE }
+    }
+}
+
 impl State {
     fn watch(&mut self, detail: &Detail) {
         let asked_at = Instant::now();
@@ -256,13 +264,15 @@ fn receive(hub: &Weak<Hub>, updates: &Receiver<Update>) {
             watch.newest = Some((update.clone(), now));
         }
         state.model.hear(update.clone(), now, &[]);
-        state.watches.retain(|watch| watch.asked_at.elapsed() < WATCH_IDLE);
+        state.watches.retain(|watch| !watch.is_idle());
         hub.request(&state);
         drop(state);
         hub.updated.notify_all();
         hub.searches.drop_idle();
         // An update that is too large for a record is missing only when somebody looks back.
-        if let Ok(record) = recorder.take(&update, now) {
+        if update.is_recorded()
+            && let Ok(record) = recorder.take(&update, now)
+        {
             hub.state.lock().tape.push(record);
         }
     }

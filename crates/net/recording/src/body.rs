@@ -168,7 +168,7 @@ fn plain(told: &Update) -> Kept<'_> {
         Update::Lost { why, next_at } => {
             Kept::Lost { why: Cow::Borrowed(why), next_at_ms: next_at.0 }
         }
-        Update::Kept(_) | Update::Ended(_) => Kept::Nothing,
+        Update::Earlier(_) | Update::Kept(_) | Update::Ended(_) => Kept::Nothing,
     }
 }
 

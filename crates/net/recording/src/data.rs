@@ -38,6 +38,9 @@ impl std::fmt::Display for PartitionName {
 pub enum Update {
     /// A snapshot of the cluster.
     Snapshot(Arc<Snapshot>),
+    /// Snapshots and lists from a node's history, oldest first, for the charts. The snapshots have
+    /// no topics. This is not recorded.
+    Earlier(Arc<[Update]>),
     /// New events. `None` means that the node does not support events, so that changes must be
     /// derived from snapshots.
     Events(Option<Vec<Event>>),
@@ -109,6 +112,12 @@ impl Update {
         }
     }
 
+    /// Whether a recording keeps this message.
+    #[must_use]
+    pub const fn is_recorded(&self) -> bool {
+        !matches!(self, Self::Earlier(_) | Self::Kept(_) | Self::Ended(_))
+    }
+
     /// The detail data that this message has, if it has any.
     #[must_use]
     pub fn detail(&self) -> Option<Detail> {
@@ -127,6 +136,7 @@ impl Update {
             Self::Rejections(_) => Detail::Rejections,
             Self::Impact(node, _) => Detail::Impact(*node),
             Self::Snapshot(_)
+            | Self::Earlier(_)
             | Self::Events(_)
             | Self::Lost { .. }
             | Self::Kept(_)
@@ -161,6 +171,12 @@ pub enum Detail {
 }
 
 impl Detail {
+    /// Whether it is a list that charts are made of.
+    #[must_use]
+    pub const fn has_charts(&self) -> bool {
+        matches!(self, Self::Topics | Self::Groups | Self::Clients)
+    }
+
     /// How often it is requested. What changes slowly, or costs the nodes much, is requested less
     /// often than once a second.
     #[must_use]
