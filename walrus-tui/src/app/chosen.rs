@@ -4,7 +4,7 @@ use walrus_admin_api::finding::{Finding, Object, ObjectKind, RecordAt};
 
 use super::{
     App, Place,
-    lists::{self, RowOf},
+    lists::{self, Listing, RowOf},
 };
 use crate::{
     draft::Editable,
@@ -97,11 +97,9 @@ impl App {
                 let lag = self.model.group.as_ref()?.known()?.items.get(self.link)?;
                 Some(PartitionName { topic: lag.topic.clone(), partition: lag.partition })
             }
-            (_, Some(RowOf::Change(number))) => {
-                let index =
-                    usize::try_from(number.checked_sub(self.model.changes_dropped)?).ok()?;
-                lists::leads_to(self.model.changes.get(index)?)
-            }
+            (_, Some(RowOf::Change(_))) => lists::leads_to(
+                &self.lists.of(Listing::Changes).change(&self.model, self.chosen_index()?)?,
+            ),
             _ => match self.chosen_finding()?.object? {
                 Object { kind: ObjectKind::Partition, name } => place::partition(&name),
                 _ => None,

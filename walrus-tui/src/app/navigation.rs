@@ -79,6 +79,9 @@ impl App {
         if let Some(RowOf::Group(name)) = self.chosen_row() {
             details.push(Detail::Group(name.clone()));
         }
+        if let Place::Partition(name) = self.place() {
+            details.push(Detail::Topic(name.topic.clone()));
+        }
         if let Some(Typing::Command(_)) = self.typing {
             details.extend(FINDER_DETAILS.into_iter().filter(|more| Some(more) != detail.as_ref()));
         }

@@ -106,7 +106,7 @@ fn partition(app: &App, lag: &PartitionLag, has_members: bool) -> Vec<Cell> {
         }
         ReadState::Behind if has_members && lag.stuck_ms.is_some() => (Level::Warn, "stuck"),
         ReadState::Behind if !has_members => (Level::Warn, "behind"),
-        ReadState::Behind => (Level::Info, "behind"),
+        ReadState::Behind => (Level::Info, "reading"),
         ReadState::Lost => (Level::Error, "lost"),
         ReadState::NoCommit => (Level::Warn, "no commit"),
         ReadState::PastEnd => (Level::Warn, "past end"),

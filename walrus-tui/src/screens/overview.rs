@@ -32,13 +32,22 @@ pub(super) fn page<'a>(app: &'a App, snapshot: &'a Snapshot) -> Page<'a> {
     let verdict = verdict::verdict(&app.model, app.now);
     // The selection goes through the findings, and then through the topics of the flow.
     let topic = app.link.checked_sub(verdict.facts.len());
-    let lines: Vec<Line> = verdict.facts.iter().map(line).collect();
+    let mut lines: Vec<Line> = verdict.facts.iter().map(line).collect();
+    // A consequence often has the same remedy as its cause, which is said once.
+    let mut remedy = None;
+    for line in &mut lines {
+        if line.is_nested {
+            line.next.take_if(|next| Some(&*next) == remedy.as_ref());
+        } else {
+            remedy.clone_from(&line.next);
+        }
+    }
     let chosen = (topic.is_none() && verdict.facts.iter().any(|fact| fact.finding.is_some()))
         .then_some(app.link);
     let mut health = Panel::new(verdict.word(), Content::Text(Text { lines, chosen }));
     health.level = Some(verdict.level);
     if verdict.troubles > 0 {
-        health.title += &format!(", with {} beside it", count(verdict.troubles, "trouble"));
+        health.title += &format!(", with {} to look at", count(verdict.troubles, "problem"));
     }
     let recent = app.model.headlines.lines().rev().take(CHANGES_SHOWN).map(Change::from).collect();
     let main = vec![

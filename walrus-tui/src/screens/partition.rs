@@ -9,7 +9,7 @@ use walrus_admin_api::{
 };
 use walrus_types::NodeId;
 
-use super::{objects, panels, partitions};
+use super::{objects, panels, partitions, topic};
 use crate::{
     app::App,
     format::text,
@@ -17,8 +17,8 @@ use crate::{
     place::Link,
     source::Detail,
     view::{
-        Cell, Column, Content, Holding, Lanes, Page, Panel, Span, Table, Tone, Window, numbers,
-        words,
+        Block, Cell, Column, Content, Holding, Lanes, Page, Panel, Span, Table, Tone, Window,
+        numbers, words,
     },
 };
 
@@ -41,6 +41,11 @@ pub(super) fn page<'a>(app: &'a App, snapshot: &'a Snapshot, name: &PartitionNam
         page.push(Panel::new("Trouble", vec![trouble]).rank(1).into());
     }
     page.extend(segments(app, snapshot, name, Some(app.link)).into_iter().map(Into::into));
+    let seen = app.model.topic.as_ref().filter(|seen| seen.of == name.topic);
+    if let Some(status) = seen.and_then(|seen| seen.known()) {
+        let main = topic::summary(app, status, &Detail::Topic(name.topic.clone()));
+        page.push(Block::Beside { main, side: topic::charts(app, status) });
+    }
     page
 }
 

@@ -93,13 +93,18 @@ fn figures(app: &App, status: &TopicStatus) -> [Cell; 10] {
     ]
 }
 
-/// Several names in one cell. It has the colour of the first, which is the one in most trouble.
+/// Several names in one cell, of which those in most trouble come first. The cell has their colour,
+/// so it does not name the others.
 fn joined(names: Vec<(String, Tone)>) -> Cell {
-    let tone = match names.first() {
-        Some((_, tone @ Tone::Level(_))) => *tone,
-        _ => Tone::Plain,
+    let Some(&(_, tone @ Tone::Level(_))) = names.first() else {
+        return listed(names.into_iter().map(|(name, _)| name), "-").into();
     };
-    Cell::new(listed(names.into_iter().map(|(name, _)| name), "-"), tone)
+    let (troubled, others): (Vec<_>, Vec<_>) = names.into_iter().partition(|(_, own)| *own == tone);
+    let mut text = listed(troubled.into_iter().map(|(name, _)| name), "-");
+    if !others.is_empty() {
+        text += " and others";
+    }
+    Cell::new(text, tone)
 }
 
 /// Errors per second.

@@ -10,8 +10,8 @@ pub(super) struct Need {
     /// A chart looks better up to this height.
     pub(super) most: usize,
     pub(super) rank: u8,
-    /// Whether it is the list of the screen, which takes the rows that nothing else needs.
-    pub(super) is_list: bool,
+    /// Whether it may take the rows that nothing else needs: a preview, or else the list.
+    pub(super) grows: bool,
 }
 
 impl Need {
@@ -27,7 +27,7 @@ impl Need {
             wanted: greater(&|need| need.wanted),
             most: greater(&|need| need.most),
             rank,
-            is_list: false,
+            grows: true,
         }
     }
 }
@@ -55,8 +55,8 @@ pub(super) fn heights(needs: &[Need], rows: usize) -> Vec<usize> {
             }
         }
     }
-    let list = order.iter().find(|at| needs[**at].is_list);
-    if let Some(at) = list.or(order.iter().max()) {
+    let last_growing = order.iter().filter(|at| needs[**at].grows).max();
+    if let Some(at) = last_growing.or(order.iter().max()) {
         heights[*at] += free;
     }
     heights
@@ -67,12 +67,12 @@ mod tests {
     use super::*;
 
     const fn need(least: usize, wanted: usize, rank: u8) -> Need {
-        Need { least, wanted, most: wanted, rank, is_list: false }
+        Need { least, wanted, most: wanted, rank, grows: false }
     }
 
     #[test]
     fn the_panels_of_the_highest_rank_are_left_out_first_and_no_row_is_lost() {
-        let list = Need { is_list: true, ..need(6, 10, 0) };
+        let list = Need { grows: true, ..need(6, 10, 0) };
         let needs = [need(4, 4, 2), list, need(5, 8, 1)];
         for (rows, expected) in
             [(3, [0, 3, 0]), (10, [0, 10, 0]), (14, [0, 8, 6]), (15, [4, 6, 5]), (40, [4, 28, 8])]

@@ -40,7 +40,7 @@ pub(super) fn need(panel: &Panel<'_>, (width, height): (usize, usize), theme: Th
         wanted: wanted + around,
         most: most + around,
         rank: panel.rank,
-        is_list: matches!(&panel.content, Content::Table(table) if table.window.is_some()),
+        grows: matches!(&panel.content, Content::Table(table) if table.window.is_some()),
     }
 }
 

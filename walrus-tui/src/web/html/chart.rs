@@ -53,11 +53,11 @@ pub(super) fn chart(title: &str, chart: &Chart<'_>) -> Markup {
                     @for mark in chart.marks.iter().rev() {
                         @if let Some(column) = sampled.column_of(mark.at).filter(|column| *column < COLUMNS) {
                             @let x = format!("{:.1}%", (column as f32 + 0.5) * 100.0 / COLUMNS as f32);
-                            @let tone = if mark.level > Level::Info { Tone::Level(mark.level) } else { Tone::Plain };
+                            @let tone = if mark.level > Level::Info { Tone::Level(mark.level) } else { Tone::Dim };
                             g.(class(tone)) {
                                 title { (text::clock(mark.at)) " " (printable(&mark.subject)) ": " (printable(mark.text)) }
                                 line x1=(x) x2=(x) y1="0" y2="100%" {}
-                                circle cx=(x) cy="100%" r="4.5" {}
+                                circle cx=(x) cy="100%" r="4" {}
                             }
                         }
                     }
@@ -69,6 +69,7 @@ pub(super) fn chart(title: &str, chart: &Chart<'_>) -> Markup {
                     @for curve in chart.curves.iter().filter(|curve| !curve.name.text.is_empty()) {
                         span.(class(curve.name.tone)) { (curve.name.text) }
                     }
+                    @if chart.marks.iter().any(|mark| mark.at >= sampled.from) { span { "change" } }
                 }
                 span { (text::clock(chart.until)) }
             }

@@ -53,12 +53,15 @@ fn heading(frame: &Frame<'_>) -> Markup {
     if let Place::Partition(name) | Place::Records(name) = place {
         path.push(Place::Topic(name.topic.clone()));
     }
+    let has_bundle = matches!(place, Place::Screen(Screen::Overview | Screen::Operations))
+        && frame.app.past.is_none();
     html! {
         .heading {
             h1 {
                 @for above in path { a href=(frame.address.to(above.clone())) { (printable(&above.title())) } span.dim { " / " } }
                 (printable(&place.title()))
             }
+            @if has_bundle { a.button.bundle href=(forms::plan_url("bundle", frame.address)) { "Download a bundle…" } }
             @if !matches!(place, Place::Records(_)) { (time(frame)) }
         }
     }
@@ -198,7 +201,6 @@ fn actions(frame: &Frame<'_>) -> Markup {
         .and_then(|node| node.name.parse().ok());
     let may_change = app.past.is_none();
     let items = if has_selection && may_change { app.actions() } else { Vec::new() };
-    let has_bundle = matches!(app.place(), Place::Screen(Screen::Overview | Screen::Operations));
     html! {
         .actions role="group" aria-label="Actions" {
             @if let Some(object) = &object {
@@ -207,14 +209,13 @@ fn actions(frame: &Frame<'_>) -> Markup {
                     a.button href=(address.to(Place::Why(object.clone()))) { "Why is it so?" }
                 }
             }
-            @if let Some(node) = node.filter(|_| may_change) { a.button href=(address.to(Place::Impact(node))) { "Safe to stop?" } }
+            @if let Some(node) = node.filter(|_| may_change && !matches!(app.place(), Place::Impact(_))) { a.button href=(address.to(Place::Impact(node))) { "Safe to stop?" } }
             @if let Some(at) = app.next_record().filter(|_| has_selection && may_change) {
                 a.button href=(Address::of(Link::record(PartitionName { topic: at.topic, partition: at.partition }, at.offset.0))) { "Its next record" }
             } @else if let Some(name) = readable(frame).filter(|_| has_selection) {
                 a.button href=(Address::of(Place::Records(name))) { "Records" }
             }
             @for item in &items { (action(item, address)) }
-            @if has_bundle && may_change { a.button href=(forms::plan_url("bundle", address)) { "Download a bundle" } }
         }
     }
 }
@@ -222,7 +223,5 @@ fn actions(frame: &Frame<'_>) -> Markup {
 fn action(item: &MenuItem, back: &Address) -> Markup {
     let Some(command) = item.command() else { return html! {} };
     let url = forms::plan_url(&command, back);
-    let name =
-        if matches!(item, MenuItem::Edit(_)) { "edit the YAML".to_owned() } else { item.name() };
-    html! { a.button.change id=[matches!(item, MenuItem::Edit(_)).then_some("edit")] href=(url) { (printable(&name)) "…" } }
+    html! { a.button.change id=[matches!(item, MenuItem::Edit(_)).then_some("edit")] href=(url) { (printable(&item.name())) "…" } }
 }
