@@ -1,6 +1,6 @@
 # syntax=docker/dockerfile:1
-# walrusd, walrusctl and walrus-load, which runs the load of playbooks, and nothing else: not root,
-# no capabilities, one volume.
+# walrusd, walrusctl, the console walrus-tui, and walrus-load, which runs the load of playbooks, and
+# nothing else: not root, no capabilities, one volume.
 #
 #   docker build -t distributed-walrus-node .
 #   docker run -p 9091:9091 -v walrus:/var/lib/walrus distributed-walrus-node
@@ -17,7 +17,7 @@ COPY . .
 # The image's own toolchain is the one of rust-toolchain.toml; lints and formatter are not needed.
 # Only walrus-load uses OpenSSL, and the last stage does not have it.
 ENV RUSTUP_TOOLCHAIN=$RUST_VERSION OPENSSL_STATIC=1
-RUN cargo build --locked --profile dist -p walrusd -p walrusctl -p walrus-load \
+RUN cargo build --locked --profile dist -p walrusd -p walrusctl -p walrus-tui -p walrus-load \
         --features walrus-load/tls \
     && mkdir -p /image/usr/local/bin /image/usr/local/share/doc/walrus \
     && find target/dist -maxdepth 1 -type f -executable -exec cp -t /image/usr/local/bin {} +

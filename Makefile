@@ -12,10 +12,12 @@ WAIT ?= 60
 
 # With node4, whether or not .env says that it has joined.
 ALL = $(COMPOSE) --profile hotjoin
+# The nodes that run, without the console and the monitoring.
+RUNNING = $(ALL) ps --services --filter status=running | grep ^node
 
 # walrusctl in a node that runs: each of them answers for the cluster.
 define CTL
-node=$$($(ALL) ps --services --filter status=running | head -n 1); \
+node=$$($(RUNNING) | head -n 1); \
 [ -n "$$node" ] || { echo "no node runs; next: make cluster-up" >&2; exit 1; }; \
 $(ALL) exec -T $$node walrusctl
 endef
@@ -38,7 +40,7 @@ endef
 # Makes the containers of nodes that run anew, one after the other, so that clients go on: those
 # with a newer image or other settings, or with $(1)=--force-recreate all of them.
 define ROLL
-for running in $$($(ALL) ps --services --filter status=running); do \
+for running in $$($(RUNNING)); do \
 	$(ALL) up -d --no-deps $(1) $$running || exit 1; \
 	$(call READY,$$running); \
 	printf '%s  ' $$running; \
@@ -82,7 +84,7 @@ DOCUMENTED = walrus-config walrus-wire walrus-admin-api walrus-frontend walrus-o
 
 .PHONY: help test docs simulate all-tests soak-tests soak-test-long cluster-bootstrap cluster-up \
 	cluster-down cluster-restart cluster-logs cluster-clean cluster-status cluster-hotjoin cluster-hotleave \
-	cluster-test cluster-test-logs cluster-test-rollover cluster-test-resilience \
+	cluster-console cluster-test cluster-test-logs cluster-test-rollover cluster-test-resilience \
 	cluster-test-recovery cluster-test-stress cluster-test-multi-topic
 
 help: ## List the targets
@@ -145,6 +147,10 @@ cluster-status: ## Show nodes, partitions and replicas, and what is wrong
 cluster-restart: ## Restart the nodes one by one, with a newer image if there is one
 	$(COMPOSE) up -d --no-recreate
 	@$(call ROLL,--force-recreate)
+
+cluster-console: ## Print the URL of the web console
+	@$(COMPOSE) logs console | grep -o 'http://.*' | tail -n 1 | grep . || \
+		{ echo "the console has not started; next: make cluster-up" >&2; exit 1; }
 
 cluster-logs: ## Follow the logs of the nodes
 	$(ALL) logs --follow

@@ -15,3 +15,5 @@ services:
   node2: *tls
   node3: *tls
   node4: *tls
+  # The token of the web console then has the permissions of the administrator's certificate.
+  console: *tls

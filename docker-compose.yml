@@ -3,6 +3,7 @@
 #   docker compose build node1
 #   docker compose up --detach
 #   docker compose exec node1 walrusctl cluster health --wait
+#   docker compose logs console                 # the URL of the web console
 #   docker compose --profile hotjoin up --detach node4
 #
 # `make cluster-up` and `make cluster-hotjoin` do the same and wait for the nodes. Without make, keep
@@ -128,6 +129,27 @@ services:
       WALRUS_ENDPOINTS: "node4:7074,node1:7071,node2:7072,node3:7073"
     ports: ["9094:19094", "127.0.0.1:7074:7074", "127.0.0.1:8084:8084"]
     volumes: ["walrus-4:/var/lib/walrus"]
+
+  console:
+    build: .
+    image: distributed-walrus-node
+    container_name: walrus-console
+    hostname: console
+    networks: [walrus-net]
+    restart: unless-stopped
+    read_only: true
+    cap_drop: [ALL]
+    security_opt: ["no-new-privileges:true"]
+    entrypoint: ["walrus-tui"]
+    # The token gives all permissions of the console, so its port must stay on loopback.
+    command: ["--web=0.0.0.0:7070", "--web-allow-token"]
+    environment:
+      WALRUS_ENDPOINTS: "node1:7071,node2:7072,node3:7073"
+    ports: ["127.0.0.1:7070:7070"]
+    # A bundle is written to /tmp, and the image's volume is only of use to a node.
+    tmpfs: [/tmp, /var/lib/walrus]
+    healthcheck:
+      disable: true
 
   prometheus:
     profiles: [monitoring]

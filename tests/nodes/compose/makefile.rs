@@ -24,7 +24,7 @@ nodes=$(for word; do case $word in node?) echo "$word";; esac; done)
 case $verb in
     up) [ -n "$nodes" ] || nodes="node1 node2 node3 $([ "$profile" = hotjoin ] && echo node4)"
         for node in $nodes; do touch "up/$node"; done;;
-    ps) ls up;;
+    ps) echo console; ls up;;
     rm) rm "up/$nodes";;
     down) rm -f up/*;;
     logs) echo "the log of $nodes";;

@@ -9,6 +9,7 @@ mod makefile;
 use std::{
     collections::BTreeMap,
     fs::{self, File},
+    io::{BufRead as _, BufReader},
     net::SocketAddr,
     os::unix::process::ExitStatusExt as _,
     path::{Path, PathBuf},
@@ -19,6 +20,7 @@ use std::{
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_yaml::Value;
 use walrus_testing::{
+    http::AdminPort,
     process,
     wait::{eventually, until},
 };
@@ -89,12 +91,13 @@ impl Service {
         })
     }
 
+    /// The nodes.
     fn all() -> Result<Vec<Self>> {
         let compose = compose()?;
         let services = compose["services"].as_mapping().context("services")?;
         services
             .iter()
-            .filter(|(_, service)| service["profiles"][0] != "monitoring")
+            .filter(|(name, _)| name.as_str().is_some_and(|name| name.starts_with("node")))
             .map(|(name, service)| Self::read(name, service))
             .collect()
     }
@@ -196,7 +199,7 @@ impl Drop for Container<'_> {
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
 fn every_service_of_the_compose_file_becomes_healthy_and_the_fourth_joins() -> Result<()> {
-    lab::inside(&["walrusd", "walrusctl"], || {
+    lab::inside(&["walrusd", "walrusctl", "walrus-tui"], || {
         let services = Service::all()?;
         let folder = folder()?;
         let names: Vec<&str> = services.iter().map(|service| service.name.as_str()).collect();
@@ -209,6 +212,8 @@ fn every_service_of_the_compose_file_becomes_healthy_and_the_fourth_joins() -> R
             container.wait_until_healthy()?;
         }
         first[0].run(&["walrusctl", "cluster", "health", "--wait"])?;
+
+        console_shows_the_nodes(&first[0])?;
 
         let fourth = services.iter().find(|service| service.on_demand).context("a fourth")?;
         let absent = Container {
@@ -263,6 +268,22 @@ fn every_service_of_the_compose_file_becomes_healthy_and_the_fourth_joins() -> R
         }
         Ok(())
     })
+}
+
+/// Runs the console's service in the network of a node, and opens its URL as a published port would.
+fn console_shows_the_nodes(node: &Container<'_>) -> Result<()> {
+    let service = &compose()?["services"]["console"];
+    let endpoints = service["environment"]["WALRUS_ENDPOINTS"].as_str().context("endpoints")?;
+    let mut console = node.command(&words(&service["entrypoint"])?.join(" "));
+    console.args(words(&service["command"])?).env("WALRUS_ENDPOINTS", endpoints);
+    let mut child = console.stdout(Stdio::piped()).spawn()?;
+    let mut url = String::new();
+    BufReader::new(child.stdout.take().context("its output")?).read_line(&mut url)?;
+    // The container ends the process when the test fails.
+    let _console =
+        Container { child: Some(child), programs: PathBuf::new(), log: PathBuf::new(), ..*node };
+    let path = url.trim_end().strip_prefix("http://localhost:7070").with_context(|| url.clone())?;
+    AdminPort((node.host.ip(), 7070).into()).until_contains(path, "3/3 nodes")
 }
 
 /// What `walrusctl cluster health` says where nobody knows the names of the nodes, as on the host of
