@@ -1,0 +1,194 @@
+// The web console of a secured node, as its users see it in Chromium.
+"use strict";
+
+const assert = require("node:assert/strict");
+const { after, before, test } = require("node:test");
+const axe = require("axe-core");
+const { LAPTOP, PAGES, PHONE, open, startBrowser, startConsole, startNode, stopAll } = require("./programs.js");
+
+const PASSWORD = "correct horse battery";
+const MARKUP = `<script>window.ran=1</script><img src=x onerror="window.ran=1"><b>bold</b>`;
+
+let node;
+let browser;
+let origin;
+
+before(async () => {
+  node = await startNode({ isSecured: true });
+  const { admin, certificates, ctl } = node;
+  for (const [user, role] of [["alice", "admin"], ["victor", "viewer"], ["leaver", "viewer"]]) {
+    ctl(`user create ${user} --role ${role} --password-file -`, PASSWORD);
+  }
+  ctl("acl allow alice all topic:*");
+  ctl("topic create orders --partitions 2");
+  const orders = Array.from({ length: 300 }, (_, id) => `order-${id}\t{"id":${id},"total":${id * 3}}\n`);
+  ctl("produce orders -k \\t", orders.join(""));
+  ctl("group reset billing --topic orders --to 0 --yes");
+  ctl("topic create pages");
+  ctl("produce pages -k \\t -H <i>name</i>=<u>value</u>", `<em>key</em>\t${MARKUP}\n`);
+  ctl("group reset <s>group</s> --topic pages --to 0 --yes");
+  // The console itself has the administrator's certificate, of which no visitor may get anything.
+  const tls = ["--web-certificate", `${certificates}/server.pem`, "--web-key", `${certificates}/server.key`];
+  origin = new URL(await startConsole(["--endpoint", admin, "--tls-dir", certificates, ...tls])).origin;
+  browser = await startBrowser();
+});
+after(stopAll);
+
+/** A browser without cookies. The test fails if a page has an error or asks another server. */
+async function newVisitor(t, options = {}) {
+  const context = await browser.newContext({ baseURL: origin, ignoreHTTPSErrors: true, viewport: LAPTOP, ...options });
+  const page = await context.newPage();
+  const faults = [];
+  page.on("pageerror", (error) => faults.push(error.message));
+  page.on("console", (message) => message.text().includes("Content Security Policy") && faults.push(message.text()));
+  page.on("request", (request) => request.url().startsWith(origin) || faults.push(request.url()));
+  t.after(async () => {
+    await context.close();
+    assert.deepEqual(faults, []);
+  });
+  return page;
+}
+
+async function logIn(page, user, password = PASSWORD) {
+  await page.getByLabel("User").fill(user);
+  await page.getByLabel("Password").fill(password);
+  await Promise.all([page.waitForEvent("load"), page.keyboard.press("Enter")]);
+}
+
+async function visitor(t, user, options = {}) {
+  const page = await newVisitor(t, options);
+  await page.goto("/");
+  await logIn(page, user);
+  return page;
+}
+
+async function shows(page, text) {
+  await page.getByText(text).first().waitFor();
+}
+
+async function editRetention(page, value) {
+  await open(page, "/topics/orders");
+  await page.keyboard.press("e");
+  const editor = page.getByLabel("YAML");
+  const yaml = await editor.inputValue();
+  await editor.fill(yaml.replace("# For example", `    config: {retention.ms: ${value}}\n#`).replace(/ {4}config:\n.*\n/, ""));
+  await page.getByRole("button", { name: "Show the plan" }).click();
+}
+
+test("a record is found from the overview, and its URL shows it to another visitor", async (t) => {
+  const page = await visitor(t, "alice");
+  await page.keyboard.type(":ordr");
+  await page.locator("#suggestions a", { hasText: "orders" }).first().click();
+  await page.getByLabel("Search the records").fill("where @.total == 603");
+  await page.keyboard.press("Enter");
+  await page.locator("pre.record", { hasText: '"id":201' }).waitFor();
+  assert.equal(await page.locator("table.list tbody tr").count(), 1);
+
+  const other = await newVisitor(t);
+  await other.goto(page.url());
+  await logIn(other, "alice");
+  await other.locator("pre.record", { hasText: '"id":201' }).waitFor();
+});
+
+test("the flow links to a lagging group, whose page follows its lag", async (t) => {
+  const page = await visitor(t, "victor");
+  await page.locator(".readers li", { hasText: "lag 300" }).getByRole("link", { name: "billing" }).click();
+  await shows(page, "lag 300 records");
+  assert.equal(page.url(), `${origin}/groups/billing`);
+  node.ctl("produce orders", "one more\n");
+  await shows(page, "lag 301 records");
+});
+
+test("a config changes only after its plan, once, and in the name of the visitor", async (t) => {
+  const page = await visitor(t, "alice");
+  const isSet = () => node.ctl("topic describe orders -o json").includes("2592000000");
+  await editRetention(page, "30d");
+  await page.getByRole("heading", { name: /^Plan/ }).waitFor();
+  await shows(page, "retention.ms");
+  assert.ok(!isSet());
+  const plan = await page.locator("input[name=plan]").inputValue();
+  await page.getByRole("button", { name: "Carry out" }).click();
+  await shows(page, "Done:");
+  assert.ok(isSet());
+  const again = await page.request.post("/run", { form: { plan } });
+  assert.match(await again.text(), /carried out already/);
+  await open(page, "/journal?filter=retention.ms");
+  await page.locator("table.list tr", { hasText: "alice" }).waitFor();
+});
+
+test("a viewer can neither change a config nor read records without an ACL", async (t) => {
+  const page = await visitor(t, "victor");
+  await editRetention(page, "31d");
+  const alert = page.getByRole("alert").first();
+  const carryOut = page.getByRole("button", { name: "Carry out" });
+  await alert.or(carryOut).first().waitFor();
+  if (await carryOut.isVisible()) {
+    await carryOut.click();
+  }
+  assert.match(await alert.innerText(), /victor.*viewer/);
+  assert.doesNotMatch(node.ctl("topic describe orders -o json"), /2678400000/);
+
+  await page.goto("/topics/orders/0/records");
+  await shows(page, /not (allowed|authorized)|permission/i);
+  assert.doesNotMatch(await page.content(), /order-\d/);
+});
+
+test("HTML in a value, a key, a header, a name and a URL stays text", async (t) => {
+  const page = await visitor(t, "alice");
+  for (const [url, texts] of [
+    ["/topics/pages/0/records", [MARKUP, "<em>key</em>", "<i>name</i>=<u>value</u>"]],
+    ["/groups", ["<s>group</s>"]],
+    [`/find?q=${encodeURIComponent(MARKUP)}`, [MARKUP]],
+  ]) {
+    await open(page, url);
+    for (const text of texts) {
+      await shows(page, text);
+    }
+    assert.equal(await page.locator("main :is(script, img, b, em, i, u, s)").count(), 0, url);
+    assert.equal(await page.evaluate("window.ran"), undefined, url);
+  }
+});
+
+test("wrong passwords are limited, and a session ends with its logout or its user", async (t) => {
+  const page = await newVisitor(t);
+  assert.equal((await page.goto("/topics")).status(), 401);
+  assert.doesNotMatch(await page.content(), /orders/);
+  for (let attempt = 0; attempt < 5; attempt++) {
+    await logIn(page, "nobody");
+    await shows(page, "The user or the password is wrong.");
+  }
+  await logIn(page, "nobody");
+  await shows(page, "too many failed logins");
+
+  await logIn(page, "leaver");
+  const cookies = await page.context().cookies();
+  await page.getByRole("button", { name: "Log out" }).click();
+  await page.getByLabel("Password").waitFor();
+  await page.context().addCookies(cookies);
+  assert.equal((await page.goto("/topics")).status(), 401);
+
+  await logIn(page, "leaver");
+  await shows(page, "orders");
+  node.ctl("user delete leaver --yes");
+  await page.getByLabel("Password").waitFor();
+});
+
+for (const [name, viewport, colorScheme] of [["a laptop", LAPTOP, "light"], ["a phone", PHONE, "dark"]]) {
+  test(`each page fits ${name}, and axe-core finds no serious fault in it (${colorScheme})`, async (t) => {
+    const page = await visitor(t, "alice", { viewport, colorScheme });
+    const forms = ["/plan?command=edit+topic+orders", "/plan?command=topic+delete+orders", "/find?q=or"];
+    const faults = [];
+    for (const url of [...PAGES, ...forms]) {
+      assert.equal((await open(page, url)).status(), 200, url);
+      await page.evaluate(axe.source);
+      const { violations } = await page.evaluate("axe.run()");
+      for (const { id, nodes } of violations.filter(({ impact }) => ["serious", "critical"].includes(impact))) {
+        faults.push(`${url}: ${id}: ${nodes[0].html} ${nodes[0].failureSummary}`);
+      }
+      if (await page.evaluate("document.documentElement.scrollWidth > innerWidth")) {
+        faults.push(`${url} is too wide`);
+      }
+    }
+    assert.deepEqual(faults, []);
+  });
+}
