@@ -41,9 +41,13 @@ pub struct NewRecord {
 /// A [`Task`], fixed to what its plan has shown.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Work {
-    Edit(Vec<Edit>),
+    /// With the plan that the user has confirmed.
+    Edit(Vec<Edit>, Preview),
     Reset(Reset),
-    Abort { id: String, started_ms: TimestampMs },
+    Abort {
+        id: String,
+        started_ms: TimestampMs,
+    },
     Write(NewRecord),
 }
 

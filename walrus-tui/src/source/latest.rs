@@ -62,7 +62,7 @@ impl ReadError {
     #[must_use]
     pub fn no_partition(name: &PartitionName) -> Self {
         Self {
-            why: format!("Partition {name} does not exist: the topic was deleted."),
+            why: format!("Partition {name} does not exist. Its topic may have been deleted."),
             next: Some("The topics screen lists all topics."),
         }
     }

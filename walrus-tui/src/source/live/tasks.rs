@@ -1,6 +1,9 @@
 //! Plans and carries out tasks, with the requests that `walrusctl` sends for them.
 
-use std::{collections::BTreeMap, time::SystemTime};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::SystemTime,
+};
 
 use walrus_admin_api::{
     ApiError, Code,
@@ -17,7 +20,7 @@ use walrus_admin_api::{
 use walrus_admin_client::{Client, ClientError};
 use walrus_kafka_client::{
     self as kafka, Codec, Producer, Writing,
-    reset::{Move, Reset},
+    reset::{Move, Position, Reset},
 };
 
 use super::records;
@@ -78,13 +81,32 @@ pub(super) async fn propose(client: &Client, task: Task) -> Result<Proposal, Api
 }
 
 async fn propose_edits(client: &Client, edits: Vec<Edit>) -> Result<Proposal, ApiError> {
-    let subject = edits.first().map(Edit::subject).unwrap_or_default();
+    let (verb, subject) = title(&edits);
     let command = edits.iter().flat_map(Edit::commands).collect::<Vec<_>>().join(" && ");
     let plan: EditPlan =
         client.send("/v1/edits/plan", &EditRequest { edits }).await.map_err(refused)?;
     let preview = Preview::of_edits(&plan);
-    let work = (!plan.edits.is_empty()).then_some(Work::Edit(plan.edits));
-    Ok(proposal("change", subject, preview, command, work))
+    let work = (!plan.edits.is_empty()).then(|| Work::Edit(plan.edits, preview.clone()));
+    Ok(proposal(verb, subject, preview, command, work))
+}
+
+/// The verb and the subject of a plan, which must not suggest less than it does.
+fn title(edits: &[Edit]) -> (&'static str, String) {
+    let deletes = |edit: &Edit| {
+        matches!(
+            edit,
+            Edit::DeleteTopic { .. }
+                | Edit::DeleteUser { .. }
+                | Edit::DeleteLink { .. }
+                | Edit::DeleteSubject { .. }
+        )
+    };
+    let verb = if edits.iter().all(deletes) { "delete" } else { "change" };
+    let mut subjects = BTreeSet::from_iter(edits.iter().map(Edit::subject));
+    match subjects.len() {
+        0 | 1 => (verb, subjects.pop_first().unwrap_or_default()),
+        several => (verb, count(several, "object")),
+    }
 }
 
 async fn propose_undo(client: &Client, entry: Option<u64>) -> Result<Proposal, ApiError> {
@@ -122,8 +144,13 @@ async fn propose_abort(client: &Client, id: String) -> Result<Proposal, ApiError
 async fn propose_write(client: &Client, record: NewRecord) -> Result<Proposal, ApiError> {
     let NewRecord { topic, partition, key, value } = &record;
     // A topic that does not exist is reported before the user confirms.
-    connect(client).await?.topic(topic).await.map_err(failed)?;
+    let partitions = connect(client).await?.topic(topic).await.map_err(failed)?.partitions;
     let to = place(topic, *partition);
+    if partition.is_some_and(|index| partitions.iter().all(|other| other.index != index)) {
+        let why =
+            format!("{to} does not exist: the topic has {}", count(partitions.len(), "partition"));
+        return Err(ApiError::new(Code::NotFound, why));
+    }
     let produce = |line: &str| {
         format!("printf '%s\\n' {} | walrusctl produce {}", in_shell(line), in_shell(&to))
     };
@@ -196,13 +223,25 @@ async fn propose_reset(
 
 pub(super) async fn carry_out(client: &Client, work: Work) -> Result<String, ApiError> {
     match work {
-        Work::Edit(edits) => {
-            let done: Edited =
-                client.send("/v1/edits", &EditRequest { edits }).await.map_err(refused)?;
-            Ok(count(done.changes.len(), "change"))
+        Work::Edit(edits, confirmed) => {
+            let request = EditRequest { edits };
+            let plan: EditPlan = client.send("/v1/edits/plan", &request).await.map_err(refused)?;
+            let current = Preview::of_edits(&plan);
+            // With a refusal the node refuses the edits too, and gives the better reason.
+            if current.refusals.is_empty()
+                && (current.changes != confirmed.changes || current.danger > confirmed.danger)
+            {
+                return Err(outdated("its objects have changed"));
+            }
+            let done: Edited = client.send("/v1/edits", &request).await.map_err(refused)?;
+            Ok(match &done.changes[..] {
+                [only] => only.clone(),
+                several => count(several.len(), "change"),
+            })
         }
         Work::Reset(plan) => {
             let kafka = connect(client).await?;
+            check_reset(&kafka, &plan).await?;
             for (topic, offsets) in plan.commits() {
                 kafka.commit_offsets(&plan.group, topic, &offsets).await.map_err(failed)?;
             }
@@ -219,6 +258,28 @@ pub(super) async fn carry_out(client: &Client, work: Work) -> Result<String, Api
         }
         Work::Write(record) => write(&connect(client).await?, &record).await.map_err(failed),
     }
+}
+
+fn outdated(why: &str) -> ApiError {
+    ApiError::new(Code::Refused, format!("the plan is out of date, so nothing was changed: {why}"))
+        .hint("make a new plan")
+}
+
+/// A plan may have been open for minutes.
+async fn check_reset(kafka: &kafka::Client, plan: &Reset) -> Result<(), ApiError> {
+    let committed = kafka.group_offsets(&plan.group).await.map_err(failed)?;
+    for moves in plan.items.chunk_by(|one, next| one.topic == next.topic) {
+        let topic = &moves[0].topic;
+        let partitions = Vec::from_iter(moves.iter().map(|planned| planned.partition));
+        let all =
+            kafka.bounds(topic, &partitions, &committed, Position::Latest).await.map_err(failed)?;
+        for Move { partition, now, then, .. } in moves {
+            if all.get(partition).is_none_or(|bounds| bounds.now != *now || bounds.end < *then) {
+                return Err(outdated(&format!("the offsets of {topic}/{partition} have changed")));
+            }
+        }
+    }
+    Ok(())
 }
 
 async fn write(kafka: &kafka::Client, record: &NewRecord) -> Result<String, kafka::Error> {

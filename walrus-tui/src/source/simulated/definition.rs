@@ -111,15 +111,15 @@ impl Simulated {
         let commands: Vec<String> = edits.iter().flat_map(Edit::commands).collect();
         let changes =
             commands.iter().map(|command| command.replacen("walrusctl ", "", 1)).collect();
-        let preview = Preview { changes, ..Preview::empty(Danger::Low) };
+        let preview = Preview { changes, ..Preview::empty(Danger::Low) }
+            .unknown("the demo keeps the new values, but they have no effect on it");
         Ok(Proposal {
             verb: "change",
             subject: edits.first().map(Edit::subject).unwrap_or_default(),
-            preview: preview
-                .unknown("the demo keeps the new values, but they have no effect on it"),
+            preview: preview.clone(),
             impact: None,
             command: commands.join(" && "),
-            request: Some(ChangeRequest::Do(Work::Edit(edits.to_vec()))),
+            request: Some(ChangeRequest::Do(Work::Edit(edits.to_vec(), preview))),
         })
     }
 
