@@ -90,6 +90,30 @@ test("a record is found from the overview, and its URL shows it to another visit
   await other.locator("pre.record", { hasText: '"id":201' }).waitFor();
 });
 
+test("a reload reads the records again, and the link to one lasts", async (t) => {
+  const page = await visitor(t, "alice");
+  node.ctl("topic create moving");
+  node.ctl("produce moving/0", "first\nsecond\n");
+  await open(page, "/topics/moving/0/records");
+  await page.getByText("first").click();
+  node.ctl("produce moving/0", "later\n".repeat(150));
+  await page.waitForTimeout(1000);
+  await page.reload();
+  await shows(page, "later");
+  await page.locator("pre.record", { hasText: "first" }).waitFor();
+});
+
+test("a search that follows a topic continues after a pause", async (t) => {
+  const page = await visitor(t, "alice");
+  node.ctl("topic create followed");
+  await open(page, "/topics/followed/0/records?find=follow");
+  await page.getByRole("button", { name: "Pause" }).click();
+  await page.waitForTimeout(13000);
+  node.ctl("produce followed", "meanwhile\n");
+  await page.getByRole("button", { name: "Pause" }).click();
+  await shows(page, "meanwhile");
+});
+
 test("the flow links to a lagging group, whose page follows its lag", async (t) => {
   const page = await visitor(t, "victor");
   await page.locator(".readers li", { hasText: "lag 300" }).getByRole("link", { name: "billing" }).click();

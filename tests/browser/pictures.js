@@ -4,7 +4,7 @@
 const { LAPTOP, PAGES, PHONE, open, startBrowser, startConsole, stopAll } = require("./programs.js");
 
 /** The charts of the demo fill in this time. */
-const FILL_MS = 62000;
+const FILL_MS = 55000;
 
 async function main(directory) {
   const url = await startConsole(["--demo"]);

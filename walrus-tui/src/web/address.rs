@@ -46,7 +46,7 @@ impl Address {
             page: fields.text("page").parse().ok(),
             format: formats
                 .into_iter()
-                .find(|format| format.name() == fields.text("format"))
+                .find(|format| format.name().eq_ignore_ascii_case(fields.text("format")))
                 .unwrap_or_default(),
             at: fields.text("at").trim().to_owned(),
         }

@@ -2,7 +2,7 @@
 
 use std::{fs::File, net::IpAddr};
 
-use hyper::{HeaderMap, Method, StatusCode};
+use hyper::{HeaderMap, Method, StatusCode, Uri};
 use maud::Markup;
 
 /// A request that has arrived whole.
@@ -28,6 +28,12 @@ impl Request {
         let pairs =
             lines.flat_map(|line| line.split(';')).filter_map(|pair| pair.trim().split_once('='));
         pairs.filter(move |(other, _)| *other == name).map(|(_, value)| value)
+    }
+
+    /// Whether a link on a page with the same path was followed. A reload is no such click.
+    pub(super) fn is_click_within_page(&self) -> bool {
+        let from = self.header("referer").and_then(|url| url.parse::<Uri>().ok());
+        from.is_some_and(|from| from.path() == self.path) && self.header("cache-control").is_none()
     }
 
     /// Whether the script of an open page asks, and not a person.

@@ -93,6 +93,15 @@ impl Attempts {
         is_admitted
     }
 
+    /// An attempt that the cluster has not checked says nothing about the password.
+    fn take_back(&mut self, from: IpAddr, user: &str) {
+        if let Some(at) =
+            self.0.iter().rposition(|(_, address, name)| (*address, name.as_str()) == (from, user))
+        {
+            self.0.remove(at);
+        }
+    }
+
     fn succeeded(&mut self, from: IpAddr, user: &str) {
         self.0.retain(|(_, address, name)| (*address, name.as_str()) != (from, user));
     }
@@ -116,7 +125,11 @@ impl Logins {
         if !self.attempts.lock().admit(Instant::now(), from, user) {
             return Err(LoginError::TooManyAttempts);
         }
-        let cluster = self.check(user, &password)?;
+        let checked = self.check(user, &password);
+        if let Err(LoginError::Unchecked(_)) = checked {
+            self.attempts.lock().take_back(from, user);
+        }
+        let cluster = checked?;
         self.attempts.lock().succeeded(from, user);
         let mut accounts = self.accounts.lock();
         // Sessions with another password have one that no longer holds.

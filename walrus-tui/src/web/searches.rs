@@ -20,19 +20,23 @@ use crate::{
 const RUNNING_MAX: usize = 4;
 /// The searches whose results are kept. Each has up to 1,000 records or 16 MiB.
 const KEPT_MAX: usize = 8;
-/// A search stops when no page has shown it for this time, and after `RUN_MAX` in any case.
+/// A search pauses when no page has shown it for this time, and stops after `RUN_MAX`.
 const UNSEEN_MAX: Duration = Duration::from_secs(10);
 const RUN_MAX: Duration = Duration::from_secs(30 * 60);
 /// The records are dropped when no page has shown them for this time.
 const KEPT_UNSEEN_MAX: Duration = Duration::from_secs(5 * 60);
+/// An open page asks more often than this.
+const LEFT_AFTER: Duration = Duration::from_secs(3);
+/// An open page repeats a search that has failed after this time.
+const RETRY_AFTER: Duration = Duration::from_secs(10);
 /// A reload repeats a search that is at least this old.
 const REPEAT_AFTER: Duration = Duration::from_secs(1);
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum SearchError {
     #[error(
-        "You have {RUNNING_MAX} searches running, which is the limit. Close one of their pages, and \
-         try again after 10 seconds."
+        "You have {RUNNING_MAX} searches running, which is the limit. This one begins when another \
+         has ended or its page is closed."
     )]
     TooMany,
     #[error("The search cannot be started: {0}")]
@@ -51,6 +55,8 @@ pub(super) struct Search {
 struct State {
     records: Records,
     seen_at: Instant,
+    /// The next step, while no page shows the search.
+    paused: Option<Reading>,
 }
 
 /// What a search needs to reach the cluster.
@@ -72,26 +78,24 @@ impl Searches {
             let records = &search.state.lock().records;
             records.of == wanted.of && records.query == wanted.query
         };
-        if let Some(at) = all.iter().position(is_same) {
-            if !repeats || all[at].is_running() || all[at].began.elapsed() < REPEAT_AFTER {
-                return Ok(Arc::clone(&all[at]));
+        all.retain(|search| !(is_same(search) && search.is_outdated(repeats)));
+        if let Some(search) = all.iter().find(|search| is_same(search)) {
+            if search.state.lock().paused.is_some() {
+                make_room(&all)?;
+                search.resume(reader)?;
             }
-            all.remove(at);
+            return Ok(Arc::clone(search));
         }
-        if all.iter().filter(|search| search.is_running()).count() >= RUNNING_MAX {
-            return Err(SearchError::TooMany);
-        }
+        make_room(&all)?;
         if all.len() >= KEPT_MAX {
             all.sort_by_cached_key(|search| (search.is_running(), search.state.lock().seen_at));
             all.remove(0);
         }
-        let reading = wanted.begin_reading(0, None);
+        let paused = Some(wanted.begin_reading(0, None));
         let began = Instant::now();
-        let state = Mutex::new(State { records: wanted, seen_at: began });
+        let state = Mutex::new(State { records: wanted, seen_at: began, paused });
         let search = Arc::new(Search { began, state, stepped: Condvar::new() });
-        let weak = Arc::downgrade(&search);
-        let named = thread::Builder::new().name("search".to_owned());
-        drop(named.spawn(move || run(&weak, reading, &reader))?);
+        search.resume(reader)?;
         all.push(Arc::clone(&search));
         Ok(search)
     }
@@ -101,7 +105,41 @@ impl Searches {
     }
 }
 
+/// At the limit, this pauses a search whose page was left a moment ago.
+fn make_room(all: &[Arc<Search>]) -> Result<(), SearchError> {
+    let running = Vec::from_iter(all.iter().filter(|search| search.is_running()));
+    if running.len() < RUNNING_MAX {
+        return Ok(());
+    }
+    let mut states = running.iter().map(|search| search.state.lock());
+    let mut left =
+        states.find(|state| state.seen_at.elapsed() >= LEFT_AFTER).ok_or(SearchError::TooMany)?;
+    left.paused = left.records.reading.take();
+    Ok(())
+}
+
 impl Search {
+    fn is_outdated(&self, repeats: bool) -> bool {
+        let has_failed = self.state.lock().records.failed.is_some();
+        let age = self.began.elapsed();
+        !self.is_running()
+            && ((repeats && age >= REPEAT_AFTER) || (has_failed && age >= RETRY_AFTER))
+    }
+
+    fn resume(self: &Arc<Self>, reader: Reader) -> std::io::Result<()> {
+        let mut state = self.state.lock();
+        let Some(reading) = state.paused.clone() else { return Ok(()) };
+        let weak = Arc::downgrade(self);
+        drop(
+            thread::Builder::new()
+                .name("search".to_owned())
+                .spawn(move || run(&weak, reading, &reader))?,
+        );
+        state.records.reading = state.paused.take();
+        state.seen_at = Instant::now();
+        Ok(())
+    }
+
     fn is_running(&self) -> bool {
         self.state.lock().records.reading.is_some()
     }
@@ -126,11 +164,15 @@ fn run(search: &Weak<Search>, mut reading: Reading, reader: &Reader) {
         let mut state = search.state.lock();
         let next = state.records.received(&reading, read, Some(SystemTime::now().into()));
         search.stepped.notify_all();
-        let is_wanted = state.seen_at.elapsed() < UNSEEN_MAX && search.began.elapsed() < RUN_MAX;
-        let Some(next) = next.filter(|_| is_wanted) else {
+        let Some(next) = next else { return };
+        if search.began.elapsed() >= RUN_MAX {
             state.records.reading = None;
             return;
-        };
+        }
+        if state.seen_at.elapsed() >= UNSEEN_MAX {
+            state.paused = state.records.reading.take();
+            return;
+        }
         reading = next;
     }
 }

@@ -8,7 +8,7 @@ use walrus_types::{TimestampMs, units};
 use super::{
     address::Address,
     html::{self, Frame, Pace, forms},
-    http::{Request, Response},
+    http::{Request, Response, url},
     searches::{Reader, SearchError},
     visitor::Visitor,
 };
@@ -19,7 +19,7 @@ use crate::{
         records::Records,
     },
     model::PartitionName,
-    place::Place,
+    place::{Link, Place},
     source::query::Query,
 };
 
@@ -106,13 +106,16 @@ fn records(
         Some(Ok(query)) if !query.typed.is_empty() => Some(query),
         Some(Ok(_)) | None => None,
     };
+    let is_choice = address.link.row.is_some() || address.page.is_some();
     // A click on a row, a page or a format stays with the records that are shown.
-    let repeats = !request.is_update() && address.link.row.is_none() && address.page.is_none();
+    let stays = request.is_update() || (is_choice && request.is_click_within_page());
     let reader = Reader { access, known: app.model.admin_endpoints() };
-    let mut records = match hub.searches.find(Records::new(of.clone(), query), repeats, reader) {
+    let mut records = match hub.searches.find(Records::new(of.clone(), query), !stays, reader) {
         Ok(search) => search.records(Instant::now() + PATIENCE),
         Err(why @ SearchError::TooMany) => {
-            return failed(visitor, address, StatusCode::TOO_MANY_REQUESTS, &why.to_string());
+            let frame = Frame { pace: Pace::Live, ..Frame::still(&app, address, visitor) };
+            let page = html::page(&frame, &html::screen::message(&frame, &why.to_string()));
+            return Response::html(StatusCode::TOO_MANY_REQUESTS, page);
         }
         Err(why) => {
             return failed(visitor, address, StatusCode::SERVICE_UNAVAILABLE, &why.to_string());
@@ -126,6 +129,14 @@ fn records(
     app.records = Some(records);
     app.format = address.format;
     let is_selected = select(&mut app, address) || is_reading;
+    // The record of a link is soon not among the latest, but it is still at its offset.
+    let offset = address.link.row.as_deref().and_then(|row| row.split_once('/')?.1.parse().ok());
+    if let Some(offset) = offset.filter(|_| !is_selected && address.link.find.is_none()) {
+        return Response::redirect(Address {
+            link: Link::record(of.clone(), offset),
+            ..address.clone()
+        });
+    }
     respond(&Frame { pace, ..Frame::still(&app, address, visitor) }, is_selected)
 }
 
@@ -178,6 +189,7 @@ pub(super) fn find(request: &Request, visitor: &Visitor) -> Response {
     let target = |goal: &Goal, name: &str| match goal {
         Goal::Open(link) => Some(back.to(link.clone()).to_string()),
         Goal::Do(_) | Goal::Type(_) | Goal::Bundle(_) => Some(forms::plan_url(name, &back)),
+        Goal::Refer(_) => Some(url("/find", &[("q", name)])),
         Goal::Context(_) | Goal::Unlock | Goal::Shut | Goal::Quit => None,
     };
     let named = command::goal(&app.model, &[], typed).and_then(|goal| target(&goal, typed));

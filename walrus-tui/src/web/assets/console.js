@@ -105,12 +105,24 @@ async function update() {
   find("#offline")?.toggleAttribute("hidden", Boolean(newer));
   if (shown && newer) {
     const wasLoading = shown.dataset.pace === "loading";
+    const target = document.activeElement?.getAttribute("href");
     patch(shown, newer);
+    keepFocusOn(target);
     if (wasLoading) {
       showChosenRow();
     }
   }
   scheduleUpdate();
+}
+
+/**
+ * Rows move, and a patch gives a link another target. The focus must not be left on that.
+ * @param {string | null | undefined} target
+ */
+function keepFocusOn(target) {
+  if (target && document.activeElement?.getAttribute("href") !== target) {
+    (find(`a[href="${CSS.escape(target)}"]`) ?? find("#main"))?.focus({ preventScroll: true });
+  }
 }
 
 /** A page that nobody sees asks for nothing, so the console stops loading its data. */

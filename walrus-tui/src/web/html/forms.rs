@@ -163,7 +163,7 @@ pub(in crate::web) fn plan(plan: &Plan<'_>, back: &Address) -> Markup {
 
 fn error(why: &ApiError) -> Markup {
     html! {
-        p.error.sentence role="alert" { (printable(&why.message)) }
+        p.error role="alert" { (printable(&why.message)) }
         @if let Some(hint) = &why.hint { p { span.dim { "next: " } (printable(hint)) } }
     }
 }

@@ -7,7 +7,7 @@ use walrus_types::{PartitionIndex, TimestampMs, time::Utc};
 
 use super::{Frame, forms, panel};
 use crate::{
-    app::{dialog::MenuItem, lists::Listing},
+    app::{dialog::MenuItem, lists::Listing, records::Records},
     format::payload::Format,
     model::PartitionName,
     place::{Link, Place},
@@ -28,7 +28,7 @@ pub(in crate::web) fn body(frame: &Frame<'_>, is_selected: bool) -> Markup {
     html! {
         (heading(frame))
         @if !is_selected {
-            p.note.warn role="status" { "The row of this link is not in the list any more, so another one is selected." }
+            p.note.warn role="status" { "The list does not have the row of this link, so another one is selected." }
         }
         .tools { (filter(frame)) (search(frame)) @if is_selected { (actions(frame)) } }
         (panel::page(frame, &screens::page(frame.app)))
@@ -146,8 +146,7 @@ fn search(frame: &Frame<'_>) -> Markup {
         Address::of(Link { find: Some(find), ..Place::Records(name.clone()).into() })
     };
     let loaded = frame.app.records.as_ref();
-    let older =
-        loaded.and_then(|records| records.page.as_ref()).filter(|page| page.from > page.begin);
+    let (older, newer) = loaded.map_or((None, None), neighbours);
     html! {
         form.search action=(records.path()) {
             input #filter type="search" name="find" value=[&frame.address.link.find] spellcheck="false"
@@ -155,11 +154,26 @@ fn search(frame: &Frame<'_>) -> Markup {
                 placeholder="Search records: text, key=42, where @.total > 100";
             button.primary { "Search" }
             a.button href=(searching(&name, "follow".to_owned())) { "Follow" }
-            @if let Some(page) = older {
-                a.button href=(searching(&name, format!("@{}", page.begin.max(page.from - 9 * PAGE_OFFSETS)))) { "Older" }
-            }
+            @if let Some(offset) = older { a.button href=(searching(&name, format!("@{offset}"))) { "Older" } }
+            @if let Some(offset) = newer { a.button href=(searching(&name, format!("@{offset}"))) { "Newer" } }
         }
         @if loaded.is_some() { (record_choices(frame, &name)) }
+    }
+}
+
+/// Where the records before and after those of one partition begin, if there are any.
+fn neighbours(records: &Records) -> (Option<i64>, Option<i64>) {
+    let before = |from: i64, begin: i64| (from > begin).then(|| begin.max(from - PAGE_OFFSETS));
+    match (&records.query, &records.page) {
+        (None, Some(page)) => (before(page.from, page.begin), None),
+        (Some(query), _)
+            if let Some(from) = query.offset
+                && query.typed == format!("@{from}") =>
+        {
+            let last = records.items().last().filter(|_| records.is_full);
+            (before(from, 0), last.map(|item| item.offset.saturating_add(1)))
+        }
+        _ => (None, None),
     }
 }
 

@@ -10,7 +10,8 @@ use crate::{
     web::address::Address,
 };
 
-pub(in crate::web) const PAGE_ROWS: usize = 100;
+/// The time that a browser needs for a page grows with its rows.
+pub(in crate::web) const PAGE_ROWS: usize = 50;
 /// On a phone the columns from this rank on are hidden, and on a small laptop those from the next.
 const MINOR_RANK: u8 = 2;
 const LEAST_RANK: u8 = 5;
