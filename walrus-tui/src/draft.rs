@@ -136,10 +136,19 @@ impl Draft {
         let yaml = write::section(&definition, editable.section());
         // An object without entries is only its name, so that entries can follow it.
         let yaml = yaml.strip_suffix(": {}\n").map_or(yaml.clone(), |rest| format!("{rest}:\n"));
+        let example = editable.example();
+        // The entries of a list are not indented.
+        let indent = if example.starts_with('-') { "" } else { "  " };
+        let scope = match editable {
+            Editable::Settings(_) => {
+                "# These hold for all nodes, and change without a restart. For one node there is the\n\
+                 # action \"config KEY=VALUE node=N\". All other settings are in each node's file.\n"
+            }
+            _ => "",
+        };
         let original = format!(
             "# A plan follows before anything changes. A value that you remove is unset.\n\
-             {yaml}# For example:\n#  {}\n",
-            editable.example()
+             {scope}{yaml}# For example:\n#{indent}{example}\n"
         );
         Ok(Self { of: editable, text: original.clone(), original })
     }
@@ -176,7 +185,7 @@ impl Draft {
 }
 
 fn parsed(text: &str) -> Result<Declaration, Vec<String>> {
-    let files = [(PathBuf::from("line"), text.to_owned())];
+    let files = [(PathBuf::from("text"), text.to_owned())];
     read::declaration(&files).map_err(|mistakes| mistakes.iter().map(ToString::to_string).collect())
 }
 

@@ -258,11 +258,13 @@ fn signals() -> Result<(), Failed> {
             let (terminate, rest) = signals.split_at_mut(1);
             let (interrupt, rest) = rest.split_at_mut(1);
             let (quit, hangup) = rest.split_at_mut(1);
-            let at = tokio::select! {
-                _ = terminate[0].recv() => 0,
-                _ = interrupt[0].recv() => 1,
-                _ = quit[0].recv() => 2,
-                _ = hangup[0].recv() => 3,
+            let at = loop {
+                tokio::select! {
+                    _ = terminate[0].recv() => break 0,
+                    _ = interrupt[0].recv() => if !runtime::editor::is_open() { break 1 },
+                    _ = quit[0].recv() => if !runtime::editor::is_open() { break 2 },
+                    _ = hangup[0].recv() => break 3,
+                }
             };
             runtime::restore();
             std::process::exit(128 + numbers[at]);

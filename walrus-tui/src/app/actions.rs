@@ -84,9 +84,12 @@ impl App {
             Ok(edits) if edits.is_empty() => self.tell("nothing was changed".to_owned()),
             // The lock may have closed meanwhile, and the text must not be lost for that.
             Ok(edits) => match self.permit() {
-                Ok(_asked_again) => return self.begin(MenuItem::Task(Task::Edit(edits))),
+                Ok(_asked_again) => {
+                    self.planned_draft = Some((Task::Edit(edits.clone()), Box::new(draft)));
+                    return self.begin(MenuItem::Task(Task::Edit(edits)));
+                }
                 Err(why) => {
-                    self.dialog = Some(Dialog::Mistaken(Box::new(draft), vec![why.to_string()]))
+                    self.dialog = Some(Dialog::Mistaken(Box::new(draft), vec![why.to_string()]));
                 }
             },
             Err(mistakes) => self.dialog = Some(Dialog::Mistaken(Box::new(draft), mistakes)),
@@ -158,6 +161,20 @@ impl App {
         if let ChangeResponse::Described(Ok(draft)) = response {
             let is_awaited = self.dialog.take_if(|dialog| *dialog == Dialog::Describing).is_some();
             return if is_awaited { vec![Effect::Edit(draft)] } else { Vec::new() };
+        }
+        if let ChangeResponse::Proposed(task, plan) = &response
+            && let Some((_, draft)) = self.planned_draft.take_if(|(planned, _)| planned == task)
+            && matches!(self.dialog, Some(Dialog::Proposing(_)))
+        {
+            let refusals =
+                plan.as_ref().map_or_else(std::slice::from_ref, |plan| &plan.preview.refusals);
+            if !refusals.is_empty() {
+                self.dialog = Some(Dialog::Mistaken(
+                    draft,
+                    refusals.iter().map(ToString::to_string).collect(),
+                ));
+                return Vec::new();
+            }
         }
         // The screen shows the result of a change at once.
         let has_changed = matches!(response, ChangeResponse::Done(Ok(_)));

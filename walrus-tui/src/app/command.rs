@@ -31,6 +31,8 @@ pub enum Goal {
     Context(String),
     /// A change of the cluster.
     Do(MenuItem),
+    /// Name the `walrusctl` command for something that the console does not do.
+    Refer(&'static str),
     /// `:rw`: allow changes.
     Unlock,
     /// `:ro`: forbid changes.
@@ -64,7 +66,7 @@ pub fn goal(model: &Model, contexts: &[String], typed: &str) -> Option<Goal> {
         return open(Place::Impact(node.trim().parse().ok()?));
     }
     if let Some(file) = typed.strip_prefix("bundle ") {
-        return Some(Goal::Bundle(file.trim().into()));
+        return Some(Goal::Bundle(shlex::split(file)?.join(" ").into()));
     }
     if let Some(wish) = wish(model, typed).or_else(|| task::parse(typed).map(MenuItem::Task)) {
         return Some(Goal::Do(wish));

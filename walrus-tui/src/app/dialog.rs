@@ -14,6 +14,7 @@ use walrus_admin_api::{
     ApiError,
     operation::Operation,
     plan::{Danger, Wanted, Which},
+    preview::Preview,
 };
 use walrus_types::{OperationId, UptimeMs};
 
@@ -23,6 +24,8 @@ pub use crate::source::change::{ChangeRequest, ChangeResponse, Proposal, Task, u
 
 /// Minimum time that a plan is visible before a key can confirm it.
 pub const READ_MS: u64 = 400;
+/// The step of the page keys in a long plan.
+const SCROLL_LINES: isize = 8;
 /// Maximum length of a typed name.
 const TYPED_MAX: usize = 260;
 
@@ -188,6 +191,8 @@ pub struct Confirming {
     pub typed: String,
     /// Whether "carry out" is selected.
     pub goes: bool,
+    /// The lines of a long plan that are scrolled out of view.
+    pub top: usize,
     /// When the plan was first shown.
     pub since: UptimeMs,
 }
@@ -284,7 +289,7 @@ impl Dialog {
             let typed = String::new();
             let goes = false;
             let since = now;
-            Self::Confirming(Confirming { plan, confirmation, typed, goes, since })
+            Self::Confirming(Confirming { plan, confirmation, typed, goes, top: 0, since })
         };
         match (self, response) {
             (Self::Planning(wanted), ChangeResponse::Planned(Ok(plan)))
@@ -337,6 +342,10 @@ impl Confirming {
         let control = key.modifiers.contains(KeyModifiers::CONTROL);
         match (self.confirmation, key.code) {
             (_, KeyCode::Esc) => DialogResult::Over,
+            (_, KeyCode::Down) => self.scroll(1),
+            (_, KeyCode::Up) => self.scroll(-1),
+            (_, KeyCode::PageDown) => self.scroll(SCROLL_LINES),
+            (_, KeyCode::PageUp) => self.scroll(-SCROLL_LINES),
             _ if !self.may_go() => match key.code {
                 KeyCode::Enter | KeyCode::Char('q') => DialogResult::Over,
                 KeyCode::Char('C') => self.copy(),
@@ -370,6 +379,13 @@ impl Confirming {
             (Confirmation::Choose | Confirmation::Press, KeyCode::Char('C')) => self.copy(),
             _ => DialogResult::On(Dialog::Confirming(self)),
         }
+    }
+
+    fn scroll(mut self, lines: isize) -> DialogResult {
+        let Preview { changes, effects, warnings, unknowns, refusals, .. } = &self.plan.preview;
+        let all = changes.len() + effects.len() + warnings.len() + unknowns.len() + refusals.len();
+        self.top = self.top.saturating_add_signed(lines).min(all);
+        DialogResult::On(Dialog::Confirming(self))
     }
 
     fn copy(self) -> DialogResult {

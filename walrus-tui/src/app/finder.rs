@@ -17,6 +17,14 @@ use crate::{
 /// More matches than anybody reads.
 const MATCHES_MAX: usize = 30;
 
+/// What needs files or commands of the operator's machine.
+const IN_A_SHELL: [(&str, &str); 4] = [
+    ("apply files from git", "walrusctl apply -f DIRECTORY"),
+    ("git: apply files", "walrusctl apply -f DIRECTORY"),
+    ("restart the nodes", "walrusctl cluster restart --help"),
+    ("rolling restart", "walrusctl cluster restart --help"),
+];
+
 /// Something that was found.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Match {
@@ -112,6 +120,12 @@ impl App {
         self.offer_objects(&mut search);
         for form in task::FORMS {
             search.offer("action", form.start, form.what, || Goal::Type(form.start.to_owned()));
+        }
+        search.offer("action", "safe to stop?", "the impact of a node", || {
+            Goal::Type("impact ".to_owned())
+        });
+        for (name, command) in IN_A_SHELL {
+            search.offer("shell", name, command, || Goal::Refer(command));
         }
         for name in &self.contexts {
             search.offer("action", &format!("context {name}"), "", || Goal::Context(name.clone()));

@@ -75,7 +75,7 @@ impl App {
                 &[(Action::Records, "records"), (Action::Find, "search")]
             }
             Place::Screen(Screen::Leases | Screen::Segments) | Place::Partition(_) => {
-                &[(Action::Records, "records, hot keys")]
+                &[(Action::Records, "records")]
             }
             Place::Screen(Screen::Nodes) => &[(Action::Impact, "safe to stop?")],
             Place::Screen(Screen::Events) => {

@@ -47,6 +47,7 @@ pub use self::{
 };
 pub use crate::place::Place;
 use crate::{
+    draft::Draft,
     format::payload::Format,
     input::{
         hits::Hits,
@@ -120,6 +121,8 @@ pub struct App {
     pub overlay: Option<Overlay>,
     /// The open dialog for a change.
     pub dialog: Option<Dialog>,
+    /// The text whose plan is awaited, which a refusal must not lose.
+    planned_draft: Option<(dialog::Task, Box<Draft>)>,
     pub keys: Keymap,
     /// Recorded data, to look back.
     pub tape: Tape,
@@ -162,6 +165,7 @@ impl App {
             chosen_match: None,
             overlay: None,
             dialog: None,
+            planned_draft: None,
             keys: Keymap::default(),
             tape: Tape::ring(),
             past: None,

@@ -14,6 +14,8 @@ pub enum TimeError {
     NotATime(String),
     #[error("the recording is empty")]
     EmptyRecording,
+    #[error("this console has no data of that time; the nodes have: walrus-tui --at {0}")]
+    BeforeStart(String),
     #[error("nothing is recorded yet")]
     NothingYet,
 }

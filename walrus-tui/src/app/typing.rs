@@ -152,6 +152,10 @@ impl App {
     fn reach(&mut self, goal: Goal) -> Vec<Effect> {
         match goal {
             Goal::Quit => vec![Effect::Quit],
+            Goal::Refer(command) => {
+                self.tell(format!("run this in a shell: {command}"));
+                Vec::new()
+            }
             Goal::Context(name) => vec![Effect::Switch(name)],
             Goal::Unlock => {
                 self.guard.unlock(self.clock());

@@ -2,8 +2,7 @@
 //! that a node keeps.
 
 use std::{
-    collections::{BTreeMap, HashMap, VecDeque},
-    mem::discriminant,
+    collections::{BTreeMap, VecDeque},
     slice,
     sync::Arc,
 };
@@ -95,18 +94,19 @@ impl Trends {
         let mut earlier = Self::default();
         let mut rates = Rates::default();
         // A history has a list only with every sixth snapshot, so a list holds until the next.
-        let mut lists = HashMap::new();
+        let mut lists: Vec<(&Update, TimestampMs)> = Vec::new();
         let mut at = TimestampMs(0);
         for update in history {
             let Update::Snapshot(snapshot) = update else {
                 earlier.take_detail(update, at);
-                lists.insert(discriminant(update), (update, at));
+                lists.retain(|(older, _)| older.detail() != update.detail());
+                lists.push((update, at));
                 continue;
             };
             at = snapshot.at_ms;
             rates.take(snapshot);
             earlier.take_nodes(snapshot, &rates);
-            for (list, listed_at) in lists.values() {
+            for (list, listed_at) in &lists {
                 if at.0.saturating_sub(listed_at.0) < LIST_HOLDS_MS {
                     earlier.take_detail(list, at);
                 }
@@ -136,7 +136,7 @@ impl Trends {
             Update::Topic(_, Ok(topic)) => self.take_topics(slice::from_ref(topic), at),
             Update::Groups(Ok(list)) => self.take_groups(&list.items, at),
             Update::Group { group: Ok(status), .. } => {
-                self.take_groups(slice::from_ref(&status.group), at)
+                self.take_groups(slice::from_ref(&status.group), at);
             }
             Update::Clients(Ok(list)) => self.take_clients(list, at),
             _ => {}

@@ -109,7 +109,7 @@ impl Effects {
             }
             Effect::ChangeRequest(act) => self.act(act, app),
             Effect::Edit(draft) => self.edit(draft),
-            Effect::Bundle(path) => Some(self.bundle(path, app)),
+            Effect::Bundle(path) => Some(self.bundle(in_home(path), app)),
             Effect::Read(reading) => self.read(reading, app),
             Effect::StopReading => {
                 self.reading = None;
@@ -311,4 +311,12 @@ fn write(app: &mut App, path: &Path, size: (u16, u16)) -> io::Result<()> {
         _ => return Err(io::Error::other("the file name must end in .txt, .json or .svg")),
     };
     File::options().write(true).create_new(true).open(path)?.write_all(written.as_bytes())
+}
+
+/// Resolves `~/`, because no shell has seen a path that was typed here.
+fn in_home(path: PathBuf) -> PathBuf {
+    match (path.strip_prefix("~"), std::env::home_dir()) {
+        (Ok(rest), Some(home)) => home.join(rest),
+        _ => path,
+    }
 }

@@ -5,7 +5,7 @@
 //! otherwise once per second to update ages.
 
 mod clipboard;
-mod editor;
+pub mod editor;
 mod effects;
 mod hangup;
 mod listen;
@@ -103,13 +103,8 @@ pub fn run(
     loop {
         let wait = if is_dirty {
             gap.saturating_sub(drawn.elapsed())
-        } else if app.is_held() && !has_said {
-            // No ages are shown.
-            HELD_MAX
         } else {
-            // Until ages change; new data, which arrives once per second, causes a redraw too.
-            let late = if app.past.is_none() { LATE } else { Duration::ZERO };
-            Duration::from_millis(app.stays_ms()) + late
+            unchanged_for(&app, has_said)
         };
         let item = match items.recv_timeout(wait) {
             Ok(item) => Some(item),
@@ -165,6 +160,17 @@ pub fn run(
             gap = PICTURE_MIN;
         }
     }
+}
+
+/// How long the screen stays as it is if nothing happens. `has_said` is whether it shows a message.
+fn unchanged_for(app: &App, has_said: bool) -> Duration {
+    if app.is_held() && !has_said {
+        // No ages are shown.
+        return HELD_MAX;
+    }
+    // Until ages change; new data, which arrives once per second, causes a redraw too.
+    let late = if app.past.is_none() { LATE } else { Duration::ZERO };
+    Duration::from_millis(app.stays_ms()) + late
 }
 
 /// Starts the thread that reads terminal events.

@@ -33,8 +33,9 @@ pub(super) fn panel(app: &App, chosen: Option<usize>) -> Panel<'_> {
     let most = topics.iter().map(|topic| topic.now.bytes_in).fold(0.0, f64::max);
     let streams = topics.iter().map(|topic| stream(app, topic, most)).collect();
     let mut panel = Panel::new(TITLE, Content::Flow(streams, chosen));
-    if topics.len() == flow::TOPICS_MAX {
-        panel.title += ", the troubled and the busiest";
+    let all = list.items.iter().filter(|topic| !topic.topic.starts_with("__")).count();
+    if all > topics.len() {
+        panel.title += &format!(": {} of {} topics", topics.len(), text::amount(all as u64));
     }
     panel.notes.extend(panels::missing("figures", &list.missing));
     panels::loaded(app, &Detail::Topics, panel)

@@ -40,7 +40,16 @@ pub(super) fn page<'a>(app: &'a App, name: &str) -> Page<'a> {
     let detail = Detail::Group(name.to_owned());
     let seen = app.model.group.as_ref().filter(|seen| seen.of == name);
     let Some(status) = seen.and_then(|seen| seen.known()) else {
-        return vec![panels::waiting(app, &detail, name).into()];
+        let mut page = vec![panels::waiting(app, &detail, name).into()];
+        // The history of a node has only the list of all groups.
+        let list = app.model.group_list().filter(|_| app.past.is_some());
+        if let Some(group) =
+            list.and_then(|list| list.items.iter().find(|group| group.group == name))
+        {
+            let main = vec![super::groups::preview(app, group)];
+            page = vec![Block::Beside { main, side: vec![charts::lag(app, name)] }];
+        }
+        return page;
     };
     let mut page = Page::new();
     if let Some(cause) = &status.group.cause {

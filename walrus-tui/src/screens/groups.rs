@@ -53,7 +53,7 @@ pub(super) fn page(app: &App) -> Page<'_> {
     page
 }
 
-fn preview<'a>(app: &App, group: &GroupSummary) -> Panel<'a> {
+pub(super) fn preview<'a>(app: &App, group: &GroupSummary) -> Panel<'a> {
     let mut lines = Vec::from_iter(group.cause.as_ref().map(objects::finding));
     let lag =
         [text::amount(group.lag_records), text::size(group.lag_bytes), text::span(group.lag_ms)];

@@ -23,7 +23,7 @@ use crate::{
 /// How long a changed partition is marked.
 const FRESH_MS: i64 = 10_000;
 /// The list has the other partitions.
-const FIELDS_MAX: usize = 2_000;
+const FIELDS_MAX: usize = 1_000;
 const NODES: &[Column] = &[
     words("ID", 4, 0),
     words("LEADS", 22, 0),

@@ -5,7 +5,7 @@ use walrus_types::NodeId;
 
 use crate::{
     app::App,
-    model::verdict::level,
+    model::{change::Level, verdict::level},
     place::Link,
     view::{Cell, Line, Tone},
 };
@@ -38,12 +38,20 @@ pub(super) fn nodes(nodes: &[NodeId]) -> String {
 /// A finding in two or three words.
 pub(super) fn short(finding: &Finding) -> Cell {
     let words = finding.code.trim_start_matches("group_").replace('_', " ");
-    Cell::state(level(finding.severity), words)
+    state(finding, words)
+}
+
+/// A note that asks for a next step is no trouble, but it is not "in order" either.
+fn state(finding: &Finding, text: String) -> Cell {
+    match level(finding.severity) {
+        Level::Info if finding.next.is_some() => format!("- {text}").into(),
+        level => Cell::state(level, text),
+    }
 }
 
 /// A finding with its next step.
 pub(super) fn finding(finding: &Finding) -> Line {
-    let cell = Cell::state(level(finding.severity), &finding.message);
+    let cell = state(finding, finding.message.clone());
     Line { next: finding.next.clone(), ..Line::sentence(cell) }
 }
 

@@ -69,7 +69,7 @@ fn certificate(row: &NodeRow<'_>) -> Cell {
         None => Cell::state(Level::Warn, "no TLS"),
         Some(0) => Cell::state(Level::Error, "expired"),
         Some(days) if days <= CERTIFICATE_DAYS_MIN => {
-            Cell::state(Level::Warn, &format!("{days} days"))
+            Cell::state(Level::Warn, format!("{days} days"))
         }
         Some(days) => row.cell(Some(format!("{days} days"))),
     }

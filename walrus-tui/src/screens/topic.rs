@@ -41,7 +41,12 @@ pub(super) fn page<'a>(app: &'a App, name: &str) -> Page<'a> {
     };
     let detail = Detail::Topic(name.to_owned());
     let seen = app.model.topic.as_ref().filter(|seen| seen.of == name);
-    let status = seen.and_then(|seen| seen.known());
+    // The history of a node has only the list of all topics.
+    let listed = || {
+        let list = app.model.topics.as_ref().filter(|_| app.past.is_some())?.known()?;
+        list.items.iter().find(|status| status.topic == name)
+    };
+    let status = seen.and_then(|seen| seen.known()).or_else(listed);
     let row = move |at: usize| cells(app, topic, &topic.partitions[at], status);
     let table = Table::new(COLUMNS, topic.partitions.len(), row).selecting(Window::at(app.link));
     let above = match status {

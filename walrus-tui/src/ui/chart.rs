@@ -26,8 +26,7 @@ pub(super) fn draw(canvas: &mut Canvas<'_>, chart: &Chart<'_>) {
     }
     canvas.put_right(AXIS - 2, 0, &chart.unit.show(sampled.top), theme.dim());
     if rows >= 4 {
-        let share = (rows - rows / 2) as f32 / rows as f32;
-        canvas.put_right(AXIS - 2, rows / 2, &chart.unit.show(sampled.top * share), theme.dim());
+        canvas.put_right(AXIS - 2, rows / 2, &chart.unit.show(sampled.top / 2.0), theme.dim());
     }
     let mut plot = canvas.part(AXIS, 0, columns, rows);
     let mut layers = Vec::new();

@@ -1,6 +1,6 @@
 //! Draws the dialog for changes of the cluster: menu, plan and confirmation.
 
-use walrus_admin_api::preview::Preview;
+use walrus_admin_api::{finding::count, preview::Preview};
 
 use super::{overlay::boxed, paint::Canvas, text};
 use crate::{
@@ -45,7 +45,7 @@ pub(super) fn draw(app: &App, dialog: &Dialog, canvas: &mut Canvas<'_>) {
             told.extend(why.hint.iter().map(|hint| (Style::Text, hint.clone())));
             told.push((
                 Style::Dim,
-                "esc closes this; changes that were made are on the operations screen (0)".into(),
+                "esc closes this; the screens Operations and Journal list what was changed".into(),
             ));
             lines(canvas, "Refused", &told);
         }
@@ -85,11 +85,24 @@ fn agree(app: &App, confirming: &Confirming, canvas: &mut Canvas<'_>) {
     let of = app.target.context.as_deref().unwrap_or(cluster);
     let title = format!("Plan: {} {} of {of}", plan.verb, plan.subject);
     let mut told = told(plan);
-    told.push((Style::Text, String::new()));
-    told.push((Style::Dim, plan.command.clone()));
-    told.push((Style::Text, String::new()));
-    told.extend(question(confirming, canvas));
-    lines(canvas, &title, &told);
+    if !plan.command.is_empty() {
+        told.extend([(Style::Text, String::new()), (Style::Dim, plan.command.clone())]);
+    }
+    let mut question = question(confirming, canvas);
+    let rows = canvas.height().saturating_sub(3 + wrapped(canvas, &question).len());
+    let mut shown = wrapped(canvas, &told);
+    let mut between = (Style::Text, String::new());
+    if shown.len() > rows {
+        // What needs attention must not be out of view.
+        told.sort_by_key(|(style, _)| !matches!(style, Style::Warn | Style::Error));
+        shown = wrapped(canvas, &told[confirming.top.min(told.len())..]);
+        let below = shown.len().saturating_sub(rows);
+        shown.truncate(rows);
+        between = (Style::Warn, format!("{} below; up and down scroll", count(below, "more line")));
+    }
+    shown.push(between);
+    shown.append(&mut question);
+    lines(canvas, &title, &shown);
 }
 
 fn told(plan: &Proposal) -> Vec<(Style, String)> {
@@ -143,14 +156,18 @@ fn question(confirming: &Confirming, canvas: &Canvas<'_>) -> Vec<(Style, String)
     }
 }
 
+fn wrapped(canvas: &Canvas<'_>, told: &[(Style, String)]) -> Vec<(Style, String)> {
+    let room = WIDTH.min(canvas.width()).saturating_sub(4).max(1);
+    let parts = |(style, line): &(Style, String)| {
+        Vec::from_iter(text::wrapped(line, room).into_iter().map(|part| (*style, part)))
+    };
+    told.iter().flat_map(parts).collect()
+}
+
 /// Draws a box with these lines, wrapped to its width.
 fn lines(canvas: &mut Canvas<'_>, title: &str, told: &[(Style, String)]) {
     let width = WIDTH.min(canvas.width());
-    let room = width.saturating_sub(4).max(1);
-    let broken: Vec<(Style, String)> = told
-        .iter()
-        .flat_map(|(style, line)| text::wrapped(line, room).into_iter().map(|part| (*style, part)))
-        .collect();
+    let broken = wrapped(canvas, told);
     // The question is at the end, so the first lines are cut if there is not enough room.
     let most = canvas.height().saturating_sub(2);
     let from = broken.len().saturating_sub(most);

@@ -53,7 +53,12 @@ fn whole(app: &App, canvas: &mut Canvas<'_>) {
     }
     let mut body = canvas.part(0, top, width, height - top - 1 - time);
     if width < TABLES_WIDTH || height < TABLES_HEIGHT {
-        return card(app, &mut body);
+        card(app, &mut body);
+        // Its keys work at any size, so it has to be visible.
+        if let Some(dialog) = &app.dialog {
+            super::dialog::draw(app, dialog, &mut body);
+        }
+        return;
     }
     let tabs = tabs::draw(app, &mut body);
     let rows = body.height() - tabs;

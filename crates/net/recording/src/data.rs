@@ -40,7 +40,7 @@ pub enum Update {
     Snapshot(Arc<Snapshot>),
     /// Snapshots and lists from a node's history, oldest first, for the charts. The snapshots have
     /// no topics. This is not recorded.
-    Earlier(Arc<[Update]>),
+    Earlier(Arc<[Self]>),
     /// New events. `None` means that the node does not support events, so that changes must be
     /// derived from snapshots.
     Events(Option<Vec<Event>>),

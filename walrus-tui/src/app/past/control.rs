@@ -174,6 +174,9 @@ impl App {
             Time::Before(ms) => self.tape.at(UptimeMs(self.from().0.saturating_sub(ms))),
             Time::After(ms) => self.tape.at(UptimeMs(self.from().0.saturating_add(ms))),
         };
+        if found.is_none() && matches!(time, Time::OfDay(_)) && !self.is_replay() {
+            return Err(TimeError::BeforeStart(typed.trim().to_owned()));
+        }
         let found = found.or_else(|| self.tape.last().map(|_| self.tape.first()));
         self.show(found.ok_or(TimeError::NothingYet)?);
         Ok(())
