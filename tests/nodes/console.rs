@@ -181,7 +181,7 @@ fn group_and_others(terminal: &mut Terminal, cluster: &Cluster) -> Result<()> {
         row.contains(&"behind") && row.join(" ").contains(" 1 3 2 ")
     })?;
     // What only nodes know is there, of all three, and of now.
-    for (key, screen) in [("2", "Nodes"), ("6", "Storage"), ("D", "GC"), ("K", "Clients")] {
+    for (key, screen) in [("2", "Nodes"), ("6", "Disks"), ("D", "GC"), ("K", "Clients")] {
         terminal.types(key)?;
         terminal.until(screen, |shows| {
             shows.lines().next().is_some_and(|header| header.contains(screen))
@@ -215,9 +215,11 @@ fn a_console_shows_what_three_nodes_do_and_what_becomes_of_a_leader_that_is_kill
     let load = Load::start(&cluster, TOPIC, 3)?;
     load.until_more(1_000)?;
     terminal.until("three nodes", |shows| shows.contains("LIVE") && shows.contains("3/3 nodes"))?;
-    until_same(&terminal, "the overview", &cluster, nodes_are_as_told)?;
-    terminal
-        .until("what comes in", |shows| shows.contains("records") && !shows.contains(" 0/s"))?;
+    terminal.until("what comes in", |shows| {
+        shows.lines().any(|line| line.contains(&format!("▶ {TOPIC}")) && line.contains("iB/s ━"))
+    })?;
+    terminal.types("2")?;
+    until_same(&terminal, "the nodes", &cluster, nodes_are_as_told)?;
 
     group_and_others(&mut terminal, &cluster)?;
     terminal.types("4")?;
@@ -244,13 +246,13 @@ fn a_console_shows_what_three_nodes_do_and_what_becomes_of_a_leader_that_is_kill
     terminal.until("the chain after the kill", |shows| chain_is_as_told(shows, &after))?;
 
     // What the dead node said last is shown with its age.
-    terminal.types("1")?;
+    terminal.types("2")?;
     terminal.until("a node that is gone, with its age", |shows| {
         let row = row(shows, &format!("n{leader}"));
         let age = row.len().checked_sub(2).and_then(|at| row[at].parse::<f64>().ok());
         row.contains(&"fenced") && age.is_some_and(|seconds| seconds > 1.0)
     })?;
-    until_same(&terminal, "the overview without a node", &cluster, nodes_are_as_told)?;
+    until_same(&terminal, "the nodes without one", &cluster, nodes_are_as_told)?;
 
     for size in [(80, 24), (40, 10), (1, 1), (300, 100), (120, 40)] {
         terminal.resize(size)?;

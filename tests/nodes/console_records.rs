@@ -96,7 +96,7 @@ fn a_client_port_that_cannot_be_reached_is_named_with_what_to_do() -> Result<()>
     terminal.until("why there are none, and what next", |shows| {
         shows.contains(&format!("cannot connect to {nowhere}"))
             && shows.contains("--client-advertise")
-            && shows.contains("r reloads")
+            && shows.contains("r reload")
     })?;
     Ok(())
 }

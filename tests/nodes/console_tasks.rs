@@ -49,3 +49,37 @@ fn each_command_shows_its_plan_and_acts_only_when_it_is_confirmed() -> Result<()
     }
     Ok(())
 }
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn a_row_is_edited_in_the_editor_and_the_journal_undoes_the_change() -> Result<()> {
+    let folder = folder()?;
+    let cluster = Cluster::start(folder.path(), 1, &NodeSettings::default())?;
+    let admin = cluster.node(1).admin();
+    cluster.ctl(&["topic", "create", "orders", "--set", "retention.ms=1d"])?;
+    let console = program("walrus-tui")?.display().to_string();
+    // The editor sends what Ctrl-C would, and ignores it itself.
+    let editor = "VISUAL=kill -INT 0; sed -i s/1d/2d/";
+    let arguments = [editor, &console, "--endpoint", &admin.0.to_string(), "--screen", "topics"];
+    let mut terminal = Terminal::start("env".as_ref(), &arguments.map(str::to_owned), (160, 50))?;
+    let confirm = |terminal: &mut Terminal, keys: &str, after: &str| {
+        terminal
+            .until("the plan", |shows| shows.contains("Plan:") && shows.contains("retention.ms"))?;
+        std::thread::sleep(Duration::from_millis(600));
+        ensure!(
+            !admin.get("/v1/definition")?.body.contains(after),
+            "{after} before the confirmation"
+        );
+        terminal.types(keys)?;
+        admin.until_contains("/v1/definition", after)?;
+        terminal.until("its end", |shows| !shows.contains("Plan:") && !shows.contains("Sent"))
+    };
+    terminal.until("the topic", |shows| shows.contains("orders"))?;
+    terminal.types("e")?;
+    confirm(&mut terminal, CHOOSE, "172800000")?;
+
+    terminal.types(":journal\r/172800000\r")?;
+    terminal.until("the change", |shows| shows.contains("u undo"))?;
+    terminal.types("u")?;
+    confirm(&mut terminal, "y", "86400000").map(drop)
+}

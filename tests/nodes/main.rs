@@ -11,6 +11,7 @@ mod console;
 mod console_acts;
 mod console_records;
 mod console_tasks;
+mod console_web;
 mod consumer_protocol;
 mod control_plane;
 mod crash;

@@ -63,10 +63,10 @@ pub(super) fn agree(world: &World, told: Told) -> Result<()> {
             screen.lines().nth(row).is_some_and(|line| line.contains(text))
         };
         ensure!(
-            has(1, &verdict.to_uppercase()) && has(if is_cause { 2 } else { 3 }, words),
+            has(2, &verdict.to_uppercase()) && has(if is_cause { 3 } else { 4 }, words),
             "{screen}"
         );
-        ensure!(code.is_some() || !has(1, "trouble"), "{screen}");
+        ensure!(code.is_some() || !has(2, "problem"), "{screen}");
         Ok(())
     })
 }
@@ -83,7 +83,7 @@ pub(super) fn why(world: &World, object: &str, words: &str) -> Result<String> {
 
 pub(super) fn keep_pictures(world: &World, incident: &str) -> Result<()> {
     let Some(folder) = std::env::var_os("WALRUS_PICTURES") else { return Ok(()) };
-    let screens = "overview nodes topics leases raft storage groups events playbooks operations gc clients security";
+    let screens = "overview nodes topics leases raft storage groups events playbooks operations gc clients security rejections";
     let keep = |screen: &str, size: &str| {
         let picture =
             world.run("walrus-tui", &format!("--once --screen {screen} --size {size}"))?.out;

@@ -7,6 +7,8 @@ mod anything;
 #[cfg(test)]
 mod latest;
 #[cfg(test)]
+mod newcomer;
+#[cfg(test)]
 mod recording;
 #[cfg(test)]
 mod records;
