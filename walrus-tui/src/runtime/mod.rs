@@ -114,22 +114,11 @@ pub fn run(
         let now = UptimeMs(u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX));
         let mut came = false;
         for item in item.into_iter().chain(items.try_iter()) {
-            let message = match item {
-                Item::Message(message) => message,
-                Item::EditorEnded(message) => {
-                    effects.is_editing = false;
-                    screen.resume(app.mouse)?;
-                    message
-                }
-                Item::Update(number, told) if effects.listens_to(number) => Message::Update(told),
-                Item::ChangeResponse(number, response) if effects.listens_to(number) => {
-                    Message::ChangeResponse(response)
-                }
-                Item::Read(number, reading, read) if effects.listens_to(number) => {
-                    Message::Read(reading, read)
-                }
-                Item::Update(..) | Item::ChangeResponse(..) | Item::Read(..) => continue,
-            };
+            if let Item::EditorEnded(_) = item {
+                effects.is_editing = false;
+                screen.resume(app.mouse)?;
+            }
+            let Some(message) = message_of(item, &effects) else { continue };
             came = true;
             is_dirty |= match &message {
                 Message::Update(told) => app.is_seen(told),
@@ -158,6 +147,20 @@ pub fn run(
             is_dirty = false;
             has_said = says;
             gap = PICTURE_MIN;
+        }
+    }
+}
+
+/// `None` for what a source has sent before the context was switched.
+fn message_of(item: Item, effects: &Effects) -> Option<Message> {
+    match item {
+        Item::Message(message) | Item::EditorEnded(message) => Some(message),
+        Item::Update(number, told) => effects.listens_to(number).then_some(Message::Update(told)),
+        Item::ChangeResponse(number, response) => {
+            effects.listens_to(number).then_some(Message::ChangeResponse(response))
+        }
+        Item::Read(number, reading, read) => {
+            effects.listens_to(number).then_some(Message::Read(reading, read))
         }
     }
 }

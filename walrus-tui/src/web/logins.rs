@@ -132,7 +132,7 @@ impl Logins {
         let cluster = checked?;
         self.attempts.lock().succeeded(from, user);
         let mut accounts = self.accounts.lock();
-        // Sessions with another password have one that no longer holds.
+        // The password has been changed, so the sessions of the old one end.
         accounts
             .retain(|other| other.user != user || is_secret(&other.password, password.expose()));
         let now = Instant::now();

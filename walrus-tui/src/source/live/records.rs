@@ -162,7 +162,7 @@ mod tests {
         for (error, why, next) in [
             (
                 refused(ResponseError::UnknownTopicOrPartition),
-                "Partition orders/1 does not exist: the topic was deleted.",
+                "Partition orders/1 does not exist. Its topic may have been deleted.",
                 "topics screen",
             ),
             (
