@@ -79,7 +79,7 @@ fn a_row_is_edited_in_the_editor_and_the_journal_undoes_the_change() -> Result<(
     confirm(&mut terminal, CHOOSE, "172800000")?;
 
     terminal.types(":journal\r/172800000\r")?;
-    terminal.until("the change", |shows| shows.contains("u undo"))?;
+    terminal.until("the change", |shows| shows.contains("it can be undone"))?;
     terminal.types("u")?;
     confirm(&mut terminal, "y", "86400000").map(drop)
 }
