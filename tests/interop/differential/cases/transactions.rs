@@ -188,7 +188,7 @@ pub(super) fn cases() -> Vec<Case> {
         case("commit an offset without a transaction", ALL, empty, |s| commit_offset(s, 0)),
         case("commit an offset with a fenced epoch", ALL, fenced, |s| commit_offset(s, 0)),
         case("commit an offset as an unknown member", &[3], ongoing, |s| {
-            commit_offset(s, 0).with_member_id(text("nobody")).with_generation_id(1)
+            commit_offset(s, 0).with_member_id(text("nobody")).with_generation_id_or_member_epoch(1)
         }),
         case("fetch an offset of an open transaction", &[7], ongoing, stable_offset),
         case("fetch an offset of a committed transaction", &[7], committed, stable_offset),

@@ -102,7 +102,7 @@ async fn add(
         group: kept(&request.group_id),
         member: kept(&request.member_id),
         instance: kept_if(request.group_instance_id.as_ref()),
-        generation: request.generation_id,
+        generation: request.generation_id_or_member_epoch,
         retention_ms: None,
         offsets,
     };

@@ -176,7 +176,7 @@ impl Producer {
             .with_producer_epoch(identity.epoch.0)
             .with_group_id(GroupId(text(&committer.group)))
             .with_member_id(text(&committer.member))
-            .with_generation_id(committer.epoch)
+            .with_generation_id_or_member_epoch(committer.epoch)
             .with_topics(vec![offsets]);
         let about = format!("TxnOffsetCommit of {}", settings.id);
         loop {
