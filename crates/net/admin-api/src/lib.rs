@@ -37,6 +37,7 @@ pub mod plan;
 pub mod playbook;
 pub mod preview;
 pub mod probe;
+pub mod properties;
 pub mod queue;
 pub mod raft;
 pub mod rejection;
