@@ -31,7 +31,31 @@ pub struct Started<'a> {
 /// Prints the text. An error is ignored: standard output may be closed.
 pub fn show(config: &Config, started: &Started<'_>) {
     let mut out = process::stdout();
-    drop(out.write_all(text(config, started).as_bytes()).and_then(|()| out.flush()));
+    let text = if config.dev.is_some() { dev_line(config, started) } else { text(config, started) };
+    drop(out.write_all(text.as_bytes()).and_then(|()| out.flush()));
+}
+
+/// All that a node with `--dev` prints. Scripts read its words of the form `name=value`. The
+/// directory is the last, because its name may have spaces.
+fn dev_line(config: &Config, started: &Started<'_>) -> String {
+    let scheme = scheme(config);
+    let mut line = String::from("walrusd --dev is ready, not for production:");
+    if let Some(client) = started.client {
+        line += &format!(" kafka={}", reachable(client));
+    }
+    if let Some(registry) = started.registry {
+        line += &format!(" registry={scheme}://{}", reachable(registry));
+    }
+    line += &format!(" admin={scheme}://{}", reachable(started.admin));
+    for (listener, address) in started.further {
+        line += &format!(" listener.{}={}", listener.name, reachable(*address));
+    }
+    format!("{line} data={}\n", config.node.data_dir.display())
+}
+
+/// The scheme of the admin port and of the registry.
+fn scheme(config: &Config) -> &'static str {
+    if config.security.tls() == Tls::Required { "https" } else { "http" }
 }
 
 fn text(config: &Config, started: &Started<'_>) -> String {
@@ -68,7 +92,7 @@ fn text(config: &Config, started: &Started<'_>) -> String {
     };
     let limit = config.memory_limit.map(|limit| format!(" of the {} MiB allowed", limit >> 20));
     let limit = limit.unwrap_or_default();
-    let scheme = if config.security.tls() == Tls::Required { "https" } else { "http" };
+    let scheme = scheme(config);
     let registry =
         started.registry.map_or_else(String::new, |at| format!("\n  registry  {scheme}://{at}"));
     format!(

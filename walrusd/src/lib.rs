@@ -3,6 +3,7 @@
 //! ```text
 //!  server ────── start, serve, stop
 //!  startup ───── finds the cluster, opens metadata and log
+//!  dev ───────── walrusd --dev: the temporary directory, ports and topics
 //!  admin ─────── the admin port: health, metrics, /v1
 //!  tools ─────── walrusd storage: selftest, inspect, verify, dump
 //!  ───────────────────────────────────────────────
@@ -20,6 +21,7 @@ pub mod admin;
 mod assembly;
 pub mod banner;
 pub mod bootstrap;
+mod dev;
 mod exposure;
 pub mod features;
 pub mod founding;

@@ -29,7 +29,7 @@ use crate::{
     banner::Started,
     bootstrap::REMOVED_NEXT,
     data_dir::DataDir,
-    features,
+    dev, features,
     listeners::ClientListeners,
     removed,
     server::Ended,
@@ -78,25 +78,28 @@ impl Running {
         let ticks = scheduled.ticks.spawn(operator.broker.clock);
         // Clients that connect meanwhile wait in the backlog of the port.
         resume(&operator.broker).await;
-        health.ready();
-        show(&operator, &data_dir, &clients, peer_port.address(), admin, begun);
-        // After the node is ready, because this takes a second on a slow disk.
-        operator.broker.store.each().for_each(|store| store.make_all_files());
-        let mut ending = tokio::select! {
-            ending = until_it_ends(&clients, &operator, &tasks, peer_port, signals, &health) => ending,
-            why = features::follow(&operator, &mut data_dir) => Ending::Failed(why),
+        let mut ending = if let Err(why) = dev::create_topics(&operator.frontend).await {
+            Ending::Failed(why)
+        } else {
+            health.ready();
+            show(&operator, &data_dir, &clients, peer_port.address(), admin, begun);
+            prepare_log(&operator.broker);
+            tokio::select! {
+                ending = until_it_ends(&clients, &operator, &tasks, peer_port, signals, &health) => ending,
+                why = features::follow(&operator, &mut data_dir) => Ending::Failed(why),
+            }
         };
         let stopping = Instant::now();
         let patience = operator.broker.config.live.stop();
         match &ending {
             Ending::Asked => {
-                Signals::install().context("cannot install signal handlers")?.exit_on_next();
+                exit_on_next_signal(&operator.broker)?;
                 ending = leave(&operator.broker, &health, patience / 2).await;
             }
             Ending::Disks(why) => step_back(&operator.broker, &health, why).await,
             Ending::Fenced => health.starting("restarting with a new broker epoch"),
             Ending::Failed(why) => {
-                Signals::install().context("cannot install signal handlers")?.exit_on_next();
+                exit_on_next_signal(&operator.broker)?;
                 report_failure(&health, why);
             }
         }
@@ -110,24 +113,45 @@ impl Running {
         operator.broker.replicas.stop().await;
         abort(ticks, "ticks of partitions").await;
         abort(rolls, "rolls of segments").await;
-        let me = &operator.broker.identity;
-        let gone = format!(
-            "{} was removed from the cluster\n  next: switch it off; {REMOVED_NEXT}",
-            me.node
-        );
-        let is_removed = operator.broker.metadata().disk_is_removed(me.storage);
-        match ending {
-            Ending::Failed(why) => Err(anyhow::anyhow!("{why}")),
-            // A new broker epoch would be rejected too, after a search for other nodes.
-            Ending::Fenced if is_removed => {
-                close(operator, data_dir, &health, Ended::Fenced).await?;
-                Err(anyhow::anyhow!("{gone}"))
-            }
-            Ending::Asked => close(operator, data_dir, &health, Ended::Asked).await,
-            Ending::Fenced | Ending::Disks(_) => {
-                close(operator, data_dir, &health, Ended::Fenced).await
-            }
+        finish(ending, operator, data_dir, &health).await
+    }
+}
+
+/// Creates the files of the log ahead of their use. This comes after the node is ready, because it
+/// takes a second on a slow disk. Most nodes with `--dev` end before they need these files.
+fn prepare_log(broker: &Broker) {
+    if broker.config.dev.is_none() {
+        broker.store.each().for_each(|store| store.make_all_files());
+    }
+}
+
+fn exit_on_next_signal(broker: &Broker) -> Result<()> {
+    let signals = Signals::install().context("cannot install signal handlers")?;
+    let config = Arc::clone(&broker.config);
+    signals.exit_on_next(move || dev::remove_temporary_dir(&config));
+    Ok(())
+}
+
+/// Closes a node whose tasks have ended, unless it has failed.
+async fn finish(
+    ending: Ending,
+    operator: Arc<Operator>,
+    data_dir: DataDir,
+    health: &Health,
+) -> Result<Ended> {
+    let me = &operator.broker.identity;
+    let gone =
+        format!("{} was removed from the cluster\n  next: switch it off; {REMOVED_NEXT}", me.node);
+    let is_removed = operator.broker.metadata().disk_is_removed(me.storage);
+    match ending {
+        Ending::Failed(why) => Err(anyhow::anyhow!("{why}")),
+        // A new broker epoch would be rejected too, after a search for other nodes.
+        Ending::Fenced if is_removed => {
+            close(operator, data_dir, health, Ended::Fenced).await?;
+            Err(anyhow::anyhow!("{gone}"))
         }
+        Ending::Asked => close(operator, data_dir, health, Ended::Asked).await,
+        Ending::Fenced | Ending::Disks(_) => close(operator, data_dir, health, Ended::Fenced).await,
     }
 }
 

@@ -33,7 +33,7 @@ use crate::{
     assembly::{Process, assemble},
     banner,
     data_dir::DataDir,
-    exposure, founding, key_set,
+    dev, exposure, founding, key_set,
     listeners::Listeners,
     logging,
     notify::Systemd,
@@ -73,6 +73,8 @@ pub fn run(config: Config) -> Result<()> {
         );
     }
     let runtime = walrus_host::runtime().build()?;
+    // The directory is removed when this function returns, after the runtime has ended.
+    let (config, _temporary_dir) = runtime.block_on(async { dev::prepare(config) })?;
     let ended = runtime.block_on(live(Arc::new(config), |_operator| {}));
     // A read that hangs on a failing disk must not keep the process alive.
     runtime.shutdown_timeout(BLOCKED_MAX);

@@ -78,9 +78,9 @@ impl Signals {
         }
     }
 
-    /// From now on, SIGTERM or SIGINT ends the process at once. SIGHUP does not, because a closed
-    /// terminal sends several.
-    pub fn exit_on_next(mut self) {
+    /// From now on, SIGTERM or SIGINT ends the process at once, after `last_step`. SIGHUP does not,
+    /// because a closed terminal sends several.
+    pub fn exit_on_next(mut self, last_step: impl FnOnce() + Send + 'static) {
         self.hangup = None;
         tokio::spawn(async move {
             let signal = self.next().await;
@@ -88,6 +88,7 @@ impl Signals {
                 signal,
                 "second signal: ending the process at once, without a clean stop"
             );
+            last_step();
             process::exit(EXIT_AT_ONCE);
         });
     }

@@ -143,7 +143,7 @@ fn stop_on_signal() -> Result<Arc<AtomicBool>> {
         runtime.block_on(signals.next());
         stops.store(true, Ordering::Relaxed);
         runtime.block_on(async {
-            signals.exit_on_next();
+            signals.exit_on_next(|| {});
             std::future::pending::<()>().await;
         });
     });

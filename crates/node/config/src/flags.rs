@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap::{Parser, Subcommand};
 
 use super::{
-    Output,
+    DevSurroundings, DevTopic, Output,
     node::{JOIN, PEERS},
     recover_command::RecoverCommand,
     storage_commands::{self, StorageCommand, StorageOutput},
@@ -16,6 +16,8 @@ const EXAMPLES: &str = "\
 Examples:
   walrusd
       Run a broker on 127.0.0.1:9091 with its data in ./walrus-data
+  walrusd --dev --topic orders:3
+      Run a broker for tests on 127.0.0.1:9092; its data is removed when it stops
   walrusd --data-dir /var/lib/walrus --client-host 0.0.0.0 --client-advertise kafka.example.org:9091
       Accept clients from other machines, which connect to kafka.example.org
   walrusd --client-host 0.0.0.0 --listener inside=0.0.0.0:19091,advertise=node1:19091
@@ -73,7 +75,7 @@ pub struct Args {
 pub enum Command {
     /// Show the settings
     Config {
-        /// `print` or `keys`.
+        /// What to do.
         #[command(subcommand)]
         command: ConfigCommand,
     },
@@ -223,10 +225,30 @@ pub struct Flags {
     /// Enable the fault-injection routes of the admin port, for tests; never use it in production
     #[arg(long, global = true, hide_short_help = true, help_heading = "Operators")]
     pub enable_test_hooks: bool,
+    /// Run a node for tests, not for production: port 9092, the schema registry, no delay for new
+    /// groups, and a temporary data directory that is removed at the end. When it is ready, it
+    /// prints one line with its addresses. With --port 0 all its ports are free ones
+    #[arg(long, global = true, help_heading = "Tests")]
+    pub dev: bool,
+    /// With --dev: a topic that exists when the node is ready; repeatable
+    #[arg(
+        long,
+        global = true,
+        requires = "dev",
+        alias = "topics",
+        value_delimiter = ',',
+        value_name = "NAME[:PARTITIONS]",
+        help_heading = "Tests"
+    )]
+    pub topic: Vec<DevTopic>,
+    /// It is kept with the flags, so that a reload gives the same settings.
+    #[arg(skip)]
+    pub dev_surroundings: DevSurroundings,
 }
 
 impl Flags {
-    /// The flags that are set, with their values. `--config` is not a setting and not included.
+    /// The flags that are set, with their values. `--config` and those of `--dev` are not
+    /// settings and not included.
     pub(super) fn given(&self) -> Vec<(&'static str, String)> {
         let Self {
             node_id,
@@ -257,6 +279,9 @@ impl Flags {
             await_restore,
             new_cluster,
             enable_test_hooks,
+            dev: _,
+            topic: _,
+            dev_surroundings: _,
         } = self.clone();
         let listeners = (!listener.is_empty()).then(|| listener.join(","));
         let set = |given: bool| given.then(|| "true".into());

@@ -21,7 +21,7 @@ use super::{
     setting::{Conflict, Section, Setting},
     yaml,
 };
-use crate::{RegistryConfig, retention};
+use crate::{Dev, RegistryConfig, retention};
 
 /// The configuration of a node. Constant after loading, except for [`Config::live`].
 #[derive(Debug, Clone, Default)]
@@ -79,20 +79,22 @@ pub struct Config {
     /// The size of a new ring for the metadata log, in bytes. No setting changes it: only the
     /// simulation does, so that a short run fills the ring.
     pub metadata_ring_bytes: Option<u64>,
+    /// `None` without `--dev`.
+    pub dev: Option<Dev>,
     /// Warnings to log as soon as logging has started.
     pub warnings: Vec<String>,
     /// Values that SIGHUP and the metadata change; clones share them.
     pub live: Arc<Live>,
-    sources: BTreeMap<&'static str, Source>,
-    given: Arc<LoadInputs>,
+    pub(super) sources: BTreeMap<&'static str, Source>,
+    pub(super) given: Arc<LoadInputs>,
 }
 
 /// The inputs of [`Config::load`], kept for a reload.
 #[derive(Debug, Default)]
-struct LoadInputs {
-    flags: Flags,
+pub(super) struct LoadInputs {
+    pub(super) flags: Flags,
     /// Only variables that belong to a setting.
-    env: BTreeMap<OsString, OsString>,
+    pub(super) env: BTreeMap<OsString, OsString>,
 }
 
 /// One setting with its description and value, for every kind of output.
@@ -158,6 +160,10 @@ impl Config {
             let declared =
                 config.put(|setting| setting.flag == Some(flag), Source::Flag(flag), &given);
             problems.extend(declared.expect("every flag belongs to a setting").err());
+        }
+        if flags.dev {
+            let found = flags.dev_surroundings.clone();
+            config.put_dev_defaults(Dev { topics: flags.topic.clone(), found });
         }
         config.raise_defaults(machine);
         config.fit(machine.memory_limit);
@@ -335,6 +341,7 @@ impl Config {
             groups,
             memory_limit: _,
             metadata_ring_bytes: _,
+            dev: _,
             warnings: _,
             live: _,
             sources: _,
@@ -467,7 +474,7 @@ impl Config {
         Problem { source, key: key.into(), given: None, why }
     }
 
-    fn problems(&self) -> Vec<Problem> {
+    pub(super) fn problems(&self) -> Vec<Problem> {
         let mut copy = self.clone();
         let mut found: Vec<Conflict> = Vec::new();
         for setting in copy.settings().iter().filter(|setting| !setting.slot.holds()) {

@@ -10,6 +10,8 @@ use super::{
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
 
+/// The least value of `storage.wal-ring-bytes`.
+const WAL_RING_BYTES_MIN: u64 = 64 * MIB;
 /// The size of a WAL file if the WAL is large enough for [`WAL_FILES_MIN`] of them.
 const WAL_FILE_BYTES: u64 = 64 * MIB;
 /// With eight files or more, most of the WAL stays usable while one file is recycled.
@@ -115,6 +117,12 @@ impl StorageConfig {
     }
 }
 
+/// The smallest write-ahead log in which half of a file holds a batch of this size.
+pub(super) fn smallest_wal_ring_bytes(batch_bytes: u32) -> u64 {
+    let file_bytes = (2 * u64::from(batch_bytes)).next_multiple_of(WAL_ALIGN);
+    (file_bytes * WAL_FILES_MIN).max(WAL_RING_BYTES_MIN)
+}
+
 impl Section for StorageConfig {
     fn settings(&mut self) -> Vec<Setting<'_>> {
         let Self {
@@ -137,7 +145,7 @@ impl Section for StorageConfig {
                  the first start",
                 "The default has room for bursts of several seconds. Raise it together with \
                  storage.hot-tail-bytes if producers wait for the disk; lower it on small disks.",
-                bytes(wal_ring_bytes, 64 * MIB..=64 * GIB),
+                bytes(wal_ring_bytes, WAL_RING_BYTES_MIN..=64 * GIB),
             ),
             Setting::new(
                 "storage.hot-tail-bytes",

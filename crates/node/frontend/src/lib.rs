@@ -28,6 +28,7 @@ pub mod linked;
 pub mod log_limit;
 pub mod login;
 mod missing_listeners;
+mod named_topics;
 pub mod net;
 mod pattern;
 pub mod plan_lines;
