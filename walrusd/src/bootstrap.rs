@@ -190,7 +190,7 @@ pub async fn form(
                 format!("no node of --peers belongs to cluster {ours}, which this node was joining")
             }
             (Look::Founds(level), _) => {
-                let cluster = ClusterId(random::uuid());
+                let cluster = config.id.unwrap_or_else(|| ClusterId(random::uuid()));
                 info!(%cluster, feature_level = %level, "creating a new cluster");
                 return Ok(Bootstrapped { cluster, start: Start::Bootstrap(me.clone()), level });
             }

@@ -12,7 +12,7 @@
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, Result, bail};
-use tracing::info;
+use tracing::{info, warn};
 use walrus_broker::{
     Identity,
     clock::Clock,
@@ -174,6 +174,11 @@ impl<'a> Startup<'a> {
             };
             config.join = Some(corrected);
         };
+        if let Some(given) = config.id
+            && given != formed.cluster
+        {
+            warn!(%given, cluster = %formed.cluster, "cluster.id has no effect: the cluster exists, and keeps its id");
+        }
         self.named = config.join.into_iter().chain(config.peers).collect();
         self.bootstrap.settle();
         self.health.starting("reading the log");

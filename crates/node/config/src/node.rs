@@ -2,7 +2,7 @@
 
 use std::{fmt, path::PathBuf, str::FromStr};
 
-use walrus_types::NodeId;
+use walrus_types::{ClusterId, NodeId};
 
 use super::{
     HostPort, LogFilter,
@@ -160,6 +160,8 @@ pub struct ClusterConfig {
     pub await_restore: bool,
     /// Whether a node without data may create a cluster beside the data of another node.
     pub new: bool,
+    /// The id of a cluster that this node creates; `None`: a random one.
+    pub id: Option<ClusterId>,
 }
 
 impl ClusterConfig {
@@ -185,7 +187,7 @@ impl ClusterConfig {
 
     /// Settings that contradict each other, and lists of peers that do not name each node once.
     fn contradictions(&self) -> Vec<Conflict> {
-        let Self { join, peers, await_bootstrap, await_restore: _, new: _ } = self;
+        let Self { join, peers, await_bootstrap, await_restore: _, new: _, id: _ } = self;
         let mut found = Vec::new();
         if *await_bootstrap && self.names_others() {
             found.push(Conflict {
@@ -221,9 +223,30 @@ impl ClusterConfig {
     }
 }
 
+/// The id for a new cluster; empty text unsets it.
+struct NewClusterId<'a>(&'a mut Option<ClusterId>);
+
+impl Slot for NewClusterId<'_> {
+    fn put(&mut self, given: &str) -> Result<(), String> {
+        *self.0 = match given {
+            "" => None,
+            id => Some(ClusterId::parse(id).ok_or_else(|| self.allowed())?),
+        };
+        Ok(())
+    }
+
+    fn show(&self) -> serde_json::Value {
+        self.0.map(|id| id.to_string()).into()
+    }
+
+    fn allowed(&self) -> String {
+        "22 characters of URL-safe base64, like 4L6g3nShT-eMCtK--X86sw".into()
+    }
+}
+
 impl Section for ClusterConfig {
     fn settings(&mut self) -> Vec<Setting<'_>> {
-        let Self { join, peers, await_bootstrap, await_restore, new } = self;
+        let Self { join, peers, await_bootstrap, await_restore, new, id } = self;
         let allowed = "host:peerport, like node1:6001";
         vec![
             Setting::new(
@@ -270,6 +293,13 @@ impl Section for ClusterConfig {
                 Switch(new),
             )
             .flag("--new-cluster"),
+            Setting::new(
+                "cluster.id",
+                "Id of the cluster, if this node creates one; an existing cluster keeps its id",
+                "Unset, the id is random. Set it only if a test expects a certain id: nodes tell \
+                 clusters apart by their ids, so two clusters must not share one.",
+                NewClusterId(id),
+            ),
         ]
     }
 
