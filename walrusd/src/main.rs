@@ -5,16 +5,20 @@
 use std::{
     collections::BTreeMap,
     io::{self, Write as _},
+    path::Path,
     process::ExitCode,
 };
 
 use clap::Parser as _;
-use walrus_admin_api::printable_lines;
-use walrus_config::{Args, Command, Config, ConfigCommand, keys, man_page, print};
+use walrus_admin_api::{printable, printable_lines, settings};
+use walrus_config::{Args, Command, Config, ConfigCommand, import, keys, man_page, print};
 use walrusd::tools::{self, Verdict};
 
 /// The exit status of `walrusd storage` when it has found damage.
 const DAMAGED: u8 = 3;
+
+/// The exit status of `walrusd config import` when it prints no settings.
+const NOT_IMPORTED: u8 = 2;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -34,6 +38,9 @@ fn main() -> ExitCode {
                 shown(print(&config, output, &mut io::stdout().lock()))
             })
         }
+        Some(Command::Config { command: ConfigCommand::Import { file, variables } }) => {
+            import_settings(file.as_deref(), variables)
+        }
         Some(Command::Storage { command, output }) => with_config(&args.flags, |config| {
             let out = &mut io::BufWriter::new(io::stdout().lock());
             match tools::run(&command, &config, output, out) {
@@ -47,6 +54,41 @@ fn main() -> ExitCode {
             ended(tools::recover::run(&command, &config, &mut io::stdout().lock()))
         }),
         None => with_config(&args.flags, |config| ended(walrusd::run(config))),
+    }
+}
+
+/// Translates a `server.properties`, the variables of the environment, or both.
+fn import_settings(file: Option<&Path>, with_variables: bool) -> ExitCode {
+    let mut properties = String::new();
+    if let Some(path) = file {
+        match walrus_host::fs::File::open(path).and_then(settings::read_from) {
+            Ok(text) => properties = text,
+            Err(error) => {
+                complain(&format!(
+                    "{path:?} cannot be read: {error}\n  next: name the server.properties of a \
+                     Kafka broker"
+                ));
+                return ExitCode::from(NOT_IMPORTED);
+            }
+        }
+    }
+    let imported = if with_variables {
+        import::from_variables(&walrus_host::process::vars_os().collect(), &properties)
+    } else {
+        import::from_properties(&properties)
+    };
+    match imported {
+        Ok(imported) => {
+            let status = shown(io::stdout().write_all(imported.yaml.as_bytes()));
+            for note in &imported.notes {
+                complain(&printable(note));
+            }
+            status
+        }
+        Err(error) => {
+            complain(&error.to_string());
+            ExitCode::from(NOT_IMPORTED)
+        }
     }
 }
 

@@ -2,6 +2,9 @@
 
 use super::{Config, Login, Tls, setting::Conflict};
 
+/// The room that a request needs beside its batch.
+pub(super) const REQUEST_OVERHEAD_BYTES: u64 = 1024;
+
 impl Config {
     /// All contradictions between sections. Each section checks its own settings.
     pub(super) fn contradictions(&self) -> Vec<Conflict> {
@@ -40,7 +43,7 @@ impl Config {
             "topics.message-bytes-max",
             message,
             "which is client.request-bytes-max less 1 KiB",
-            request - 1024,
+            request - REQUEST_OVERHEAD_BYTES,
             "a request carries the batch",
         );
         at_most(

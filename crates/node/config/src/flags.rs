@@ -36,6 +36,8 @@ Examples:
       Show the value of every setting and where it comes from
   walrusd config keys
       Describe every setting: range, default, flag, variable, when to change it
+  walrusd config import server.properties > walrus.yaml
+      Translate the settings of a Kafka broker
   walrusd storage selftest --data-dir /var/lib/walrus
       Measure what this disk gives a node
   echo hello | kcat -P -b 127.0.0.1:9091 -t greetings
@@ -53,6 +55,17 @@ Exit status:
   1    the node could not start, or stopped after a failure, for example of its disk
   2    invalid flags or configuration; no file was changed
   130  killed by a second SIGTERM or SIGINT, without a clean shutdown";
+
+const IMPORT_EXAMPLES: &str = "\
+Examples:
+  walrusd config import /etc/kafka/server.properties > walrus.yaml
+      Write a file for --config; standard error lists what is left out, and why
+  KAFKA_NUM_PARTITIONS=4 walrusd config import --variables
+      Translate the variables of a container
+
+Exit status:
+  0    the settings were printed
+  2    nothing was printed: Kafka's settings are invalid, or variables ask for TLS, SASL or ACLs";
 
 /// A Kafka-compatible broker on an io_uring write-ahead log
 ///
@@ -73,7 +86,7 @@ pub struct Args {
 /// Commands other than running the broker.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Show the settings
+    /// Show the settings, or translate those of Kafka
     Config {
         /// What to do.
         #[command(subcommand)]
@@ -113,6 +126,16 @@ pub enum ConfigCommand {
     },
     /// Describe every setting: range, default, flag, variable, when to change it
     Keys,
+    /// Translate the settings of a Kafka broker into a file for --config
+    #[command(after_help = IMPORT_EXAMPLES)]
+    Import {
+        /// The broker's server.properties
+        #[arg(required_unless_present = "variables")]
+        file: Option<PathBuf>,
+        /// Read the KAFKA_* variables and CLUSTER_ID as Kafka's images do; they override FILE
+        #[arg(long)]
+        variables: bool,
+    },
 }
 
 /// The settings that have a flag.

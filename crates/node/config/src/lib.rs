@@ -7,7 +7,7 @@
 //! Each section ([`NodeConfig`], [`StorageConfig`], …) declares its settings once (`setting.rs`):
 //! name, description, range, flag, variable and Kafka's name. Loading, `config print`,
 //! `config keys`, the man page and DescribeConfigs use that declaration. Topic configs are in
-//! [`topic`].
+//! [`topic`]. [`import`] translates the settings of a Kafka broker.
 //!
 //! Start with `load.rs`, then read a section.
 
@@ -24,6 +24,7 @@ mod flags;
 pub mod group;
 mod groups;
 mod history;
+pub mod import;
 mod kafka;
 mod kafka_kind;
 mod listeners;

@@ -81,6 +81,10 @@ pub(super) trait Slot {
     fn holds(&self) -> bool {
         true
     }
+    /// The valid value that is closest to `given`, if that is a number outside the range.
+    fn nearest(&self, _given: &str) -> Option<String> {
+        None
+    }
 }
 
 /// The unit of a number, which decides the suffixes that are accepted.
@@ -194,6 +198,15 @@ impl<T: Copy + Into<i128> + TryFrom<i128>> Slot for WholeNumber<'_, T> {
 
     fn holds(&self) -> bool {
         self.accepts((*self.at).into())
+    }
+
+    fn nearest(&self, given: &str) -> Option<String> {
+        let value = self.parse(given)?;
+        // A negative number is not a small amount: it means that there is no limit.
+        if value < 0 {
+            return self.or_unlimited.then(|| "-1".into());
+        }
+        Some(value.clamp(*self.range.start(), *self.range.end()).to_string())
     }
 }
 

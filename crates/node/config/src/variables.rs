@@ -1,4 +1,5 @@
-//! Settings from environment variables, and warnings about unknown `WALRUS_` variables.
+//! Settings from environment variables, and warnings about unknown `WALRUS_` variables and
+//! about those of Kafka.
 
 use std::{
     collections::BTreeMap,
@@ -7,7 +8,7 @@ use std::{
 
 use walrus_admin_api::settings;
 
-use super::{Config, Problem, Source};
+use super::{Config, Problem, Source, import};
 
 /// Variables that begin with `WALRUS_` and belong to `walrusctl`, `walrus-tui`, the compose file or
 /// tests.
@@ -57,12 +58,20 @@ impl Config {
         self.warnings.extend(unknown.map(|name| {
             format!("{name} is set and has no effect; walrusd reads {}", names.join(", "))
         }));
+        let of_kafka = import::broker_variables(env);
+        if !of_kafka.is_empty() {
+            self.warnings.push(format!(
+                "walrusd does not obey the variables of a Kafka broker: {}; next: translate them \
+                 with `walrusd config import --variables > FILE`, and start with --config FILE",
+                of_kafka.join(", ")
+            ));
+        }
     }
 }
 
 /// Whether Kubernetes set the variable to describe a service. For a service `walrus` every
 /// container gets `WALRUS_SERVICE_HOST` and `WALRUS_PORT=tcp://10.0.0.1:9091`.
-fn describes_a_service(name: &str, value: &OsStr) -> bool {
+pub(super) fn describes_a_service(name: &str, value: &OsStr) -> bool {
     let is_url = value.to_str().is_some_and(|value| value.contains("://"));
     name.ends_with("_SERVICE_HOST")
         || name.contains("_SERVICE_PORT")

@@ -1,0 +1,125 @@
+//! Kafka's settings as they were given: in a `server.properties`, or in variables.
+
+use std::{
+    collections::BTreeMap,
+    ffi::{OsStr, OsString},
+};
+
+use walrus_admin_api::{properties::java_values, settings};
+
+use super::{reasons, values};
+use crate::variables::describes_a_service;
+
+/// Bitnami's image has this prefix before Kafka's settings.
+const BITNAMI: &str = "KAFKA_CFG_";
+
+/// One of Kafka's settings. It has no `Debug`, because the value may be a password.
+#[derive(Clone)]
+pub(super) struct Entry {
+    /// The name that the user wrote: `num.partitions` or `KAFKA_NUM_PARTITIONS`.
+    pub(super) label: String,
+    pub(super) value: String,
+}
+
+#[derive(Default)]
+pub(super) struct Given {
+    /// By Kafka's names. Settings with an empty value count as unset.
+    pub(super) entries: BTreeMap<String, Entry>,
+    /// What was given and is not in `entries`, with the reason.
+    pub(super) skipped: Vec<(String, String)>,
+    /// The name of the container.
+    pub(super) host_name: Option<String>,
+    /// The data directory of the image.
+    pub(super) data_dir: Option<String>,
+    /// Whether variables of Walrus name the other nodes.
+    pub(super) names_peers: bool,
+}
+
+impl Given {
+    /// Adds the settings of `lower` that this one does not have.
+    pub(super) fn above(mut self, lower: Self) -> Self {
+        self.skipped.extend(lower.skipped);
+        for (name, entry) in lower.entries {
+            if let Some(winner) = self.entries.get(&name) {
+                self.skipped.push((entry.label, format!("{} overrides it", winner.label)));
+            } else {
+                self.entries.insert(name, entry);
+            }
+        }
+        self
+    }
+}
+
+pub(super) fn from_properties(text: &str) -> Given {
+    let mut given = Given::default();
+    for (name, value) in java_values(text) {
+        if !is_name(&name) {
+            // A key or a password that has lost the backslash before it looks like this.
+            let why = "it does not begin with the name of a setting; check the backslashes at \
+                       the ends of lines";
+            given.skipped.push(("a line".into(), why.into()));
+        } else if value.is_empty() {
+            given.skipped.push((name, "it is empty".into()));
+        } else {
+            given.entries.insert(name.clone(), Entry { label: name, value });
+        }
+    }
+    given
+}
+
+/// All settings of Kafka but two have a dot in their names.
+fn is_name(name: &str) -> bool {
+    let is_legal = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-');
+    matches!(name, "listeners" | "port") || name.contains('.') && name.bytes().all(is_legal)
+}
+
+pub(super) fn from_variables(env: &BTreeMap<OsString, OsString>) -> Given {
+    let text = |name: &str| {
+        let value = settings::value(env.get(OsStr::new(name))?.to_str()?);
+        if value.is_empty() { None } else { Some(value.to_owned()) }
+    };
+    let mut given = Given {
+        host_name: text("HOSTNAME"),
+        data_dir: text("WALRUS_DATA_DIR"),
+        names_peers: text("WALRUS_PEERS").is_some() || text("WALRUS_JOIN").is_some(),
+        ..Given::default()
+    };
+    for (variable, value) in env {
+        let label = variable.to_string_lossy().into_owned();
+        let Some(name) = kafka_name(&label) else { continue };
+        let text = value.to_string_lossy();
+        let text = settings::value(&text);
+        if text.is_empty() || describes_a_service(&label, value) {
+            continue;
+        }
+        if let Some(first) = given.entries.get(&name) {
+            given.skipped.push((label, format!("{} is set too", first.label)));
+        } else {
+            given.entries.insert(name, Entry { label, value: text.to_owned() });
+        }
+    }
+    given
+}
+
+/// The setting that a variable stands for in Kafka's images.
+fn kafka_name(variable: &str) -> Option<String> {
+    if matches!(variable, "CLUSTER_ID" | "KAFKA_KRAFT_CLUSTER_ID") {
+        return Some("cluster.id".into());
+    }
+    let name = variable.strip_prefix(BITNAMI).or_else(|| variable.strip_prefix("KAFKA_"))?;
+    let dotted = name.to_ascii_lowercase().replace('_', ".");
+    Some(dotted.replace("...", "-").replace("..", "_"))
+}
+
+/// The variables that configure a Kafka broker. Those that applications have for their clients are
+/// not among them.
+pub(crate) fn broker_variables(env: &BTreeMap<OsString, OsString>) -> Vec<String> {
+    let mut variables = Vec::new();
+    for (name, Entry { label, .. }) in from_variables(env).entries {
+        let is_known = values::is_translated(&name) || reasons::is_of_brokers(&name);
+        if label.starts_with(BITNAMI) || is_known && !reasons::is_of_clients_too(&name) {
+            variables.push(label);
+        }
+    }
+    variables
+}
