@@ -9,4 +9,8 @@
 #[cfg(test)]
 mod daemon_config;
 #[cfg(test)]
+mod daemon_dev;
+#[cfg(test)]
+mod daemon_import;
+#[cfg(test)]
 mod daemon_life;
