@@ -28,8 +28,9 @@ use walrus_testing::{process, wait::eventually};
 use walrus_tests::{Addresses, Node, NodeSettings, folder, left_out, program};
 
 /// Why a block is not run.
-const NOT_RUN: [(&str, &str); 11] = [
+const NOT_RUN: [(&str, &str); 12] = [
     ("build", "compiles the workspace, which whoever runs this test has done"),
+    ("dev", "starts its own node; tests/interop/dev/run runs it"),
     ("docker", "needs Docker; the tests `compose` and `kubernetes` check the files"),
     ("endless", "goes on until it is interrupted"),
     ("kafka-tools", "needs Kafka's scripts; tests/interop/tools/run runs the same tools"),
