@@ -52,7 +52,7 @@ pub enum Command {
     SetNodeState(SetNodeState),
     /// Changes the replicas of sealed segments.
     SetReplicas(Vec<SetReplicas>),
-    /// Reassigns partitions to nodes.
+    /// Reassigns partitions to nodes. The number of nodes becomes the replication factor of the topic.
     Assign(Vec<Assign>),
     /// Starts an operation, which continues when another node becomes the controller.
     BeginOperation(BeginOperation),
@@ -75,6 +75,9 @@ pub enum Command {
     Link(String, Box<crate::LinkChange>),
     /// Changes the schema registry: all or nothing. See [`Schemas::changed`](crate::schemas::Schemas::changed).
     Schemas(Option<u64>, Vec<crate::schemas::SchemaChange>),
+    /// Reassigns partitions and [pins](crate::Pin) them there. A change without an assignment releases
+    /// the pin, and ends a reassignment where it is.
+    Pin(Vec<Assign>),
 }
 
 /// Registers a node that starts.
@@ -144,7 +147,7 @@ pub struct Assign {
     /// The current assignment. If it differs, the command is refused.
     pub expected: Option<Assignment>,
     /// The new assignment; `None` when the partition has reached its nodes, or may stay where it
-    /// is. The number of nodes becomes the replication factor of the topic.
+    /// is.
     pub assignment: Option<Assignment>,
 }
 
@@ -262,6 +265,7 @@ impl Command {
             Self::ChangeSecurity(_) => Feature::Security.since(),
             Self::Schemas(..) => Feature::Schemas.since(),
             Self::Compact(_) => Feature::Compaction.since(),
+            Self::Pin(_) => Feature::Pins.since(),
             Self::SetQuotas(_) => Feature::Quotas.since(),
             Self::SetGroupConfigs(..) => Feature::Settings.since(),
             Self::Bucket(change) => change.needs().since(),
@@ -307,6 +311,7 @@ impl Command {
             | Self::SetQuotas(_)
             | Self::SetGroupConfigs(..)
             | Self::Schemas(..)
+            | Self::Pin(_)
             | Self::Note(_) => true,
             Self::Bucket(change) => {
                 matches!(**change, BucketChange::Adopt(_) | BucketChange::Undelete(..))
@@ -351,6 +356,7 @@ impl fmt::Display for Command {
             }
             Self::SetReplicas(sets) => write!(f, "set replicas of {} segments", sets.len()),
             Self::Assign(assigns) => write!(f, "assign {} partitions", assigns.len()),
+            Self::Pin(pins) => write!(f, "pin or release {} partitions", pins.len()),
             Self::BeginOperation(begin) => {
                 write!(f, "begin the operation with plan {}", begin.plan)
             }

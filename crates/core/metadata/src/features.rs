@@ -180,6 +180,9 @@ pub enum Feature {
     /// Files of the write-ahead log are kept as the home of their batches, and the files of these
     /// segments have holes.
     KeptFiles,
+    /// Partitions are pinned to nodes, each with its own replication factor, and topics prefer racks
+    /// for their leaders.
+    Pins,
     /// The configs of the cluster have subscriptions to the metrics of clients.
     ClientMetrics,
 }
@@ -223,6 +226,7 @@ impl Feature {
             | Self::Reasons
             | Self::KeptMarkers
             | Self::ReleasedGroups
+            | Self::Pins
             | Self::ResentLetters
             | Self::RedpandaConfigs
             | Self::LogRewrite

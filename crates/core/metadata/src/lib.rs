@@ -67,8 +67,8 @@ pub use node::{Address, Addresses, Fences, Leader, Node, NodeState, ReplicaId, S
 pub use operation::{
     BeginOperation, End, EndOperation, Operation, Outcome, Rollover, Steer, Target, Work,
 };
-pub use partition::{Assignment, Chain};
-pub use queries::{Holding, Outstanding};
+pub use partition::{Assignment, Chain, Pin};
+pub use queries::{Alike, Holding, Outstanding};
 pub use reply::{
     AddRefusal, AssignRefusal, BucketRefusal, CompactRefusal, ConfigBounds, ConfigRefusal,
     CoverageRefusal, CreateRefusal, FenceRefusal, Fenced, LinkRefusal, NodeStateRefusal,

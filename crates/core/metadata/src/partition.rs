@@ -20,7 +20,7 @@ use crate::{
     bucket::Inherited,
     compaction::{Cleaned, Compaction},
     gap::Gap,
-    limits::LOSSES_MAX,
+    limits::{LOSSES_MAX, REPLICAS_MAX},
     link::LinkedPartition,
     map::Map,
     node::{Leader, ReplicaId},
@@ -36,6 +36,23 @@ pub struct Assignment {
     /// The nodes that stored the open segment when the partition was reassigned. A cancelled
     /// reassignment goes back to them.
     pub from: Vec<NodeId>,
+}
+
+impl Assignment {
+    /// The nodes that lose the partition.
+    pub fn leaving(&self) -> impl Iterator<Item = NodeId> {
+        self.from.iter().copied().filter(|node| !self.to.contains(node))
+    }
+}
+
+/// The nodes that somebody has chosen for a partition. It stays on them, and returns to them after a
+/// failover, a repair or a drain.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Pin {
+    /// The first one is the preferred leader. Their number is the partition's replication factor.
+    pub nodes: Vec<NodeId>,
+    /// The nodes from which this reassignment has taken the last partition.
+    pub emptied: Vec<NodeId>,
 }
 
 /// A partition. The picture is at the head of this file.
@@ -56,6 +73,8 @@ pub struct Chain {
     /// See [`Chain::unconfirmed`]. No list is empty.
     pub(crate) unconfirmed: Map<SegmentKey, Arc<[ReplicaId]>>,
     pub(crate) assignment: Option<Arc<Assignment>>,
+    /// While there is an assignment too, both name the same nodes.
+    pub(crate) pin: Option<Arc<Pin>>,
     pub(crate) compaction: Option<Arc<Compaction>>,
     pub(crate) inherited: Arc<[Inherited]>,
     pub(crate) inherited_state: Option<Arc<[u8]>>,
@@ -76,6 +95,7 @@ impl Chain {
             gaps: Map::default(),
             unconfirmed: Map::default(),
             assignment: None,
+            pin: None,
             compaction: None,
             inherited: Arc::default(),
             inherited_state: None,
@@ -176,6 +196,19 @@ impl Chain {
     /// The assignment, until the partition has reached its nodes.
     pub fn assignment(&self) -> Option<&Arc<Assignment>> {
         self.assignment.as_ref()
+    }
+
+    pub fn pin(&self) -> Option<&Pin> {
+        self.pin.as_deref()
+    }
+
+    /// The nodes on which the partition is to be; empty if the cluster chooses them.
+    pub fn wanted_nodes(&self) -> &[NodeId] {
+        match (&self.assignment, &self.pin) {
+            (Some(assignment), _) => &assignment.to,
+            (None, Some(pin)) => &pin.nodes,
+            (None, None) => &[],
+        }
     }
 
     /// How far the partition is compacted.
@@ -439,6 +472,11 @@ impl Chain {
         }
         if self.assignment.as_ref().is_some_and(|wish| wish.to.is_empty()) {
             return Err("a partition is assigned to no node");
+        }
+        if let Some(pin) = &self.pin
+            && (!(1..=REPLICAS_MAX).contains(&pin.nodes.len()) || pin.nodes != self.wanted_nodes())
+        {
+            return Err("a pin does not fit its partition");
         }
         for (key, loss) in &self.losses {
             let in_order = key.base <= loss.from && loss.from <= loss.seen;

@@ -19,6 +19,7 @@ impl Command {
             Self::Prune(prunes) => split(prunes, Self::Prune, bytes_max),
             Self::SetReplicas(sets) => split(sets, Self::SetReplicas, bytes_max),
             Self::Assign(assigns) => split(assigns, Self::Assign, bytes_max),
+            Self::Pin(pins) => split(pins, Self::Pin, bytes_max),
             Self::ChangeSecurity(changes) => split(changes, Self::ChangeSecurity, bytes_max),
             Self::SetQuotas(sets) => split(sets, Self::SetQuotas, bytes_max),
             Self::Register(_)

@@ -5,7 +5,10 @@
 //! and one about others stops at the last partition that it finds. Queries about copies look at
 //! every segment: do not call them often.
 
-use std::sync::Arc;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use serde::{Deserialize, Serialize};
 use walrus_types::{NodeId, Offset, PartitionIndex, SegmentId, TimestampMs, TopicPartition};
@@ -50,17 +53,82 @@ impl Outstanding {
     }
 }
 
+/// Sealed segments of a partition with the same replicas, of which the bucket has all or none.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Alike {
+    pub replicas: Arc<[ReplicaId]>,
+    pub is_uploaded: bool,
+    pub segments: u64,
+    pub bytes: u64,
+}
+
+impl Chain {
+    /// Sums up the sealed segments that nodes store. Looks at the whole chain.
+    pub fn sum_by_replicas(&self) -> Box<[Alike]> {
+        let mut all = BTreeMap::new();
+        for (_, sealed) in self.sealed.iter().filter(|(_, sealed)| !sealed.replicas.is_empty()) {
+            let replicas = &sealed.replicas;
+            let is_uploaded = sealed.folder > 0;
+            let none =
+                || Alike { replicas: Arc::clone(replicas), is_uploaded, segments: 0, bytes: 0 };
+            let alike = all.entry((replicas, is_uploaded)).or_insert_with(none);
+            alike.segments += 1;
+            alike.bytes += sealed.bytes;
+        }
+        all.into_values().collect()
+    }
+
+    /// The node that leads the partition when all is well: the first that it is assigned or pinned to,
+    /// and otherwise its present leader.
+    pub fn preferred_leader(&self) -> NodeId {
+        self.wanted_nodes().first().copied().unwrap_or(self.open.leader.node)
+    }
+}
+
 impl Metadata {
-    /// The replicas that the partition is assigned to, without those whose nodes have left the
-    /// cluster. Empty if there is no assignment.
+    /// Adds nodes to `replicas` until they are `factor`, or all that the cluster has had. Those that
+    /// are away come first, because they are the likely reason why there are too few.
+    pub fn fill_with_absent(&self, replicas: &mut Vec<NodeId>, factor: usize) {
+        use NodeState::{Active, Draining, Fenced, Removed};
+        for state in [Fenced, Active, Draining, Removed] {
+            for (id, node) in &self.nodes {
+                if replicas.len() >= factor {
+                    return;
+                }
+                if node.state == state && !replicas.contains(id) {
+                    replicas.push(*id);
+                }
+            }
+        }
+    }
+
+    /// The replicas that the partition is assigned or pinned to, without those whose nodes have left
+    /// the cluster. Empty if the cluster chooses them.
     pub fn assigned(&self, partition: &Chain) -> Vec<ReplicaId> {
-        let to = partition.assignment.as_ref().map_or(&[][..], |assignment| &assignment.to);
-        to.iter()
+        partition
+            .wanted_nodes()
+            .iter()
             .filter_map(|id| {
                 let node = self.nodes.get(id).filter(|node| node.state != NodeState::Removed)?;
                 Some(ReplicaId { node: *id, storage: node.storage })
             })
             .collect()
+    }
+
+    /// The nodes that reassignments have emptied, and that have got no open segment since. Looks at
+    /// the partitions only if an active node has none.
+    pub fn emptied_nodes(&self) -> BTreeSet<NodeId> {
+        let mut unused = Vec::new();
+        for (id, node) in &self.nodes {
+            if node.state == NodeState::Active && self.open_on(*id) == 0 {
+                unused.push(*id);
+            }
+        }
+        if unused.is_empty() {
+            return BTreeSet::new();
+        }
+        let pins = self.partitions().filter_map(|(_, chain)| chain.pin());
+        pins.flat_map(|pin| &pin.emptied).copied().filter(|node| unused.contains(node)).collect()
     }
 
     /// What remains of a reassignment; `None` if there is none. Looks at the whole chain.

@@ -38,7 +38,7 @@ use crate::{
     metadata::Metadata,
     node::{Leader, Node, ReplicaId},
     operation::Operation,
-    partition::{Assignment, Chain},
+    partition::{Assignment, Chain, Pin},
     schemas::{self, Schemas},
     segment::{Digest, Loss, Open, Reason, Sealed, SegmentKey},
     topic::{Topic, Undeleted},
@@ -80,6 +80,9 @@ struct CutsImage {
     gaps: Vec<(SegmentId, Gap)>,
     undeleted: Vec<(TopicId, Undeleted)>,
 }
+
+/// Follows [`CutsImage`], unless it is empty.
+type Pins = Vec<(TopicPartition, Pin)>;
 
 /// Why a snapshot was refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -193,10 +196,15 @@ impl Metadata {
         let groups: Vec<_> = self.group_configs.iter().collect();
         let links = self.links_image();
         let cuts = self.cuts_image();
-        if cuts != CutsImage::default() {
+        let pins: Pins =
+            self.partitions().filter_map(|(id, chain)| Some((id, chain.pin()?.clone()))).collect();
+        if cuts != CutsImage::default() || !pins.is_empty() {
             let schemas = self.schemas.image();
             let all = (bucket, leaderships, journal, more, groups, links, schemas, cuts);
             bytes = extended(bytes, &all);
+            if !pins.is_empty() {
+                bytes = extended(bytes, &pins);
+            }
         } else if self.schemas.revision() > 0 {
             bytes = extended(
                 bytes,
@@ -246,6 +254,13 @@ impl Metadata {
         }
         for (id, undeleted) in image.undeleted {
             Arc::make_mut(self.topics.get_mut(&id)?).undeleted = Some(Arc::new(undeleted));
+        }
+        Some(())
+    }
+
+    fn set_pins(&mut self, pins: Pins) -> Option<()> {
+        for (id, pin) in pins {
+            self.partition_mut(id)?.pin = Some(Arc::new(pin));
         }
         Some(())
     }
@@ -306,7 +321,8 @@ impl Metadata {
         let (groups, rest): (GroupConfigs, _) = optional(rest)?;
         let (links, rest) = optional(rest)?;
         let (schemas, rest): (schemas::Image, _) = optional(rest)?;
-        let cuts: CutsImage = whole(optional(rest)?)?;
+        let (cuts, rest): (CutsImage, _) = optional(rest)?;
+        let pins: Pins = whole(optional(rest)?)?;
         let security = Arc::new(security.with_revoked(revoked));
         let quotas = Arc::new(quotas);
         let bucket = bucket.map(Arc::new);
@@ -342,6 +358,7 @@ impl Metadata {
         }
         state.set_links(links).ok_or(SnapshotError::Broken("a mirror does not exist"))?;
         state.set_cuts(cuts).ok_or(SnapshotError::Broken("a cut has no partition"))?;
+        state.set_pins(pins).ok_or(SnapshotError::Broken("a pin has no partition"))?;
         state.schemas = Arc::new(Schemas::from_image(schemas).map_err(SnapshotError::Broken)?);
         state.verify().map_err(SnapshotError::Broken)?;
         Ok(state)

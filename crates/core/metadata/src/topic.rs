@@ -16,7 +16,7 @@ use crate::{
 pub struct Topic {
     pub id: TopicId,
     pub name: Arc<str>,
-    /// The replication factor.
+    /// The replication factor of the partitions that are not pinned: see [`Topic::factor_of`].
     pub replicas_target: u8,
     /// The leader epoch of each partition's first segment. It is greater than all epochs of earlier
     /// topics of the same name, because clients remember the greatest epoch of a partition by the
@@ -45,6 +45,15 @@ impl Topic {
     /// The partitions in the order of their numbers.
     pub fn partitions(&self) -> &Map<PartitionIndex, Arc<Chain>> {
         &self.partitions
+    }
+
+    /// The replication factor of one of its partitions. Pinned ones may differ from the topic, so
+    /// that the factor can change a few partitions at a time.
+    pub fn factor_of(&self, partition: &Chain) -> u8 {
+        match partition.pin() {
+            Some(pin) => u8::try_from(pin.nodes.len()).unwrap_or(u8::MAX),
+            None => self.replicas_target,
+        }
     }
 
     /// The configs that are set for this topic. Defaults are not included.

@@ -1,15 +1,72 @@
-//! Assignments: on which nodes a partition shall be. Rolls and changes of replicas move it there,
-//! and each of them is checked on its own.
+//! Assignments and pins: on which nodes a partition shall be. Rolls and changes of replicas move it
+//! there, and each of them is checked on its own.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
+
+use walrus_types::{NodeId, TopicId};
 
 use crate::{
-    command::Assign, limits::REPLICAS_MAX, metadata::Metadata, node::NodeState,
-    partition::Assignment, reply::AssignRefusal,
+    command::Assign,
+    limits::REPLICAS_MAX,
+    metadata::Metadata,
+    node::NodeState,
+    partition::{Assignment, Chain, Pin},
+    reply::AssignRefusal,
 };
 
 impl Metadata {
+    /// A pinned partition stays pinned, at its new nodes.
     pub(super) fn assign(&mut self, assign: &Assign) -> Result<(), AssignRefusal> {
+        let partition = self.set_assignment(assign)?;
+        if let Some(assignment) = &assign.assignment {
+            if partition.pin.is_some() {
+                partition.pin_to(&assignment.to);
+            }
+            self.set_factor(assign.partition.topic, assignment.to.len());
+        }
+        Ok(())
+    }
+
+    pub(super) fn pin_all(&mut self, pins: &[Assign]) -> Vec<Result<(), AssignRefusal>> {
+        let mut outcomes = Vec::with_capacity(pins.len());
+        let mut pinned = Vec::new();
+        for assign in pins {
+            let outcome = self.pin_one(assign);
+            if outcome.is_ok() && assign.assignment.is_some() {
+                pinned.push(assign);
+            }
+            outcomes.push(outcome);
+        }
+        let topics: BTreeSet<TopicId> = pinned.iter().map(|pin| pin.partition.topic).collect();
+        for topic in topics {
+            self.adopt_factor_of_pins(topic);
+        }
+        self.mark_emptied_nodes(&pinned);
+        outcomes
+    }
+
+    /// Releases the pins that name a node which leaves the cluster, because their partitions could
+    /// never be complete again.
+    pub(super) fn release_pins_on(&mut self, node: NodeId) {
+        for (id, chain) in self.clone().partitions() {
+            if chain.pin().is_some_and(|pin| pin.nodes.contains(&node)) {
+                let chain = self.partition_mut(id).expect("the clone has it");
+                chain.pin = None;
+                chain.assignment = None;
+            }
+        }
+    }
+
+    fn pin_one(&mut self, assign: &Assign) -> Result<(), AssignRefusal> {
+        let partition = self.set_assignment(assign)?;
+        match &assign.assignment {
+            Some(assignment) => partition.pin_to(&assignment.to),
+            None => partition.pin = None,
+        }
+        Ok(())
+    }
+
+    fn set_assignment(&mut self, assign: &Assign) -> Result<&mut Chain, AssignRefusal> {
         let partition = self.partition(assign.partition).ok_or(AssignRefusal::UnknownPartition)?;
         if partition.assignment.as_deref() != assign.expected.as_ref() {
             return Err(AssignRefusal::OtherAssignment);
@@ -19,15 +76,53 @@ impl Metadata {
         }
         let partition = self.partition_mut(assign.partition).expect("it was looked up above");
         partition.assignment = assign.assignment.clone().map(Arc::new);
-        if let Some(assignment) = &assign.assignment {
-            let topic = self.topics.get_mut(&assign.partition.topic);
-            let topic = topic.expect("it has the partition");
-            let target = u8::try_from(assignment.to.len()).expect("no more than replicas may be");
-            if topic.replicas_target != target {
-                Arc::make_mut(topic).replicas_target = target;
+        Ok(partition)
+    }
+
+    fn set_factor(&mut self, topic: TopicId, factor: usize) {
+        let topic = self.topics.get_mut(&topic).expect("it has the partition");
+        let factor = u8::try_from(factor).expect("no more than replicas may be");
+        if topic.replicas_target != factor {
+            Arc::make_mut(topic).replicas_target = factor;
+        }
+    }
+
+    /// When all partitions of a topic have the same replication factor, that is the topic's.
+    fn adopt_factor_of_pins(&mut self, id: TopicId) {
+        let topic = self.topic(id).expect("it has a partition that was pinned");
+        let chains = topic.partitions().iter();
+        let mut factors: BTreeSet<u8> = chains.map(|(_, chain)| topic.factor_of(chain)).collect();
+        if let Some(factor) = factors.pop_first()
+            && factors.is_empty()
+        {
+            self.set_factor(id, factor.into());
+        }
+    }
+
+    /// Records in the pins which nodes they leave without any partition.
+    fn mark_emptied_nodes(&mut self, pinned: &[&Assign]) {
+        let assignments = pinned.iter().filter_map(|pin| pin.assignment.as_ref());
+        let mut emptied: BTreeSet<NodeId> = assignments.flat_map(Assignment::leaving).collect();
+        for (_, chain) in self.partitions() {
+            if emptied.is_empty() {
+                return;
+            }
+            match chain.wanted_nodes() {
+                [] => emptied.retain(|node| chain.open.replicas.iter().all(|m| m.node != *node)),
+                wanted => emptied.retain(|node| !wanted.contains(node)),
             }
         }
-        Ok(())
+        for assign in pinned {
+            let left = assign.assignment.iter().flat_map(Assignment::leaving);
+            for node in left.filter(|node| emptied.contains(node)) {
+                let chain = self.partition_mut(assign.partition).expect("it was pinned");
+                if let Some(pin) = &mut chain.pin
+                    && !pin.emptied.contains(&node)
+                {
+                    Arc::make_mut(pin).emptied.push(node);
+                }
+            }
+        }
     }
 
     fn judge_assignment(&self, assignment: &Assignment) -> Result<(), AssignRefusal> {
@@ -42,5 +137,14 @@ impl Metadata {
             known.ok_or(AssignRefusal::UnknownNode { node: *node })?;
         }
         Ok(())
+    }
+}
+
+impl Chain {
+    /// Nodes that an earlier pin has emptied stay empty, unless the partition returns to them.
+    fn pin_to(&mut self, nodes: &[NodeId]) {
+        let mut emptied = self.pin().map_or_else(Vec::new, |pin| pin.emptied.clone());
+        emptied.retain(|node| !nodes.contains(node));
+        self.pin = Some(Arc::new(Pin { nodes: nodes.to_vec(), emptied }));
     }
 }

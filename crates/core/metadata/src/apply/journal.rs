@@ -274,10 +274,14 @@ fn describe_partition(index: PartitionIndex, chain: &Chain) -> Description {
     let mut add = |what: &str, text: String| {
         description.insert(format!("{what} of partition {index}"), text);
     };
+    let names =
+        |nodes: &[NodeId]| nodes.iter().map(NodeId::to_string).collect::<Vec<_>>().join(",");
     add("log start offset", chain.log_start().to_string());
     if let Some(assignment) = chain.assignment() {
-        let nodes: Vec<String> = assignment.to.iter().map(NodeId::to_string).collect();
-        add("reassignment", nodes.join(","));
+        add("reassignment", names(&assignment.to));
+    }
+    if let Some(pin) = chain.pin() {
+        add("pin", names(&pin.nodes));
     }
     if let Some(linked) = chain.linked() {
         if let Some(stop) = &linked.stop {

@@ -113,6 +113,7 @@ impl Metadata {
             Command::Assign(assigns) => {
                 Reply::Assigned(assigns.iter().map(|assign| self.assign(assign)).collect())
             }
+            Command::Pin(pins) => Reply::Assigned(self.pin_all(pins)),
             Command::BeginOperation(begin) => Reply::Operation(self.begin_operation(begin)),
             Command::EndOperation(end) => Reply::Operation(self.end_operation(end)),
             Command::ChangeSecurity(changes) => {
@@ -177,7 +178,7 @@ fn length_limit(command: &Command) -> Option<usize> {
         Command::Roll(rolls) => (rolls.len(), all),
         Command::Prune(prunes) => (prunes.len(), all),
         Command::SetReplicas(sets) => (sets.len(), all),
-        Command::Assign(assigns) => (assigns.len(), all),
+        Command::Assign(assigns) | Command::Pin(assigns) => (assigns.len(), all),
         Command::ChangeSecurity(changes) => (changes.len(), all),
         Command::SetQuotas(sets) => (sets.len(), all),
         Command::Schemas(_, changes) => (changes.len(), all),

@@ -153,6 +153,7 @@ impl Metadata {
         }
         if state == NodeState::Removed {
             self.forget_unconfirmed(id);
+            self.release_pins_on(id);
         }
         if change == NodeChange::Undrain {
             self.mark(id, LEADERS_DRAINED, false);

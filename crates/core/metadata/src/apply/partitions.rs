@@ -44,7 +44,7 @@ impl Metadata {
         let next = self.open_segment(
             key,
             &roll.next,
-            topic.replicas_target,
+            topic.factor_of(partition),
             Some(&open.replicas),
             roll.reason,
             roll.at,

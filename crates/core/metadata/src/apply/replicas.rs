@@ -47,7 +47,7 @@ impl Metadata {
         let replicas = last.take().filter(|list| **list == *set.replicas);
         let replicas = replicas.unwrap_or_else(|| shared(partition, set.segment, &set.replicas));
         *last = Some(Arc::clone(&replicas));
-        let target = self.topic(set.partition.topic).map_or(0, |topic| topic.replicas_target);
+        let target = self.topic(set.partition.topic).map_or(0, |topic| topic.factor_of(partition));
         // With all its copies, the segment does not wait for absent members any more.
         let is_whole = set.replicas.len() >= usize::from(target);
         let partition = self.partition_mut(set.partition).expect("it was looked up above");

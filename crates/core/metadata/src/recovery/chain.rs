@@ -119,6 +119,7 @@ impl Cut<'_> {
         chain.log_start = start;
         chain.led_since = Some(epoch);
         chain.assignment = None;
+        chain.pin = None;
         if let Some(linked) = chain.linked.as_mut().map(Arc::make_mut) {
             linked.switch_at = None;
             if let Some(cut) = &mut linked.cut {

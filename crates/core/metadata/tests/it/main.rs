@@ -37,6 +37,7 @@ mod rules_operations;
 #[cfg(test)]
 mod rules_partitions;
 #[cfg(test)]
+mod rules_pins;
 mod rules_seals;
 #[cfg(test)]
 mod rules_topics;

@@ -147,7 +147,8 @@ fn aimed(step: &Step, state: &Metadata) -> Option<Command> {
             let wish = Assignment { from: to.clone(), to };
             let expected = if *exact { known } else { Some(wish.clone()) };
             let assignment = (!ends).then_some(wish);
-            Command::Assign(vec![Assign { partition, expected, assignment }])
+            let command = if pick % 2 == 0 { Command::Assign } else { Command::Pin };
+            command(vec![Assign { partition, expected, assignment }])
         }
         Step::Register { node, exact, disk, at } => {
             let storage = replica(node + disk * 10).storage;
