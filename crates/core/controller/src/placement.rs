@@ -21,8 +21,10 @@
 //! - The leader is chosen among the replicas by the topic's policy ([`LeaderPolicy`]), preferably
 //!   one that has the previous segment, because others must first fetch its state. A node that was
 //!   fenced repeatedly waits for leaderships (L1).
-//! - The nodes of a reassignment come first, in its order, as far as they are available. Replicas
-//!   of the previous segment take the places of the others.
+//! - The nodes of a reassignment or a pin come first, in its order, as far as they are available.
+//!   Replicas of the previous segment take the places of the others.
+//! - The first of these nodes is the preferred leader. Without them, the nodes in the topic's
+//!   preferred racks are. The policy chooses among the preferred replicas that can lead.
 //! - A leader that lost its quorum is its own successor, with replicas that it reaches, or not at
 //!   all (M5).
 //! - The write quorum follows from the number of replicas (M11, M12).
@@ -94,7 +96,7 @@ pub struct Previous<'a> {
 pub struct Request<'a> {
     /// With `salt` it decides between equal nodes.
     pub partition: PartitionIndex,
-    /// The topic's replication factor, at least 1.
+    /// The replication factor, at least 1.
     pub target: usize,
     /// `min.insync.replicas`.
     pub min_insync: usize,
@@ -104,8 +106,20 @@ pub struct Request<'a> {
     pub occasion: Occasion,
     /// The same for all partitions of a topic, and different for each topic.
     pub salt: u64,
-    /// The nodes of a reassignment, in their order; empty without one.
+    /// The nodes of a reassignment or a pin, in their order; empty without one.
     pub assigned: &'a [NodeId],
+    /// `walrus.leader.racks`.
+    pub leader_racks: &'a [String],
+}
+
+/// Whether a node is a preferred leader of a partition. All are, unless something is preferred.
+#[must_use]
+pub fn is_preferred(node: &Node, assigned: &[NodeId], leader_racks: &[String]) -> bool {
+    match assigned.first() {
+        Some(first) => node.id == *first,
+        None if leader_racks.is_empty() => true,
+        None => node.rack.as_ref().is_some_and(|rack| leader_racks.contains(rack)),
+    }
 }
 
 /// The placement of a segment, with its reasons.

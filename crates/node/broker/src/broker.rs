@@ -331,11 +331,14 @@ impl Broker {
         // The next leader of a linked partition has to compare it with the source first.
         let is_copied =
             topic.mirrored_by().is_some() || topic.linked().is_some_and(|link| link.is_reversed);
-        let default =
-            if internal || is_copied { LeaderPolicy::Keep } else { LeaderPolicy::LeastLoaded };
+        let is_balanced = self.settings().config.balance.enabled;
+        let stays = internal || is_copied || !is_balanced;
+        let default = if stays { LeaderPolicy::Keep } else { LeaderPolicy::LeastLoaded };
         TopicTerms {
             min_insync: usize::try_from(config.min_insync_replicas).unwrap_or(1),
             policy: config.rollover_leader.unwrap_or(default),
+            leader_racks: config.leader_racks.as_deref().unwrap_or_default().to_vec(),
+            is_balanced,
         }
     }
 
@@ -372,7 +375,7 @@ impl Broker {
         let metadata = self.metadata();
         let topic = metadata.topic(id.topic).ok_or(placement::Refusal::NobodyLives)?;
         let chain = topic.partition(id.partition).ok_or(placement::Refusal::NobodyLives)?;
-        let TopicTerms { min_insync, policy } = self.terms_of(topic);
+        let TopicTerms { min_insync, policy, leader_racks, .. } = self.terms_of(topic);
         let stays = policy == LeaderPolicy::LeastLoaded
             && self.clients().is_some_and(|clients| clients.has_queues(id));
         let policy = if stays { LeaderPolicy::Keep } else { policy };
@@ -380,7 +383,7 @@ impl Broker {
         let assigned = nodes::assigned(&metadata, chain);
         let request = placement::Request {
             partition: id.partition,
-            target: usize::from(topic.replicas_target).max(1),
+            target: usize::from(topic.factor_of(chain)).max(1),
             min_insync,
             previous: Some(Previous {
                 replicas: &members,
@@ -391,6 +394,7 @@ impl Broker {
             occasion,
             salt: nodes::salt(id.topic),
             assigned: &assigned,
+            leader_racks: &leader_racks,
         };
         let placed = match leader {
             Some(leader) => placement::place_led_by(&self.nodes(), &request, leader)?,

@@ -11,12 +11,27 @@ use walrus_replication::{OpenSegment, ReplicaId};
 use walrus_types::{NodeId, TimestampMs, TopicId};
 
 /// Settings of a topic that matter to placement and seals.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicTerms {
     /// `min.insync.replicas`.
     pub min_insync: usize,
     /// Which replica leads the next segment.
     pub policy: LeaderPolicy,
+    /// `walrus.leader.racks`.
+    pub leader_racks: Vec<String>,
+    /// `balance.enabled`.
+    pub is_balanced: bool,
+}
+
+impl Default for TopicTerms {
+    fn default() -> Self {
+        Self {
+            min_insync: 1,
+            policy: LeaderPolicy::default(),
+            leader_racks: Vec::new(),
+            is_balanced: true,
+        }
+    }
 }
 
 /// The disk of each broker, and the bytes per second of the partitions that it leads.
@@ -52,6 +67,7 @@ pub fn nodes(metadata: &Metadata, heard: &NodeReports, now: TimestampMs) -> Node
             disk_full: heard.full_disks.contains(id),
             disk_slow: heard.slow_disks.contains(id),
             leaders_drained: node.has_leaders_drained(),
+            is_vacated: false,
             fullness,
             traffic,
             // Partitions of an earlier broker epoch are about to get a new leader and are not
@@ -85,7 +101,7 @@ pub fn placement(placed: &Placed) -> Placement {
     }
 }
 
-/// The brokers that an operator assigned the partition to.
+/// The brokers that an operator assigned or pinned the partition to.
 pub fn assigned(metadata: &Metadata, partition: &Chain) -> Vec<NodeId> {
     metadata.assigned(partition).iter().map(|member| member.node).collect()
 }

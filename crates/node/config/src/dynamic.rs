@@ -26,6 +26,7 @@ pub enum Reach {
 
 /// The settings that the metadata can have. Read them from [`Settings`], or else from `Live`.
 pub const KEYS: &[(&str, Reach)] = &[
+    ("balance.enabled", Reach::Cluster),
     ("bucket.upload-mib-per-second", Reach::Node),
     ("bucket.window-ms", Reach::Greatest),
     ("client.connections-max", Reach::Node),

@@ -13,6 +13,7 @@
 
 pub mod access;
 mod audit;
+mod balance;
 mod bucket;
 mod client_listeners;
 mod compaction;
@@ -57,6 +58,7 @@ mod variables;
 mod yaml;
 
 pub use audit::AuditConfig;
+pub use balance::BalanceConfig;
 pub use bucket::BucketConfig;
 pub use client_listeners::{CLIENT, ClientListener, ListenersConfig};
 pub use compaction::CompactionConfig;

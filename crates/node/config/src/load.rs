@@ -11,11 +11,12 @@ use serde_json::Value;
 use walrus_admin_api::settings;
 
 use super::{
-    AdminConfig, AuditConfig, BucketConfig, CLIENT, ClientConfig, ClientListener, ClusterConfig,
-    CompactionConfig, ConfigError, FailoverConfig, Flags, GroupsConfig, HistoryConfig, KafkaKind,
-    ListenersConfig, Live, LogConfig, Logins, MemoryConfig, NodeConfig, OauthConfig, Problem,
-    ProducersConfig, RaftConfig, RepairConfig, Rules, ScrubConfig, SecurityConfig, SegmentsConfig,
-    Source, StorageConfig, Tls, TopicsConfig, TransactionsConfig, client_listeners,
+    AdminConfig, AuditConfig, BalanceConfig, BucketConfig, CLIENT, ClientConfig, ClientListener,
+    ClusterConfig, CompactionConfig, ConfigError, FailoverConfig, Flags, GroupsConfig,
+    HistoryConfig, KafkaKind, ListenersConfig, Live, LogConfig, Logins, MemoryConfig, NodeConfig,
+    OauthConfig, Problem, ProducersConfig, RaftConfig, RepairConfig, Rules, ScrubConfig,
+    SecurityConfig, SegmentsConfig, Source, StorageConfig, Tls, TopicsConfig, TransactionsConfig,
+    client_listeners,
     machine::Machine,
     memory_limit,
     setting::{Conflict, Section, Setting},
@@ -60,6 +61,8 @@ pub struct Config {
     pub compaction: CompactionConfig,
     /// Leases and elections.
     pub failover: FailoverConfig,
+    /// The spread of partitions over the nodes.
+    pub balance: BalanceConfig,
     /// Copies of sealed segments.
     pub repair: RepairConfig,
     /// The checks of sealed segments.
@@ -313,7 +316,7 @@ impl Config {
             .collect()
     }
 
-    fn sections(&mut self) -> [&mut dyn Section; 24] {
+    fn sections(&mut self) -> [&mut dyn Section; 25] {
         let Self {
             node,
             cluster,
@@ -332,6 +335,7 @@ impl Config {
             segments,
             compaction,
             failover,
+            balance,
             repair,
             scrub,
             history,
@@ -365,6 +369,7 @@ impl Config {
             segments,
             compaction,
             failover,
+            balance,
             repair,
             scrub,
             history,

@@ -525,6 +525,7 @@ impl World {
             occasion,
             salt: 1,
             assigned: &assigned,
+            leader_racks: &[],
         };
         let placed = placement::place(&nodes, &request)?;
         let Writer { node, broker_epoch } = placed.leader;

@@ -3,11 +3,13 @@
 //! new node gets its share this way, without any copying.
 //!
 //! The result is ordered by priority, and by traffic within each part: first wrong replica sets
-//! (leaders stay if possible), then leaderships, then replicas. Only nodes whose counts differ by
+//! (leaders stay if possible), then preferred leaders (`balance/preferred.rs`), then the numbers of
+//! leaderships and of replicas. Only nodes whose counts differ by
 //! two or more exchange anything, so a balanced cluster stays as it is. The partitions of one topic
 //! are distributed as well: otherwise a node that returns would get the busiest partitions. The
 //! caller limits the number of rolls. Traffic counts before numbers: `balance/traffic.rs`.
 
+mod preferred;
 mod traffic;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,7 +19,7 @@ use walrus_types::{Epoch, NodeId, TopicId, TopicPartition};
 
 use super::{
     Fullness, Join, Lead, LeaderPolicy, Leave, Node, Nodes, Occasion, Placed, Previous, Request,
-    Why, place, placed,
+    Why, is_preferred, place, placed,
 };
 
 /// An open segment and its leader.
@@ -28,7 +30,7 @@ pub struct LedSegment<'a> {
     pub replicas: &'a [ReplicaId],
     pub write_quorum: usize,
     pub leader: NodeId,
-    /// The topic's replication factor.
+    /// The replication factor.
     pub target: usize,
     /// `min.insync.replicas`.
     pub min_insync: usize,
@@ -39,8 +41,12 @@ pub struct LedSegment<'a> {
     pub traffic: u64,
     /// The next leader if a roll is in progress. The segment counts there and is not moved again.
     pub moving_to: Option<NodeId>,
-    /// The nodes of a reassignment; empty without one.
+    /// The nodes of a reassignment or a pin; empty without one.
     pub assigned: &'a [NodeId],
+    /// `walrus.leader.racks`.
+    pub leader_racks: &'a [String],
+    /// False if the balance is turned off. Then the segment rolls only if it is placed wrongly.
+    pub is_balanced: bool,
     /// Whether it has producers without idempotence, which may reorder batches when it moves.
     pub is_unsequenced: bool,
     /// Whether an operator had it opened, perhaps to choose its leader.
@@ -51,7 +57,11 @@ impl LedSegment<'_> {
     /// Whether each roll gives it another leader. Such a leadership counts nowhere: otherwise other
     /// partitions, coordinators among them, would move after every roll to make up for it.
     fn rotates(&self) -> bool {
-        self.policy == LeaderPolicy::Rotate && self.replicas.len() > 1
+        self.policy == LeaderPolicy::Rotate && self.replicas.len() > 1 && self.assigned.is_empty()
+    }
+
+    fn prefers(&self, node: &Node) -> bool {
+        is_preferred(node, self.assigned, self.leader_racks)
     }
 }
 
@@ -67,7 +77,7 @@ pub enum Cause {
         /// The number of replicas of the next segment.
         next: usize,
     },
-    /// Another node leads fewer partitions, or has less traffic.
+    /// Another node leads fewer partitions, has less traffic, or is preferred.
     Lease { from: NodeId, to: NodeId },
     /// Another node has fewer replicas. The leader stays.
     Spread { from: NodeId, to: NodeId },
@@ -100,6 +110,7 @@ pub fn rebalance(nodes: &Nodes, segments: &[LedSegment<'_>], limit: usize) -> Ve
     };
     plan.count();
     plan.reshape();
+    plan.return_to_preferred();
     while plan.moves.len() < limit && plan.level_traffic() {}
     while plan.moves.len() < limit && plan.level_one_lease() {}
     while plan.moves.len() < limit && plan.level_one_topic() {}
@@ -165,6 +176,7 @@ impl Plan<'_> {
                 occasion: Occasion::Planned(RollReason::Reshape),
                 salt: 0,
                 assigned: segment.assigned,
+                leader_racks: segment.leader_racks,
             };
             let Ok(placed) = place(&self.nodes, &request) else {
                 continue;
@@ -258,8 +270,13 @@ impl Plan<'_> {
     }
 
     fn give_lease(&mut self, step: &Step, from: NodeId, to: NodeId) {
+        self.give_lease_because(step, to, Lead::Share { from });
+    }
+
+    fn give_lease_because(&mut self, step: &Step, to: NodeId, because: Lead) {
+        let from = self.segments[step.at].leader;
         let mut why = step.left.map_or_else(Vec::new, |left| exchange(left, to));
-        why.push(Why::Leads { node: to, because: Lead::Share { from } });
+        why.push(Why::Leads { node: to, because });
         let placed = self.as_placed(step, to, why);
         self.make(step.at, placed, Cause::Lease { from, to });
     }
@@ -351,10 +368,13 @@ impl Plan<'_> {
         best.map(|([_, no_spread, ..], step)| (!no_spread, step))
     }
 
-    /// The replicas with which `to` can lead a segment.
+    /// The replicas with which `to` can lead a segment. A preferred leader gives way only to another.
     fn step_to(&self, at: usize, to: NodeId) -> Option<Step> {
-        let replicas: Vec<NodeId> =
-            self.segments[at].replicas.iter().map(|replica| replica.node).collect();
+        let segment = &self.segments[at];
+        if segment.prefers(self.nodes.at(segment.leader)) && !segment.prefers(self.nodes.at(to)) {
+            return None;
+        }
+        let replicas: Vec<NodeId> = segment.replicas.iter().map(|replica| replica.node).collect();
         if replicas.contains(&to) {
             Some(Step { at, replicas, left: None })
         } else {
@@ -365,6 +385,7 @@ impl Plan<'_> {
     /// Whether a segment needs no other change and may be moved for the balance.
     fn may_move(&self, at: usize) -> bool {
         self.free[at]
+            && self.segments[at].is_balanced
             && self.segments[at].assigned.is_empty()
             && self.segments[at].replicas.iter().all(|m| self.nodes.is_alive(m.node))
     }
@@ -372,6 +393,9 @@ impl Plan<'_> {
     /// The replicas with `to` in place of one that may leave: the one whose node has the most
     /// segments, if racks and disks do not get worse and `to` reaches the others.
     fn exchanged(&self, at: usize, to: NodeId, may_leave: impl Fn(NodeId) -> bool) -> Option<Step> {
+        if self.nodes.at(to).is_vacated {
+            return None;
+        }
         let replicas: Vec<NodeId> = self.segments[at].replicas.iter().map(|m| m.node).collect();
         let pairs = self.nodes.rack_pairs(&replicas);
         let options = (0..replicas.len()).filter(|place| may_leave(replicas[*place]));
@@ -390,7 +414,7 @@ impl Plan<'_> {
     /// Moves one replica from a node with many segments to the one with the fewest, if the
     /// difference is larger than chance explains.
     fn level_one_replica(&mut self) -> bool {
-        let able = self.nodes.iter().filter(|node| node.takes_segments());
+        let able = self.nodes.iter().filter(|node| node.takes_segments() && !node.is_vacated);
         let mut counts: Vec<(u32, NodeId)> = able.map(|node| (node.held, node.id)).collect();
         counts.sort();
         let roomiest = counts.iter().min_by_key(|(_, id)| self.nodes.at(*id).fullness);

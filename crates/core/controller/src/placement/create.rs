@@ -40,6 +40,7 @@ pub fn create(nodes: &Nodes, new: NewPartitions) -> Result<Vec<Placed>, Refusal>
             occasion: Occasion::Created,
             salt: new.salt,
             assigned: &[],
+            leader_racks: &[],
         };
         let placed = place_beside(nodes, &request, &load)?;
         for replica in &placed.replicas {

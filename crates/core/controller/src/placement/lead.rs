@@ -4,7 +4,7 @@ use walrus_replication::write_quorum;
 use walrus_types::NodeId;
 
 use super::{
-    LeaderPolicy, Obstacle, Occasion, Refusal, Request,
+    LeaderPolicy, Obstacle, Occasion, Refusal, Request, is_preferred,
     nodes::{Availability, Load, Nodes, shuffle},
     replicas::own_successor,
     why::{Blemish, Lead, Why},
@@ -93,8 +93,13 @@ impl Choice<'_> {
             (draining, node.disk_full, node.leaders_drained, node.disk_slow, !node.may_take_leases),
             self.nodes.cut(id, self.replicas),
             (!self.was_replica(id), !self.has_restarted(id), short),
+            !self.is_preferred(id),
             self.by_policy(id),
         )
+    }
+
+    fn is_preferred(&self, id: NodeId) -> bool {
+        is_preferred(self.nodes.at(id), self.request.assigned, self.request.leader_racks)
     }
 
     /// Whether this live node led the segment that a forced seal ended. It keeps the partition, even
@@ -154,6 +159,9 @@ impl Choice<'_> {
         match self.request.policy {
             _ if able.len() == 1 => Lead::Only,
             _ if self.has_restarted(leader) => Lead::Keeps,
+            _ if self.is_preferred(leader) && !able.iter().all(|id| self.is_preferred(*id)) => {
+                Lead::Preferred
+            }
             LeaderPolicy::Keep if led => Lead::Keeps,
             LeaderPolicy::Rotate => Lead::Next,
             LeaderPolicy::Keep | LeaderPolicy::LeastLoaded => {

@@ -38,6 +38,8 @@ pub struct Node {
     pub disk_slow: bool,
     /// An operator wants it to lead nothing.
     pub leaders_drained: bool,
+    /// Reassignments move partitions away from it, so the balance gives it no replicas.
+    pub is_vacated: bool,
     pub fullness: Fullness,
     /// Bytes per second that are written to the partitions which it leads.
     pub traffic: u64,
@@ -62,7 +64,8 @@ impl Node {
     }
 
     /// Whether it may become a leader.
-    pub(super) fn takes_leases(&self) -> bool {
+    #[must_use]
+    pub fn takes_leases(&self) -> bool {
         self.takes_segments() && self.may_take_leases && !self.gives_up_leases()
     }
 

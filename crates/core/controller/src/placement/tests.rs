@@ -35,6 +35,7 @@ fn node(text: &str) -> Node {
             // Silent but active: the controller has not fenced it yet.
             "silent" => node.silent_ms = Some(value.parse::<u64>().unwrap() * 1000),
             "full" => node.disk_full = true,
+            "vacated" => node.is_vacated = true,
             "slow" => node.disk_slow = true,
             "waits" => node.may_take_leases = false,
             "disk" => node.storage = storage(id, value.parse().unwrap()),
@@ -98,6 +99,7 @@ fn answer(
         occasion,
         salt: 1,
         assigned: &[],
+        leader_racks: &[],
     };
     let placed = place(&nodes(all), &request);
     assert_eq!(placed, place(&nodes(all), &request), "the same question has the same answer");
@@ -270,6 +272,7 @@ fn a_replica_that_lacks_a_part_of_the_sealed_segment_leads_only_if_nobody_else_c
             occasion: Occasion::Forced,
             salt: 0,
             assigned: &[],
+            leader_racks: &[],
         };
         assert_eq!(say(&place(&nodes(all), &request)), expected, "{all}");
     }
@@ -296,6 +299,7 @@ fn a_restarted_leader_keeps_its_partition_even_if_it_responds_last() {
             occasion: Occasion::Forced,
             salt: 0,
             assigned: &[],
+            leader_racks: &[],
         };
         let placed = place(&nodes(all), &request);
         assert_eq!(say(&placed), format!("{expected} write_quorum=2"), "{all} | {policy:?}");
@@ -317,6 +321,7 @@ fn a_restarted_node_leads_in_its_new_life() {
         occasion: Occasion::Forced,
         salt: 0,
         assigned: &[],
+        leader_racks: &[],
     };
     let placed = place(&all, &request).unwrap();
     assert_eq!(placed.leader, Writer { node: NodeId(1), broker_epoch: BrokerEpoch(8) });
@@ -361,6 +366,7 @@ fn assigned(all: &str, before: &str, to: &[i32], occasion: Occasion) -> Result<P
         occasion,
         salt: 1,
         assigned: &to,
+        leader_racks: &[],
     };
     place(&nodes(all), &request)
 }
@@ -406,6 +412,7 @@ fn a_node_leads_by_name_when_it_is_a_replica_and_could_commit() {
         occasion: ROLL,
         salt: 1,
         assigned: &[],
+        leader_racks: &[],
     };
     let refused = |id: i32, why: &str| format!("n{id} cannot lead the partition: {why}");
     for (all, id, expected) in [
@@ -430,4 +437,5 @@ fn a_node_leads_by_name_when_it_is_a_replica_and_could_commit() {
     }
 }
 
+mod preferred;
 mod spread;

@@ -125,6 +125,8 @@ pub enum Lead {
     },
     /// It was requested.
     Named,
+    /// It is the first node of a pin, or in a rack that the topic prefers.
+    Preferred,
 }
 
 impl fmt::Display for Why {
@@ -201,6 +203,7 @@ impl fmt::Display for Lead {
             Self::Only => f.write_str("no other replica can"),
             Self::Share { from } => write!(f, "{from} leads more partitions"),
             Self::Named => f.write_str("it was requested"),
+            Self::Preferred => f.write_str("it is a preferred leader"),
         }
     }
 }

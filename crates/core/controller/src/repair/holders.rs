@@ -9,7 +9,7 @@
 //!
 //! A replica in a rack that is lost as a whole is replaced only in a rack that has none. The others
 //! may lack the room, and all would be copied back afterwards. An operator who wants that drains or
-//! removes the lost nodes. If a partition is reassigned to named nodes, those get all of it, and
+//! removes the lost nodes. If a partition is reassigned or pinned to named nodes, those get all of it, and
 //! then the others are dropped.
 //!
 //! The replicas that stay may have damage that nobody has found yet. So one that counts or drains
@@ -26,9 +26,9 @@ use crate::placement::{Availability, Fullness, Node, Nodes};
 /// The replicas that a segment should have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Wish<'a> {
-    /// The topic's replication factor.
+    /// The replication factor.
     pub target: usize,
-    /// The replicas of a reassignment; empty without one.
+    /// The replicas of a reassignment or a pin; empty without one.
     pub assigned: &'a [ReplicaId],
 }
 

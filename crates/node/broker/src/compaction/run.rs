@@ -229,11 +229,12 @@ impl<'a> Run<'a> {
     /// fewer than those of the inputs, and a majority. Repair adds the others later.
     fn replicas(&self, inputs: Range<usize>) -> Result<Vec<ReplicaId>, RunError> {
         let metadata = self.broker.metadata();
-        let open = metadata.partition(self.partition.id()).ok_or(Unavailable::Unknown)?.open();
+        let chain = metadata.partition(self.partition.id()).ok_or(Unavailable::Unknown)?;
+        let open = chain.open();
         let serves = |replica: &ReplicaId| {
             metadata.node(replica.node).is_some_and(|node| node.state.serves())
         };
-        let target = usize::from(self.topic.topic.replicas_target);
+        let target = usize::from(self.topic.topic.factor_of(chain));
         let needs = |(_, sealed): &(SegmentKey, Sealed)| {
             let in_service = sealed.replicas.iter().filter(|replica| serves(replica)).count();
             in_service.max(sealed.replicas.len().min(target) / 2 + 1).min(target)

@@ -343,7 +343,7 @@ fn kept(metadata: &Metadata, topic: &Topic, chain: &Chain, me: ReplicaId) -> Vec
         Link::Sealed(key, sealed) => {
             let others = sealed.replicas.iter().filter(stays).count();
             link.is_local()
-                && (others < usize::from(topic.replicas_target) || chain.is_member(*key, me))
+                && (others < usize::from(topic.factor_of(chain)) || chain.is_member(*key, me))
         }
     };
     chain.chain().filter(is_kept).map(|link| link.key()).collect()

@@ -3,10 +3,14 @@
 //! `walrus-controller` decides. [`Balance`] remembers requests whose effect is not visible yet, so
 //! that none is sent twice. Few rolls per second serve the balance: producers come first.
 
-use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::RangeInclusive,
+    sync::Arc,
+};
 
-use walrus_controller::placement::{Cause, LedSegment, Move, Nodes, rebalance};
-use walrus_metadata::{Metadata, Reason, Topic};
+use walrus_controller::placement::{Cause, LedSegment, Move, Node, Nodes, rebalance};
+use walrus_metadata::{Chain, Metadata, Reason, Topic};
 use walrus_replication::{RollReason, UptimeMs};
 use walrus_types::{Epoch, NodeId, TopicPartition};
 
@@ -26,11 +30,16 @@ const MOVES: RangeInclusive<usize> = 100..=1_000;
 const ORDER_MAX_MS: u64 = 10_000;
 /// Interval of the checks while the metadata does not change.
 const IDLE_MS: u64 = 5_000;
+/// A broker that a reassignment has left gets no replicas from the balance for this time. Tools empty
+/// a broker in steps, and would never finish if it were filled in between.
+const VACATED_MS: u64 = 60_000;
 
 /// Requested rolls, and the last check.
 #[derive(Debug, Default)]
 pub(crate) struct Balance {
     ordered: BTreeMap<TopicPartition, Ordered>,
+    /// When a reassignment last took a partition from each broker.
+    vacated_at: BTreeMap<NodeId, UptimeMs>,
     /// Metadata index and time of the last check.
     looked: Option<(u64, UptimeMs)>,
 }
@@ -65,7 +74,9 @@ impl Balance {
             waits && now.since(ordered.at) < ORDER_MAX_MS
         });
         let moving = self.ordered.iter().map(|(id, ordered)| (*id, ordered.to)).collect();
-        move || moves(&metadata, &nodes, &loads, &moving, terms)
+        self.vacated_at.retain(|_, at| now.since(*at) < VACATED_MS);
+        let vacated = self.vacated_at.keys().copied().collect();
+        move || moves(&metadata, &with_vacated(&nodes, &metadata, vacated), &loads, &moving, terms)
     }
 
     /// The rolls to request now, by leader.
@@ -81,6 +92,7 @@ impl Balance {
             if chain.open().key.epoch != epoch {
                 continue;
             }
+            self.vacated_at.extend(left_by_hand(chain).map(|node| (node, at)));
             let leader = chain.open().leader.node;
             self.ordered.insert(partition, Ordered { epoch, to: placed.leader.node, at });
             let placement = placement(&placed);
@@ -104,6 +116,22 @@ impl Balance {
     }
 }
 
+/// The brokers that a running reassignment leaves because somebody has named others.
+fn left_by_hand(chain: &Chain) -> impl Iterator<Item = NodeId> {
+    let by_hand = chain.pin().and(chain.assignment());
+    by_hand.into_iter().flat_map(|assignment| assignment.leaving())
+}
+
+/// Marks the brokers that reassignments leave now or have emptied, and those of `vacated`.
+fn with_vacated(nodes: &Nodes, metadata: &Metadata, mut vacated: BTreeSet<NodeId>) -> Nodes {
+    vacated.extend(metadata.emptied_nodes());
+    for (_, chain) in metadata.partitions() {
+        vacated.extend(left_by_hand(chain));
+    }
+    let marked = |node: &Node| Node { is_vacated: vacated.contains(&node.id), ..node.clone() };
+    nodes.iter().map(marked).collect()
+}
+
 /// `moving` has the next leaders of the rolls that were requested.
 fn moves(
     metadata: &Metadata,
@@ -115,8 +143,8 @@ fn moves(
     let wishes = metadata.partitions().map(|(id, chain)| (id, assigned(metadata, chain)));
     let wishes: BTreeMap<_, _> = wishes.filter(|(_, to)| !to.is_empty()).collect();
     let mut segments = Vec::with_capacity(metadata.partitions_total());
-    for topic in metadata.topics() {
-        let TopicTerms { min_insync, policy, .. } = terms(topic);
+    let topics: Vec<_> = metadata.topics().map(|topic| (topic, terms(topic))).collect();
+    for (topic, terms) in &topics {
         for (index, chain) in topic.partitions() {
             let partition = TopicPartition { topic: topic.id, partition: *index };
             let open = chain.open();
@@ -128,9 +156,11 @@ fn moves(
                 replicas: &open.replicas,
                 write_quorum: usize::from(open.write_quorum),
                 leader: open.leader.node,
-                target: usize::from(topic.replicas_target),
-                min_insync,
-                policy,
+                target: usize::from(topic.factor_of(chain)),
+                min_insync: terms.min_insync,
+                policy: terms.policy,
+                leader_racks: &terms.leader_racks,
+                is_balanced: terms.is_balanced,
                 hotness: hotness(topic, chain),
                 traffic: loads.traffic.get(&partition).copied().unwrap_or(0),
                 moving_to: moving.get(&partition).copied().or(stays),
@@ -174,7 +204,6 @@ pub(crate) const fn roll_reason(reason: Reason) -> RollReason {
 
 #[cfg(test)]
 mod tests {
-    use walrus_controller::placement::LeaderPolicy;
     use walrus_metadata::{Command, Coverage, Reply, Roll, SealedAt};
     use walrus_types::{Offset, TimestampMs};
 
@@ -186,8 +215,7 @@ mod tests {
             return BTreeMap::new();
         }
         let nodes = nodes::nodes(metadata, &nodes::NodeReports::default(), fake::NOW);
-        let terms =
-            |_: &Arc<Topic>| TopicTerms { min_insync: 1, policy: LeaderPolicy::LeastLoaded };
+        let terms = |_: &Arc<Topic>| TopicTerms::default();
         let view = Arc::new(metadata.clone());
         let unsequenced = [fake::partition(0)].into();
         let loads = PartitionLoads { unsequenced, ..PartitionLoads::default() };

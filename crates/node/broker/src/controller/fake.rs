@@ -13,7 +13,7 @@ use std::{
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use walrus_config::RepairConfig;
-use walrus_controller::{liveness::Answer, placement::LeaderPolicy, seal::Report};
+use walrus_controller::{liveness::Answer, seal::Report};
 use walrus_metadata::{
     Address, Command, Digest, Metadata, Reply, Roll, SegmentKey, Topic, quorum::MembershipChange,
 };
@@ -193,7 +193,7 @@ impl Cluster for Fake {
     }
 
     fn terms_of(&self, _: &Arc<Topic>) -> TopicTerms {
-        TopicTerms { min_insync: 1, policy: LeaderPolicy::LeastLoaded }
+        TopicTerms::default()
     }
 
     fn repair_config(&self) -> RepairConfig {

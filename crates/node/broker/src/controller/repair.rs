@@ -149,7 +149,7 @@ impl Lists {
                 [] => chain.open().replicas.to_vec(),
                 unconfirmed => unconfirmed.to_vec(),
             },
-            target: usize::from(topic.replicas_target),
+            target: usize::from(topic.factor_of(chain)),
             is_internal: topic.name.starts_with("__"),
             is_uploaded: sealed.folder > 0,
             assigned: metadata.assigned(chain),
@@ -173,8 +173,8 @@ fn key(segment: SegmentId) -> SegmentKey {
     SegmentKey::from(segment)
 }
 
-/// The brokers as input for copies: a fenced broker that was draining still drains, and the disk
-/// of one that an operator relieves is tight.
+/// The brokers as input for copies: a fenced broker that was draining still drains, so does one that
+/// reassignments have emptied, and the disk of one that an operator relieves is tight.
 fn view<C: Cluster>(cluster: &C, state: &ControllerState, metadata: &Metadata) -> Holders {
     let seen = state.nodes(metadata, cluster.uptime(), cluster.now());
     let drains: BTreeSet<_> = metadata
@@ -182,6 +182,7 @@ fn view<C: Cluster>(cluster: &C, state: &ControllerState, metadata: &Metadata) -
         .iter()
         .filter(|(_, node)| node.drains && node.state == NodeState::Fenced)
         .map(|(id, _)| *id)
+        .chain(metadata.emptied_nodes())
         .collect();
     let running = metadata.operations().iter().filter(|(_, operation)| operation.is_running());
     let relieved = running.filter_map(|(_, operation)| match operation.work {
@@ -407,7 +408,7 @@ async fn regroup<C: Cluster>(
     let chain = topic.partition(of.partition.partition);
     let chain = chain.ok_or(RepairError::Deleted("partition"))?;
     let sealed = chain.sealed().get(&key(of)).ok_or(RepairError::Deleted("segment"))?;
-    let wish = Wish { target: topic.replicas_target.into(), assigned: &metadata.assigned(chain) };
+    let wish = Wish { target: topic.factor_of(chain).into(), assigned: &metadata.assigned(chain) };
     let holders = view(cluster, state, &metadata);
     let now = holders.regroup(&sealed.replicas, new, wish);
     if !now.contains(&wanted.to) && holders.needs_check(&sealed.replicas, &now) {

@@ -79,13 +79,14 @@ pub(crate) fn forced(
     let assigned = assigned(metadata, partition);
     let request = Request {
         partition: decision.segment.partition.partition,
-        target: usize::from(topic.replicas_target),
+        target: usize::from(topic.factor_of(partition)),
         min_insync: terms.min_insync,
         previous: Some(previous),
         policy: terms.policy,
         occasion: Occasion::Forced,
         salt: salt(topic.id),
         assigned: &assigned,
+        leader_racks: &terms.leader_racks,
     };
     let placed = place(nodes, &request).map_err(NoRoll::NoPlace)?;
     nodes.count(&placed, &before);
@@ -142,7 +143,6 @@ pub(crate) fn outcome(
 mod tests {
     use std::collections::BTreeMap;
 
-    use walrus_controller::placement::LeaderPolicy;
     use walrus_metadata::{Command, Reply};
     use walrus_types::Epoch;
 
@@ -163,7 +163,7 @@ mod tests {
     }
 
     fn terms(_: &Arc<Topic>) -> TopicTerms {
-        TopicTerms { min_insync: 1, policy: LeaderPolicy::LeastLoaded }
+        TopicTerms::default()
     }
 
     fn fenced(nodes: i32, partitions: usize) -> Metadata {

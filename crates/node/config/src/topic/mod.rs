@@ -10,7 +10,7 @@ mod tiering;
 pub mod validation;
 mod values;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use walrus_controller::placement::LeaderPolicy;
 use walrus_metadata::limits::CONFIG_VALUE_BYTES_MAX;
@@ -19,7 +19,7 @@ use walrus_types::{limits, units};
 use self::table::Field;
 pub use self::{
     table::{
-        CLEANUP_POLICY, ENTRIES, Entry, ROLLOVER_LEADER, Role, TAKES_LETTERS, entry,
+        CLEANUP_POLICY, ENTRIES, Entry, LEADER_RACKS, ROLLOVER_LEADER, Role, TAKES_LETTERS, entry,
         entry_of_broker,
     },
     values::{Values, list},
@@ -93,6 +93,8 @@ pub struct TopicConfig {
     pub min_insync_replicas: i64,
     /// Who leads the next segment. `None` if the topic does not set it.
     pub rollover_leader: Option<LeaderPolicy>,
+    /// [`LEADER_RACKS`]. `None` if the topic does not set it.
+    pub leader_racks: Option<Arc<[String]>>,
     pub key_validation: validation::Validation,
     pub value_validation: validation::Validation,
 }
@@ -261,6 +263,9 @@ impl Field {
                 let known = POLICIES.iter().find(|(name, _)| *name == value);
                 config.rollover_leader = known.map(|(_, policy)| *policy);
             }
+            Self::LeaderRacks => {
+                config.leader_racks = Some(list(value).map(String::from).collect());
+            }
         }
     }
 
@@ -285,6 +290,7 @@ impl Field {
                 let known = POLICIES.iter().find(|(_, known)| *known == policy);
                 known.map_or("least-loaded", |(name, _)| name).into()
             }
+            Self::LeaderRacks => config.leader_racks.as_deref().unwrap_or_default().join(","),
         }
     }
 }
@@ -316,6 +322,7 @@ impl TopicConfig {
             timestamp_difference_max_ms: i64::MAX,
             min_insync_replicas: config.topics.min_insync_replicas.into(),
             rollover_leader: None,
+            leader_racks: None,
             key_validation: validation::Validation::OFF,
             value_validation: validation::Validation::OFF,
         }

@@ -44,6 +44,8 @@ pub enum Field {
     Timestamps,
     /// `walrus.rollover.leader`.
     RolloverLeader,
+    /// `walrus.leader.racks`.
+    LeaderRacks,
 }
 
 type WordField = fn(&mut TopicConfig) -> &mut &'static str;
@@ -145,6 +147,8 @@ const fn redpanda_strategy(name: &'static str, field: WordField) -> Entry {
 
 pub const TAKES_LETTERS: &str = "errors.deadletterqueue.group.enable";
 
+/// The config that names the preferred racks of leaders.
+pub const LEADER_RACKS: &str = "walrus.leader.racks";
 /// The config that decides who leads the next segment.
 pub const ROLLOVER_LEADER: &str = "walrus.rollover.leader";
 /// The config that decides how old records are removed.
@@ -519,6 +523,14 @@ pub const ENTRIES: &[Entry] = &[
     )
     .setting("topics.durability"),
     validation("walrus.key.schema.validation", |c| &mut c.key_validation.level),
+    Entry::new(
+        LEADER_RACKS,
+        KafkaKind::List,
+        Values::Names,
+        Role::Works(Field::LeaderRacks),
+        "The racks whose nodes lead the partitions, as long as one of them can. Empty: all racks.",
+    )
+    .of_some_versions(),
     Entry::new(
         "walrus.retention.generations",
         KafkaKind::Long,

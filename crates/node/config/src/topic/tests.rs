@@ -29,6 +29,7 @@ fn another(entry: &Entry) -> String {
         Values::Word(words) | Values::Words(words) => {
             words.iter().map(|word| (*word).to_owned()).collect()
         }
+        Values::Names => vec!["a,b".to_owned()],
         Values::Replicas => vec!["0:1".to_owned()],
         Values::Version => vec!["2.8-IV1".to_owned()],
     };

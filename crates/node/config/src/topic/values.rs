@@ -16,6 +16,8 @@ pub enum Values {
     Word(&'static [&'static str]),
     /// Any of these words, separated by commas; an empty list is valid.
     Words(&'static [&'static str]),
+    /// Any names, separated by commas; an empty list is valid.
+    Names,
     /// Replicas as `partition:broker`, separated by commas, or `*` for all of them.
     Replicas,
     /// A version of Kafka, such as `2.8-IV1`.
@@ -67,6 +69,7 @@ impl Values {
                 }
                 Some(taken.join(","))
             }
+            Self::Names => Some(list(given).collect::<Vec<_>>().join(",")),
             Self::Replicas => {
                 let all = given == "*" || list(given).all(is_replica);
                 all.then(|| list(given).collect::<Vec<_>>().join(","))
@@ -98,6 +101,7 @@ impl Values {
             Self::Words(words) => {
                 format!("any of {}, separated by commas, or nothing", words.join(", "))
             }
+            Self::Names => "names, separated by commas, or nothing".into(),
             Self::Replicas => "replicas as partition:broker,partition:broker,... or *".into(),
             Self::Version => "a version of Kafka, such as 2.8-IV1".into(),
         }

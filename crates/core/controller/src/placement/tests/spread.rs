@@ -122,6 +122,8 @@ impl Cluster {
             traffic: self.traffic.get(at).copied().unwrap_or(0),
             moving_to: None,
             assigned: &[],
+            leader_racks: &[],
+            is_balanced: true,
         };
         let segments: Vec<_> = self.placed.iter().enumerate().map(segment).collect();
         rebalance(&self.all, &segments, limit)
@@ -284,6 +286,8 @@ fn what_is_on_its_way_counts_where_it_goes_and_kept_leases_move_last() {
         traffic: 0,
         moving_to,
         assigned: &[],
+        leader_racks: &[],
+        is_balanced: true,
     };
     use LeaderPolicy::{Keep, LeastLoaded, Rotate};
     let two = Some(NodeId(2));
@@ -387,6 +391,8 @@ fn a_partition_that_is_assigned_elsewhere_rolls_there_and_is_not_moved_for_balan
         traffic: 0,
         moving_to: None,
         assigned,
+        leader_racks: &[],
+        is_balanced: true,
     };
     let there = [NodeId(1), NodeId(2)];
     let turned = [NodeId(2), NodeId(1)];
@@ -453,6 +459,8 @@ fn each_topic_is_spread_over_the_nodes_whatever_else_they_lead() {
                 traffic: 0,
                 moving_to: None,
                 assigned: &[],
+                leader_racks: &[],
+                is_balanced: true,
             };
             let segments: Vec<_> = led.iter().enumerate().map(segment).collect();
             let moves = rebalance(&all, &segments, 3);

@@ -42,7 +42,8 @@ impl Survey {
         for (partition, chain) in metadata.partitions() {
             let Some(topic) = metadata.topic(partition.topic) else { continue };
             let assigned = metadata.assigned(chain);
-            let wish = Wish { target: topic.replicas_target.into(), assigned: &assigned };
+            let factor = topic.factor_of(chain);
+            let wish = Wish { target: factor.into(), assigned: &assigned };
             // A judgement that depends on an assignment holds only for this partition.
             let mut judged_here = BTreeMap::new();
             let judged = if assigned.is_empty() { &mut judged } else { &mut judged_here };
@@ -52,9 +53,8 @@ impl Survey {
                 let id = key.of(partition);
                 let replicas = &*sealed.replicas;
                 let is_uploaded = sealed.folder > 0;
-                let (urgency, kept, tight) = judged
-                    .entry((topic.replicas_target, replicas, is_uploaded))
-                    .or_insert_with(|| {
+                let (urgency, kept, tight) =
+                    judged.entry((factor, replicas, is_uploaded)).or_insert_with(|| {
                         let tight = holders.relief(replicas, wish).map(|(node, _)| node);
                         (
                             holders.urgency(replicas, wish, is_uploaded),
