@@ -32,6 +32,7 @@ use crate::{
         fetch::sessions::Sessions,
         leader_wait::{LeaderWait, WaitingResponses},
         list_offsets::SEARCHES_MAX,
+        metadata::sums::Sums,
     },
     audit::{Audit, Event},
     client_metrics::ClientMetrics,
@@ -107,6 +108,8 @@ pub struct Frontend {
     pub text_cursors: TextCursors,
     /// The queues and sessions of share groups.
     pub(crate) shares: Shares,
+    /// On which nodes the sealed segments of each partition are.
+    pub(crate) sums: Sums,
     /// Deleted topics, which consumers cannot create again.
     pub deleted_topics: DeletedTopics,
     /// Responses that wait for new partition leaders.
@@ -153,6 +156,7 @@ impl Frontend {
             groups: Groups::default(),
             transactions: Transactions::default(),
             divided: Notify::new(),
+            sums: Sums::default(),
             authorizer: Authorizer::new(&broker.config, Arc::clone(&audit)),
             usage: Usage::new(broker.clock),
             audit,

@@ -3,17 +3,8 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use walrus_metadata::{Chain, Metadata, ReplicaId};
+use walrus_metadata::{Alike, Chain, Metadata};
 use walrus_types::TopicPartition;
-
-/// Segments of a partition with the same replicas, of which the bucket has all or none.
-#[derive(Debug)]
-pub(super) struct Alike {
-    pub(super) replicas: Arc<[ReplicaId]>,
-    pub(super) is_uploaded: bool,
-    pub(super) segments: u64,
-    pub(super) bytes: u64,
-}
 
 /// Each partition with the chain that was summed up.
 #[derive(Debug, Default)]
@@ -23,7 +14,7 @@ impl Tally {
     pub(super) fn update(&mut self, metadata: &Metadata) {
         for (id, chain) in metadata.partitions() {
             if !self.0.get(&id).is_some_and(|(known, _)| Arc::ptr_eq(known, chain)) {
-                self.0.insert(id, (Arc::clone(chain), sum_up(chain)));
+                self.0.insert(id, (Arc::clone(chain), chain.sum_by_replicas()));
             }
         }
         if self.0.len() > metadata.partitions_total() {
@@ -34,20 +25,6 @@ impl Tally {
     pub(super) fn of(&self, id: TopicPartition) -> &[Alike] {
         &self.0[&id].1
     }
-}
-
-fn sum_up(chain: &Chain) -> Box<[Alike]> {
-    let mut all = BTreeMap::new();
-    // Segments that only the bucket has need no replica.
-    for (_, sealed) in chain.sealed().iter().filter(|(_, sealed)| !sealed.replicas.is_empty()) {
-        let replicas = &sealed.replicas;
-        let is_uploaded = sealed.folder > 0;
-        let none = || Alike { replicas: Arc::clone(replicas), is_uploaded, segments: 0, bytes: 0 };
-        let alike = all.entry((replicas, is_uploaded)).or_insert_with(none);
-        alike.segments += 1;
-        alike.bytes += sealed.bytes;
-    }
-    all.into_values().collect()
 }
 
 #[cfg(test)]

@@ -3,6 +3,8 @@
 //!
 //! `view.rs` describes a topic.
 
+mod replicas;
+pub(crate) mod sums;
 pub(crate) mod view;
 
 use std::{
@@ -129,6 +131,7 @@ pub(crate) fn view_for(
         lost: frontend.failed_nodes(),
         lag: frontend.broker.controller.lag(),
         without_listener: frontend.without_listener(local),
+        sums: frontend.sums.clone(),
     }
 }
 
@@ -276,7 +279,6 @@ fn answer(
 
 #[cfg(test)]
 mod tests {
-    use walrus_replication::isr::Shown;
     use walrus_testing::cluster::TestCluster;
     use walrus_wire::{kafka_protocol::error::ResponseError, response};
 
@@ -324,10 +326,7 @@ mod tests {
     fn every_kind_of_request_gets_its_response() {
         let TestCluster { metadata, .. } = TestCluster::with_topics(&[("there", 2)]);
         let there = metadata.topic_named("there").unwrap().id.0;
-        let lost = Vec::new();
-        let lag = Shown::default();
-        let without_listener = Vec::new();
-        let seen = ClusterView { metadata: Arc::new(metadata), lost, lag, without_listener };
+        let seen = ClusterView::of(metadata);
         for version in 0..=12 {
             let request = ask(&["there", "missing", "no/name"], &[there, Uuid::max()]);
             let wanted = wanted(&request, version).unwrap();

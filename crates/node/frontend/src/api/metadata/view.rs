@@ -1,12 +1,9 @@
-//! Describes a topic to Kafka clients. The replicas of a partition are those of its open segment.
-//! Replicas on nodes that are down are offline; the others are in sync if their leader reports that
-//! they do not lag.
+//! Describes a topic to Kafka clients. `replicas.rs` has the rules for the replicas of a partition.
 
 use std::sync::Arc;
 
 use uuid::Uuid;
-use walrus_broker::nodes::is_up;
-use walrus_metadata::{Metadata, Open, ReplicaId, Topic};
+use walrus_metadata::{Chain, Metadata, Topic};
 use walrus_replication::isr::Shown;
 use walrus_security::ResourceType;
 use walrus_types::{NodeId, TopicPartition};
@@ -19,6 +16,7 @@ use walrus_wire::kafka_protocol::{
     protocol::StrBytes,
 };
 
+use super::{replicas::Partition, sums::Sums};
 use crate::{access::Access, api::topics, codes::Refusal};
 
 /// All operations on a topic, which Kafka returns without an authorizer: one bit for each
@@ -35,9 +33,22 @@ pub(crate) struct ClusterView {
     pub lag: Shown,
     /// Nodes without the listener that the client uses.
     pub without_listener: Vec<NodeId>,
+    pub sums: Sums,
 }
 
 impl ClusterView {
+    /// A view in which no node has any trouble beyond what the metadata says.
+    #[cfg(test)]
+    pub(crate) fn of(metadata: Metadata) -> Self {
+        Self {
+            metadata: Arc::new(metadata),
+            lost: Vec::new(),
+            lag: Shown::default(),
+            without_listener: Vec::new(),
+            sums: Sums::default(),
+        }
+    }
+
     /// Whether a node that failed a moment ago leads a partition of the topic.
     pub(super) fn is_led_by_lost(&self, topic: &Topic) -> bool {
         let mut partitions = topic.partitions().iter();
@@ -50,7 +61,7 @@ pub(crate) fn show(seen: &ClusterView, topic: &Topic) -> MetadataResponseTopic {
     let partitions = topic.partitions().iter();
     let partitions = partitions.map(|(index, chain)| {
         let id = TopicPartition { topic: topic.id, partition: *index };
-        partition(seen, id, chain.open()).with_leader_epoch(chain.leader_epoch().0)
+        partition(seen, id, chain, topic.factor_of(chain))
     });
     MetadataResponseTopic::default()
         .with_name(Some(TopicName(StrBytes::from_string(topic.name.to_string()))))
@@ -92,17 +103,22 @@ pub(super) fn forget_listeners(topics: &mut [MetadataResponseTopic]) {
     }
 }
 
-fn partition(seen: &ClusterView, of: TopicPartition, open: &Open) -> MetadataResponsePartition {
-    let ClusterView { metadata, lost, lag, without_listener } = seen;
+fn partition(
+    seen: &ClusterView,
+    of: TopicPartition,
+    chain: &Arc<Chain>,
+    factor: u8,
+) -> MetadataResponsePartition {
+    let ClusterView { metadata, lost, lag, without_listener, sums } = seen;
+    let open = chain.open();
     let id = |node: NodeId| BrokerId(node.0);
-    let (up, away): (Vec<ReplicaId>, Vec<ReplicaId>) =
-        open.replicas.iter().partition(|member| is_up(metadata, **member));
-    let in_sync = up.iter().filter(|member| lag.is_in_sync(of, open.key.epoch, member.node));
+    let sealed = sums.of(metadata, of, chain);
+    let listed = Partition { metadata, chain, sealed: &sealed, factor: factor.into() }
+        .listed(|node| lag.is_in_sync(of, open.key.epoch, node));
     // A restarted node still counts as the leader: its old segment is sealed at the next request
     // for the partition. A node that failed a moment ago does not: a client retries sooner if it
     // gets no leader than if it gets the failed one.
-    let led = up.iter().any(|member| member.node == open.leader.node)
-        && !lost.contains(&open.leader.node);
+    let led = !listed.offline.contains(&open.leader.node) && !lost.contains(&open.leader.node);
     let (error_code, leader) = match led {
         true if without_listener.contains(&open.leader.node) => {
             (ResponseError::ListenerNotFound.code(), BrokerId(-1))
@@ -114,97 +130,94 @@ fn partition(seen: &ClusterView, of: TopicPartition, open: &Open) -> MetadataRes
         .with_error_code(error_code)
         .with_partition_index(of.partition.0)
         .with_leader_id(leader)
-        .with_replica_nodes(open.replicas.iter().map(|member| id(member.node)).collect())
-        .with_isr_nodes(in_sync.map(|member| id(member.node)).collect())
-        .with_offline_replicas(away.iter().map(|member| id(member.node)).collect())
+        .with_leader_epoch(chain.leader_epoch().0)
+        .with_replica_nodes(listed.replicas.into_iter().map(id).collect())
+        .with_isr_nodes(listed.in_sync.into_iter().map(id).collect())
+        .with_offline_replicas(listed.offline.into_iter().map(id).collect())
 }
 
 #[cfg(test)]
 mod tests {
     use walrus_replication::isr::{Edition, OutOfSync, Published};
-    use walrus_testing::{cluster::TestCluster, metadata as fake};
-    use walrus_types::{Epoch, PartitionIndex, StorageId};
+    use walrus_testing::metadata as fake;
+    use walrus_types::Epoch;
 
     use super::*;
 
-    fn one_partition() -> (ClusterView, TopicPartition, Open) {
-        let TestCluster { metadata, .. } = TestCluster::with_topics(&[("t", 1)]);
-        let topic = metadata.topic_named("t").unwrap();
-        let of = TopicPartition { topic: topic.id, partition: PartitionIndex(0) };
-        let open = topic.partition(of.partition).unwrap().open().clone();
-        let lost = Vec::new();
-        let lag = Shown::default();
-        (
-            ClusterView { metadata: Arc::new(metadata), lost, lag, without_listener: Vec::new() },
-            of,
-            open,
-        )
+    /// The one partition of the fake cluster, which node 1 leads.
+    fn shown(seen: &ClusterView) -> MetadataResponsePartition {
+        show(seen, topic(seen)).partitions.remove(0)
+    }
+
+    fn topic(seen: &ClusterView) -> &Topic {
+        seen.metadata.topic(fake::partition(0).topic).unwrap()
     }
 
     #[test]
     fn a_leader_that_has_just_failed_is_not_returned() {
-        let (mut seen, of, open) = one_partition();
-        for (lost, waits) in [(open.leader.node.0 + 1, false), (open.leader.node.0, true)] {
+        let mut seen = ClusterView::of(fake::cluster(1, 1));
+        for (lost, waits) in [(2, false), (1, true)] {
             seen.lost = vec![NodeId(lost)];
-            let shown = partition(&seen, of, &open);
+            let shown = shown(&seen);
             assert_eq!(shown.leader_id.0 == -1, waits);
             assert_eq!(shown.error_code == ResponseError::LeaderNotAvailable.code(), waits);
             // It may return at once, so it does not count as offline.
             assert_eq!((shown.isr_nodes.len(), shown.offline_replicas.len()), (1, 0));
-            let topic = seen.metadata.topic_named("t").unwrap();
-            assert_eq!(seen.is_led_by_lost(topic), waits);
+            assert_eq!(seen.is_led_by_lost(topic(&seen)), waits);
         }
     }
 
     #[test]
     fn a_leader_without_the_client_s_listener_is_not_returned() {
-        let (mut seen, of, open) = one_partition();
-        seen.without_listener = vec![open.leader.node];
-        let shown = partition(&seen, of, &open);
+        let mut seen = ClusterView::of(fake::cluster(1, 1));
+        seen.without_listener = vec![NodeId(1)];
+        let without = shown(&seen);
         let expected = (ResponseError::ListenerNotFound.code(), BrokerId(-1));
-        assert_eq!((shown.error_code, shown.leader_id), expected);
-        seen.lost = vec![open.leader.node];
-        let shown = partition(&seen, of, &open);
-        assert_eq!(shown.error_code, ResponseError::LeaderNotAvailable.code());
+        assert_eq!((without.error_code, without.leader_id), expected);
+        seen.lost = vec![NodeId(1)];
+        assert_eq!(shown(&seen).error_code, ResponseError::LeaderNotAvailable.code());
     }
 
     #[test]
     fn fenced_replicas_are_offline_and_a_fenced_leader_is_not_returned() {
-        let (seen, of, open) = one_partition();
-        let shown = partition(&seen, of, &open);
-        let node = open.leader.node.0;
-        assert_eq!((shown.error_code, shown.leader_id.0), (0, node));
-        assert_eq!((shown.isr_nodes.len(), shown.offline_replicas.len()), (1, 0));
+        let mut metadata = fake::cluster(1, 1);
+        let before = shown(&ClusterView::of(metadata.clone()));
+        assert_eq!((before.error_code, before.leader_id.0), (0, 1));
+        assert_eq!((before.isr_nodes.len(), before.offline_replicas.len()), (1, 0));
 
-        let other_disk = ReplicaId { node: open.leader.node, storage: StorageId(Uuid::max()) };
-        let gone = ReplicaId { node: NodeId(node + 1), storage: open.replicas[0].storage };
-        for members in [vec![other_disk], vec![gone]] {
-            let open = Open { replicas: members.into(), ..open.clone() };
-            let shown = partition(&seen, of, &open);
-            assert_eq!(shown.error_code, ResponseError::LeaderNotAvailable.code());
-            assert_eq!(shown.leader_id.0, -1);
-            assert_eq!((shown.isr_nodes.len(), shown.offline_replicas.len()), (0, 1));
-            assert_eq!(shown.replica_nodes.len(), 1);
-        }
+        fake::apply(&mut metadata, &fake::fence(1, 1));
+        let after = shown(&ClusterView::of(metadata));
+        assert_eq!(after.error_code, ResponseError::LeaderNotAvailable.code());
+        assert_eq!(after.leader_id.0, -1);
+        assert_eq!((after.isr_nodes.len(), after.offline_replicas.len()), (0, 1));
+        assert_eq!(after.replica_nodes.len(), 1);
     }
 
     #[test]
     fn a_lagging_replica_is_not_in_sync_and_not_offline() {
-        let metadata = Arc::new(fake::cluster(3, 1));
+        let mut seen = ClusterView::of(fake::cluster(3, 1));
         let of = fake::partition(0);
-        let open = metadata.partition(of).unwrap().open().clone();
-        for (epoch, isr) in [(open.key.epoch, &[1, 3][..]), (Epoch(9), &[1, 2, 3])] {
+        let open = seen.metadata.partition(of).unwrap().open().key.epoch;
+        for (epoch, isr) in [(open, &[1, 3][..]), (Epoch(9), &[1, 2, 3])] {
             let lags = OutOfSync { partition: of, epoch, replicas: vec![NodeId(2)] };
             let edition = Edition { term: 1, number: 1 };
-            let mut lag = Shown::default();
-            lag.apply(&Published { version: 0, edition, list: Some(vec![lags]) });
-            let lost = Vec::new();
-            let without_listener = Vec::new();
-            let seen = ClusterView { metadata: Arc::clone(&metadata), lost, lag, without_listener };
-            let shown = partition(&seen, of, &open);
+            seen.lag = Shown::default();
+            seen.lag.apply(&Published { version: 0, edition, list: Some(vec![lags]) });
+            let shown = shown(&seen);
             let in_sync: Vec<i32> = shown.isr_nodes.iter().map(|node| node.0).collect();
             assert_eq!(in_sync, isr, "lag in {epoch}");
             assert_eq!((shown.replica_nodes.len(), shown.offline_replicas.len()), (3, 0));
+        }
+    }
+
+    #[test]
+    fn the_lists_follow_each_change_of_the_sealed_segments() {
+        let mut metadata = fake::cluster(3, 1);
+        let sums = Sums::default();
+        for (holders, in_sync) in [(&[1, 2, 3][..], 3), (&[1], 1)] {
+            fake::seal(&mut metadata, holders, &[1, 2, 3]);
+            let seen = ClusterView { sums: sums.clone(), ..ClusterView::of(metadata.clone()) };
+            assert_eq!(shown(&seen).isr_nodes.len(), in_sync, "sealed on {holders:?}");
         }
     }
 }

@@ -197,7 +197,6 @@ fn partition(shown: MetadataResponsePartition) -> DescribeTopicPartitionsRespons
 
 #[cfg(test)]
 mod tests {
-    use walrus_replication::isr::Shown;
     use walrus_testing::cluster::TestCluster;
     use walrus_wire::{
         kafka_protocol::messages::describe_topic_partitions_request::{
@@ -215,10 +214,7 @@ mod tests {
     fn ask(names: &[&str], limit: i32, from: Cut<'_>) -> (String, Option<(String, i32)>) {
         let TestCluster { metadata, .. } =
             TestCluster::with_topics(&[("a", 3), ("b", 1), ("c", 2)]);
-        let lost = Vec::new();
-        let lag = Shown::default();
-        let without_listener = Vec::new();
-        let seen = ClusterView { metadata: Arc::new(metadata), lost, lag, without_listener };
+        let seen = ClusterView::of(metadata);
         let name = |name: &str| TopicName(StrBytes::from_string(name.to_owned()));
         let topics = names.iter().map(|topic| TopicRequest::default().with_name(name(topic)));
         let cursor = from.map(|(topic, partition)| {
