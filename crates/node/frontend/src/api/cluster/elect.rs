@@ -1,6 +1,6 @@
 //! ElectLeaders, versions 0 to 2: moves the leadership of partitions to their preferred replica,
-//! the first in the list. The partition rolls, and the new segment is led there. No records are
-//! moved.
+//! the first node of their pin or reassignment. Other partitions prefer the leader that they have. The
+//! partition rolls, and the new segment is led there. No records are moved.
 //!
 //! ```text
 //!  check each partition ──> result, or placement of the next segment
@@ -155,9 +155,7 @@ fn judge_one(
     if kind == UNCLEAN {
         return Err(if is_led { not_needed() } else { no_unclean() });
     }
-    let assigned = metadata.assigned(chain);
-    let preferred = assigned.first().or(open.replicas.first());
-    let to = preferred.map_or(open.leader.node, |member| member.node);
+    let to = chain.preferred_leader();
     if is_led && open.leader.node == to {
         return Err(not_needed());
     }
@@ -261,7 +259,7 @@ fn respond(parts: Vec<PartitionElection>, wants_all: bool) -> ElectLeadersRespon
 #[cfg(test)]
 mod tests {
     use walrus_controller::placement;
-    use walrus_metadata::{Command, Reply, Roll, SealedAt};
+    use walrus_metadata::{Assign, Assignment, Command, Reply, Roll, SealedAt};
     use walrus_testing::metadata as fake;
     use walrus_types::{Offset, TimestampMs};
     use walrus_wire::{kafka_protocol::messages::elect_leaders_request::TopicPartitions, response};
@@ -269,9 +267,14 @@ mod tests {
     use super::*;
 
     /// Three nodes, a topic of three partitions; node 1 leads them but for partition 1, which 2
-    /// does.
+    /// does although it is pinned with node 1 first.
     fn cluster() -> Metadata {
         let mut metadata = fake::cluster(3, 3);
+        fake::upgrade(&mut metadata);
+        let nodes = [1, 2, 3].map(NodeId).to_vec();
+        let assignment = Some(Assignment { to: nodes.clone(), from: nodes });
+        let pin = Assign { partition: fake::partition(1), expected: None, assignment };
+        fake::apply(&mut metadata, &Command::Pin(vec![pin]));
         roll(&mut metadata, 1, 2);
         metadata
     }
@@ -360,6 +363,15 @@ mod tests {
             assert!(orders.keys().all(|node| *node == NodeId(2)), "{orders:?}");
             assert_eq!(told(parts, named.is_none()), expected, "{named:?}");
         }
+    }
+
+    #[test]
+    fn a_partition_without_a_pin_keeps_the_leader_that_it_has() {
+        let mut metadata = cluster();
+        roll(&mut metadata, 2, 3);
+        let place = |_, leader: NodeId| Ok(led_by(&metadata, 1, leader.0));
+        let (parts, _) = judge(&metadata, wanted(&metadata, ask(None)), PREFERRED, place);
+        assert_eq!(told(parts, true), [(1, ResponseError::RequestTimedOut.code())]);
     }
 
     #[test]

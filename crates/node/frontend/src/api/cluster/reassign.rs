@@ -3,7 +3,7 @@
 //!
 //! The request only stores the assignment in the metadata. The controller carries it out: it rolls
 //! the open segment to the new nodes, copies the older segments there, removes the old replicas,
-//! and finally deletes the assignment. `reassign/plan.rs` checks requests.
+//! and finally deletes the assignment. The partition stays pinned there. `reassign/plan.rs` checks requests.
 
 mod plan;
 
@@ -12,8 +12,14 @@ use std::{
     sync::Arc,
 };
 
-use walrus_metadata::{Assign, Chain, Command, Metadata, Outstanding, Reply as Answer, Topic};
-use walrus_types::{NodeId, PartitionIndex, limits::CHANGES_PER_COMMAND_MAX};
+use tracing::warn;
+use walrus_broker::Broker;
+use walrus_metadata::{
+    Assign, Assignment, Chain, Command, Feature, Metadata, Outstanding, Reply as Answer, Topic,
+};
+use walrus_types::{
+    NodeId, PartitionIndex, TopicId, TopicPartition, limits::CHANGES_PER_COMMAND_MAX,
+};
 use walrus_wire::kafka_protocol::{
     messages::{
         AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, BrokerId,
@@ -41,11 +47,12 @@ pub(crate) async fn alter(
     request: &AlterPartitionReassignmentsRequest,
 ) -> Reply {
     let may_change = head.version < FACTOR_SINCE || request.allow_replication_factor_change;
-    let mut planned = plan(&frontend.broker.metadata(), request, may_change);
+    let metadata = frontend.broker.metadata();
+    let mut planned = plan(&metadata, request, may_change);
     let mut sound: Vec<&mut PlannedAssignment> =
         planned.iter_mut().filter(|assignment| matches!(assignment.outcome, Ok(Some(_)))).collect();
     for some in sound.chunks_mut(CHANGES_PER_COMMAND_MAX) {
-        propose(frontend, some).await;
+        propose(frontend, &metadata, some).await;
     }
     let response = altered(planned);
     head.ready(&response.with_allow_replication_factor_change(
@@ -53,12 +60,42 @@ pub(crate) async fn alter(
     ))
 }
 
-async fn propose(frontend: &Frontend, planned: &mut [&mut PlannedAssignment]) {
+/// Pins new partitions to the nodes that their creator has named. `first` is the number of the first.
+pub(crate) async fn pin_new(broker: &Broker, topic: TopicId, first: usize, nodes: &[Vec<NodeId>]) {
+    if !broker.metadata().features().allows(Feature::Pins) {
+        return;
+    }
+    let mut pins = Vec::new();
+    for (index, to) in (i32::try_from(first).unwrap_or(i32::MAX)..i32::MAX).zip(nodes) {
+        pins.push(Assign {
+            partition: TopicPartition { topic, partition: PartitionIndex(index) },
+            expected: None,
+            assignment: Some(Assignment { to: to.clone(), from: to.clone() }),
+        });
+    }
+    for some in pins.chunks(CHANGES_PER_COMMAND_MAX) {
+        // The partitions exist, so the client must not be made to believe that their creation failed.
+        if let Err(why) = broker.raft.propose(&Command::Pin(some.to_vec())).await {
+            warn!(%topic, %why, "cannot pin new partitions, so the balance may move them: reassign them to pin them");
+        }
+    }
+}
+
+/// Before the upgrade is finished, a reassignment leaves no pin.
+fn command(metadata: &Metadata, assigns: Vec<Assign>) -> Command {
+    if metadata.features().allows(Feature::Pins) {
+        Command::Pin(assigns)
+    } else {
+        Command::Assign(assigns)
+    }
+}
+
+async fn propose(frontend: &Frontend, metadata: &Metadata, planned: &mut [&mut PlannedAssignment]) {
     let assigns: Vec<Assign> = planned
         .iter()
         .filter_map(|assignment| assignment.outcome.as_ref().ok().cloned().flatten())
         .collect();
-    let outcomes = match frontend.broker.raft.propose(&Command::Assign(assigns)).await {
+    let outcomes = match frontend.broker.raft.propose(&command(metadata, assigns)).await {
         Ok(Answer::Assigned(outcomes)) => outcomes,
         Ok(other) => return all_refused(planned, &Refusal::unexpected(&other)),
         Err(why) => return all_refused(planned, &why.into()),

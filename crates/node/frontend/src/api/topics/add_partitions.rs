@@ -19,6 +19,7 @@ use crate::{
     Frontend,
     api::{
         Head,
+        cluster::reassign,
         topics::{
             place,
             place::{PLACEMENT_RETRIES_MAX, PartitionsToPlace},
@@ -123,7 +124,11 @@ pub(crate) async fn add(
                 tracing::info!(topic = %topic.name, %why, "a node joined or left: placing the new partitions again");
                 round += 1;
             }
-            Answer::PartitionsAdded(added) => return Ok(added?),
+            Answer::PartitionsAdded(added) => {
+                added?;
+                reassign::pin_new(&frontend.broker, topic.id, has, wanted.assigned).await;
+                return Ok(());
+            }
             other => return Err(Refusal::unexpected(&other)),
         }
     }

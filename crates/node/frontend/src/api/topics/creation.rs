@@ -17,7 +17,7 @@ use super::{
     plan::{PlannedTopic, Planner, check_together},
     spec::{TopicSpec, unless_default},
 };
-use crate::codes::Refusal;
+use crate::{api::cluster::reassign, codes::Refusal};
 
 /// Most topics in one metadata command.
 const TOPICS_PER_COMMAND_MAX: usize = 100;
@@ -119,6 +119,9 @@ pub(crate) async fn create(
         let topics = overtaken.len();
         tracing::info!(topics, round, "a node joined or left: placing the new topics again");
         creation.place_again(&broker.nodes(), overtaken);
+    }
+    for made in creation.outcomes.iter().flatten() {
+        reassign::pin_new(broker, made.id, 0, &made.planned.assigned).await;
     }
     creation.outcomes
 }

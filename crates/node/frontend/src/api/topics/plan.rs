@@ -261,6 +261,7 @@ pub(crate) fn check_config(
     if topic_config::needs_upgraded_nodes(name, &value) && !is_upgraded
         || lacks_schemas
         || lacks_other_names
+        || name == topic_config::LEADER_RACKS && !metadata.features().allows(Feature::Pins)
         || name == topic_config::TAKES_LETTERS && !metadata.features().allows(Feature::Queues)
     {
         return Err(Refusal::new(

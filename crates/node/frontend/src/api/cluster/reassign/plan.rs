@@ -1,20 +1,17 @@
 //! Checks reassignments and computes the new assignment of each partition. Pure.
 //!
-//! All partitions of a topic have the same replication factor. It changes only if one request
-//! assigns all of them to the same number of nodes.
+//! A pinned partition has as many replicas as its pin has nodes. Before the upgrade to pins is finished,
+//! the replication factor changes only if one request assigns all partitions of a topic.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use walrus_metadata::{
-    Assign, Assignment, Chain, Metadata, NodeState, Topic, limits::REPLICAS_MAX,
+    Assign, Assignment, Chain, Feature, Metadata, NodeState, Topic, limits::REPLICAS_MAX,
 };
 use walrus_types::{NodeId, PartitionIndex, TopicPartition};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
-    messages::{
-        AlterPartitionReassignmentsRequest, BrokerId, TopicName,
-        alter_partition_reassignments_request::ReassignableTopic,
-    },
+    messages::{AlterPartitionReassignmentsRequest, BrokerId, TopicName},
 };
 
 use crate::codes::Refusal;
@@ -55,7 +52,11 @@ pub(super) fn plan(
             planned.push(PlannedAssignment { topic: topic.name.clone(), index, outcome });
         }
         if let Some(known) = known {
-            check_factor(known, topic, &mut planned[before..], may_change_factor);
+            if !may_change_factor {
+                refuse_other_factors(known, &mut planned[before..]);
+            } else if !metadata.features().allows(Feature::Pins) {
+                refuse_partial_change(known, &mut planned[before..]);
+            }
         }
     }
     planned
@@ -78,12 +79,12 @@ fn judge(
     let known = chain.assignment().map(|known| Assignment::clone(known));
     match replicas {
         None => {
-            let assignment = cancel(topic, chain, known.as_ref())?;
+            let assignment = cancel(metadata, topic, chain, known.as_ref())?;
             Ok(Some(Assign { partition: id, expected: known, assignment }))
         }
         Some(replicas) => {
             let to = check_nodes(metadata, replicas)?;
-            let here = || chain.open().replicas.iter().map(|member| member.node).collect();
+            let here = || origin(metadata, topic, chain);
             // A changed reassignment keeps its origin, so that it can still be cancelled.
             let from = known.as_ref().map_or_else(here, |known| known.from.clone());
             let assignment = Assignment { to, from };
@@ -94,9 +95,21 @@ fn judge(
     }
 }
 
-/// The assignment after a reassignment was cancelled: back to the original nodes if their number is
-/// still the replication factor; otherwise the partition stays where it is.
+/// Where a partition is before its reassignment. Absent nodes count, so that a cancellation does not
+/// lower the replication factor.
+fn origin(metadata: &Metadata, topic: &Topic, chain: &Chain) -> Vec<NodeId> {
+    if let Some(pin) = chain.pin() {
+        return pin.nodes.clone();
+    }
+    let mut nodes = chain.open().replicas.iter().map(|member| member.node).collect();
+    metadata.fill_with_absent(&mut nodes, topic.replicas_target.into());
+    nodes
+}
+
+/// The assignment after a reassignment was cancelled: back to the original nodes if that is possible;
+/// otherwise the partition stays where it is, without a pin.
 fn cancel(
+    metadata: &Metadata,
     topic: &Topic,
     chain: &Chain,
     known: Option<&Assignment>,
@@ -105,9 +118,14 @@ fn cancel(
         let why = "No partition reassignment is in progress.";
         return Err(Refusal::new(ResponseError::NoReassignmentInProgress, why));
     };
+    let is_member =
+        |id: &NodeId| metadata.node(*id).is_some_and(|node| node.state != NodeState::Removed);
     let is_back = chain.sealed().is_empty()
         && chain.open().replicas.iter().map(|member| &member.node).eq(from);
-    let goes_back = from.len() == usize::from(topic.replicas_target) && !is_back;
+    // Without a pin, the number of nodes would become the replication factor of the whole topic.
+    let fits =
+        chain.pin().is_some() || from.len() == usize::from(topic.replicas_target) && !is_back;
+    let goes_back = fits && from.iter().all(is_member);
     Ok(goes_back.then(|| Assignment { to: from.clone(), from: from.clone() }))
 }
 
@@ -145,39 +163,49 @@ fn check_nodes(metadata: &Metadata, replicas: &[BrokerId]) -> Result<Vec<NodeId>
     Ok(nodes)
 }
 
-/// Rejects partitions that would have another replication factor than their topic.
-fn check_factor(
-    topic: &Topic,
-    asked: &ReassignableTopic,
-    planned: &mut [PlannedAssignment],
-    may_change: bool,
-) {
+impl PlannedAssignment {
+    /// The number of nodes that the partition is to have, if it gets a new assignment.
+    fn factor(&self) -> Option<usize> {
+        let assign = self.outcome.as_ref().ok()?.as_ref()?;
+        Some(assign.assignment.as_ref()?.to.len())
+    }
+}
+
+/// Rejects partitions whose replication factor would change.
+fn refuse_other_factors(topic: &Topic, planned: &mut [PlannedAssignment]) {
+    for change in planned {
+        let Some(chain) = topic.partition(PartitionIndex(change.index)) else { continue };
+        let present = usize::from(topic.factor_of(chain));
+        let restored = chain.assignment().map(|known| known.from.len());
+        if let Some(given) = change.factor()
+            && given != present
+            && Some(given) != restored
+        {
+            let why = format!(
+                "The replication factor is changed from {present} to {given}, which the request \
+                 does not allow."
+            );
+            change.outcome = Err(Refusal::new(ResponseError::InvalidReplicationFactor, why));
+        }
+    }
+}
+
+/// Rejects partitions that would have another replication factor than the rest of their topic.
+fn refuse_partial_change(topic: &Topic, planned: &mut [PlannedAssignment]) {
     let target = usize::from(topic.replicas_target);
-    let size = |change: &PlannedAssignment| match &change.outcome {
-        Ok(Some(Assign { assignment: Some(assignment), .. })) => Some(assignment.to.len()),
-        Ok(_) | Err(_) => None,
-    };
-    let others: Vec<usize> = planned.iter().filter_map(size).filter(|n| *n != target).collect();
-    let Some(other) = others.first() else { return };
-    let is_whole = others.len() == topic.partitions().len() && others.iter().all(|n| n == other);
-    if may_change && is_whole {
+    let factors = planned.iter().filter_map(PlannedAssignment::factor);
+    let others: Vec<usize> = factors.filter(|factor| *factor != target).collect();
+    if others.len() == topic.partitions().len() && others.iter().all(|other| *other == others[0]) {
         return;
     }
     for change in planned {
-        let Some(given) = size(change).filter(|given| *given != target) else { continue };
-        let why = if may_change {
-            format!(
-                "the partition would have {given} replicas, but the topic {} has the replication \
-                 factor {target}: to change it, assign all partitions of the topic to the same \
-                 number of brokers in one request",
-                &*asked.name
-            )
-        } else {
-            format!(
-                "The replication factor is changed from {target} to {given}, which the request \
-                 does not allow."
-            )
-        };
+        let Some(given) = change.factor().filter(|given| *given != target) else { continue };
+        let why = format!(
+            "the partition would have {given} replicas, but the topic {} has the replication factor \
+             {target}: assign all its partitions to the same number of brokers in one request, or \
+             finish the upgrade first (walrusctl cluster features)",
+            topic.name
+        );
         change.outcome = Err(Refusal::new(ResponseError::InvalidReplicationFactor, why));
     }
 }

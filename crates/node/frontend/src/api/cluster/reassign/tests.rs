@@ -39,7 +39,8 @@ fn assign(metadata: &mut Metadata, partitions: &[Wish<'_>], may_change: bool) ->
     let mut planned = plan(metadata, &request(partitions), may_change);
     for assignment in &mut planned {
         let Ok(Some(change)) = &assignment.outcome else { continue };
-        match fake::apply(metadata, &Command::Assign(vec![change.clone()])) {
+        let command = command(metadata, vec![change.clone()]);
+        match fake::apply(metadata, &command) {
             Reply::Assigned(each) => assert_eq!(each, [Ok(())]),
             other => panic!("{other:?}"),
         }
@@ -133,7 +134,7 @@ fn nodes_that_cannot_store_a_partition_are_refused_and_nothing_changes() {
 }
 
 #[test]
-fn the_number_of_replicas_changes_for_all_partitions_of_a_topic_or_for_none() {
+fn before_the_upgrade_the_number_of_replicas_changes_for_all_partitions_or_for_none() {
     let refused = ResponseError::InvalidReplicationFactor.code();
     let one: &[i32] = &[2];
     let two: &[i32] = &[2, 3];
@@ -207,4 +208,32 @@ fn a_reassignment_that_is_cancelled_before_its_start_ends_at_once() {
     assert_eq!(under_way(&metadata, None), [] as [String; 0]);
     let chain = metadata.partition(fake::partition(0)).unwrap();
     assert!(chain.assignment().is_none());
+}
+
+#[test]
+fn the_number_of_replicas_changes_in_steps_if_the_request_allows_it() {
+    let mut metadata = fake::cluster(4, 2);
+    fake::upgrade(&mut metadata);
+    let factor = |metadata: &Metadata| metadata.topics().next().unwrap().replicas_target;
+    let four: &[i32] = &[1, 2, 3, 4];
+    let refused = ResponseError::InvalidReplicationFactor.code();
+    assert_eq!(assign(&mut metadata, &[(0, Some(four))], false), [refused]);
+    assert_eq!(assign(&mut metadata, &[(0, Some(four))], true), [0]);
+    assert_eq!(factor(&metadata), 3);
+    assert_eq!(assign(&mut metadata, &[(1, Some(four))], true), [0]);
+    assert_eq!(factor(&metadata), 4);
+    assert_eq!(assign(&mut metadata, &[(0, None), (1, None)], false), [0, 0]);
+    assert_eq!(factor(&metadata), 3, "a cancellation takes it back");
+}
+
+#[test]
+fn a_cancellation_while_a_node_is_away_keeps_the_number_of_replicas() {
+    let mut metadata = fake::cluster(3, 1);
+    fake::upgrade(&mut metadata);
+    fake::apply(&mut metadata, &fake::fence(3, 1));
+    roll(&mut metadata, 10, &[1, 2]);
+    assert_eq!(assign(&mut metadata, &[(0, Some(&[2, 1, 3]))], false), [0]);
+    assert_eq!(assign(&mut metadata, &[(0, None)], false), [0]);
+    let chain = metadata.partition(fake::partition(0)).unwrap();
+    assert_eq!(chain.wanted_nodes(), [1, 2, 3].map(NodeId));
 }
