@@ -378,7 +378,7 @@ Examples:
   walrusctl rollover --node 2 --rate 5/s --yes --wait
   walrusctl rollover --all --rate 20/s --yes --wait")]
     Rollover(Rollover),
-    /// Show the segments of a partition, and recover a partition that lost its replicas
+    /// Show the segments and pins of partitions, and recover one that lost its replicas
     Segment {
         #[command(subcommand)]
         verb: Segment,

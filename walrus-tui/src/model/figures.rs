@@ -78,7 +78,7 @@ impl Figures {
 
     fn count(&mut self, topic: &TopicEntry, way: Direction) {
         for partition in &topic.partitions {
-            let is_narrow = partition.members.len() < usize::from(topic.replicas_target);
+            let is_narrow = partition.members.len() < topic.factor_of(partition);
             way.count(&mut self.partitions, true);
             way.count(&mut self.leaderless, !partition.leader_serves);
             way.count(&mut self.narrow, is_narrow);

@@ -76,7 +76,7 @@ fn segments<'a>(
             "{name}  leader {}, {} of {} replicas, write quorum {}, log start {}",
             partitions::leader(app, partition).text,
             partition.members.len(),
-            topic.replicas_target,
+            topic.factor_of(partition),
             partition.write_quorum,
             text::whole(partition.log_start.0),
         ),
@@ -95,6 +95,10 @@ fn summary(chain: &Chain) -> String {
     let older = chain.segments.saturating_sub(chain.items.len() as u64);
     if older > 0 {
         summary += &format!(", {older} older segments not shown");
+    }
+    if !chain.pinned.is_empty() {
+        let nodes: Vec<String> = chain.pinned.iter().map(ToString::to_string).collect();
+        summary += &format!(", pinned to {}", nodes.join(" "));
     }
     if !chain.losses.is_empty() {
         summary += &format!(", {} WITH POSSIBLE LOSS", chain.losses.len());

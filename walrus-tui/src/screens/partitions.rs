@@ -78,8 +78,11 @@ pub(super) fn state(
     let nodes = app.model.seen().map_or(0, |seen| {
         seen.nodes.iter().filter(|entry| entry.node.state != NodeState::Removed).count()
     });
-    if partition.members.len() < usize::from(topic.replicas_target).min(nodes) {
+    if partition.members.len() < topic.factor_of(partition).min(nodes) {
         return Cell::state(Level::Warn, "few replicas");
+    }
+    if !partition.pinned.is_empty() {
+        return Cell::state(Level::Info, "pinned");
     }
     Cell::state(Level::Info, "ok")
 }

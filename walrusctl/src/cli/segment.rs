@@ -5,7 +5,7 @@ use std::str::FromStr;
 use clap::Subcommand;
 use walrus_types::NodeId;
 
-use super::order::Planned;
+use super::{Consent, order::Planned};
 use crate::pace::Rate;
 
 /// Which partitions to roll over, and how fast.
@@ -60,6 +60,35 @@ Example:
         /// Confirmation, plan and wait.
         #[command(flatten)]
         how: Planned,
+    },
+    /// List the partitions that are pinned to nodes
+    ///
+    /// A reassignment that names its nodes, as kafka-reassign-partitions makes it, pins the partition
+    /// to them. The balance does not move it. A failover, a repair or a drain does, and it returns
+    /// afterwards.
+    #[command(after_help = "\
+Examples:
+  walrusctl segment pins
+  walrusctl segment pins orders")]
+    Pins {
+        /// Only partitions of this topic
+        topic: Option<String>,
+    },
+    /// Release pinned partitions, so that the cluster places them again
+    #[command(after_help = "\
+Examples:
+  walrusctl segment unpin orders payments/3
+  walrusctl segment unpin --all --dry-run")]
+    Unpin {
+        /// Topics or single partitions
+        #[arg(value_name = "TOPIC[/PARTITION]", required_unless_present = "all")]
+        partitions: Vec<Place>,
+        /// All pinned partitions
+        #[arg(long, conflicts_with = "partitions")]
+        all: bool,
+        /// Confirmation and plan.
+        #[command(flatten)]
+        consent: Consent,
     },
     /// Seal a segment whose replicas are permanently lost (may lose acknowledged records)
     ///

@@ -26,6 +26,7 @@ mod link;
 mod node;
 mod one;
 mod operation;
+mod pins;
 pub(crate) mod playbook;
 pub(crate) mod playbook_run;
 mod playbook_runs;
@@ -168,6 +169,10 @@ async fn of_segment(verb: Segment, client: &Client, console: &Console) -> Result
     let asked = match verb {
         Segment::Chain { partition, limit } => {
             return segment::chain(client, console, &partition, limit).await;
+        }
+        Segment::Pins { topic } => return pins::show(client, console, topic.as_deref()).await,
+        Segment::Unpin { partitions, all: _, consent } => {
+            return pins::release(client, console, partitions, &consent).await;
         }
         Segment::MoveLeader { ref partition, to, how } => {
             let (topic, partition) = one(partition, "segment move-leader")?;

@@ -92,6 +92,9 @@ fn chain_text(chain: &Chain) -> String {
         })
         .collect();
     let mut text = table(&head, &rows);
+    if !chain.pinned.is_empty() {
+        text += &format!("the partition is pinned to {}\n", list(&chain.pinned));
+    }
     for loss in &chain.losses {
         let walrus_admin_api::partition::Loss { epoch, from, seen } = loss;
         text += &if seen > from {

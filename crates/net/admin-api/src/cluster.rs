@@ -152,6 +152,9 @@ pub struct Segments {
     /// Segments with more replicas in one rack than the running nodes make necessary.
     #[serde(default)]
     pub crowded: u64,
+    /// Open segments of pinned partitions whose replication factor is not that of their topic.
+    #[serde(default)]
+    pub other_factor: u64,
 }
 
 /// Topics in [`AffectedTopics::topics`], at most. `topics_more` counts the others.
@@ -169,6 +172,7 @@ pub struct Affected {
     /// Without those of `repairable`.
     pub below_target: AffectedTopics,
     pub crowded: AffectedTopics,
+    pub other_factor: AffectedTopics,
     /// For each rack, the partitions that could not be written without it.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub needing_rack: BTreeMap<String, u64>,

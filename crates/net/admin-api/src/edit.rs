@@ -59,6 +59,12 @@ pub enum Edit {
         topic: String,
         to: i16,
     },
+    /// Releases the pins of these partitions, or of all if none is named.
+    Unpin {
+        topic: String,
+        #[serde(default)]
+        partitions: Vec<PartitionIndex>,
+    },
     /// A plan adds `id`, so that no later topic of this name is deleted.
     DeleteTopic {
         topic: String,
@@ -145,6 +151,12 @@ impl Edit {
             Self::ReplicationFactor { to, .. } => {
                 vec![format!("topic replication-factor {name} --to {to}")]
             }
+            Self::Unpin { partitions, .. } if partitions.is_empty() => {
+                vec![format!("segment unpin {name}")]
+            }
+            Self::Unpin { partitions, .. } => {
+                partitions.iter().map(|index| format!("segment unpin {name}/{index}")).collect()
+            }
             Self::DeleteTopic { .. } => vec![format!("topic delete {name}")],
             Self::AddAcl { rule } => {
                 let verb = if rule.permission == "deny" { "deny" } else { "allow" };
@@ -169,6 +181,7 @@ impl Edit {
             | Self::TopicConfigs { topic: name, .. }
             | Self::Partitions { topic: name, .. }
             | Self::ReplicationFactor { topic: name, .. }
+            | Self::Unpin { topic: name, .. }
             | Self::DeleteTopic { topic: name, .. }
             | Self::DeleteRecords { topic: name, .. }
             | Self::User { user: name, .. }

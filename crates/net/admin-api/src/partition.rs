@@ -23,9 +23,12 @@ pub struct Partition {
     pub leader_serves: bool,
     /// The replicas of the open segment, in order of preference.
     pub members: Vec<NodeId>,
+    /// The nodes to which the partition is pinned. Their number is its replication factor.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pinned: Vec<NodeId>,
     /// Replicas that must have a batch on disk before it is committed.
     pub write_quorum: u8,
-    /// The replication factor of the topic.
+    /// The replication factor: that of the topic, unless the partition is pinned.
     pub replicas_target: u8,
     /// The log start offset.
     pub log_start: Offset,
@@ -39,6 +42,9 @@ pub struct PartitionList {
     /// The metadata version of this response.
     pub metadata_version: u64,
     pub items: Vec<Partition>,
+    /// With `pinned=true`: the nodes that reassignments have emptied. The balance leaves them empty.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub emptied: Vec<NodeId>,
     /// The value of `after` for the next page; missing on the last one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
@@ -109,8 +115,11 @@ pub struct Chain {
     pub log_start: Offset,
     /// All segments of the partition, not only those of this page.
     pub segments: u64,
-    /// The replication factor of the topic.
+    /// The replication factor: that of the topic, unless the partition is pinned.
     pub replicas_target: u8,
+    /// The nodes to which the partition is pinned. Their number is its replication factor.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pinned: Vec<NodeId>,
     pub items: Vec<Segment>,
     /// Records that may be lost because segments were sealed by force.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

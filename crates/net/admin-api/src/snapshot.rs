@@ -529,6 +529,18 @@ pub struct TopicEntry {
     pub partitions: Vec<PartitionEntry>,
 }
 
+impl TopicEntry {
+    /// The replication factor of one of its partitions.
+    #[must_use]
+    pub fn factor_of(&self, partition: &PartitionEntry) -> usize {
+        if partition.pinned.is_empty() {
+            self.replicas_target.into()
+        } else {
+            partition.pinned.len()
+        }
+    }
+}
+
 /// Retention limits of each partition. A missing limit means: keep everything.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct Keeps {
@@ -556,6 +568,9 @@ pub struct PartitionEntry {
     pub leader_serves: bool,
     /// The replicas of the open segment, in order of preference.
     pub members: Vec<NodeId>,
+    /// The nodes to which the partition is pinned. Their number is its replication factor.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pinned: Vec<NodeId>,
     /// Replicas that must have a batch on disk before it is committed.
     pub write_quorum: u8,
     /// The log start offset.

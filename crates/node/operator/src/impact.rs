@@ -123,10 +123,9 @@ impl Outage {
         for topic in metadata.topics() {
             let lacks_nodes = active < min_insync(topic);
             for (index, chain) in topic.partitions() {
-                let trouble = match self.trouble(chain, topic.replicas_target, lacks_nodes) {
-                    Some(_) if self.accepts_unreplicated && topic.replicas_target == 1 => {
-                        Trouble::Accepted
-                    }
+                let factor = topic.factor_of(chain);
+                let trouble = match self.trouble(chain, factor, lacks_nodes) {
+                    Some(_) if self.accepts_unreplicated && factor == 1 => Trouble::Accepted,
                     Some(trouble) => trouble,
                     None => {
                         moves += usize::from(self.gone.contains(&chain.open().leader.node));

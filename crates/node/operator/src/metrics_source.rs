@@ -37,6 +37,7 @@ fn read(operator: &Operator) -> NodeFacts {
     let stats = operator.broker.store.stats();
     let metadata = operator.broker.metadata();
     let count = |count: usize| Some(u64::try_from(count).unwrap_or(u64::MAX));
+    let pinned = metadata.partitions().filter(|(_, chain)| chain.pin().is_some());
     let segments = metadata.partitions().map(|(_, chain)| chain.segments()).sum();
     let (total, disk_full_in_ms) = {
         let windows = operator.windows.lock();
@@ -69,6 +70,7 @@ fn read(operator: &Operator) -> NodeFacts {
         request_bytes: Some(operator.frontend.request_bytes()),
         topics: count(metadata.topics_total()),
         partitions: count(metadata.partitions_total()),
+        pinned_partitions: count(pinned.count()),
         segments: count(segments),
         metadata_bytes: Some(operator.broker.raft.snapshot_bytes()),
         open_segment_files: count(stats.open_files),

@@ -198,6 +198,7 @@ routes! {
         "Partitions, in pages"
         .query(text("topic", "only this topic"))
         .query(text("leader", "only partitions that this node leads"))
+        .query(text("pinned", "true: only partitions that are pinned to nodes"))
         .query(text("after", "the `next` of the previous page, as TOPIC/PARTITION"))
         .query(number("limit", (1, 1_000), "partitions in the page"))
         .returns::<api::partition::PartitionList>()

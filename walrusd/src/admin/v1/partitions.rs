@@ -22,16 +22,18 @@ use super::answer::{Answer, Live, Reply, node_id, parameter, parameters};
 struct Wanted {
     topic: Option<String>,
     leader: Option<NodeId>,
+    only_pinned: bool,
     after: Option<(String, PartitionIndex)>,
     limit: usize,
 }
 
 pub(super) async fn list(Live(operator): Live, uri: Uri) -> Answer<PartitionList> {
-    let given = parameters(&uri, &["topic", "leader", "after", "limit"])?;
+    let given = parameters(&uri, &["topic", "leader", "pinned", "after", "limit"])?;
     let after = given.get("after").map(|after| place(after)).transpose()?;
     let wanted = Wanted {
         topic: parameter(&given, "topic")?,
         leader: given.get("leader").map(|leader| node_id(leader)).transpose()?,
+        only_pinned: parameter(&given, "pinned")?.unwrap_or(false),
         after,
         limit: parameter(&given, "limit")?.unwrap_or(PAGE_MAX).clamp(1, PAGE_MAX),
     };
@@ -59,7 +61,7 @@ fn place(given: &str) -> Result<(String, PartitionIndex), ApiError> {
 }
 
 fn page(metadata: &Metadata, wanted: &Wanted) -> PartitionList {
-    let Wanted { topic, leader, after, limit } = wanted;
+    let Wanted { topic, leader, only_pinned, after, limit } = wanted;
     let mut items = Vec::new();
     let mut next = None;
     let topics = metadata.topics().filter(|candidate| {
@@ -72,7 +74,9 @@ fn page(metadata: &Metadata, wanted: &Wanted) -> PartitionList {
     let wanted = partitions.filter(|(topic, index, chain)| {
         let is_after =
             after.as_ref().is_none_or(|(name, last)| *topic.name > **name || index > last);
-        is_after && leader.is_none_or(|leader| chain.open().leader.node == leader)
+        is_after
+            && (!only_pinned || chain.pin().is_some())
+            && leader.is_none_or(|leader| chain.open().leader.node == leader)
     });
     for (topic, index, chain) in wanted {
         if items.len() == *limit {
@@ -82,7 +86,11 @@ fn page(metadata: &Metadata, wanted: &Wanted) -> PartitionList {
         }
         items.push(shown(metadata, topic, index, chain));
     }
-    PartitionList { metadata_version: metadata.applied(), items, next }
+    let mut emptied = Vec::new();
+    if *only_pinned {
+        emptied.extend(metadata.emptied_nodes());
+    }
+    PartitionList { metadata_version: metadata.applied(), items, emptied, next }
 }
 
 fn shown(
@@ -101,10 +109,15 @@ fn shown(
         leader_serves: metadata.is_led(chain),
         members: open.replicas.iter().map(|member| member.node).collect(),
         write_quorum: open.write_quorum,
-        replicas_target: topic.replicas_target,
+        replicas_target: topic.factor_of(chain),
+        pinned: pinned(chain),
         log_start: chain.log_start(),
         segments: u64::try_from(chain.segments()).unwrap_or(u64::MAX),
     }
+}
+
+fn pinned(chain: &walrus_metadata::Chain) -> Vec<NodeId> {
+    chain.pin().map_or_else(Vec::new, |pin| pin.nodes.clone())
 }
 
 pub(super) fn topic_of<'a>(metadata: &'a Metadata, name: &str) -> Result<&'a Arc<Topic>, ApiError> {
@@ -173,7 +186,8 @@ pub(super) async fn chain(
         partition: index,
         log_start: chain.log_start(),
         segments: u64::try_from(chain.segments()).unwrap_or(u64::MAX),
-        replicas_target: topic.replicas_target,
+        replicas_target: topic.factor_of(&chain),
+        pinned: pinned(&chain),
         items: newest(&chain, before, limit)
             .into_iter()
             .map(|segment| link(&chain, segment, end))

@@ -255,6 +255,9 @@ codes! {
         RackCrowded = "rack_crowded", "warning",
             means "segments have more replicas in one rack than need be",
             remedy "wait: they move, if the other racks have room";
+        FactorsDiffer = "factors_differ", "note",
+            means "[pinned](placement.md#pins) partitions have another replication factor than their topic",
+            remedy "reassign the other partitions too, or `walrusctl topic replication-factor`";
         RackHasQuorum = "rack_has_quorum",
             "warning; a note with two racks, or before the upgrade is finished",
             means "the loss of one rack would stop the metadata quorum",

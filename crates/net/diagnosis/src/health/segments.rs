@@ -19,6 +19,7 @@ pub(super) fn findings(status: &ClusterStatus) -> Vec<Finding> {
         short_of_copies,
         rack_crowded,
         below_target,
+        factors_differ,
     ];
     rules.iter().filter_map(|rule| rule(status)).collect()
 }
@@ -133,6 +134,17 @@ fn below_target(status: &ClusterStatus) -> Option<Finding> {
         start_or_else(affected, "wait: they are copied when all nodes are active again")
     };
     Some(with_topics(note(FindingCode::BelowTarget, "cluster", what), affected).next(next))
+}
+
+fn factors_differ(status: &ClusterStatus) -> Option<Finding> {
+    let affected = &status.affected.other_factor;
+    let what = match status.segments.other_factor {
+        0 => return None,
+        1 => "1 partition has another replication factor than its topic".to_owned(),
+        many => format!("{many} partitions have another replication factor than their topics"),
+    };
+    let next = "finish the reassignment, or see which they are: walrusctl segment pins";
+    Some(with_topics(note(FindingCode::FactorsDiffer, "cluster", what), affected).next(next))
 }
 
 /// The next step: to start the nodes that have the missing replicas, or `otherwise` if no node that

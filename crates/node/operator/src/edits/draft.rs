@@ -1,6 +1,9 @@
 //! Turns edits into commands, and tries these on a copy of the metadata.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use walrus_admin_api::{
     ApiError, Code, acl,
@@ -24,7 +27,7 @@ use walrus_host::random;
 use walrus_metadata::{
     Command, LinkChange, Metadata, Topic, schemas::SchemaChange, security::Change,
 };
-use walrus_types::limits::CHANGES_PER_COMMAND_MAX;
+use walrus_types::{PartitionIndex, limits::CHANGES_PER_COMMAND_MAX};
 
 use super::{order, replicas};
 use crate::{
@@ -130,6 +133,7 @@ impl Draft {
             Edit::CreateTopic { topic, definition } => self.create_topic(topic, definition),
             Edit::Partitions { topic, to } => self.add_partitions(topic, *to),
             Edit::ReplicationFactor { topic, to } => self.replicas(operator, topic, *to),
+            Edit::Unpin { topic, partitions } => self.unpin(topic, partitions),
             Edit::DeleteTopic { topic, id } => self.delete_topic(topic, id),
             Edit::DeleteRecords { topic, before } => self.delete_records(topic, before),
             Edit::Link { link, settings } => {
@@ -357,7 +361,7 @@ impl Draft {
 
     fn replicas(&mut self, operator: &Operator, name: &str, to: i16) -> Lines {
         let topic = self.after.topic_named(name).cloned().map_or_else(|| self.topic(name), Ok)?;
-        if i16::from(topic.replicas_target) == to {
+        if topic.partitions().iter().all(|(_, chain)| i16::from(topic.factor_of(chain)) == to) {
             return Ok(Vec::new());
         }
         if self
@@ -373,7 +377,20 @@ impl Draft {
         for chunk in assigns.chunks(CHANGES_PER_COMMAND_MAX) {
             self.propose(Command::Assign(chunk.to_vec()))?;
         }
-        Ok(vec![format!("topic {name}: replication factor: {} -> {to}", topic.replicas_target)])
+        let chains = topic.partitions().iter();
+        let factors: BTreeSet<u8> = chains.map(|(_, chain)| topic.factor_of(chain)).collect();
+        let before: Vec<String> = factors.iter().map(u8::to_string).collect();
+        Ok(vec![format!("topic {name}: replication factor: {} -> {to}", before.join(" or "))])
+    }
+
+    fn unpin(&mut self, name: &str, partitions: &[PartitionIndex]) -> Lines {
+        let topic = self.after.topic_named(name).cloned().map_or_else(|| self.topic(name), Ok)?;
+        let releases = replicas::releases(&topic, partitions).map_err(refusal)?;
+        let (releases, lines): (Vec<_>, Vec<_>) = releases.into_iter().unzip();
+        for chunk in releases.chunks(CHANGES_PER_COMMAND_MAX) {
+            self.propose(Command::Pin(chunk.to_vec()))?;
+        }
+        Ok(lines)
     }
 
     fn acl(&mut self, rule: &Rule, adds: bool) -> Lines {

@@ -60,7 +60,7 @@ pub(super) fn ordered(config: &Config, overrides: &Overrides, edits: Vec<Edit>) 
                 Stage::RemoveDenial
             }
             Edit::RemoveAcl { .. } => Stage::RemovePermission,
-            Edit::ReplicationFactor { .. } => Stage::Replicas,
+            Edit::ReplicationFactor { .. } | Edit::Unpin { .. } => Stage::Replicas,
             Edit::CreateTopic { .. } | Edit::Partitions { .. } => Stage::Topics,
             Edit::DeleteTopic { .. } | Edit::DeleteRecords { .. } => Stage::Deletions,
             Edit::Link { .. } | Edit::DeleteLink { .. } => Stage::Links,

@@ -1,11 +1,12 @@
-//! Another replication factor is a reassignment of all partitions of a topic. Pure.
+//! Edits of where the partitions of a topic are: another replication factor, which is a reassignment
+//! of them all, and the release of pins. Pure.
 
 use walrus_admin_api::finding::count;
 use walrus_broker::nodes;
 use walrus_controller::placement::{self, LeaderPolicy, Nodes, Occasion, Previous, Request};
 use walrus_metadata::{Assign, Assignment, ReplicaId, Topic};
 use walrus_replication::RollReason;
-use walrus_types::{NodeId, TopicPartition};
+use walrus_types::{NodeId, PartitionIndex, TopicPartition};
 
 /// Each partition keeps its leader, and as many of its replicas as it can.
 pub(super) fn assignments(
@@ -34,7 +35,8 @@ pub(super) fn assignments(
             policy: LeaderPolicy::Keep,
             occasion: Occasion::Planned(RollReason::Reshape),
             salt: nodes::salt(topic.id),
-            assigned: &[],
+            assigned: chain.pin().map_or(&[], |pin| &pin.nodes),
+            leader_racks: &[],
         };
         let placed =
             nodes::placement(&placement::place(nodes, &request).map_err(|why| why.to_string())?);
@@ -45,7 +47,9 @@ pub(super) fn assignments(
                 count(to.len(), "node")
             ));
         }
-        to.sort_by_key(|node| *node != placed.leader.node);
+        if chain.pin().is_none() {
+            to.sort_by_key(|node| *node != placed.leader.node);
+        }
         to.truncate(target);
         Ok(Assign {
             partition: TopicPartition { topic: topic.id, partition: *index },
@@ -54,4 +58,36 @@ pub(super) fn assignments(
         })
     });
     each.collect()
+}
+
+/// Releases the pins of these partitions, or of all if none is named. Each has a line for the plan.
+pub(super) fn releases(
+    topic: &Topic,
+    named: &[PartitionIndex],
+) -> Result<Vec<(Assign, String)>, String> {
+    if let Some(missing) = named.iter().find(|index| topic.partition(**index).is_none()) {
+        return Err(format!("it has no partition {missing}"));
+    }
+    let mut releases = Vec::new();
+    for (index, chain) in topic.partitions() {
+        let Some(pin) = chain.pin() else { continue };
+        if !named.is_empty() && !named.contains(index) {
+            continue;
+        }
+        let nodes: Vec<String> = pin.nodes.iter().map(NodeId::to_string).collect();
+        let mut line = format!("{}/{index}: release the pin to {}", topic.name, nodes.join(","));
+        if chain.assignment().is_some() {
+            line += "; its reassignment ends unfinished";
+        }
+        if topic.factor_of(chain) != topic.replicas_target {
+            line += &format!("; replication factor: {} -> {}", nodes.len(), topic.replicas_target);
+        }
+        let release = Assign {
+            partition: TopicPartition { topic: topic.id, partition: *index },
+            expected: chain.assignment().map(|known| Assignment::clone(known)),
+            assignment: None,
+        };
+        releases.push((release, line));
+    }
+    Ok(releases)
 }

@@ -69,6 +69,8 @@ pub struct NodeFacts {
     pub request_bytes: Option<u64>,
     pub topics: Option<u64>,
     pub partitions: Option<u64>,
+    /// Partitions that are pinned to nodes.
+    pub pinned_partitions: Option<u64>,
     /// Segments of all partitions.
     pub segments: Option<u64>,
     /// The size of the newest snapshot of the metadata.

@@ -10,13 +10,12 @@ use walrus_admin_api::{
     cluster::{Affected, AffectedTopics, Segments, TOPICS_NAMED_MAX},
     node::Holding,
 };
-use walrus_metadata::{Metadata, Node, NodeState, ReplicaId, SegmentKey, SetReplicas, Topic};
+use walrus_metadata::{
+    Alike, Metadata, Node, NodeState, ReplicaId, SegmentKey, SetReplicas, Topic,
+};
 use walrus_types::{NodeId, PartitionIndex, StorageId, TopicPartition};
 
-use super::{
-    racks::Racks,
-    tally::{Alike, Tally},
-};
+use super::{racks::Racks, tally::Tally};
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Census {
@@ -136,10 +135,10 @@ fn take_with(
     let mut racks = Racks::of(metadata);
     let states = NodeStatuses::take(metadata);
     for topic in metadata.topics() {
-        let target = usize::from(topic.replicas_target);
         let least = min_insync(topic);
         let mut found = TopicDeficits::default();
         for (index, chain) in topic.partitions() {
+            let target = usize::from(topic.factor_of(chain));
             for rack in racks.needed_by(chain.open(), least) {
                 *census.affected.needing_rack.entry(rack.to_owned()).or_default() += 1;
             }
@@ -147,6 +146,10 @@ fn take_with(
             if losses > 0 {
                 census.segments.losses += u64::try_from(losses).unwrap_or(u64::MAX);
                 found.losses.note(*index, []);
+            }
+            if topic.factor_of(chain) != topic.replicas_target {
+                census.segments.other_factor += 1;
+                found.other_factor.note(*index, []);
             }
             if !metadata.is_led(chain) {
                 census.segments.leaderless += 1;
@@ -159,7 +162,7 @@ fn take_with(
             });
             for (members, kind) in sealed.chain([(&chain.open().replicas, Kind::Open)]) {
                 let needs = count(&mut census, &states, members, kind, target, least);
-                let is_crowded = chain.assignment().is_none() && racks.is_crowded(members);
+                let is_crowded = chain.wanted_nodes().is_empty() && racks.is_crowded(members);
                 census.segments.crowded += kind.segments() * u64::from(is_crowded);
                 for (is_needed, places) in [
                     (is_crowded, &mut found.crowded),
@@ -218,6 +221,7 @@ struct TopicDeficits {
     repairable: Deficit,
     below_target: Deficit,
     crowded: Deficit,
+    other_factor: Deficit,
 }
 
 /// The first partition of a topic with a deficit, and the nodes whose return would help.
@@ -255,6 +259,7 @@ impl TopicDeficits {
         self.repairable.add_to(topic, &mut all.repairable);
         self.below_target.add_to(topic, &mut all.below_target);
         self.crowded.add_to(topic, &mut all.crowded);
+        self.other_factor.add_to(topic, &mut all.other_factor);
     }
 }
 
@@ -309,7 +314,7 @@ pub(crate) fn needed_bytes(metadata: &Metadata, id: NodeId) -> u64 {
     let states = NodeStatuses::take(metadata);
     let mut bytes = 0_u64;
     for (partition, chain) in metadata.partitions() {
-        let target = metadata.topic(partition.topic).map_or(0, |topic| topic.replicas_target);
+        let target = metadata.topic(partition.topic).map_or(0, |topic| topic.factor_of(chain));
         for (_, sealed) in chain.sealed() {
             let own = sealed.replicas.iter().find(|member| member.node == id);
             if own.is_some_and(|own| states.is_needed(&sealed.replicas, *own, target.into())) {
@@ -325,7 +330,7 @@ pub(crate) fn spare(metadata: &Metadata, id: NodeId, limit: usize) -> Vec<SetRep
     let states = NodeStatuses::take(metadata);
     let mut sets = Vec::new();
     for (partition, chain) in metadata.partitions() {
-        let target = metadata.topic(partition.topic).map_or(0, |topic| topic.replicas_target);
+        let target = metadata.topic(partition.topic).map_or(0, |topic| topic.factor_of(chain));
         for (key, sealed) in chain.sealed() {
             let Some(own) = sealed.replicas.iter().find(|member| member.node == id) else {
                 continue;

@@ -221,6 +221,7 @@ pub(crate) fn topic_of<'a>(
             leader: open.leader.node,
             leader_serves: metadata.is_led(chain),
             members: open.replicas.iter().map(|member| member.node).collect(),
+            pinned: chain.pin().map_or_else(Vec::new, |pin| pin.nodes.clone()),
             write_quorum: open.write_quorum,
             log_start: chain.log_start(),
             segments: u64::try_from(chain.segments()).unwrap_or(u64::MAX),

@@ -56,6 +56,13 @@ pub(super) const CLUSTER: &[Family] = &[
     Family::gauge("walrus_partitions", "Partitions of the cluster", |node, out| {
         out.known(node.facts.partitions);
     }),
+    Family::gauge(
+        "walrus_pinned_partitions",
+        "Partitions that are pinned to nodes",
+        |node, out| {
+            out.known(node.facts.pinned_partitions);
+        },
+    ),
     Family::gauge("walrus_segments", "Segments of all partitions", |node, out| {
         out.known(node.facts.segments);
     }),

@@ -7,6 +7,7 @@ use walrus_broker::controller::{
     broker_cluster,
     messages::{Order, Orders},
 };
+use walrus_controller::placement::{Node, is_preferred};
 use walrus_metadata::{Metadata, Operation, Outcome, Reason, Steer};
 use walrus_types::{NodeId, PartitionIndex, TimestampMs, TopicPartition};
 
@@ -30,12 +31,45 @@ pub(super) struct Request {
     pub obstacle: Option<String>,
 }
 
+impl Request {
+    /// Why the balance would take the leadership away from the node at once.
+    fn preference_against(
+        &self,
+        operator: &Operator,
+        metadata: &Metadata,
+        id: TopicPartition,
+    ) -> Option<String> {
+        let terms = operator.broker.terms_of(metadata.topic(id.topic)?);
+        if !terms.is_balanced {
+            return None;
+        }
+        let assigned = metadata.partition(id)?.wanted_nodes();
+        let nodes = operator.broker.nodes();
+        let is_preferred = |node: &Node| is_preferred(node, assigned, &terms.leader_racks);
+        if is_preferred(nodes.get(self.to)?) {
+            return None;
+        }
+        let preferred = nodes.iter().find(|node| is_preferred(node) && node.takes_leases())?.id;
+        let remedy = if assigned.is_empty() {
+            "change the topic config walrus.leader.racks".to_owned()
+        } else {
+            format!("release the pin with walrusctl segment unpin {}", partition_name(metadata, id))
+        };
+        Some(format!(
+            "the partition prefers {preferred} as its leader, and the balance would move it back: \
+             first {remedy}"
+        ))
+    }
+}
+
 impl Planner for Request {
     fn inquire<'a>(&'a mut self, operator: &'a Arc<Operator>, look: &'a Look) -> Inquiry<'a> {
         Box::pin(async move {
             let id = partition_of(&look.metadata, &self.topic, self.partition)?;
-            self.obstacle =
-                operator.broker.place_led_by(id, self.to).err().map(|why| why.to_string());
+            self.obstacle = match operator.broker.place_led_by(id, self.to) {
+                Ok(_) => self.preference_against(operator, &look.metadata, id),
+                Err(why) => Some(why.to_string()),
+            };
             Ok(Vec::new())
         })
     }
