@@ -37,6 +37,7 @@ mod listeners;
 mod manual;
 mod open_files;
 mod order;
+mod pins;
 mod quotas;
 mod reads;
 mod recover;

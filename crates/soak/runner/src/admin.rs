@@ -127,6 +127,14 @@ pub(crate) async fn set(client: &Client, key: &str, value: Option<&str>) -> Resu
     Ok(())
 }
 
+/// Releases the pins of a topic's partitions.
+pub(crate) async fn unpin(client: &Client, topic: &str) -> Result<(), Error> {
+    let edit = Edit::Unpin { topic: topic.to_owned(), partitions: Vec::new() };
+    let request = EditRequest { edits: vec![edit] };
+    repeated(async || client.send::<Edited>("/v1/edits", &request).await).await?;
+    Ok(())
+}
+
 /// Whether a new plan may succeed.
 fn is_stale(why: &ClientError) -> bool {
     why.refusal().is_some_and(|error| matches!(error.code, Code::Changed | Code::Expired))

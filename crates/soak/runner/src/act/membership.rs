@@ -17,7 +17,7 @@ use walrus_types::NodeId;
 
 use super::underway::Act;
 use crate::{
-    admin::{carry_out, repeated, set},
+    admin::{carry_out, repeated, set, unpin},
     cluster::{Cluster, Member},
     error::{Error, Kind},
     local::Node,
@@ -172,8 +172,12 @@ pub(super) async fn move_leaders(act: &mut Act<'_>, topic: &str) -> Result<(), E
     let kafka = &act.run.cluster.kafka;
     let before = leaders(&kafka.topic(topic).await?);
     let mut replicas = BTreeMap::new();
-    for partition in kafka.topic(topic).await?.partitions {
+    let partitions = kafka.topic(topic).await?.partitions;
+    // A longer list has further replicas, which must not raise the replication factor.
+    let factor = partitions.iter().map(|partition| partition.replicas.len()).min().unwrap_or(0);
+    for partition in partitions {
         let mut nodes = partition.replicas;
+        nodes.truncate(factor);
         // The next in-sync replica comes first and becomes the preferred leader.
         let next = nodes
             .iter()
@@ -195,7 +199,14 @@ pub(super) async fn move_leaders(act: &mut Act<'_>, topic: &str) -> Result<(), E
         let now = leaders(&kafka.topic(topic).await?);
         let moved = now.iter().filter(|(index, leader)| before.get(index) != Some(*leader)).count();
         if moved == replicas.len() {
-            act.took_effect(format!("{moved} partitions of {topic} have a new leader"));
+            let mut effect = format!("{moved} partitions of {topic} have a new leader");
+            // Later steps may expect the balance. Older clusters have no pins, and reject the request.
+            if let Ok(admin) = act.run.cluster.admin()
+                && let Err(why) = unpin(admin, topic).await
+            {
+                effect += &format!("; no pin was released: {why}");
+            }
+            act.took_effect(effect);
             return Ok(());
         }
         sleep(POLL_EVERY).await;

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use tokio::time::Instant;
 use walrus_admin_api::{
+    edit::{Edit, EditRequest, Edited},
     operation::OperationState,
     plan::{Wanted, Which},
 };
@@ -107,6 +108,15 @@ pub(super) async fn reassign(
             && chain.is_none_or(|chain| chain.assignment().is_none())
     };
     metadata_where(run, &format!("{subject} has ended"), has_ended).await?;
+    if position % 2 == 1 {
+        let partitions = vec![PartitionIndex(partition)];
+        let request =
+            EditRequest { edits: vec![Edit::Unpin { topic: topic.to_owned(), partitions }] };
+        let attempt = async || {
+            admin::send::<Edited>(run, "/v1/edits", &request).await.map_err(|why| why.to_string())
+        };
+        eventually(run, Rule::OperationsEnd, &format!("{subject} is released"), attempt).await?;
+    }
     Ok(())
 }
 

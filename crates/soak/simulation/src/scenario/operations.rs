@@ -16,7 +16,7 @@ pub(crate) enum Operation {
     MoveLeader { topic: String, partition: i32, position: usize },
     /// Kafka's election of the preferred leaders.
     ElectLeaders { topic: String },
-    /// Moves a partition to the nodes from `position` on.
+    /// Moves a partition to the nodes from `position` on. At an odd position its pin is released.
     Reassign { topic: String, partition: i32, position: usize },
     /// Rolls all partitions once.
     Rollover,

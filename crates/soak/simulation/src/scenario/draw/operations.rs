@@ -8,7 +8,8 @@ use crate::scenario::{Scenario, operations::Operation};
 type Draw = fn(&mut Dice<'_>) -> Operation;
 
 /// Values that make background work frequent or slow, and delete no record.
-const SETTINGS: [[&str; 2]; 7] = [
+const SETTINGS: [[&str; 2]; 8] = [
+    ["balance.enabled", "false"],
     ["segments.entries-max", "50"],
     ["segments.age-ms-max", "1000"],
     ["segments.pruned-keep-ms", "0"],
@@ -87,6 +88,7 @@ fn topic_config(dice: &mut Dice<'_>) -> Operation {
         ["segment.bytes", "4096"],
         ["segment.ms", "1000"],
         ["walrus.rollover.leader", "rotate"],
+        ["walrus.leader.racks", "a"],
         ["min.insync.replicas", replicas.as_str()],
     ];
     let [key, value] = dice.pick(&changes).map(str::to_owned);
