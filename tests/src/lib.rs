@@ -19,7 +19,6 @@
 pub mod batches;
 pub mod clocks;
 mod cluster;
-pub mod encode;
 pub mod fault;
 pub mod files;
 pub mod lab;

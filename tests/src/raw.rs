@@ -14,8 +14,6 @@ use walrus_wire::kafka_protocol::{
     protocol::{Decodable as _, Encodable as _, HeaderVersion as _, Request, StrBytes},
 };
 
-use crate::encode;
-
 /// A connection that sends what it is told to.
 #[derive(Debug)]
 pub struct RawClient<S = TcpStream> {
@@ -56,7 +54,9 @@ impl<S: Read + Write> RawClient<S> {
     /// # Errors
     /// When it cannot be encoded or sent.
     pub fn send<R: Request + 'static>(&mut self, version: i16, request: &R) -> Result<()> {
-        self.send_body::<R>(version, &encode::body(version, request)?)
+        let mut body = Vec::new();
+        request.encode(&mut body, version)?;
+        self.send_body::<R>(version, &body)
     }
 
     /// Sends the header of a request, followed by any bytes.
@@ -99,7 +99,7 @@ impl<S: Read + Write> RawClient<S> {
     pub fn answer<R: Request>(&mut self, version: i16) -> Result<R::Response> {
         let mut frame = self.answer_frame()?;
         let header = ResponseHeader::decode(&mut frame, R::Response::header_version(version))?;
-        let response = R::Response::decode(&mut frame, encode::layout::<R>(version))?;
+        let response = R::Response::decode(&mut frame, version)?;
         if header.correlation_id > self.correlation_id {
             bail!("answer {} to request {}", header.correlation_id, self.correlation_id);
         }
@@ -118,7 +118,7 @@ impl<S: Read + Write> RawClient<S> {
         let header = ResponseHeader::decode(&mut frame, R::Response::header_version(version))?;
         let answered = header.correlation_id;
         ensure!(answered == self.correlation_id, "the answer is to request {answered}");
-        let response = R::Response::decode(&mut frame, encode::layout::<R>(version))?;
+        let response = R::Response::decode(&mut frame, version)?;
         ensure!(frame.is_empty(), "{} bytes too many", frame.len());
         Ok(response)
     }

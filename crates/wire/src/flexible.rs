@@ -1,4 +1,4 @@
-//! Declares the messages that kafka-protocol lacks. All their versions are flexible (KIP-482).
+//! Declares messages with Walrus's own types. All their versions are flexible (KIP-482).
 
 use bytes::{Bytes, BytesMut};
 use walrus_types::{

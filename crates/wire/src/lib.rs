@@ -10,7 +10,6 @@
 //! out the requests. Where to read next: [`versions`] for the APIs and versions that are supported,
 //! [`guard`] for the checks that come before the decoder.
 
-mod by_id;
 pub mod fetch;
 pub mod flexible;
 pub mod frame;
@@ -25,7 +24,6 @@ pub mod streams;
 pub mod text;
 pub mod versions;
 
-pub use by_id::OFFSETS_BY_ID_SINCE;
 pub use kafka_protocol;
 pub use request::{Body, Request, RequestError, decode};
 pub use versions::Api;

@@ -7,10 +7,9 @@
 
 use bytes::Bytes;
 use kafka_protocol::{messages, protocol::Decodable};
-use walrus_types::{fields::DecodeError, limits::CLIENT_ID_BYTES_MAX};
+use walrus_types::limits::CLIENT_ID_BYTES_MAX;
 
 use crate::{
-    by_id::{self, OFFSETS_BY_ID_SINCE},
     guard::{self, GuardError},
     legacy, response, share, streams,
     versions::{Api, api_versions},
@@ -107,16 +106,7 @@ pub fn decode(mut frame: Bytes) -> Result<Request, RequestError> {
         // Bytes after the request are removed, so that the decoder cannot read them.
         Some(Ok(bytes)) => body.truncate(bytes),
     }
-    let value = |why: DecodeError| Malformed::Value(why.to_string());
-    let is_by_id = version >= OFFSETS_BY_ID_SINCE;
-    let body = match api {
-        Api::OffsetCommit if is_by_id => {
-            by_id::commit(&body).map(Body::OffsetCommit).map_err(value)
-        }
-        Api::OffsetFetch if is_by_id => by_id::fetch(&body).map(Body::OffsetFetch).map_err(value),
-        _ => decode_body(api, api.layout(version), body),
-    };
-    let body = body.map_err(malformed)?;
+    let body = decode_body(api, version, body).map_err(malformed)?;
     Ok(Request { api, version, correlation_id, client_id, body })
 }
 

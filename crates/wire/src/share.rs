@@ -1,4 +1,5 @@
-//! The messages of share groups (KIP-932) whose newest versions kafka-protocol lacks.
+//! The messages of share groups (KIP-932) that carry records or offsets. Unlike those of
+//! kafka-protocol, they are written without a copy of their records.
 //!
 //! Fields are in the order of the wire. `= N` is the first version that has a field.
 

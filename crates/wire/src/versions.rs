@@ -265,13 +265,6 @@ impl Api {
         }
     }
 
-    /// The version in which kafka-protocol reads and writes the messages of `version`. It lacks
-    /// ListOffsets 11, which has the fields of 10.
-    #[must_use]
-    pub const fn layout(self, version: i16) -> i16 {
-        if matches!(self, Self::ListOffsets) && version == 11 { 10 } else { version }
-    }
-
     /// The API key.
     #[must_use]
     pub const fn key(self) -> i16 {
@@ -317,14 +310,8 @@ mod tests {
         for api in Api::ALL {
             let Served { advertised_min, min, max } = api.served();
             assert!(advertised_min <= min && min <= max, "{api:?}");
-            // `flexible.rs` decodes these.
-            if ![78, 79, 88, 89, 90].contains(&api.key()) {
-                let decoded = ApiKey::try_from(api.key()).unwrap().valid_versions();
-                assert!(
-                    decoded.min <= min && api.layout(max) <= decoded.max,
-                    "{api:?}: decoder {decoded}"
-                );
-            }
+            let decoded = ApiKey::try_from(api.key()).unwrap().valid_versions();
+            assert!(decoded.min <= min && max <= decoded.max, "{api:?}: decoder {decoded}");
             for version in min..=max {
                 assert!(guard::knows(api.key(), version), "{api:?} v{version} has no shape");
             }

@@ -12,7 +12,7 @@ use std::{collections::BTreeSet, io::ErrorKind};
 
 use anyhow::{Context as _, Result, ensure};
 use bytes::BytesMut;
-use walrus_tests::{Node, NodeSettings, encode, raw::RawClient};
+use walrus_tests::{Node, NodeSettings, raw::RawClient};
 use walrus_types::TopicId;
 use walrus_wire::{
     Api,
@@ -65,7 +65,8 @@ fn exchange<R: Request + 'static>(world: &World, version: i16, request: &R) -> R
 /// Bytes that lie get an answer that can be read, or the end of the connection; and others are
 /// served as before.
 fn hostile<R: Request + 'static>(world: &World, version: i16, valid: &R) -> Result<()> {
-    let body = encode::body(version, valid)?;
+    let mut body = Vec::new();
+    valid.encode(&mut body, version)?;
     let lies = [vec![0xff; 64], vec![0x7f; 64], vec![], [&[0xff; 4][..], &body].concat()];
     let cuts = [1, 2, 3].map(|quarter| body[..body.len() * quarter / 4].to_vec());
     for lie in lies.into_iter().chain(cuts) {

@@ -144,8 +144,7 @@ mod tests {
 
     #[test]
     fn every_version_that_is_used_can_be_encoded() {
-        // `walrus_wire::share` has the others.
-        for (key, name, min, max) in ALL.iter().filter(|(key, ..)| ![78, 79, 90].contains(key)) {
+        for (key, name, min, max) in ALL {
             let known = ApiKey::try_from(*key).unwrap().valid_versions();
             assert!(known.min <= *min && *max <= known.max, "{name}: {known}");
         }

@@ -40,18 +40,13 @@ fn alone() -> MutexGuard<'static, ()> {
     ALONE.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Keys of which the crate decodes requests up to an earlier version than its `valid_versions`
-/// says, which are those of the response.
-const DECODER_ENDS: [(i16, i16); 3] = [(8, 9), (9, 9), (22, 5)];
-
 /// Every key and version that both the table and the decoder know.
 fn all() -> Vec<(&'static Shape, i16, i16)> {
     let mut all = Vec::new();
     for shape in table::SHAPES {
         let key = shape.key;
         let decoded = decoders::of(key).versions;
-        let early = DECODER_ENDS.iter().find(|(key, _)| *key == shape.key);
-        let last = early.map_or(decoded.max, |(_, last)| *last).min(shape.versions.1);
+        let last = decoded.max.min(shape.versions.1);
         for version in shape.versions.0.max(decoded.min)..=last {
             all.push((shape, key, version));
         }

@@ -57,7 +57,7 @@ impl Head {
     /// empty.
     pub fn frames<R: Encodable + HeaderVersion + Response>(&self, body: &R) -> Frames {
         body.report(&mut self.errors());
-        match response::encode(self.correlation_id, self.api.layout(self.version), body) {
+        match response::encode(self.correlation_id, self.version, body) {
             Ok(frame) => frame.into(),
             Err(why) => {
                 error!(
@@ -72,7 +72,7 @@ impl Head {
     /// Encodes a response that can be sent at once. If that fails, the connection is closed.
     pub fn ready<R: Encodable + HeaderVersion + Response>(&self, body: &R) -> Reply {
         body.report(&mut self.errors());
-        match response::encode(self.correlation_id, self.api.layout(self.version), body) {
+        match response::encode(self.correlation_id, self.version, body) {
             Ok(frame) => Reply::Ready(frame.into()),
             Err(why) => {
                 error!(

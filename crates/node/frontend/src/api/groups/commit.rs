@@ -4,20 +4,17 @@ use std::sync::Arc;
 
 use walrus_groups::{Answer, Commit, GroupError, NewOffset};
 use walrus_types::PartitionIndex;
-use walrus_wire::{
-    OFFSETS_BY_ID_SINCE,
-    kafka_protocol::{
-        error::ResponseError,
-        messages::{
-            OffsetCommitRequest, OffsetCommitResponse,
-            offset_commit_request::OffsetCommitRequestTopic,
-            offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic},
-        },
+use walrus_wire::kafka_protocol::{
+    error::ResponseError,
+    messages::{
+        OffsetCommitRequest, OffsetCommitResponse,
+        offset_commit_request::OffsetCommitRequestTopic,
+        offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic},
     },
 };
 
 use super::{
-    convert::{code, kept, kept_if, name_of, unexpected},
+    convert::{OFFSETS_BY_ID_SINCE, code, kept, kept_if, name_of, unexpected},
     journal,
 };
 use crate::{

@@ -10,6 +10,9 @@ use walrus_wire::kafka_protocol::{messages::TopicName, protocol::StrBytes};
 
 use crate::{codes::Refusal, groups::Unready};
 
+/// The first version of OffsetCommit and OffsetFetch that names topics by id (KIP-848).
+pub(super) const OFFSETS_BY_ID_SINCE: i16 = 10;
+
 /// The result of a request about a group, from its coordinator or from before it.
 pub(crate) type Refused = Result<(), Refusal>;
 

@@ -9,23 +9,20 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use walrus_groups::{CommittedOffset, Identity};
 use walrus_metadata::Metadata;
-use walrus_wire::{
-    OFFSETS_BY_ID_SINCE,
-    kafka_protocol::{
-        error::ResponseError,
-        messages::{
-            OffsetFetchRequest, OffsetFetchResponse, TopicName,
-            offset_fetch_request::OffsetFetchRequestTopics,
-            offset_fetch_response::{
-                OffsetFetchResponseGroup, OffsetFetchResponsePartition,
-                OffsetFetchResponsePartitions, OffsetFetchResponseTopic, OffsetFetchResponseTopics,
-            },
+use walrus_wire::kafka_protocol::{
+    error::ResponseError,
+    messages::{
+        OffsetFetchRequest, OffsetFetchResponse, TopicName,
+        offset_fetch_request::OffsetFetchRequestTopics,
+        offset_fetch_response::{
+            OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions,
+            OffsetFetchResponseTopic, OffsetFetchResponseTopics,
         },
-        protocol::StrBytes,
     },
+    protocol::StrBytes,
 };
 
-use super::convert::{name_of, text, told};
+use super::convert::{OFFSETS_BY_ID_SINCE, name_of, text, told};
 use crate::{
     access::Access,
     api::{Head, quirks::Library},
